@@ -44,7 +44,7 @@ describe('kill -9', () => {
       const where = `create ${JSON.stringify(death)}`;
       if ((await site.die(CREATE, death)).signal === 'SIGKILL') killed += 1;
       const again = await site.belt(CREATE);
-      expect([where, again.code, again.stderr.includes('fault')]).toEqual([where, 0, false]);
+      expect([where, again.code, again.stderr.includes('Internal error')]).toEqual([where, 0, false]);
       const machines = await listed(site);
       expect([where, machines.map(({ name }) => name), machines.map(({ status }) => status)]).toEqual([
         where,

@@ -29,6 +29,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
   beforeAll(async () => {
     session.env['BELT_TEST_AGENT'] = releasedAgent(session.folder);
     await session.belt('cluster new --driver docker release');
+    await session.belt('cluster update image=debian-13-docker');
     await session.belt(`create 1gb ${ALL} --region a,b,c`);
     serving = serveImages(session, () => isDone);
     await session.belt(`bootstrap ${ALL}`);
@@ -52,7 +53,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
   test('upgrades to the current agent without losing a request or a label', async () => {
     expect(new Set((await nodes()).map(({ agentVersion }) => agentVersion))).toEqual(new Set([RELEASE]));
     const keep = await session.tried('swarm unlock-key --keep');
-    expect(keep).toMatchObject({ code: 5, stderr: expect.stringContaining('the agent is too old') as string });
+    expect(keep).toMatchObject({ code: 5, stderr: expect.stringContaining('agents are too old') as string });
     await client.readStats();
     const written = { last: 0, refused: [] as number[] };
     const writing = (async () => {
