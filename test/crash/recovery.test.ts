@@ -3,11 +3,12 @@
  * manager and worker must exist once, with its labels, and no partial backup may be accepted. BELT_CRASH_RECOVERY sets
  * the number of crash points per command (default 1; ten in `npm run test:crash`).
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { CrashSite, deaths } from './crash.ts';
+import { readState } from '../../src/state/store.ts';
 
 const COUNT = Number(process.env['BELT_CRASH_RECOVERY'] ?? 1);
 const SEED = Number(process.env['BELT_CRASH_SEED'] ?? 1);
@@ -71,5 +72,26 @@ describe('kill -9', () => {
   test(`during a restore at ${COUNT} points`, limits, async () => {
     await site.done('swarm backup');
     await killAndRerun('swarm restore latest --create --yes', 'mg[0:2]');
+  });
+
+  test.each([
+    ['swarm restore latest --create --yes', 'mg[0:2]', 2],
+    ['swarm rebuild --create --yes', 'mg[0:1]', 3],
+  ])('%s uses the machines that a killed run created but did not record', limits, async (command, lost, write) => {
+    const file = path.join(site.folder, '.belt/default/state.json');
+    const ids = async () => JSON.parse(await site.done('ls --json')).map(({ id }) => id);
+    await site.done(`rm --yes --force ${lost}`);
+    // This write of the state stores the order.
+    await site.dieOn(command, 'state.json', write);
+    const [order] = Object.values(readState(file).orders);
+    const withOrder = readFileSync(file);
+    await site.done(`create 512mb ${lost}${order.image === null ? '' : ` --image ${order.image}`}`);
+    expect(readState(file).machines['mg0'].tags['belt.order']).toBe(order.id);
+    const created = await ids();
+    writeFileSync(file, withOrder);
+    await site.done(command);
+    expect(await ids()).toEqual(created);
+    const nodes = JSON.parse(await site.done('swarm nodes --json'));
+    expect(nodes.filter(({ role }) => role === 'manager').map(({ name }) => name)).toEqual(['mg0', 'mg1', 'mg2']);
   });
 });

@@ -65,7 +65,11 @@ export async function planRecreation(
   const mayAppear = (one: Machine): boolean =>
     ws.listLags(one.driver) && isStillToCome(one, ws.ports.now()) && Date.parse(one.createdAt ?? '') >= takenAt;
   const gone = missing.filter((one) => one.createdAt !== null && !mayAppear(one)).map(({ name }) => name);
-  const existing = machines.filter(({ name }) => !gone.includes(name));
+  const { orders, machines: records } = ws.cluster().state;
+  // An interrupted run may have created a machine without recording it. The create step resumes its order.
+  const isUnrecorded = ({ name, id, tags }: Machine): boolean =>
+    records[name]?.id !== id && Object.hasOwn(orders, tags['belt.order'] ?? '');
+  const existing = machines.filter((one) => !gone.includes(one.name) && !isUnrecorded(one));
   const addressDrivers = new Set(
     (await ws.drivers(drivers)).filter(({ abilities }) => abilities.givesAddress !== null).map(({ name }) => name),
   );
