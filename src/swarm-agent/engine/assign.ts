@@ -26,6 +26,10 @@ export interface Situation {
  */
 export function assign(node: string, report: EngineReport, situation: Situation): Assignment {
   if (situation.staleManager && report.swarm !== 'inactive') return { act: 'leave' };
+  // After a leave that timed out, Docker stays active without a node ID until it is asked to leave again. A manager
+  // looks the same for a moment during a rebuild, so this only applies to a new node of a working swarm.
+  const isHalfLeft = report.swarm === 'active' && report.dockerId === null;
+  if (isHalfLeft && situation.dockerId === null && situation.managers.length > 0) return { act: 'leave' };
   const wait = { act: 'none', settled: report.dockerId !== null && report.dockerId === situation.dockerId } as const;
   if (report.swarm !== 'inactive') return wait;
   if (situation.swarm === null) return situation.founder === node ? { act: 'init', pools: [...situation.pools] } : wait;
