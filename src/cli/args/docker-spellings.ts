@@ -16,7 +16,7 @@ export const DOCKER_SPELLINGS: ReadonlyMap<string, string> = new Map([
   ['volume remove', 'volume rm'],
 ]);
 
-/** The commands of `belt node`, under Docker's names. */
+/** The entries of the node group, under the names that Docker uses. */
 export const nodeCommands = (entries: readonly CommandEntry[]): CommandEntry[] =>
   [...DOCKER_SPELLINGS]
     .filter(([path]) => /^node (?!list|remove)/.test(path))
