@@ -6,6 +6,9 @@ import { AgentCache } from '../../../src/swarm/client/agent-cache.ts';
 import { Swarm } from '../../../src/swarm/client/swarm.ts';
 import { Harness, type TestMachine } from '../../swarm-agent/node/harness.ts';
 
+/** The agent's port is fixed, so concurrent test runs need different loopback addresses. */
+const ownAddress = (index) => `127.${76 + index}.${(process.pid >> 8) & 255}.${process.pid & 255}`;
+
 let harness: Harness;
 afterEach(() => harness.close());
 
@@ -71,7 +74,7 @@ test('where for wrong certificates too few are left, that is what is told', asyn
 
 test('a first manager that has written nothing yet is found, and no swarm is remembered', async () => {
   harness = new Harness();
-  const host = '127.77.3.1';
+  const host = ownAddress(1);
   const mg0 = await harness.machine('mg0', { address: `${host}:2378` });
   // The second of its first writes is refused: it leads, and knows neither node nor CA.
   await expect(harness.init(mg0, { mesh: '100.71.0.0/32' })).rejects.toThrow('Invalid mesh subnet');
@@ -94,7 +97,7 @@ test('a first manager that has written nothing yet is found, and no swarm is rem
 
 test('managers that took the places of all that were remembered are found, and are told no secret', async () => {
   harness = new Harness();
-  const host = '127.77.3.2';
+  const host = ownAddress(2);
   await harness.init(await harness.machine('mg0', { address: `${host}:2378` }));
   const { key, cert } = harness.credentials('operator', 'test');
   const cache = new AgentCache(join(harness.root, 'agents.json'));
