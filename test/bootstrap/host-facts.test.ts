@@ -28,7 +28,7 @@ test.skipIf(!existsSync('/usr/bin/apt-config'))('detects an apt proxy in either 
 });
 
 test.skipIf(existsSync('/sys/class/net/belt0'))('detects that the mesh port is in use', async () => {
-  const socket = createSocket('udp4').bind(51_820, '127.0.0.1');
+  const socket = createSocket({ type: 'udp4', reuseAddr: true }).bind(51_820, '127.0.0.1');
   await once(socket, 'listening');
   const script = `say() { echo "$*"; }\n${renderShell('bootstrap/survey.sh')}\nsurvey_network`;
   const { stdout } = spawnSync('/bin/sh', ['-c', script], { encoding: 'utf8' });

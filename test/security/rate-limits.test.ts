@@ -2,12 +2,13 @@
  * Threat: roles that bypass the workers' rate limit. A caller without write access must not be able to overload the
  * managers. This includes readers and demoted nodes that still have a manager certificate.
  */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
 import { type CallClient, dial } from '../../src/swarm-agent/rpc/client.ts';
 import { noEngine } from '../../src/swarm-agent/engine/none.ts';
 import { CALLER_RATE } from '../../src/swarm-agent/rpc/limiter.ts';
 import { Harness, type TestMachine } from '../swarm-agent/node/harness.ts';
+import { systemClock } from '../../src/concurrency/clock.ts';
 
 let harness: Harness;
 let mg0: TestMachine;
@@ -53,6 +54,10 @@ test.each([
 });
 
 test('a throttled caller cannot reset its limit by reconnecting', async () => {
+  // Otherwise the limit refills while a slow machine reconnects.
+  const frozenAt = systemClock.monotonic();
+  const clock = vi.spyOn(systemClock, 'monotonic').mockReturnValue(frozenAt);
+  onTestFinished(() => clock.mockRestore());
   const flooder = harness.credentials('reader', 'mallory');
   /** Sends the maximum number of concurrent calls, and returns how many succeed. */
   const flood = async (): Promise<number> => {
