@@ -22,7 +22,8 @@ import { type Change, command } from '../../src/swarm-agent/store/commands.ts';
 import { createSealer } from '../../src/swarm-agent/store/sealer.ts';
 import { ReplicatedState } from '../../src/swarm-agent/store/state.ts';
 import { installEngines, Sockets } from './engines.ts';
-import { clear, clusterTag, make, OPTIONS, order, skipReason, sshKey, until } from './stage.ts';
+import { clear, clusterTag, make, OPTIONS, order, skipReason, sshKey, until, sh } from './stage.ts';
+import { signWithEngineKey } from '../../src/swarm-agent/engine/node-proof.ts';
 
 const idOf = (name: string): string => Buffer.from(name).toString('hex').padEnd(32, '0');
 const short = (ms = 10_000): AbortSignal => AbortSignal.timeout(ms);
@@ -126,7 +127,14 @@ describe.skipIf(skipReason !== null)('five engines over three datacenters', () =
     await installEngines(machines, ssh);
     write({ type: 'cluster.init', clusterId: 'c', name: 'c' });
     for (const one of machines) {
-      engines.set(one.name, dockerEngine(await sockets.open(folder, one)));
+      // An agent reads the engine's key from its own disk. Here that disk is in a container.
+      const read = async (kind) =>
+        (await sh('docker', ['exec', one.id, 'cat', `/var/lib/docker/swarm/certificates/swarm-node.${kind}`])).stdout;
+      const prove = async (text) => {
+        const signature = signWithEngineKey(await read('key'), text);
+        return signature === null ? null : { certificate: await read('crt'), signature };
+      };
+      engines.set(one.name, Object.assign(dockerEngine(await sockets.open(folder, one)), { prove }));
       write({
         type: 'node.add',
         node: {
@@ -157,7 +165,6 @@ describe.skipIf(skipReason !== null)('five engines over three datacenters', () =
           advertise: () => one.publicIpv4!,
           clock: systemClock,
           log: (line) => console.log(`${one.name}: ${line}`),
-          // Its key lies on the machine, so the address tells.
           self: () => ({ cluster: 'c', node: idOf(one.name) }),
           report: (report) => desk.report(idOf(one.name), report, { from: one.publicIpv4 }),
         }),
