@@ -1,7 +1,7 @@
 /** Docker's names for belt commands and flags. Pure. */
 import type { CommandEntry, OptionSpecs } from './command.ts';
 
-/** They run like the command, and are not listed in the main help. */
+/** Aliases that run like their command. The main help does not list them. */
 export const DOCKER_SPELLINGS: ReadonlyMap<string, string> = new Map([
   ['node ls', 'swarm nodes'],
   ['node list', 'swarm nodes'],
