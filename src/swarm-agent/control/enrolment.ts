@@ -27,6 +27,7 @@ import { machineCertificateChanges, verifiedJoiner } from './joiner.ts';
 import type { Memberships } from './memberships.ts';
 import { Renewals } from './renewals.ts';
 import { revokedNews } from './view.ts';
+import { ifUnchanged, writeUntilAccepted } from './write-for-node.ts';
 import { revokedNode } from '../protocol/revoked.ts';
 import type { JoinReply, JoinRequest, Membership, NodeRole, RevokedWord } from '../protocol/shapes.ts';
 import type { PendingCertificates } from './pending-certificates.ts';
@@ -131,11 +132,10 @@ export class Enrolment {
    * Writes down what {@link renew} of any manager has signed; of a node that was removed meanwhile it is revoked with
    * that already. Leader only.
    */
-  async issued(certificate: string, write: Write): Promise<{ changed: boolean }> {
+  async issued(certificate: string): Promise<{ changed: boolean }> {
     const { group } = this.#options;
-    const change = await decideWrite(group, () => this.#recorded(new X509Certificate(certificate)));
-    if (change !== null) await group.write(write.request, change, write.first);
-    return { changed: change !== null };
+    const decide = (): Change | null => this.#recorded(new X509Certificate(certificate));
+    return { changed: await writeUntilAccepted(group, () => decideWrite(group, decide)) };
   }
 
   /** What is to be written of a node's certificate; null where the state has it, or it is none of this cluster's. */
@@ -151,8 +151,9 @@ export class Enrolment {
     // Signed just before a new root or another role took over: worth listing, but the node still has to come for the
     // one it shall have.
     const isCurrent = node.role === role && signedByOne(x509, this.#authority().roots.slice(0, 1));
+    // `node.certificate` records the role that the node has when the entry is applied.
     return isCurrent
-      ? { type: 'node.certificate', node: node.id, certificate: { serial, fingerprint, notAfter } }
+      ? ifUnchanged(node, [{ type: 'node.certificate', node: node.id, certificate: { serial, fingerprint, notAfter } }])
       : {
           type: 'certificate.issued',
           certificate: { serial, name, role, fingerprint, issuedAt: x509.validFromDate.getTime(), notAfter },
@@ -194,18 +195,19 @@ export class Enrolment {
   }
 
   /** The old certificates of a manager that is a worker now, once it has shown its new one. */
-  async forgetManagerCertificates(id: string, request: string): Promise<void> {
+  async forgetManagerCertificates(id: string): Promise<void> {
     const { group, clock } = this.#options;
-    const { tables } = group.state;
-    if (tables.nodes.get(id)?.role !== 'worker') return;
-    const old = tables
-      .certificatesOf(id)
-      .filter((one) => one.role === 'manager' && one.revokedAt === null && one.notAfter > clock.now());
-    if (old.length > 0)
-      await group.write(request, {
-        type: 'all',
-        changes: old.map(({ serial, notAfter }) => ({ type: 'certificate.revoke', serial, notAfter })),
-      });
+    await writeUntilAccepted(group, () => {
+      const { tables } = group.state;
+      const node = tables.nodes.get(id);
+      if (node?.role !== 'worker') return null;
+      const changes = tables
+        .certificatesOf(id)
+        .filter((one) => one.role === 'manager' && one.revokedAt === null && one.notAfter > clock.now())
+        .map(({ serial, notAfter }): Change => ({ type: 'certificate.revoke', serial, notAfter }));
+      // After a new promotion, the node may receive one of these certificates again.
+      return changes.length === 0 ? null : ifUnchanged(node, changes);
+    });
   }
 
   /** The CA's signature over `text`, base64 (identity/ca-signature.ts). */

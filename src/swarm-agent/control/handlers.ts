@@ -84,7 +84,7 @@ export function clusterHandlers({
     'ca.status': onLeader(() => rotation.status()),
     join: onLeader((params, context) => enrolment.join(params, writeOf(context))),
     'member.enter': onLeader(({ address }, { caller }) => enrolment.enter(address, caller)),
-    'member.issued': onLeader(({ certificate }, context) => enrolment.issued(certificate, writeOf(context))),
+    'member.issued': onLeader(({ certificate }) => enrolment.issued(certificate)),
     'member.spot': onLeader((params, context) => calls.spot(context.caller.name, params, writeOf(context))),
     'engine.report': onLeader(async (report, context) => {
       const { caller } = context;

@@ -1,6 +1,4 @@
 /** An agent in the manager's role: its Raft member, the cluster plane, workers' sessions, what the leader drives. */
-import { randomUUID } from 'node:crypto';
-
 import { BeltError, asBeltError, cmd } from '../../errors.ts';
 import { AuthorityRotation, type AuthorityRotationOptions } from './authority-rotation.ts';
 import { CertificateCalls } from './certificate-calls.ts';
@@ -342,7 +340,7 @@ export class Manager {
       takesChanges: told.takesChanges,
     });
     void this.enrolment
-      .forgetManagerCertificates(node.id, randomUUID())
+      .forgetManagerCertificates(node.id)
       .catch((error: unknown) =>
         this.#options.log(`failed to revoke old certificates of ${node.name}: ${asBeltError(error).message}`),
       );

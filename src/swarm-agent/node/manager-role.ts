@@ -1,6 +1,6 @@
 /** Starts the manager role and detects demotion. This module is loaded when the agent first becomes a manager. */
 import { pause } from '../../concurrency/clock.ts';
-import { asBeltError, isBeltError } from '../../errors.ts';
+import { asBeltError, BeltError, isBeltError } from '../../errors.ts';
 import { Manager } from '../control/manager.ts';
 import { isVoter, type RunningGroup } from '../member/running-group.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
@@ -34,8 +34,7 @@ export class ManagerRole {
   async start(listener: AgentListener | null): Promise<Manager> {
     const { identity, peers, attachment, ports } = this.#agent;
     const { clock, log, files, engine, lifetimeMs } = ports;
-    if (files.sealKey() === null)
-      files.saveSealKey((await peers.any(this.#agent.managers(), 'member.keys', {}, { timeoutMs: 5000 })).sealKey);
+    if (files.sealKey() === null) files.saveSealKey(await this.#fetchKey());
     const group = await this.#startGroup();
     await listener?.expectMany();
     // biome-ignore lint/style/noNonNullAssertion: the key was saved above
@@ -58,6 +57,18 @@ export class ManagerRole {
     this.#leaderSeen = this.#agent.ports.clock.monotonic();
     void this.#watchRole(manager);
     void this.#recallStaleManagers(manager);
+  }
+
+  async #fetchKey(): Promise<string> {
+    const agent = this.#agent;
+    try {
+      return (await agent.peers.any(agent.managers(), 'member.keys', {}, { timeoutMs: 5000 })).sealKey;
+    } catch (error) {
+      if (!isBeltError(error, 'forbidden') || error.retryable) throw error;
+      // Either that manager has not applied the promotion yet, or this node is demoted again and must renew.
+      agent.learn(await agent.peers.any(agent.managers(), 'member.membership', {}, { timeoutMs: 2000 }));
+      throw new BeltError('forbidden', error.message, { retryable: true });
+    }
   }
 
   #startGroup(): Promise<RunningGroup> {
