@@ -78,7 +78,9 @@ async function learnMachines(ws: Workspace, swarm: RecordClient): Promise<void> 
     if (replaced.length > 0)
       ws.tell(
         'machine_replaced',
-        `${compressNames(replaced)} was replaced. belt uses the new machine's shared host key.`,
+        replaced.length === 1
+          ? `${replaced[0]} was replaced. belt uses the new machine's shared host key.`
+          : `${compressNames(replaced)} were replaced. belt uses the new machines' shared host keys.`,
       );
   });
 }
@@ -119,11 +121,12 @@ export async function learnShared(ws: Workspace, swarm?: RecordClient): Promise<
 /**
  * Returns a function that shares this directory's changes since the last call, and installs the controller on new
  * managers. It requires the lease. It never fails an operation, because the next lease holder repeats its work.
+ * With `'machines'`, it only shares machine records and keys.
  */
-export function changeSharer(ws: Workspace, swarm: RecordClient | null): () => Promise<void> {
+export function changeSharer(ws: Workspace, swarm: RecordClient | null): (only?: 'machines') => Promise<void> {
   const before = { machines: ownEntries(ws, 'machines'), hosts: ownEntries(ws, 'hosts') };
   let managers = agentCache(ws.cluster().files).managers;
-  const publish = async (over: RecordClient): Promise<void> => {
+  const publish = async (over: RecordClient, only?: 'machines'): Promise<void> => {
     const client: RecordClient = { cluster: (call, params) => over.cluster(call, params, { timeoutMs: SHARE_MS }) };
     const machines = [...before.machines, ...before.hosts].map(({ machine }) => machine);
     for (const list of ['machines', 'hosts'] as const) {
@@ -132,6 +135,7 @@ export function changeSharer(ws: Workspace, swarm: RecordClient | null): () => P
       await updateSharedMachines(client, after, (shared, now) => published(shared, before[list], after, now), list);
       before[list] = after;
     }
+    if (only !== undefined) return;
     if (managers.length > 1) await recordDepartures(ws, client, managers, machines);
     managers = agentCache(ws.cluster().files).managers;
   };
@@ -139,15 +143,15 @@ export function changeSharer(ws: Workspace, swarm: RecordClient | null): () => P
     const { files } = ws.cluster();
     return ws.signal.aborted || !agentCache(files).managers.some(({ name }) => ws.cluster().state.machines[name]);
   };
-  const share = async (): Promise<void> => {
+  const share = async (only?: 'machines'): Promise<void> => {
     if (isOver()) return;
-    const reconnectAndPublish = (): Promise<void> => withSwarm(ws, ws.cluster(), publish);
+    const reconnectAndPublish = (): Promise<void> => withSwarm(ws, ws.cluster(), (own) => publish(own, only));
     // The operation may have replaced the managers that `swarm` is connected to.
-    await (swarm === null ? reconnectAndPublish() : publish(swarm).catch(reconnectAndPublish));
-    if (ws.cluster().state.hasController === true) await equipManagers(ws);
+    await (swarm === null ? reconnectAndPublish() : publish(swarm, only).catch(reconnectAndPublish));
+    if (only === undefined && ws.cluster().state.hasController === true) await equipManagers(ws);
   };
-  return () =>
-    share().catch((error: unknown) => {
+  return (only) =>
+    share(only).catch((error: unknown) => {
       if (!isBeltError(error) && !ws.signal.aborted) throw error;
     });
 }

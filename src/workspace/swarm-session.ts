@@ -155,6 +155,7 @@ export async function withSwarmAccess<T>(
           signal: ctx.signal,
           limit,
           prepared: ctx.choice.prepared ?? new Map(),
+          beforeJoin: () => shareControllerKeys(ctx, open),
         },
         open,
       );
@@ -163,6 +164,13 @@ export async function withSwarmAccess<T>(
       way?.bastion.close();
     }
   });
+}
+
+/** The controller's pinned keys are lost with its machine, and its successor does not bootstrap a joined node again. */
+async function shareControllerKeys(ctx: Workspace, { store }: OpenCluster): Promise<void> {
+  if (!ctx.ports.env['BELT_CONTROLLER']) return;
+  await store.flush();
+  await ctx.choice.share?.('machines');
 }
 
 /** How the cluster's machines are reached by SSH, and where keys that are met for the first time go. */

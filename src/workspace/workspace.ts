@@ -116,7 +116,7 @@ export interface Choice {
   /** Passes connections to managers between the steps of a command. */
   readonly idle?: AgentClientOptions['idle'];
   /** Shares the changes so far with other operators. Set while the lease is held. */
-  readonly share?: (() => Promise<void>) | undefined;
+  readonly share?: ((only?: 'machines') => Promise<void>) | undefined;
   /** The words after `belt` as they were typed, for messages that put one right; none in a program. */
   readonly typed?: readonly string[] | undefined;
 }

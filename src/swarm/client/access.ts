@@ -22,4 +22,6 @@ export interface SwarmAccess {
   readonly limit: number;
   /** The IDs of the machines that this command bootstrapped in advance, and whether they got the mesh. */
   readonly prepared?: Map<string, boolean> | undefined;
+  /** Runs after machines are bootstrapped, and before they join. */
+  readonly beforeJoin?: (() => Promise<void>) | undefined;
 }

@@ -89,6 +89,7 @@ export async function joinReady(
     ask(access, machine, { ...request, token, listed: listed.get(machine.name) ?? null, managersFor }, check),
   );
   rounds.give(failed);
+  await access.beforeJoin?.();
   await rounds.join(machines);
   await joinAgain(access, rounds, machines, listed, report);
   return request.machines.map(({ name }) => rounds.outcomeOf(name));
