@@ -16,6 +16,9 @@ export const LIMITS = {
 } as const;
 export type Limit = keyof typeof LIMITS;
 
+/** The largest value of `--lines` in the commands that print logs. */
+export const LOG_LINES_MAX = 100_000;
+
 /** The phrase that names a limit in an error message. */
 export function exceeds(limit: Limit): string {
   const { max, unit } = LIMITS[limit];

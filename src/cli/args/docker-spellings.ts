@@ -1,4 +1,5 @@
 /** Docker's names for belt commands and flags. Pure. */
+import { LOG_LINES_MAX } from '../../input/limits.ts';
 import type { CommandEntry, OptionSpecs } from './command.ts';
 
 /** Aliases that run like their command. The main help does not list them. */
@@ -22,8 +23,6 @@ export const nodeCommands = (entries: readonly CommandEntry[]): CommandEntry[] =
     .filter(([path]) => /^node (?!list|remove)/.test(path))
     .flatMap(([path, target]) => entries.filter((entry) => entry.path === target).map((entry) => ({ ...entry, path })));
 
-/** The largest value of `--lines`. */
-const ALL_LINES = '100000';
 /** Flags of `docker stack deploy` that request what belt always does. */
 const IMPLIED_BY_DEPLOY = /^--(with-registry-auth|prune|detach=false)$/;
 
@@ -35,7 +34,7 @@ export function translateDockerFlags(path: string, options: OptionSpecs, args: r
     if (path.endsWith('deploy') && IMPLIED_BY_DEPLOY.test(word)) return [];
     const assignment = word === 'all' ? `${args[at - 1]}=all` : word;
     const isAllLines = aliases.includes('tail') && /^(--tail|--lines|-n)=all$/.test(assignment);
-    return isAllLines ? word.replace(/all$/, ALL_LINES) : word;
+    return isAllLines ? word.replace(/all$/, String(LOG_LINES_MAX)) : word;
   });
 }
 

@@ -1,4 +1,5 @@
 /** `belt service ls`, `ps`, `logs` and `exec`. */
+import { LOG_LINES_MAX } from '../../input/limits.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { execInService } from '../../operations/services/exec-service.ts';
@@ -102,7 +103,7 @@ export const logs = defineCommand({
     const request = {
       target,
       follow,
-      lines: integerFlag(lines, 'lines', 100_000, 100, follow ? 0 : 1),
+      lines: integerFlag(lines, 'lines', LOG_LINES_MAX, 100, follow ? 0 : 1),
       sinceMs: since === undefined ? null : parseDuration(since, 'since'),
     };
     const collected: LogLine[] = [];

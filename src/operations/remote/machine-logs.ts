@@ -1,6 +1,7 @@
 /** Reads machine logs. Requests are validated before any machine is contacted. */
 import { existsSync } from 'node:fs';
 
+import { LOG_LINES_MAX } from '../../input/limits.ts';
 import { becomesRoot } from '../../bootstrap/login.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd } from '../../errors.ts';
@@ -14,7 +15,6 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OnOutput } from './run-on-machines.ts';
 import { logCommand } from './log-command.ts';
 
-const LINES_MAX = 100_000;
 const AGENT_LINES_MAX = 10_000;
 const AGENT_CONCURRENCY = 50;
 
@@ -34,7 +34,7 @@ export function logCommandBuilder(
   names: readonly string[],
   { unit, lines, follow, since }: LogRequest,
 ): (machine: MachineRecord) => string {
-  integerFlag(lines, 'lines', LINES_MAX, 50, follow ? 0 : 1);
+  integerFlag(lines, 'lines', LOG_LINES_MAX, 50, follow ? 0 : 1);
   if (!/^[A-Za-z0-9][A-Za-z0-9@:._-]{0,100}$/.test(unit))
     throw new BeltError('usage', `Invalid unit '${unit}'`, {
       hint: 'Use agent, engine or a systemd unit such as ssh.',
