@@ -8,8 +8,8 @@ import type { ManagerAddress } from '../protocol/shapes.ts';
 import type { CallClient } from '../rpc/client.ts';
 
 export const STANDBY = {
-  /** Smaller clusters reconnect within a few seconds anyway. */
-  nodesMin: 500,
+  /** Smaller clusters reconnect within a few seconds anyway. Workers learn the size at each power of two. */
+  nodesMin: 512,
   /** The mean pause between two dials, per node of the cluster: all workers together make 100 handshakes a second. */
   pausePerNodeMs: 10,
   /** No connection is opened while the cluster grows by more than this factor in one pause. Joins come first. */
