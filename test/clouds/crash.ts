@@ -3,6 +3,7 @@
  * end exactly the machines that were asked for exist. A moment is a call of the cloud's API: as it arrives, or a little
  * later, the process is gone; the call itself is carried out, as a cloud would do.
  */
+import { FULL_PAGE } from '../fakes/azure/pages.ts';
 import { startAzure } from '../fakes/azure/service.ts';
 import type { Resource } from '../fakes/azure/state.ts';
 import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
@@ -59,7 +60,7 @@ export interface Cloud {
 
 const BOOT_MS = 1_000;
 
-export const CLOUDS: Readonly<Record<string, (scale: number) => Promise<Cloud>>> = {
+export const CLOUDS: Readonly<Record<string, (scale: number, machines: number) => Promise<Cloud>>> = {
   async digitalocean(scale) {
     const limits = { perMinute: 250 * scale, perHour: 5_000 * scale };
     // Full pages: these runs have up to 5,000 droplets.
@@ -95,8 +96,10 @@ export const CLOUDS: Readonly<Record<string, (scale: number) => Promise<Cloud>>>
       violations: [],
     };
   },
-  async azure(scale) {
+  async azure(scale, count) {
     const fake = await startAzure({ bootMs: BOOT_MS, limitScale: scale });
+    // With the default of ten items a page, thousands of machines would only measure the fake's paging.
+    if (count >= 1000) fake.settings.pageSize = FULL_PAGE;
     const line = azureLine(fake, `  limit_scale: ${scale}\n`);
     const machines = (): Resource[] => fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
     const isNamed = (machine: Resource): boolean =>
@@ -117,7 +120,7 @@ export const CLOUDS: Readonly<Record<string, (scale: number) => Promise<Cloud>>>
 
 /** Runs the plan on the fake `cloud` and tells what is there afterwards. */
 export async function crash(cloud: string, plan: CrashPlan): Promise<CrashResult> {
-  const stage = await (CLOUDS[cloud] as (scale: number) => Promise<Cloud>)(plan.scale);
+  const stage = await CLOUDS[cloud](plan.scale, plan.machines);
   const random = new Random(plan.seed, cloud);
   const words = ['create', stage.size, `node[1:${plan.machines}]`, '--timeout', '20m'];
   try {

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 
-import { CLOUDS, type Cloud } from './crash.ts';
+import { CLOUDS } from './crash.ts';
 
 /** One line of progress, with what the cloud had when it came. */
 export interface ProgressLine {
@@ -36,7 +36,7 @@ const LINE = /^(Creating machines on \w+|Waiting for machines to start): (\d+)\/
 
 /** Runs `belt create` of so many machines on the fake `cloud`, whose limits are `scale` times the real ones. */
 export async function watchCreate(cloud: string, machines: number, scale: number): Promise<WatchedCreate> {
-  const stage = await (CLOUDS[cloud] as (scale: number) => Promise<Cloud>)(scale);
+  const stage = await CLOUDS[cloud](scale, machines);
   const lines: ProgressLine[] = [];
   let peakMb = 0;
   try {

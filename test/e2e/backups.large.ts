@@ -73,11 +73,10 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
 
   test('managers write scheduled backups to an object store and their disks', async () => {
     await swarm.create();
-    moto = await startMoto('0.0.0.0');
     const gateway = (await swarm.on('mg0', "ip route | sed -n 's/^default via \\([^ ]*\\).*/\\1/p'")).trim();
-    const endpoint = `http://${gateway}:${new URL(moto.url).port}`;
+    moto = await startMoto(gateway);
     expect((await fetch(`${moto.url}/backups`, { method: 'PUT' })).ok).toBe(true);
-    const command = `swarm backup --every 1h --keep 3 --to s3://backups/prod --to node:${mg} --endpoint ${endpoint} --store-key`;
+    const command = `swarm backup --every 1h --keep 3 --to s3://backups/prod --to node:${mg} --endpoint ${moto.url} --store-key`;
     const set = await swarm.timed('a schedule with its first backup', () => swarm.tried(command, 'AKIAFAKE\nx\n'));
     console.log(set.stdout, set.stderr);
     expect(set.code).toBe(0);

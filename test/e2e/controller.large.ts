@@ -112,7 +112,7 @@ groups:
       expect(listed).toContainEqual(expect.objectContaining({ name, id: await idOf(name), status: 'active' }));
       const { stdout, stderr } = await session.tried(`ssh ${name} hostname`);
       expect(stdout.trim()).toBe(name);
-      expect(stderr).not.toMatch(/Pinned/);
+      expect(stderr).not.toMatch(/pinned/i);
     }
   });
 

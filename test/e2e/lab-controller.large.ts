@@ -57,7 +57,7 @@ test.skipIf(skipReason !== null).for(CLOUDS)(
           const [[now], { workers }] = [await json('ls far1'), await json('swarm status')];
           return now.id !== id && workers.ready === 2 && workers.total === 2;
         }).finally(() => stage.tryBelt('exec mg0 -- sudo journalctl -u belt-controller -n 40 -o cat'));
-        expect((await stage.tryBelt('ssh far1 true')).stderr).not.toMatch(/Pinned/);
+        expect((await stage.tryBelt('ssh far1 true')).stderr).not.toMatch(/pinned/i);
 
         await stage.belt('keep --uninstall');
         expect(await reaches('mg0', 'far1')).toEqual(['silent']);

@@ -75,7 +75,7 @@ describe.skipIf(skipReason !== null)('outbound routes from a private network', (
   test('jumbo frames pass internally, and external packets are limited to 1,500 bytes', async () => {
     const large = { protocol: 'udp', size: 9001 - 28 } as const;
     expect(await probeFrom('front', { address: '172.31.0.5', ...large })).toBe('refused');
-    expect(await probeFrom('front', { address: OUTSIDER, ...large })).toBe('silent');
+    expect(await probeFrom('front', { address: OUTSIDER, ...large })).toBe('too large');
     expect(await probeFrom('front', { address: OUTSIDER, protocol: 'udp', size: 1500 - 28 })).toBe('refused');
   });
 

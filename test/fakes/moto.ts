@@ -29,7 +29,7 @@ const REGION = 'eu-west-1';
 /** `host`: where it listens; machines of containers reach it at their gateway, and not on loopback. */
 export async function startMoto(host = '127.0.0.1'): Promise<Moto> {
   const port = await freePort();
-  const url = `http://127.0.0.1:${port}`;
+  const url = `http://${host}:${port}`;
   const env = {
     ...process.env,
     MOTO_EC2_ENABLE_INSTANCE_TYPE_VALIDATION: 'true',

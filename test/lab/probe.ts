@@ -18,7 +18,7 @@ export interface Target {
 }
 
 /** `open` means accepted. Accepted UDP is indistinguishable from a drop, so probe UDP ports without a listener. */
-export type ProbeResult = 'open' | 'refused' | 'silent' | 'no route';
+export type ProbeResult = 'open' | 'refused' | 'silent' | 'too large' | 'no route';
 
 /** Probe timeout in ms. A reply within the lab takes less than 1 ms. */
 const TIMEOUT_MS = 900;
@@ -30,6 +30,7 @@ export async function probe(from: Namespace, targets: readonly Target[]): Promis
 }
 
 function verdict(error: NodeJS.ErrnoException): ProbeResult {
+  if (error.code === 'EMSGSIZE') return 'too large';
   return error.code === 'ECONNREFUSED' ? 'refused' : 'no route';
 }
 

@@ -144,7 +144,7 @@ async function portsByLabel(session: LabSession): Promise<void> {
     );
     const targets = addresses.map((address) => ({ address, protocol: 'tcp', port: 8080 }) as const);
     const reached = await probe(namespacePath('internet'), targets);
-    return WORKERS.filter((_, at) => reached[at] === 'refused').join();
+    return WORKERS.filter((_, at) => reached[at] === 'open').join();
   };
   await session.belt('cluster update open=8080 open_on=tier=web');
   const seen: string[] = [];

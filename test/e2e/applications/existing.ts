@@ -1,7 +1,7 @@
 /** belt takes over a stack from `docker stack deploy`. */
 import { afterAll, expect, test } from 'vitest';
 
-import { eventually } from '../production/cluster.ts';
+import { eventually, MANAGERS } from '../production/cluster.ts';
 import { buildSmall, exits, IMAGE, must, QUICK, SERVER, taskIds } from './kit.ts';
 
 const DEPLOY = 'deploy -c old/stack.yml old --healthy-for 0';
@@ -47,11 +47,11 @@ export function existing(cluster) {
       page: 'page',
     };
     for (const [name, content] of Object.entries(files)) cluster.write(`old/${name}`, content);
-    await must(cluster, `docker save ${IMAGE} | docker exec -i ${cluster.container('mg0')} docker load`);
+    for (const name of MANAGERS)
+      await must(cluster, `docker save ${IMAGE} | docker exec -i ${cluster.container(name)} docker load`);
     await cluster.docker('mg0', 'stack deploy --resolve-image never -c old/stack.yml old');
-    await eventually(
-      'the stack runs',
-      async () => (await cluster.inside('mg0', 'docker stack services old')).match(/1\/1/g)?.length === 3,
+    await eventually('the stack runs', async () =>
+      /old_db .*1\/1.*\n.*1\/1 completed.*\n.*3\/3/.test(await cluster.inside('mg0', 'docker stack services old')),
     );
     tasks = await allTasks();
     const output = await exits(cluster, 5, DEPLOY);
@@ -81,7 +81,7 @@ export function existing(cluster) {
     const volumes = { data: { driver_opts: { type: 'tmpfs', device: 'tmpfs' } } };
     cluster.write('old/stack.yml', { ...file({}, { default: { internal: true } }), volumes });
     expect(await exits(cluster, 5, DEPLOY)).toMatch(
-      /old_default differs .* internal.*old_data on mg0 differs .* driver_opts/s,
+      /old_default differs .* internal.*old_data on mg\d differs .* driver_opts/s,
     );
     cluster.write('old/blog.yml', { services: { blog: SERVER } });
     expect(await exits(cluster, 5, 'deploy -c old/blog.yml')).toContain('removes every service of stack old');
