@@ -75,7 +75,9 @@ systemd() { [ -z "$R" ] && [ -d /run/systemd/system ]; }
 pipe=$R/var/lib/belt/enrol
 listen() {
   folder "$R/var/lib/belt"
-  [ -p "$pipe" ] || { gone "$pipe"; mkfifo "$pipe"; }
+  # An interrupted bootstrap may still be reading the old pipe, and would take the agent's line.
+  gone "$pipe"
+  mkfifo "$pipe"
   exec 3<>"$pipe"
 }
 # relay SECONDS: the agent's next word goes to the operator.

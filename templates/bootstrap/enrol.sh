@@ -5,6 +5,10 @@ if [ -n {{fresh}} ]; then
   gone "$R/var/lib/belt/pki/agent.key"
   gone "$R/var/lib/belt/pki/machine.crt"
 fi
+# An agent from an interrupted bootstrap would repeat its own request on the new pipe.
+if [ -p "$pipe" ]; then
+  if systemd; then systemctl stop belt-agent; else stop_agent; fi
+fi
 listen
 restart_agent
 relay 60

@@ -1,0 +1,19 @@
+/** The pipe on which a starting agent reports to bootstrap, in a real `sh`. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { expect, onTestFinished, test } from 'vitest';
+
+import { renderShell } from '../../../src/files/template.ts';
+
+test("the reader of an interrupted bootstrap does not take the agent's line", () => {
+  const root = mkdtempSync(`${tmpdir()}/belt-pipe-`);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const script = `R=${root}; say() { echo "$*"; }
+    ${renderShell('bootstrap/act.sh')}
+    listen; exec 4<&3
+    listen; echo ready >"$pipe"
+    echo nothing >&4; read -r taken <&4; echo "old reader: $taken"
+    relay 60`;
+  expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' }).stdout).toBe('old reader: nothing\nsaid ready\n');
+});
