@@ -195,6 +195,8 @@ async function main(): Promise<void> {
     return;
   }
   await new Host(home, sshPort, isPortable).run();
+  // An error in one SSH connection must not disconnect every machine. Standard error is host.log.
+  process.on('uncaughtException', (error) => process.stderr.write(`${error.stack}\n`));
   process.stdout.write('ready\n');
 }
 

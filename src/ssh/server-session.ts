@@ -19,6 +19,9 @@ export interface SessionSettings {
   readonly env: Readonly<Record<string, string>>;
 }
 
+/** The signals of RFC 4254, 6.10. ssh2 throws for any other. */
+const SSH_SIGNALS = /^SIG(ABRT|ALRM|FPE|HUP|ILL|INT|KILL|PIPE|QUIT|SEGV|TERM|USR1|USR2)$/;
+
 type Terminal = Pick<PseudoTtyInfo, 'cols' | 'rows'> & { readonly term: string };
 type Running = { readonly child: ChildProcessWithoutNullStreams; readonly onTerminal: boolean };
 
@@ -67,6 +70,8 @@ function run(
   };
   sessions.add(end);
   channel.on('error', () => {});
+  // ssh2 ends this stream when the client leaves, possibly before the command's last write.
+  channel.stderr.on('error', () => {});
   channel.on('close', () => {
     if (sessions.delete(end)) end();
   });
@@ -94,7 +99,8 @@ function connect(
   child.on('close', (code, signal) => {
     if (!isOver()) return;
     if (signal === null) channel.exit(code ?? 255);
-    else channel.exit(signal.replace(/^SIG/, ''));
+    else if (SSH_SIGNALS.test(signal)) channel.exit(signal.replace(/^SIG/, ''));
+    else channel.exit(128 + system.signals[signal]);
     channel.end();
   });
 }

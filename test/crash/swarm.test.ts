@@ -3,6 +3,7 @@
  * exactly what was asked, nothing doubled, nothing orphaned. BELT_CRASH_SWARM_SEEDS (4) is how many moments are tried
  * over the four lines; `npm run test:crash` tries a hundred.
  */
+import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { CrashSite, deaths, type Death } from './crash.ts';
@@ -30,6 +31,7 @@ describe('kill -9', () => {
   const remove = (): Promise<{ code: number | null }> => site.belt(['cluster', 'rm', 'default', '--yes', '--force']);
   afterAll(async () => {
     await remove();
+    process.stderr.write(readFileSync(`${site.folder}/m/host.log`));
     site.remove();
   });
 

@@ -78,6 +78,11 @@ describe('our server', () => {
     expect(stdout.split('\n')).toEqual([folder, folder, 'BELT_MACHINE HOME PATH SHELL ']);
   });
 
+  test('reports a signal that SSH has no name for as an exit code', async () => {
+    await using connection = await connect((await place()).server);
+    expect(await connection.exec('kill -VTALRM $$')).toMatchObject({ code: 128 + 26, signal: null });
+  });
+
   test('the host key stays over a restart, in a file only we can read', async () => {
     const { folder, server } = await place();
     await using connection = await connect(server);
