@@ -3,11 +3,13 @@
  * manager and worker must exist once, with its labels, and no partial backup may be accepted. BELT_CRASH_RECOVERY sets
  * the number of crash points per command (default 1; ten in `npm run test:crash`).
  */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { CrashSite, deaths } from './crash.ts';
+import { createDriver } from '../../drivers/local/driver.ts';
+import { until } from '../until.ts';
 import { readState } from '../../src/state/store.ts';
 
 const COUNT = Number(process.env['BELT_CRASH_RECOVERY'] ?? 1);
@@ -93,5 +95,32 @@ describe('kill -9', () => {
     expect(await ids()).toEqual(created);
     const nodes = JSON.parse(await site.done('swarm nodes --json'));
     expect(nodes.filter(({ role }) => role === 'manager').map(({ name }) => name)).toEqual(['mg0', 'mg1', 'mg2']);
+  });
+
+  test('a restore is refused if an old manager returns while machines are created', limits, async () => {
+    const file = (name) => path.join(site.folder, name);
+    await site.done('swarm backup');
+    await site.done('swarm label node1 after=backup');
+    const { id } = readState(file('.belt/default/state.json')).machines['mg2'];
+    const driver = createDriver({ home: file('m'), ssh_port: 2222 });
+    const power = (action) => driver.power([id], action, AbortSignal.timeout(60_000));
+    await site.done('rm --yes --force mg[0:1]');
+    await power('stop');
+    mkdirSync(file('.belt/hooks'));
+    const hook = `#!/bin/sh\ntouch ${file('creating')}\nwhile [ -e ${file('creating')} ]; do sleep 0.1; done\n`;
+    writeFileSync(file('.belt/hooks/pre-create'), hook, { mode: 0o700 });
+    await site.quick('cluster config --trust --yes');
+
+    const restoring = site.belt('swarm restore latest --create --yes'.split(' '));
+    await until('the restore creates machines', 120_000, () => existsSync(file('creating')));
+    await power('start');
+    await until('mg2 answers', 120_000, async () => /1 of 3/.test((await site.quick('swarm status')).stderr));
+    rmSync(file('.belt/hooks'), { recursive: true });
+    rmSync(file('creating'));
+    expect(await restoring).toMatchObject({ code: 5, stderr: expect.stringContaining('mg2 is still a manager') });
+
+    await site.done('swarm rebuild --create --yes');
+    const nodes = JSON.parse(await site.done('swarm nodes --json'));
+    expect(nodes.find(({ name }) => name === 'node1').labels).toMatchObject({ after: 'backup' });
   });
 });

@@ -5,15 +5,16 @@ import type { Step } from '../../planning/steps/step.ts';
 import { restoreSteps } from '../../planning/recovery/steps.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { formerManagers, inheritAddresses, orderManagers } from '../../planning/recovery/recreate-plan.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 import { needSameRestore } from '../../swarm/recovery/restore.ts';
-import { planRestore, type RestorePlan } from '../../planning/recovery/restore-plan.ts';
+import { planRestore, refuseReturnedManagers, type RestorePlan } from '../../planning/recovery/restore-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { planRecreation, namesIn, type Recreation, type RecreateOptions } from './recreate-machines.ts';
 import { monotonicMs } from '../../concurrency/clock.ts';
-import { isStillValid, type Probe, probeMachines } from './probe-machines.ts';
+import { ANSWER_MS, isStillValid, type Probe, probeMachines } from './probe-machines.ts';
 import { BeltError } from '../../errors.ts';
 import { quorumOf } from '../../planning/topology/quorum.ts';
 
@@ -72,6 +73,17 @@ export async function prepareRestore(
     const steps = restoreSteps(plan, { known, services: docker !== null, recreated: namesIn(recreation), bare });
     return { ...plan, steps, backup, recreation, bare };
   });
+}
+
+/** Creating machines takes minutes. Throws `refused` if one of the backup's managers has returned meanwhile. */
+export async function requireManagersStillLost(
+  swarm: Swarm,
+  { backup, recreation, epoch }: PlannedRestore,
+): Promise<void> {
+  if (recreation === null || namesIn(recreation).length === 0) return;
+  const surviving = new Set([...recreation.existing.map(({ name }) => name), ...recreation.skipped]);
+  const names = formerManagers(backup.agents.nodes).flatMap(({ name }) => (surviving.has(name) ? name : []));
+  refuseReturnedManagers(await swarm.healths(names, ANSWER_MS), epoch);
 }
 
 /** In a mesh, an address belongs to a name and not to a machine. */

@@ -10,7 +10,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 /** How long a machine may take to answer, and how long a probe stays valid, ms. */
-const ANSWER_MS = 2_000;
+export const ANSWER_MS = 2_000;
 const VALID_MS = 5_000;
 
 type Machines = Readonly<Record<string, Machine>>;

@@ -21,7 +21,7 @@ import type { Preview } from '../preview.ts';
 import { excludedLines } from './backup-contents.ts';
 import { type OpenBackup, type OpenOptions, readBackup } from './backup-files.ts';
 import { clusterFromBackup } from './cluster-from-backup.ts';
-import { type PlannedRestore, prepareRestore, type RestoreTarget } from './plan-restore.ts';
+import { type PlannedRestore, prepareRestore, requireManagersStillLost, type RestoreTarget } from './plan-restore.ts';
 import { namesIn, openRecoveryPaths, startRecovery, describeRecreation } from './recreate-machines.ts';
 import { type VolumeOutcome, VolumeRestore, volumeFailure } from './restore-volumes.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
@@ -233,6 +233,7 @@ function execute(
         },
         ...jobActions,
         restore: async (step, reportFailure) => {
+          await requireManagersStillLost(access.swarm, plan);
           if (backup.docker !== null) {
             early.sendLayers(plan.target.name, extensions?.layers ?? layersOf(backup.images));
             if (extensions?.defersData !== true)

@@ -61,6 +61,17 @@ export function planRestore(input: RestoreInput): RestorePlan {
   };
 }
 
+/** Throws `refused` if a manager of the lost swarm has returned since a restore to `epoch` was planned. */
+export function refuseReturnedManagers(answers: readonly Answer[], epoch: number): void {
+  const returned = answers.flatMap(({ machine, health }) => (health?.raft && health.raft.epoch < epoch ? machine : []));
+  if (returned.length > 0) throw new BeltError('refused', describeSurvivors(returned), { hint: cmd`belt swarm nodes` });
+}
+
+function describeSurvivors(names: readonly string[]): string {
+  const manage = names.length === 1 ? 'is still a manager' : 'are still managers';
+  return `${compressNames(names)} ${manage} with newer state than a backup. Use belt swarm rebuild instead.`;
+}
+
 type HealthByMachine = ReadonlyMap<string, NonNullable<Answer['health']>>;
 
 /** Returns the reasons why the backup cannot be restored on these machines. */
@@ -76,10 +87,7 @@ function problemsOf({ backup, clusterId, managers }: RestoreInput, answered: Hea
     problems.push(
       `The backup belongs to cluster ${backup.clusterName} (${backup.clusterId}), not to this cluster (${clusterId})`,
     );
-  if (alive.length > 0) {
-    const manage = alive.length === 1 ? 'is still a manager' : 'are still managers';
-    problems.push(`${compressNames(alive)} ${manage} with newer state than a backup. Use belt swarm rebuild instead.`);
-  }
+  if (alive.length > 0) problems.push(describeSurvivors(alive));
   for (const { name } of managers)
     if (answered.get(name)?.role === 'worker')
       problems.push(`${name} is a worker. Choose a machine that is not a node, or run belt swarm leave ${name} first.`);
