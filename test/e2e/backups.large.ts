@@ -38,7 +38,8 @@ mkdir $d/swarm && tar -xzf /root/folder.tgz -C $d/swarm
 ip netns add probe
 nsenter --net=/run/netns/probe sh -c "ip link set lo up && ip address add $ADDRESS/32 dev lo && ip route add default dev lo"
 nsenter --net=/run/netns/probe dockerd --data-root $d --exec-root $d/x --pidfile $d/pid --host unix://$d/sock --bridge none --iptables=false --ip6tables=false >$d/log 2>&1 &
-d() { timeout 20 docker --host unix://$d/sock "$@"; }
+# The election after --force-new-cluster alone takes up to 20 s.
+d() { timeout 90 docker --host unix://$d/sock "$@"; }
 until d info >/dev/null 2>&1; do sleep 0.1; kill -0 $! || { tail $d/log >&2; exit 1; }; done
 d swarm init --force-new-cluster --advertise-addr $ADDRESS --listen-addr $ADDRESS >/dev/null || { tail $d/log >&2; exit 1; }
 d service inspect web --format '{{index .Spec.Labels "n"}}'

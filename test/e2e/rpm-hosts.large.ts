@@ -28,6 +28,7 @@ own() { # own NAME FOLDER: a package with the files of the folder
   (cd $2 && find . -type f -o -type l | sed 's/^\\.//; s/.*/"&"/') >files
   cat >spec <<END
 %define debug_package %{nil}
+%define _binary_payload w1.zstdio
 %define __os_install_post %{nil}
 Name: $1
 Version: 20.10.24
