@@ -211,10 +211,12 @@ const results = await Promise.all([
   }),
   build({
     ...common,
-    entryPoints: Object.fromEntries(APART.map((name) => [fileOf(name), name])),
+    entryPoints: Object.fromEntries(APART.filter((name) => name !== 'ssh2').map((name) => [fileOf(name), name])),
     outdir: at('dist/lib'),
     plugins: [packagesApart, noImageBuilds],
   }),
+  // ssh2's server recognizes a session by the name of its class.
+  build({ ...common, entryPoints: { ssh2: 'ssh2' }, outdir: at('dist/lib'), keepNames: true }),
   build({
     ...common,
     stdin: { contents: "export * from './sdk.ts'; export * from './elb-sdk.ts';", resolveDir: at('drivers/ec2') },
