@@ -121,6 +121,15 @@ export function mayDemote(target: EngineNode, docker: readonly EngineNode[]): bo
   return others.length > 0 && reachable >= Math.floor(others.length / 2) + 1;
 }
 
+/**
+ * An engine that is killed during its demotion can rejoin Docker's Raft with its old certificate, and then stop its
+ * manager. Docker considers that demotion complete, so only another promotion and demotion removes the member.
+ */
+function isLeftoverMember(node: EngineNode, docker: readonly EngineNode[]): boolean {
+  const isRunningWorker = node.role === 'worker' && node.state === 'ready';
+  return isRunningWorker && node.reachability === 'unreachable' && mayDemote(node, docker);
+}
+
 interface Draft {
   readonly actions: EngineAction[];
   /** At most one of these is carried out at a time: promotions first, the leader's demotion last. */
@@ -199,6 +208,10 @@ function decideNode(node: BeltNode, engine: EngineNode, view: View, draft: Draft
     ...(availability === 'belt' ? { availability: node.availability } : {}),
   };
   if (Object.keys(change).length > 0) draft.actions.push({ do: 'engine', node: node.id, dockerId: engine.id, change });
+  if (node.role === 'worker' && isLeftoverMember(engine, view.docker))
+    draft.warnings.push(
+      `Docker still counts worker ${node.name} as an unreachable manager. Run: belt swarm promote ${node.name} && belt swarm demote ${node.name}`,
+    );
   const role = decideRole(node, engine, known, view, draft);
   if (labels === 'docker' || availability === 'docker' || role !== undefined) {
     draft.actions.push({
@@ -311,7 +324,7 @@ export function decide(view: View): Decision {
         `${engine.hostname} (${engine.id}) is in the swarm but is not managed by belt${engine.state === 'ready' ? '. To add it, see belt swarm adopt --help' : `, and its state is ${engine.state}`}`,
       );
   }
-  const moving = view.docker.find(inTransition);
+  const moving = view.docker.find((node) => inTransition(node) && !isLeftoverMember(node, view.docker));
   if (moving === undefined) {
     const [first] = draft.roles.sort((a, b) => a.order - b.order);
     if (first !== undefined) draft.actions.push(first.action);

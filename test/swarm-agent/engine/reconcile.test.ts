@@ -76,9 +76,21 @@ const threeAgreed = Object.fromEntries(
 );
 
 const ghost = engine('g', { hostname: '', state: 'unknown', labels: {} });
+const withLeftoverMember = (role) =>
+  view([...threeBelts, belt('n', { role })], [...threeManagers, engine('n', { reachability: 'unreachable' })], {
+    ...threeAgreed,
+    'b-n': agreed('n'),
+  });
 
 const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
   ['a node that is only just joining is no news', view([], [ghost]), [], []],
+  ["reports a worker that remains in Docker's Raft", withLeftoverMember('worker'), [], [/promote n && .* demote n/]],
+  [
+    "promotes a worker that remains in Docker's Raft",
+    withLeftoverMember('manager'),
+    [{ do: 'engine', node: 'b-n', dockerId: 'd-n', change: { role: 'manager' } }],
+    [],
+  ],
   ['one that never came goes', view([], [ghost], {}, ['d-g']), [{ do: 'drop', dockerId: 'd-g' }], []],
   [
     'what an engine was before it joined anew waits until Docker sees it gone',
