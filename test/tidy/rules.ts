@@ -204,7 +204,13 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   // What reads a typed line knows neither operations nor a screen.
   [
     'src/cli/args/',
-    ['src/errors.ts', 'src/input/closest.ts', 'src/workspace/hints/command-line.ts', 'drivers/registry.ts'],
+    [
+      'src/errors.ts',
+      'src/input/closest.ts',
+      'src/input/limits.ts',
+      'src/workspace/hints/command-line.ts',
+      'drivers/registry.ts',
+    ],
   ],
   [
     'src/workspace/',
