@@ -154,6 +154,21 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
     beforeAll(() => belt('swarm join mg0 node1'), 2 * MINUTES);
     afterAll(() => belt('swarm leave --yes node1'), 2 * MINUTES);
 
+    /** The restarted engine may rejoin Docker's Raft with its old certificate. Runs the repair that belt then prints. */
+    async function repairLeftoverMember() {
+      const subject = `openssl x509 -noout -subject -in ${SWARM_FOLDER}/certificates/swarm-node.crt`;
+      await until('node1 has a worker certificate', 2 * MINUTES, async () =>
+        (await session.on('node1', subject)).includes('swarm-worker'),
+      );
+      const commands = await until('node1 is out of Raft, or belt prints the repair', 2 * MINUTES, async () => {
+        if ((await session.dockerNodes('mg0')).some((row) => /^node1 Ready Active\s*$/.test(row))) return [];
+        const { stderr } = await session.tried('swarm status');
+        return /unreachable manager\. Run: belt (.+) && belt (.+)/.exec(stderr)?.slice(1);
+      });
+      console.log(`Repair: ${commands.join(', ') || 'not needed'}`);
+      for (const command of commands) await belt(command);
+    }
+
     test.each([
       ['dockerd of the node', 'its engine manages', DOCKERD, MOMENT.manages, MOMENT.worksOnly],
       ['the agent of the node', 'it manages', AGENT, MOMENT.agentManages, MOMENT.worksOnly],
@@ -161,6 +176,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       await killedDuring('swarm promote node1', 'node1', victim, up);
       await agreed([...MANAGERS, 'node1'], []);
       await killedDuring('swarm demote node1', 'node1', victim, down);
+      if (victim === DOCKERD) await repairLeftoverMember();
       await agreed(MANAGERS, ['node1']);
     });
 
@@ -219,5 +235,25 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       }
     }
     expect(killed).toBeGreaterThan(2 * CLI_DEATHS);
+  });
+
+  test('a worker replaces the dead manager that it joined through, and keeps its node ID', async () => {
+    await belt('swarm join mg0 node3');
+    const { RemoteAddr } = JSON.parse(await session.on('node3', `cat ${SWARM_FOLDER}/docker-state.json`));
+    const addresses = await session.docker('mg0', `node inspect -f {{.ManagerStatus.Addr}} ${MANAGERS.join(' ')}`);
+    const dead = MANAGERS[addresses.split('\n').indexOf(RemoteAddr)];
+    const nodeId = () => session.on('node3', 'docker info --format {{.Swarm.NodeID}}');
+    const before = await nodeId();
+    await belt(`kill ${dead}`);
+    await until('the manager is reported as unreachable', MINUTES, async () =>
+      (await session.tried('swarm status')).stderr.includes(`${dead} is unreachable`),
+    );
+    await belt(`swarm replace --yes ${dead} node3`);
+    await session.shown('node3', 3, 3);
+    expect(await nodeId()).toBe(before);
+    await until('the redirect is removed', MINUTES, async () => {
+      const rules = await session.on('node3', 'iptables-save -t nat');
+      return !rules.includes('BELT-MANAGERS');
+    });
   });
 });

@@ -133,6 +133,10 @@ export class FakeEngine implements Engine {
   /** To which manager its calls were led, each time; null: no more. */
   readonly led: (string | null)[] = [];
   leadTo = (manager: string | null): Promise<void> => Promise.resolve(void this.led.push(manager));
+  promotedThrough = [];
+  promoteThrough = async (managers) => {
+    this.promotedThrough = managers;
+  };
 
   info(): Promise<EngineInfo | null> {
     if (!this.running) return Promise.resolve(null);

@@ -15,6 +15,8 @@ export interface Situation {
   readonly dockerId: string | null;
   /** Where Docker's reachable managers listen, `host` or `host:port`. */
   readonly managers: readonly string[];
+  /** The node is a manager in belt's state, and Docker lists it outside its Raft group. */
+  readonly awaitsPromotion?: boolean;
   /** Chosen for overlay networks; empty for Docker's own choice. */
   readonly pools: readonly string[];
 }
@@ -31,7 +33,8 @@ export function assign(node: string, report: EngineReport, situation: Situation)
   const isHalfLeft = report.swarm === 'active' && report.dockerId === null;
   if (isHalfLeft && situation.dockerId === null && situation.managers.length > 0) return { act: 'leave' };
   const wait = { act: 'none', settled: report.dockerId !== null && report.dockerId === situation.dockerId } as const;
-  if (report.swarm !== 'inactive') return wait;
+  if (report.swarm !== 'inactive')
+    return situation.awaitsPromotion && !report.isManager ? { ...wait, promoteThrough: [...situation.managers] } : wait;
   if (situation.swarm === null) return situation.founder === node ? { act: 'init', pools: [...situation.pools] } : wait;
   return situation.managers.length === 0
     ? wait

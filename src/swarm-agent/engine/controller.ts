@@ -280,6 +280,8 @@ export class EngineController {
       ...this.#record.chosen,
       dockerId: node.dockerId,
       staleManager: dockerId !== null && this.#record.wasLeftBehind(dockerId),
+      awaitsPromotion:
+        node.role === 'manager' && this.list.nodes.find(({ id }) => id === node.dockerId)?.reachability === null,
       managers: addresses.length > 0 ? addresses : own,
     };
   }

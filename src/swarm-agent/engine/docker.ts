@@ -27,6 +27,7 @@ import type { Engine, EngineInfo, EngineNetwork, EngineNode, EngineTokens } from
 import { removeRedirects, redirectToManager } from './manager-redirect.ts';
 import { type NetworkCall, sizeBridge, sizeIngress } from './overlay-mtu.ts';
 import { proveByFiles } from './own-key.ts';
+import { PromotionRelay } from './promotion-relay.ts';
 import { runProgram } from './run-program.ts';
 import type { EngineProof } from '../protocol/engine-report.ts';
 
@@ -73,6 +74,8 @@ class DockerEngine implements Engine {
   readonly kind = 'docker';
   readonly socketPath: string;
   dataRoot = '/var/lib/docker';
+  readonly #relay = new PromotionRelay(runProgram);
+  #redirecting: Promise<void> = Promise.resolve();
 
   constructor(socketPath: string) {
     this.socketPath = socketPath;
@@ -226,8 +229,19 @@ class DockerEngine implements Engine {
   }
 
   leadTo(manager: string | null): Promise<void> {
-    const led = manager === null ? removeRedirects(runProgram) : redirectToManager(manager, runProgram);
-    return led.catch((error: unknown) => {
+    return this.#redirect(() =>
+      manager === null ? removeRedirects(runProgram) : redirectToManager(manager, runProgram),
+    );
+  }
+
+  promoteThrough(managers: readonly string[]): Promise<void> {
+    return this.#redirect(() => this.#relay.update(managers, this.dataRoot));
+  }
+
+  /** Runs one change at a time, because all redirects share an iptables chain. */
+  #redirect(change: () => Promise<void>): Promise<void> {
+    this.#redirecting = this.#redirecting.then(change, change);
+    return this.#redirecting.catch((error: unknown) => {
       throw engineError(error, 'Failed to redirect Docker Engine to a manager');
     });
   }

@@ -103,6 +103,8 @@ export interface Engine {
   sizeIngress(mtu: number, signal: AbortSignal): Promise<void>;
   /** Has the engine find the manager at this address, where the others that it knows are gone; null: no more. */
   leadTo(manager: string | null): Promise<void>;
+  /** Lets a worker that is being promoted reach Docker's Raft through these managers. An empty list ends that. */
+  promoteThrough(managers: readonly string[]): Promise<void>;
   /** Signs with the key that the engine has for its swarm; null where that cannot be read, or is shut by autolock. */
   prove(text: string): Promise<EngineProof | null>;
   /** Where the engine keeps its data (Docker's data-root), as it last told; the usual place until it told. */

@@ -107,6 +107,7 @@ export class EngineFollower {
     this.#stop.abort();
     this.#cancel();
     await this.#busy;
+    await this.#promoteThrough([]);
     this.#waiting.wake();
   }
 
@@ -127,6 +128,8 @@ export class EngineFollower {
       const report = await this.#look();
       const assignment = await this.#tell(report);
       this.#nonce = ('nonce' in assignment ? assignment.nonce : undefined) ?? null;
+      const managers = (assignment.act === 'none' ? assignment.promoteThrough : undefined) ?? [];
+      await this.#promoteThrough(managers);
       await this.#act(assignment);
       if (assignment.act !== 'none') this.#actedAt = this.#options.clock.monotonic();
       this.#locked = report.swarm === 'locked';
@@ -138,13 +141,20 @@ export class EngineFollower {
       this.#settled = assignment.act === 'none' && assignment.settled;
       if (assignment.act !== 'none') return 0;
       if (!assignment.settled) return this.#backoff(REPORT_MS.unsettled);
-      return this.#options.isTurning?.() === true ? REPORT_MS.turning : REPORT_MS.settled;
+      return managers.length > 0 || this.#options.isTurning?.() === true ? REPORT_MS.turning : REPORT_MS.settled;
     } catch (error) {
       const { message } = asBeltError(error);
       if (message !== this.#lastProblem && !this.#stop.signal.aborted) this.#options.log(`engine: ${message}`);
       this.#lastProblem = message;
+      await this.#promoteThrough([]);
       return this.#backoff(REPORT_MS.failed);
     }
+  }
+
+  /** A failure is only logged, because most promotions need no relay. */
+  #promoteThrough(managers: readonly string[]): Promise<void> {
+    const { engine, log } = this.#options;
+    return engine.promoteThrough(managers).catch((error: unknown) => log(`engine: ${asBeltError(error).message}`));
   }
 
   #backoff(maxMs: number): number {

@@ -11,9 +11,18 @@ const CHAIN = 'BELT-MANAGERS';
 const HOOK = `OUTPUT -p tcp -m tcp --dport ${SWARM_PORT} -j ${CHAIN}`;
 
 /** Redirects this machine's outgoing Swarm manager connections to `manager`. Replaces any earlier redirect. */
-export async function redirectToManager(manager: string, run: RunProgram): Promise<void> {
+export function redirectToManager(manager: string, run: RunProgram): Promise<void> {
+  return redirect(`! -d ${manager}/32`, `${manager}:${SWARM_PORT}`, run);
+}
+
+/** Redirects the connections for one manager to a loopback port. Replaces any earlier redirect. */
+export function redirectToLocalPort(manager: string, port: number, run: RunProgram): Promise<void> {
+  return redirect(`-d ${manager}/32`, `127.0.0.1:${port}`, run);
+}
+
+async function redirect(match: string, destination: string, run: RunProgram): Promise<void> {
   await removeRedirects(run);
-  const rule = `-A ${CHAIN} ! -d ${manager}/32 -p tcp -j DNAT --to-destination ${manager}:${SWARM_PORT}`;
+  const rule = `-A ${CHAIN} ${match} -p tcp -j DNAT --to-destination ${destination}`;
   const lines = ['*nat', `:${CHAIN} - [0:0]`, rule, `-I ${HOOK}`, 'COMMIT', ''];
   await run('iptables-restore', ['--wait', '5', '--noflush'], lines.join('\n'));
 }

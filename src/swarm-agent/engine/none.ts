@@ -22,6 +22,7 @@ export function noEngine(machine: string): Engine {
     removeNode: refuse,
     sizeIngress: refuse,
     leadTo: () => Promise.resolve(),
+    promoteThrough: () => Promise.resolve(),
     prove: () => Promise.resolve(null),
   };
 }

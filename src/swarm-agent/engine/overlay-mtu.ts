@@ -1,10 +1,12 @@
 /** Fits the MTU of Docker's own networks to the mesh. With Docker's default of 1500, large packets are fragmented. */
 import { randomUUID } from 'node:crypto';
 
-import type { Clock } from '../../concurrency/clock.ts';
+import { type Clock, pause as pauseOn, within } from '../../concurrency/clock.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { subnetInUse } from '../store/mesh.ts';
+import { changeDockerNodes } from './change-nodes.ts';
 import type { Engine } from './engine.ts';
+import { REFRESH_LABEL } from './place-labels.ts';
 
 /** The VXLAN overhead per packet, in bytes. */
 const VXLAN = 50;
@@ -13,6 +15,8 @@ const TRIES = 12;
 const halfSecond = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, 500));
 /** The retry delay after a Docker error, in ms. */
 const RETRY_MS = 10_000;
+/** How long Docker gets to attach the nodes to a new ingress network, in ms. */
+const ATTACH_MS = 1_000;
 /** Set once the ingress network has been checked, so that belt never overrides a later manual removal or recreation. */
 const SETTING = 'engine.ingress';
 
@@ -64,6 +68,21 @@ export async function sizeIngress(call: NetworkCall, mtu: number, pause = halfSe
   }
 }
 
+/**
+ * An engine can set up a new ingress network before it has stored its own address in it. It then serves no published
+ * port until its node changes, so this changes every node (moby, daemon/cluster/executor/container/executor.go).
+ */
+export async function refreshNodes(engine: Engine, clock: Clock, signal: AbortSignal): Promise<void> {
+  await pauseOn(clock, ATTACH_MS, signal);
+  const changes = (await engine.nodes(within(RETRY_MS, signal))).map(({ id, hostname, labels }) => ({
+    do: 'engine' as const,
+    node: hostname,
+    dockerId: id,
+    change: { labels: { ...labels, [REFRESH_LABEL]: 'ingress' } },
+  }));
+  await changeDockerNodes(engine, changes, { clock, signal, committed: () => undefined });
+}
+
 export interface IngressOptions {
   readonly group: RaftGroup;
   readonly engine: Engine;
@@ -89,6 +108,7 @@ export function ingressMtuTask({
     if ((await engine.info(signal))?.isManager !== true) return false;
     const mtu = overlayMtu(meshMtu);
     await engine.sizeIngress(mtu, signal);
+    await refreshNodes(engine, clock, signal);
     const change = { type: 'setting.set', key: SETTING, value: String(mtu) } as const;
     await group.write(randomUUID(), change);
     return true;

@@ -7,6 +7,9 @@ const PLACE = {
   size: 'belt.size',
 } as const;
 
+/** Makes an engine apply its node's configuration again. The reconciler removes it. */
+export const REFRESH_LABEL = 'belt.refresh';
+
 /** Returns the labels that describe a node's location, for `--constraint node.labels.belt.datacenter==…`. */
 export function placeLabels(node: Readonly<Record<keyof typeof PLACE, string | null>>): Record<string, string> {
   const labels: Record<string, string> = {};
@@ -19,6 +22,6 @@ export function placeLabels(node: Readonly<Record<keyof typeof PLACE, string | n
 
 /** The labels that are not belt's own. */
 export function withoutPlace(labels: Readonly<Record<string, string>>): Record<string, string> {
-  const own = new Set<string>(Object.values(PLACE));
+  const own = new Set<string>([...Object.values(PLACE), REFRESH_LABEL]);
   return Object.fromEntries(Object.entries(labels).filter(([key]) => !own.has(key)));
 }

@@ -37,7 +37,13 @@ const nonce = v.optional(text);
 /** The agent's next action, after which it reports again. */
 export const Assignment = v.variant('act', [
   /** `settled` means that no action is pending either, so the agent need not report again soon. */
-  v.object({ act: v.literal('none'), settled: v.boolean(), nonce }),
+  v.object({
+    act: v.literal('none'),
+    settled: v.boolean(),
+    nonce,
+    /** The addresses of Docker's reachable managers, while Docker has yet to promote this node. */
+    promoteThrough: v.optional(v.array(text)),
+  }),
   /** Create the swarm as its first manager. `pools` applies unless the node's own configuration specifies pools. */
   v.object({ act: v.literal('init'), pools: v.optional(v.array(text), []) }),
   v.object({ act: v.literal('join'), token: text, managers: v.array(text), nonce }),

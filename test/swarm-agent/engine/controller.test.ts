@@ -6,6 +6,7 @@ import type { RaftGroup } from '../../../src/swarm-agent/member/group.ts';
 import { nodeRows } from '../../../src/swarm-agent/control/view.ts';
 import { EngineController } from '../../../src/swarm-agent/engine/controller.ts';
 import { EngineFollower } from '../../../src/swarm-agent/engine/follower.ts';
+import { refreshNodes } from '../../../src/swarm-agent/engine/overlay-mtu.ts';
 import { securityFingerprint } from '../../../src/swarm-agent/store/backup-schedule.ts';
 import { AGREED_SETTING, changeRole, removeNode, leaveBehind } from '../../../src/swarm-agent/store/engine-settings.ts';
 import type { RaftStatus } from '../../../src/swarm-agent/raft/types.ts';
@@ -174,6 +175,31 @@ const FORMED = {
   w0: 'worker/-/active',
   w1: 'worker/-/active',
 };
+
+test('only an engine that awaits its promotion gets the reachable managers', async () => {
+  formed();
+  await cluster.run(20_000);
+  cluster.engines.get('m2').running = false;
+  cluster.world.slowness = 60;
+  cluster.write({ type: 'node.role', node: idOf('w0'), role: 'manager' });
+  await cluster.run(20_000);
+  const relayed = () => ['m1', 'w0', 'w1'].map((name) => cluster.engines.get(name).promotedThrough);
+  expect(relayed()).toEqual([[], ['m0', 'm1'], []]);
+  await cluster.run(20_000);
+  expect(relayed()).toEqual([[], [], []]);
+});
+
+test('each node changes after the ingress network is replaced, and ends with its own labels', async () => {
+  formed();
+  await cluster.run(20_000);
+  const refreshed = refreshNodes(cluster.engines.get('m0'), cluster.time, new AbortController().signal);
+  await cluster.time.pass(1_000);
+  await refreshed;
+  for (const engine of cluster.engines.values()) expect(engine.seen().labels).toHaveProperty(['belt.refresh']);
+  await cluster.run(2_000);
+  for (const engine of cluster.engines.values()) expect(engine.seen().labels).toEqual(PLACE);
+  for (const node of cluster.state.tables.nodes.values()) expect(node.labels).toEqual({});
+});
 
 describe('forming', () => {
   test('the agents’ roles become Docker’s, labelled before they take work, one manager at a time', async () => {
