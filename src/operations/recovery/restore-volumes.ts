@@ -99,11 +99,12 @@ export class VolumeRestore {
   async markEmpty({ open }: VolumeAccess, manager: string): Promise<void> {
     const own = this.#sources.filter(({ node }) => node === manager);
     if (own.length === 0) return;
+    const takenAt = Date.parse(this.#backup.agents.takenAt);
     await using node = await open(manager);
     for (const copy of own) {
       // The transfer reports a backup that does not open.
       const backup = await copy.open?.().catch(() => undefined);
-      if (await markIfEmpty(node, backup?.source ?? copy.volume)) this.#empty.add(copy);
+      if (await markIfEmpty(node, backup?.source ?? copy.volume, takenAt)) this.#empty.add(copy);
     }
   }
 

@@ -33,6 +33,7 @@ test.each([
   ['it had data before', 'touch volumes/db/_data/old', '', ''],
   ['the backup was activated', '', 'mkdir volumes/db/belt-incoming volumes/aside; activate db aside', ''],
   ['its service was started without the backup', '', 'users=task', ''],
+  ['the backup is newer than the mark', '', 'touch -d @999 belt-empty-*; users=task availability=drain', ''],
 ])('a rerun of a restore knows whether a volume was empty if %s', (_case, before, after, stdout) => {
   const root = mkdtempSync(`${tmpdir()}/belt-paths-`);
   onTestFinished(() => rmSync(root, { recursive: true }));
@@ -40,8 +41,8 @@ test.each([
     docker() { case $1 in info) echo $swarm ;; ps) echo $users ;; node) echo $availability ;; esac; }
     timeout() { shift; "$@"; }; lock() { :; }; ready() { :; }; sync() { :; }
     cd "$root"; mkdir -p swarm volumes/db/_data; swarm=inactive users= availability=active; ${before}
-    mark_empty db >/dev/null
+    mark_empty db 1000 >/dev/null
     swarm=active; echo done x >swarm/belt-restored; touch volumes/db/_data/new; ${after}
-    mark_empty db`;
+    mark_empty db 1000`;
   expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' })).toMatchObject({ stdout, stderr: '', status: 0 });
 });
