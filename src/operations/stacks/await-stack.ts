@@ -68,6 +68,12 @@ export function awaitStack(
     };
     const checkExits = exitChecker(swarm, (task) => !isResumed && watch.isOld(task));
     const longFrom = Math.min(performance.now() + LONG_JOB_MS, deadline - 10 * POLL_MS);
+    let counts = { done: 0, total: 0 };
+    // When a task returns, everything that it has not reported as failed is shown as done.
+    const reportFailure = (): void => {
+      const failed = Math.max(1, last.problems.length, counts.total - counts.done);
+      report({ failed, total: Math.max(failed, counts.total) });
+    };
     let unreadable = '';
     for (let isFirst = true; isFirst || performance.now() < deadline; isFirst = false) {
       if (!isFirst) await sleep(POLL_MS, undefined, { signal: ws.signal });
@@ -83,6 +89,7 @@ export function awaitStack(
         if (verdict.state === 'healthy') return { services: observed.services, problems: [] };
         last = { services: observed.services, problems: verdict.problems };
         if (verdict.state === 'failed') {
+          reportFailure();
           const lacksCapacity = verdict.problems.every(
             ({ task }) => task?.NodeID === '' && task.Status.State === 'pending',
           );
@@ -90,7 +97,8 @@ export function awaitStack(
         }
         const running = performance.now() < longFrom ? [] : runningJobs(observed, [...(needs?.keys() ?? [])]);
         if (running.length > 0) return { ...last, problems: [], running };
-        report({ done: verdict.ready, total: verdict.ready + verdict.problems.length, note: verdict.note });
+        counts = { done: verdict.ready, total: verdict.ready + verdict.problems.length };
+        report({ ...counts, note: verdict.note });
         unreadable = '';
       } catch (error) {
         ws.signal.throwIfAborted();
@@ -99,6 +107,7 @@ export function awaitStack(
         swarm.forgetSurvey();
       }
     }
+    reportFailure();
     const late = ['Timed out waiting for the services', ...(unreadable === '' ? [] : [unreadable])];
     return { ...last, problems: [...late, ...(await explain(ws, swarm, last, nodes.names))] };
   });

@@ -1,6 +1,7 @@
 /** What a deployment waits for, on virtual time. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 
+import { runWithEvents } from '../../../src/cli/output/progress-events.ts';
 import { BeltError } from '../../../src/errors.ts';
 import { awaitStack } from '../../../src/operations/stacks/await-stack.ts';
 import { Deadline } from '../../../src/operations/stacks/deadline.ts';
@@ -51,4 +52,18 @@ test.each([
   const watch = { observe: () => ({ state: 'healthy' }) };
   const { services } = await awaitStack(ws, swarm, 'shop', watch, { deadline: 0, title: '', known });
   expect(services).toEqual(isReused ? known.before.services : []);
+});
+
+const problems = [{ service: 'web', reason: 'does not exist', task: null }];
+
+test.each([
+  ['times out', { state: 'waiting', ready: 2, note: '', problems }, { done: 2, failed: 1, total: 3 }],
+  ['fails', { state: 'failed', problems }, { done: 0, failed: 1, total: 1 }],
+])('a wait that %s does not end with all services done', async (_what, verdict, expected) => {
+  const events = [];
+  const during = (code, title, total, act) => runWithEvents({ code, title, total, write: (e) => events.push(e) }, act);
+  const ws = { signal: new AbortController().signal, ports: Date, during };
+  const swarm = { engine: async () => [], cluster: async () => ({ nodes: [] }) };
+  await awaitStack(ws, swarm, 'shop', { observe: () => verdict }, { deadline: 0, title: '' });
+  expect(events.at(-1)).toMatchObject({ event: 'end', ...expected });
 });
