@@ -142,7 +142,7 @@ groups:
     console.log(stopped.stderr);
     expect(stopped).toMatchObject({
       code: 2,
-      stderr: expect.stringMatching(/no image 'debian-11'/) as string,
+      stderr: expect.stringMatching(/Unknown image 'debian-11'/) as string,
     });
     await waitForAllNodes();
     declare({ image: 'debian-12' });

@@ -12,7 +12,7 @@ import { parseTopology } from '../../planning/topology/parse.ts';
 import { dealOut } from '../../planning/topology/placement.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { parseDuration } from '../../workspace/duration.ts';
-import { ProblemCollector } from '../../workspace/hints/problems.ts';
+import { forExplicitImage, ProblemCollector } from '../../workspace/hints/problems.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { imageOf } from './snapshots.ts';
 import { corrected, verbatim } from '../../workspace/hints/command-line.ts';
@@ -101,10 +101,12 @@ export async function resolveCreateRequests(
   errors.throwAll();
   const { name } = driver;
   const regions = [...new Set(machines.map(({ region }) => region))];
-  const image = args.image ?? topInForce(settings, name, 'image') ?? null;
+  const defaultImage = topInForce(settings, name, 'image') ?? null;
+  const image = args.image ?? defaultImage;
   const withdrawn: string[] = [];
   const types = await ctx.during('look', `querying ${name}`, null, async () => {
-    const problems = await cloudProblems(ctx, driver, image, regions);
+    const found = await cloudProblems(ctx, driver, image, regions);
+    const problems = image === defaultImage ? found : found.map(forExplicitImage);
     const tolerated = problems.filter(({ key }) => allowWithdrawn && key === 'image');
     withdrawn.push(...tolerated.map(({ message }) => message));
     errors.add(

@@ -111,7 +111,7 @@ function expiredCertificatesError(ws: WorkspaceView, answers: readonly Answer[])
     health !== null && health.certificateExpires < now ? [machine] : [],
   );
   if (expired.length === 0) return null;
-  const range = compressNames(expired);
+  const range = compressNames(expired.sort());
   return new BeltError('certificate', `The certificates of ${range} expired while the machines were off`, {
     hint: cmd`belt certs renew ${range}`,
   });

@@ -11,7 +11,7 @@ import type { Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
 import { savePlacements, type Placement, type Placements } from '../../swarm/records/placements.ts';
-import { ProblemCollector } from '../../workspace/hints/problems.ts';
+import { forExplicitImage, ProblemCollector } from '../../workspace/hints/problems.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { createMachinesLocked } from '../machines/create-machines.ts';
@@ -86,10 +86,7 @@ export async function requireImage(ws: WorkspaceView, image: string, machines: r
       );
     else {
       const problems = await (await ws.driver(name)).validate(ws.signal, image, regions);
-      mistakes.add(
-        name,
-        problems.filter(({ key }) => key === 'image'),
-      );
+      mistakes.add(name, problems.filter(({ key }) => key === 'image').map(forExplicitImage));
     }
   }
   mistakes.throwAll();

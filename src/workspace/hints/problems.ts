@@ -1,5 +1,6 @@
 /** Collects validation errors, so that a command reports all of them at once. */
 import { BeltError, isBeltError } from '../../errors.ts';
+import { formatHint } from '../../hint.ts';
 import { messageWithHint } from '../../machines/outcome-error.ts';
 import type { Problem } from '../../provision/driver.ts';
 
@@ -56,4 +57,10 @@ export class ProblemCollector {
     // Several groups may report the same problem.
     if (!this.#found.some(({ message }) => message === error.message)) this.#found.push(error);
   }
+}
+
+/** Drops the advice to change the cluster's default image, which has no effect on the image of a flag or a group. */
+export function forExplicitImage(problem: Problem): Problem {
+  const changesDefault = formatHint(problem.hint ?? '').startsWith('belt cluster update image=');
+  return changesDefault ? { ...problem, hint: undefined } : problem;
 }

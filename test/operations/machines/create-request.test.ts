@@ -1,5 +1,6 @@
 /** How create selects the image and region, and validates them before planning. */
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -24,6 +25,9 @@ test('docker: validates an image from the command line or the configuration', as
     exit: 2,
     stderr: `${expected} create 1gb node1 --dry-run --image debian-13\n`,
   });
+  const group = '{ role: manager, topology: 1/1, regions: [a], size: 1gb, image: nonsense }';
+  writeFileSync(path.join(fixture.folder, 'shop.yml'), `cluster: shop\ndriver: docker\ngroups:\n  mg: ${group}\n`);
+  expect((await fixture.belt('plan', '-f', 'shop.yml')).stderr).toContain(`${expected} plan --help\n`);
   fixture.env['BELT_IMAGE'] = 'nonsense';
   expect(await fixture.belt(...create)).toMatchObject({
     exit: 2,
