@@ -26,7 +26,8 @@ ExecStart=/usr/local/sbin/vm-boot
 WantedBy=sysinit.target`;
 /**
  * Minimizes work for the emulated CPU: only the modules required to find a virtio disk, no JIT (generated code is
- * translated again each time), and less frequent garbage collection.
+ * translated again each time), and less frequent garbage collection. Installing a package neither rebuilds the initrd,
+ * which QEMU loads from the host, nor runs unused systemd generators.
  */
 const INSTALL = `set -e
 export DEBIAN_FRONTEND=noninteractive
@@ -36,6 +37,9 @@ apt-get install -q -y --no-install-recommends initramfs-tools
 printf 'MODULES=list\\nCOMPRESS=gzip\\n' >/etc/initramfs-tools/conf.d/vm
 printf 'virtio_pci\\nvirtio_blk\\nvirtio_net\\next4\\n' >>/etc/initramfs-tools/modules
 apt-get install -q -y --no-install-recommends linux-image-cloud-amd64
+echo update_initramfs=no >/etc/initramfs-tools/update-initramfs.conf
+mkdir -p /etc/systemd/system-generators
+for name in $(ls /usr/lib/systemd/system-generators | grep -v fstab); do ln -sf /dev/null "/etc/systemd/system-generators/$name"; done
 printf '%s' "$BOOT" >/usr/local/sbin/vm-boot && chmod 755 /usr/local/sbin/vm-boot
 printf '%s' "$UNIT" >/etc/systemd/system/vm-boot.service
 systemctl enable vm-boot

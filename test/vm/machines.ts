@@ -12,6 +12,8 @@ import type { Disk } from './disk.ts';
 
 const BRIDGE = 'belt-vm';
 const MEMORY_MB = 1024;
+/** With these two features the guest copies memory with `rep movsb`, which QEMU emulates one byte at a time. */
+const CPU = 'max,-erms,-fsrm';
 /** Machines without Docker Engine install it from this host's package sources. */
 const masquerade = (action: '-A' | '-D'): string =>
   `iptables -t nat ${action} POSTROUTING -s 10.77.0.0/24 ! -o ${BRIDGE} -j MASQUERADE`;
@@ -60,6 +62,9 @@ ip tuntap add ${tap} mode tap; ip link set ${tap} master ${BRIDGE} up`,
     };
     const kernelArgs = [
       'root=/dev/vda rw console=ttyS0 TERM=dumb quiet net.ifnames=0 mitigations=off systemd.show_status=false',
+      'init_on_alloc=0 nowatchdog tsc=reliable',
+      // QEMU reuses translated code only if a program is loaded at the same address each time.
+      'norandmaps',
       ...Object.entries(settings).map(([name, value]) => `belt.${name}=${value}`),
     ];
     const mac = `52:54:00:77:00:${(at + 16).toString(16)}`;
@@ -67,7 +72,7 @@ ip tuntap add ${tap} mode tap; ip link set ${tap} master ${BRIDGE} up`,
     const child = spawn(
       'qemu-system-x86_64',
       [
-        ...['-accel', 'tcg,tb-size=256', '-cpu', 'max', '-m', `${memoryMb}`, '-display', 'none', '-serial', 'stdio'],
+        ...['-accel', 'tcg,tb-size=512', '-cpu', CPU, '-m', `${memoryMb}`, '-display', 'none', '-serial', 'stdio'],
         ...['-kernel', disk.kernel, '-initrd', disk.initrd, '-append', kernelArgs.join(' ')],
         ...['-drive', `file=${overlay},if=virtio,cache=unsafe`],
         ...[

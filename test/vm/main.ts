@@ -40,7 +40,7 @@ const log = (text: string): void => console.log(`[${((Date.now() - startedAt) / 
 
 /** Runs a shell command in the operator's folder without checking its exit code. */
 const tryShell = (command: string) =>
-  sh('bash', ['-c', command], { cwd: session.folder, env: session.env, timeoutMs: 20 * MINUTES });
+  sh('bash', ['-c', command], { cwd: session.folder, env: session.env, timeoutMs: 50 * MINUTES });
 
 /** An emulated machine may time out, in which case belt advises rerunning the command. */
 const TRIES = 12;

@@ -29,7 +29,7 @@ export async function deployNfs({ belt, session, addresses }): Promise<void> {
   const base = await ensureImage(connect(OPTIONS), OPTIONS, AbortSignal.timeout(10 * MINUTES));
   write('.env', `NFS_NODE=vm1\nNFS_ADDRESS=${addresses[1]}\nNFS_CLIENTS=10.77.0.0/24\nBASE=${base}\n`);
   session.env.DOCKER_HOST = process.env['DOCKER_HOST'];
-  await belt('deploy --timeout 18m');
+  await belt('deploy --timeout 45m');
   await belt(`service exec nfs_server -- sh -c 'echo hello > /srv/export/hello.txt'`);
 
   const replicas = new Set();

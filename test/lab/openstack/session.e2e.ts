@@ -65,13 +65,15 @@ describe('the CLI on a real control plane', () => {
     expect(await found()).toEqual([expect.stringMatching(/^unused part: floating IP /), 'unused part: port node20']);
     expect(statusOf(await belt('doctor --remove --yes'))).toBe('ok');
     expect((await belt('doctor')).stdout).toContain('no problems found');
+    expect(statusOf(await belt('rm node[1:19] --yes'))).toBe('ok');
   });
 
-  test(`creates and removes ${MANY} machines in three zones without leftovers`, async () => {
+  // The control plane needs about five seconds of CPU time to create and remove each machine.
+  test(`creates and removes ${MANY} machines in three zones without leftovers`, { timeout: 1_200_000 }, async () => {
     expect(statusOf(await belt(`create 512mb many[1:${MANY}] --region ${REGIONS}`))).toBe('ok');
     const many = servers('bed').filter(({ Name, Status }) => Name.startsWith('many') && Status === 'ACTIVE');
     expect(names(many)).toEqual(numbered(MANY, 'many'));
-    expect(statusOf(await belt(`rm many[1:${MANY}] node[1:19] --yes`))).toBe('ok');
+    expect(statusOf(await belt(`rm many[1:${MANY}] --yes`))).toBe('ok');
     expect(listResources('bed')).toEqual([]);
   });
 });
