@@ -70,11 +70,17 @@ export async function sizeIngress(call: NetworkCall, mtu: number, pause = halfSe
 
 /**
  * An engine can set up a new ingress network before it has stored its own address in it. It then serves no published
- * port until its node changes, so this changes every node (moby, daemon/cluster/executor/container/executor.go).
+ * port until its node changes, so this changes each node. It skips nodes that belt does not manage, because the
+ * reconciler would never remove their label.
  */
-export async function refreshNodes(engine: Engine, clock: Clock, signal: AbortSignal): Promise<void> {
+export async function refreshNodes(
+  { group, engine, clock }: Omit<IngressOptions, 'attachment'>,
+  signal: AbortSignal,
+): Promise<void> {
   await pauseOn(clock, ATTACH_MS, signal);
-  const changes = (await engine.nodes(within(RETRY_MS, signal))).map(({ id, hostname, labels }) => ({
+  const managed = new Set([...group.state.tables.nodes.values()].map(({ dockerId }) => dockerId));
+  const nodes = (await engine.nodes(within(RETRY_MS, signal))).filter(({ id }) => managed.has(id));
+  const changes = nodes.map(({ id, hostname, labels }) => ({
     do: 'engine' as const,
     node: hostname,
     dockerId: id,
@@ -108,7 +114,7 @@ export function ingressMtuTask({
     if ((await engine.info(signal))?.isManager !== true) return false;
     const mtu = overlayMtu(meshMtu);
     await engine.sizeIngress(mtu, signal);
-    await refreshNodes(engine, clock, signal);
+    await refreshNodes({ group, engine, clock }, signal);
     const change = { type: 'setting.set', key: SETTING, value: String(mtu) } as const;
     await group.write(randomUUID(), change);
     return true;

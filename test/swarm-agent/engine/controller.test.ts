@@ -192,9 +192,13 @@ test('only an engine that awaits its promotion gets the reachable managers', asy
 test('each node changes after the ingress network is replaced, and ends with its own labels', async () => {
   formed();
   await cluster.run(20_000);
-  const refreshed = refreshNodes(cluster.engines.get('m0'), cluster.time, new AbortController().signal);
+  const [leader, unmanaged] = [cluster.engines.get('m0'), cluster.world.engine('x')];
+  const { worker: token } = await leader.tokens();
+  await unmanaged.join({ advertise: 'x', token, managers: ['m0'], availability: 'active' });
+  const refreshed = refreshNodes({ group: cluster, engine: leader, clock: cluster.time }, new AbortController().signal);
   await cluster.time.pass(1_000);
   await refreshed;
+  expect(unmanaged.seen().labels).toEqual({});
   for (const engine of cluster.engines.values()) expect(engine.seen().labels).toHaveProperty(['belt.refresh']);
   await cluster.run(2_000);
   for (const engine of cluster.engines.values()) expect(engine.seen().labels).toEqual(PLACE);

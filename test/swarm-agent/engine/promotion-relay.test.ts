@@ -34,7 +34,7 @@ test.each([
   await update(['127.0.0.1']);
   const [, port] = /-d 192\.0\.2\.1\/32 .* 127\.0\.0\.1:(\d+)/.exec(nat.rules);
   const client = connect(Number(port), '127.0.0.1');
-  await update(['192.0.2.2', '127.0.0.1']);
+  await update(['127.0.0.2', '127.0.0.1']);
   client.write('join');
   expect(String(await once(client, 'data'))).toBe('join');
   await Promise.all([once(client, 'close'), update(managers)]);
