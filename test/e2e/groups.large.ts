@@ -146,7 +146,7 @@ groups:
     });
     await waitForAllNodes();
     declare({ image: 'debian-12' });
-    expect(await belt('apply --yes')).toMatch(/shop matches the cluster file\n$/);
+    expect(await belt('apply --yes')).toBe('Cluster shop matches the cluster file\nServices: 2 of 2 healthy\n');
   });
 
   test('pauses healing until an operator resumes it if half of the workers fail at once', async () => {
