@@ -27,6 +27,16 @@ test('finds the managers although it has none of them cached', { timeout: 120_00
   await staleSite.done('swarm label mg1 a=b');
 });
 
+test('refuses labels that add up to more than the limit', { timeout: 120_000 }, async () => {
+  await site.done(`swarm label mg1 ${Array.from({ length: 255 }, (_, at) => `k${at}=v`).join(' ')}`);
+  for (const flags of ['', ' --dry-run'])
+    expect(await staleSite.quick(`swarm label mg1 one=more${flags}`)).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/256 labels.*mg1/),
+    });
+  await staleSite.done('swarm label mg1 one=more a-');
+});
+
 test('trusts a node that it never bootstrapped after the node leaves', { timeout: 120_000 }, async () => {
   await site.done('create 512mb node1');
   await site.done('swarm join mg1 node1');

@@ -2,7 +2,10 @@
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
-import { parseLabels, requireNodes } from '../../swarm/nodes/roles.ts';
+import { requireAmong } from '../../swarm/client/nodes.ts';
+import { parseLabels } from '../../swarm/nodes/roles.ts';
+import { compressNames } from '../../range/compress.ts';
+import { LABELS_MAX } from '../../swarm-agent/protocol/shapes.ts';
 import { syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -44,6 +47,25 @@ export function readLabels(args: readonly string[]): Labels & { readonly ranges:
   return { ranges, ...parseLabels(labels) };
 }
 
+/** Throws `usage` if the change would leave a node with too many labels. */
+function checkLabelLimit(
+  nodes: readonly { readonly name: string; readonly labels: Labels['set'] }[],
+  { set, unset }: Labels,
+): void {
+  const removed = new Set(unset);
+  const full = nodes
+    .filter(({ labels }) => Object.keys({ ...labels, ...set }).filter((key) => !removed.has(key)).length > LABELS_MAX)
+    .map(({ name }) => name);
+  if (full.length > 0)
+    throw new BeltError(
+      'usage',
+      `A node can have at most ${LABELS_MAX} labels, and ${compressNames(full)} would have more`,
+      {
+        hint: { commands: [cmd`belt swarm nodes`], text: 'Remove a label with KEY-.' },
+      },
+    );
+}
+
 /** Labels nodes and updates label-based ports. Returns which changed. Throws `unknown_machine` before any change. */
 export async function labelNodes(
   ws: Workspace,
@@ -53,7 +75,13 @@ export async function labelNodes(
   const [pins, [only]] = [Object.keys(set).filter(isPinLabel), names];
   const selectsCopy = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
   const outcomes = await withSwarm(ws, ws.cluster(), async (swarm) => {
-    await requireNodes(swarm, names);
+    const { nodes } = await swarm.cluster('cluster.nodes', {});
+    requireAmong(names, nodes);
+    const named = new Set(names);
+    checkLabelLimit(
+      nodes.filter(({ name }) => named.has(name)),
+      { set, unset },
+    );
     await checkPins(ws, names, pins);
     const changes = [
       ...Object.entries(set).map(([key, value]) => `set ${key}=${value}`),
