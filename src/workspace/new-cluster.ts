@@ -87,7 +87,7 @@ export function ensureAuthority(files: ClusterFiles, clusterId: string, world: W
   } else if (existsSync(files.caCertificate)) {
     // The key is written before the certificate, so this is no attempt that died: a new CA would lock all nodes out.
     throw new BeltError('certificate', `${files.caKey} is missing`, {
-      hint: 'This command requires the CA key. Copy it from the computer where the cluster was created.',
+      hint: 'This command requires the CA key. Copy it from the computer where the cluster was created, or import an export that was written with --with-keys.',
     });
   } else {
     authority = createAuthority(clusterId, world.now());

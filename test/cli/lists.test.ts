@@ -54,6 +54,14 @@ test('JSON and YAML output contain only the requested rows', async () => {
   expect((await outputOf('ls', '-o', 'json', 'mg0'))[0]).toBe('[');
 });
 
+test('name= matches whole names, and suggests a wildcard for a prefix', async () => {
+  expect(await outputOf('ls', '-q', '--filter', 'name=node1')).toEqual(['node1']);
+  expect(await cli.belt('ls', '-q', '--filter', 'name=node')).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining("'name=node*'"),
+  });
+});
+
 test('quotes the status off, which YAML 1.1 parsers would read as false', async () => {
   await cli.belt('stop', 'mg0');
   expect(await outputOf('ls', '-o', 'yaml', 'mg0')).toContain('  status: "off"');

@@ -120,7 +120,7 @@ test('the SSH key is replaced everywhere, and the controller keeps its webhook',
 
 test('a reader follows managers that it has no record of', TIMEOUT, async () => {
   await run('controller uninstall');
-  expect((await site.quick('controller status')).stderr).toContain('next: belt controller install');
+  expect((await site.quick('controller status')).stderr).toContain('next: belt controller install --no-heal');
   // mg3 takes the first free address, so the new mg1 gets another one.
   await site.done('create 512mb mg3');
   await site.done('create 512mb mg1');

@@ -1,4 +1,5 @@
 /** The options and output formats that all lists share. */
+import { quoted } from '../../hint.ts';
 import { arrange, type ListOptions } from '../output/list.ts';
 import type { Columns } from '../output/table.ts';
 import type { Command } from '../command.ts';
@@ -40,8 +41,13 @@ export async function showList<Row extends object>(
   const all = flags.output === 'wide' ? { ...columns, ...wide } : columns;
   const entries = rows.map((row) => ({ row, document: document(row) }));
   const shown = arrange(entries, all, flags);
-  if (rows.length > 0 && shown.entries.length === 0)
-    ctx.ui.note(`None of the ${rows.length} rows matches ${(flags.filter ?? []).join(' and ')}`);
+  if (rows.length > 0 && shown.entries.length === 0) {
+    const { filter = [] } = flags;
+    // Docker matches a prefix here. belt does not, because `name=node1` must not select node10 for removal.
+    const exact = filter.find((one) => /^(name|id)=[^*,]+$/.test(one));
+    const advice = exact === undefined ? '' : `. To match a prefix, use ${quoted(`${exact}*`)}`;
+    ctx.ui.note(`None of the ${rows.length} rows matches ${filter.join(' and ')}${advice}`);
+  }
   const documents = shown.entries.map((entry) => entry.document);
   if (flags.quiet === true || flags.output === 'name') {
     const names = shown.entries.map(

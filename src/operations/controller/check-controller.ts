@@ -1,6 +1,7 @@
 /** Reports the state of the installed controller. */
 import { BeltError, cmd } from '../../errors.ts';
 import { type ControllerStatus, controllerWarnings, requestControllerStatus } from '../../swarm/controller/status.ts';
+import { GroupState } from '../groups/group-state.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -9,9 +10,11 @@ export async function checkController(
   ws: WorkspaceView,
 ): Promise<{ readonly controller: ControllerStatus; readonly warnings: string[] }> {
   const controller = await withSwarm(ws, ws.cluster(), requestControllerStatus);
-  if (controller === null)
+  if (controller === null) {
+    const { groups } = (await withSwarm(ws, ws.cluster(), (swarm) => GroupState.read(swarm))).current;
     throw new BeltError('failed', `Cluster ${ws.clusterName} has no controller`, {
-      hint: { commands: [cmd`belt controller install`], text: 'Without a cluster file, add --no-heal.' },
+      hint: cmd`belt controller install ${Object.keys(groups).length === 0 ? ['--no-heal'] : []}`,
     });
+  }
   return { controller, warnings: controllerWarnings(controller) };
 }

@@ -201,7 +201,7 @@ function promoteTemporaryManagers(planner: ManagerPlanner, names: readonly strin
         {
           hint: {
             commands: [cmd`belt swarm status`],
-            text: 'To accept the downtime, pass --force: the swarm cannot be managed, and tasks that have no other node stop, until the manager is back.',
+            text: 'To accept the downtime, pass --allow-quorum-loss: the swarm cannot be managed, and tasks that have no other node stop, until the manager is back.',
           },
         },
       );
