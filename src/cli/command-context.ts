@@ -18,15 +18,16 @@ export class Context extends Workspace {
   constructor(
     ports: Ports,
     ui: Ui,
-    flags: GlobalFlags & Pick<Choice, 'allowDataLoss' | 'allowQuorumLoss' | 'dryRun' | 'proposed' | 'home' | 'grant'>,
+    flags: GlobalFlags &
+      Pick<Choice, 'allowDataLoss' | 'allowQuorumLoss' | 'dryRun' | 'proposed' | 'home' | 'grant' | 'onSelect'>,
     command: string,
     typed: readonly string[] = [],
   ) {
-    const { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant } = flags;
+    const { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect } = flags;
     super(
       ports,
       terminalListener(ui, flags),
-      { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, typed },
+      { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect, typed },
       command,
     );
     this.ui = ui;

@@ -8,7 +8,9 @@ import type { Command } from './command.ts';
 import { COMMAND_GROUPS, ALL_COMMANDS } from './commands.ts';
 import type { Context } from './command-context.ts';
 import type { GlobalFlags } from './args/global-options.ts';
-import type { Ports } from '../workspace/workspace.ts';
+import { typedCluster, withSelection } from './suggestion-scope.ts';
+import type { Ports, Selection } from '../workspace/workspace.ts';
+import { DOCKER_SPELLINGS } from './args/docker-spellings.ts';
 import { commandHelp, overview } from './args/help.ts';
 import type { ParsedLine } from './args/parse.ts';
 import { splitLine } from './args/split.ts';
@@ -28,7 +30,8 @@ export async function run(argv: readonly string[], terminal: Terminal, ports: Po
     yes: false,
     progress: 'auto',
   } as const;
-  let ui = makeUi(terminal, ports, plain);
+  const selection = { cluster: typedCluster(argv) };
+  let ui = makeUi(terminal, ports, plain, selection);
   let path = '';
   // Whether the line goes on until Ctrl-C, which is its end and no failure.
   let follows = false;
@@ -49,8 +52,9 @@ export async function run(argv: readonly string[], terminal: Terminal, ports: Po
       terminal.stdout.write(`${commandHelp(line.entry, command, ALL_COMMANDS, widthOf(terminal.stdout))}\n`);
       return EXIT.done;
     }
-    ui = makeUi(terminal, ports, parsed.flags);
-    const its = { ports, ui, path, argv };
+    selection.cluster = parsed.flags.cluster;
+    ui = makeUi(terminal, ports, parsed.flags, selection);
+    const its = { ports, ui, path, argv, selection };
     const runOnce = () => runParsed(command, parsed, its);
     const { watch: watches, follow } = parsed.args as { readonly watch?: unknown; readonly follow?: unknown };
     follows = watches === true || follow === true;
@@ -65,7 +69,7 @@ export async function run(argv: readonly string[], terminal: Terminal, ports: Po
       import('./args/validate-suggestion.ts'),
     ]);
     const shown = ports.signal.aborted ? interrupted(error) : error;
-    ui.error(resolveError(await withValidSuggestion(shown, ALL_COMMANDS), ports, { args: argv, path }));
+    ui.error(resolveError(await withValidSuggestion(shown, ALL_COMMANDS), ports, { args: argv, path, ...selection }));
     if (ports.signal.aborted) return EXIT.interrupted;
     return isBeltError(shown) ? shown.exit : EXIT.failed;
   }
@@ -76,12 +80,15 @@ interface Line {
   readonly ui: Ui;
   readonly path: string;
   readonly argv: readonly string[];
+  /** Is updated when the command reads a cluster file. */
+  readonly selection: Selection;
 }
 
 /** The commands that use `BELT_TOKEN` in place of a cluster's folder. */
 const TAKES_TOKEN = /^(deploy|stack (deploy|ls|ps|history|rollback|rm)|service (ls|ps|logs|restart)|image (push|ls))$/;
 
-async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path, argv }: Line): Promise<number> {
+async function runParsed(command: Command, parsed: ParsedLine, line: Line): Promise<number> {
+  const { ports, ui, path, argv, selection } = line;
   // The help does without, which is half of what there is to load.
   const { Context } = await import('./command-context.ts');
   const flags = {
@@ -90,6 +97,7 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
     allowQuorumLoss: Boolean(parsed.args['allow-quorum-loss']),
     dryRun: Boolean(parsed.args['dry-run']),
     proposed: [],
+    onSelect: (selected: Selection) => void Object.assign(selection, selected),
   };
   const context = new Context(ports, ui, flags, path, argv);
   // CI systems pass a missing secret as an empty value.
@@ -101,7 +109,7 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
   if (ports.env['BELT_TOKEN'] && TAKES_TOKEN.test(path)) {
     const { withToken } = await import('../operations/tokens/use-token.ts');
     return withToken(context, (inner, choice) =>
-      runParsed(command, { ...parsed, flags: { ...parsed.flags, ...choice } }, { ports: inner, ui, path, argv }),
+      runParsed(command, { ...parsed, flags: { ...parsed.flags, ...choice } }, { ...line, ports: inner }),
     );
   }
   const args = await selected(context, parsed.args);
@@ -136,7 +144,14 @@ async function selected<Args extends object>(ctx: Context, args: Args): Promise<
   return (await import('../operations/machines/select-names.ts')).withSelected(ctx, args);
 }
 
-function makeUi(terminal: Terminal, ports: Ports, flags: Pick<GlobalFlags, 'json' | 'debug' | 'yes' | 'progress'>) {
+const PATHS = new Set([...ALL_COMMANDS.map(({ path }) => path), ...DOCKER_SPELLINGS.keys()]);
+
+function makeUi(
+  terminal: Terminal,
+  ports: Ports,
+  flags: Pick<GlobalFlags, 'json' | 'debug' | 'yes' | 'progress'>,
+  selection: Selection,
+) {
   const { stdout, stderr, showAfterMs } = terminal;
   return createUi({
     stdout,
@@ -152,6 +167,7 @@ function makeUi(terminal: Terminal, ports: Ports, flags: Pick<GlobalFlags, 'json
     color: !ports.env['NO_COLOR'] && ports.env['TERM'] !== 'dumb',
     redraws: ports.env['TERM'] !== 'dumb' && !ports.env['CI'],
     secrets: secretsIn(ports.env),
+    suggest: (text) => withSelection(text, selection, PATHS),
     signal: ports.signal,
     page: (lines) => page(lines, ports.env),
   });

@@ -83,6 +83,12 @@ interface Beside {
   readonly regions: RegionList;
 }
 
+/** The cluster and cluster file of a command, where a command without flags would use others. */
+export interface Selection {
+  readonly cluster?: string | undefined;
+  readonly file?: string | undefined;
+}
+
 /** What stands above the configuration for one line or program. */
 export interface Choice {
   readonly cluster?: string | undefined;
@@ -119,6 +125,8 @@ export interface Choice {
   readonly share?: ((only?: 'machines') => Promise<void>) | undefined;
   /** The words after `belt` as they were typed, for messages that put one right; none in a program. */
   readonly typed?: readonly string[] | undefined;
+  /** Is called when a cluster file is read, so that suggested commands can select the same cluster and file. */
+  readonly onSelect?: ((selection: Selection) => void) | undefined;
 }
 
 export class Workspace {

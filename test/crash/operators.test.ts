@@ -35,7 +35,7 @@ async function runConcurrently(commands: readonly string[]): Promise<void> {
     expect(one).toMatchObject({
       code: 5,
       stderr: expect.stringMatching(
-        /locked by 'belt \w+' \(process|is changing the cluster from \S+ \(belt \w+, started/,
+        /locked by 'belt \w+' \(process|is changing the cluster from \S+ \('belt \w+', started/,
       ) as string,
     });
   expect(refused.length).toBeLessThan(commands.length);
@@ -94,7 +94,7 @@ test('every command that changes the cluster reports the lease holder', { timeou
     return [
       commandText,
       exit,
-      /ann is changing the cluster from \S+ \(belt apply, started \d{4}-/.test(text) ? 'reported' : text,
+      /ann is changing the cluster from \S+ \('belt apply', started \d{4}-/.test(text) ? 'reported' : text,
     ];
   };
   const commands = [

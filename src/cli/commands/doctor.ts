@@ -28,9 +28,11 @@ export const command = defineCommand({
     const cluster = ctx.cluster();
     const { fleet, findings: all } = await ctx.ui.progress('checking the cluster', null, () => examine(ctx, cluster));
     const findings = selectFindings(all, names);
-    const rows = findings.map(({ document }) => document);
+    const scoped = <Row extends { readonly next?: string | null }>(row: Row): Row =>
+      row.next == null ? row : { ...row, next: ctx.ui.suggest(row.next) };
+    const rows = findings.map(({ document }) => scoped(document));
     const isSilent = all.some(({ document }) => document.finding === 'silent swarm');
-    const advice = names.length > 0 || isSilent ? [] : await adviceFor(ctx);
+    const advice = names.length > 0 || isSilent ? [] : (await adviceFor(ctx)).map(scoped);
     const healthy = strict && advice.length > 0 ? EXIT.failed : EXIT.done;
     const mends = adopt || fix || remove;
     // A dry run prints its steps instead of the findings.

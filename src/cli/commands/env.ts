@@ -22,6 +22,8 @@ export const command = defineCommand({
       : await reachEngine(ctx, args.name, args.serve);
     if (reached === null) return;
     const { name, variables } = reached;
-    ctx.ui.report(variables, (ui) => envLines(shell, variables, `belt env ${name}`).forEach((line) => ui.line(line)));
+    ctx.ui.report(variables, (ui) =>
+      envLines(shell, variables, ui.suggest(`belt env ${name}`)).forEach((line) => ui.line(line)),
+    );
   },
 });

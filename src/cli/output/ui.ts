@@ -43,6 +43,8 @@ export interface UiOptions {
   readonly showAfterMs?: number | undefined;
   /** Values that are removed from errors and warnings. */
   readonly secrets?: readonly string[] | undefined;
+  /** Completes the commands that a message suggests. */
+  readonly suggest?: ((text: string) => string) | undefined;
   /** Calls a question off. */
   readonly signal?: AbortSignal | undefined;
   /** Shows lines by a pager; false where there is none. */
@@ -56,6 +58,8 @@ export interface Ui {
   line(text: string): void;
   /** As `line`, a sentence: broken between words where the terminal is narrower. */
   text(text: string): void;
+  /** Completes the commands in `text`. Sentences, notes, warnings and errors pass through this by themselves. */
+  suggest(text: string): string;
   /** A result: with `--json` the document on stdout, else what `render` prints. */
   report(document: unknown, render: (ui: Ui) => void): void;
   /** `paged`: one that is longer than the terminal is shown by the user's pager. */
@@ -89,7 +93,7 @@ export interface Ui {
 }
 
 export function createUi(options: UiOptions): Ui {
-  const { stdout, stderr, json } = options;
+  const { stdout, stderr, json, suggest = (text) => text } = options;
   const out = (text: string): void => void stdout.write(`${text}\n`);
   const err = (text: string): void => void stderr.write(`${text}\n`);
   const events = options.progress === 'json';
@@ -112,7 +116,8 @@ export function createUi(options: UiOptions): Ui {
     line: (text) => {
       if (!json) out(printable(text));
     },
-    text: (text) => ui.line(foldText(text, widthOf(stdout))),
+    text: (text) => ui.line(foldText(suggest(text), widthOf(stdout))),
+    suggest,
     report: (document, render) => {
       if (json) out(toJson(document));
       else render(ui);
@@ -122,17 +127,24 @@ export function createUi(options: UiOptions): Ui {
       const isLong = paged && stdout.isTTY === true && lines.length >= (stdout.rows ?? Infinity);
       if (!isLong || options.page?.(lines) !== true) lines.forEach(ui.line);
     },
-    note: (text, code = 'note') => (events ? event({ event: 'note', code, message: text }) : say(text)),
+    note: (text, code = 'note') => {
+      const message = code === 'hook_says' ? text : suggest(text);
+      return events ? event({ event: 'note', code, message }) : say(message);
+    },
     warned,
     warn: (text, code = 'warning') => {
       warned.add(code);
-      if (events) return event({ event: 'warning', code, message: text });
+      if (events) return event({ event: 'warning', code, message: suggest(text) });
       const name = 'belt: warning:';
-      err(paint(33, name) + folded(`${name} ${ownLines(text)}`).slice(name.length));
+      err(paint(33, name) + folded(`${name} ${ownLines(suggest(text))}`).slice(name.length));
     },
     error: (error) => {
-      if (json || events) return event(errorDocument(error));
+      if (json || events) {
+        const document = errorDocument(error);
+        return event({ ...document, message: suggest(document.message), next: suggest(document.next) });
+      }
       errorLines(error, options.debug)
+        .map(suggest)
         .map(safe)
         .forEach((text, at) => err(at === 0 ? paint(31, folded(text)) : printable(text)));
     },

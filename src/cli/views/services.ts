@@ -4,5 +4,5 @@ import { type ServiceHealth, serviceLines } from '../../planning/tasks/service-h
 
 /** Prints nothing for a cluster without engines. */
 export function showServices(ui: Ui, health: ServiceHealth | null): void {
-  for (const line of health === null ? [] : serviceLines(health)) ui.line(line);
+  for (const line of health === null ? [] : serviceLines(health)) ui.line(ui.suggest(line));
 }

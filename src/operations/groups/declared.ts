@@ -7,6 +7,7 @@ import { CLUSTER_FILE, needOwnHome } from '../../state/home.ts';
 import { clusterNamedIn, configOf, type Declaration, placeOfKey, readClusterFile } from '../../config/cluster-file.ts';
 import { reportGroupImages } from '../../workspace/consent.ts';
 import { readConfig } from '../../workspace/read-config.ts';
+import { clusterExists } from '../../state/cluster.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { configData } from '../../config/config-file.ts';
 import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
@@ -61,6 +62,7 @@ export async function readDeclared(
         hint: requested.without,
       },
     );
+  reportSelection(ws, cluster, fileArg);
   const edited = file.content === read.content ? null : { path: found, before: read.content, content: file.content };
   const choice = { ...ws.choice, cluster: cluster ?? ws.clusterName, declared: configOf(file) };
   const implied = { driver: impliedDriver(ws, declaration.groups) };
@@ -70,6 +72,12 @@ export async function readDeclared(
   );
   reportGroupImages(scoped, declaration.groups, file.name);
   return { ...declaration, ws: scoped, path: found, edited, placeOf: (key) => placeOfKey(file, key.split('.')) };
+}
+
+/** A cluster that does not exist yet is left out, because `apply` makes it the current one. */
+function reportSelection(ws: Workspace, cluster: string | null, file?: string): void {
+  const isOther = cluster !== null && cluster !== ws.clusterName && clusterExists(ws.home, cluster);
+  ws.choice.onSelect?.({ ...(isOther && { cluster }), ...(file !== undefined && { file }) });
 }
 
 /** The first driver of the managers, if no group depends on a configured driver. */
@@ -103,6 +111,7 @@ export function onDeclared(ws: Workspace, withKeys = false): Workspace {
   needOwnHome({ folder: ws.home.folder, projectFile: file });
   const declared = withKeys ? configOf(read) : undefined;
   const choice = { ...ws.choice, cluster: clusterNamedIn(read.content), declared };
+  reportSelection(ws, choice.cluster ?? null);
   return new Workspace(ws.ports, ws.listener, choice, ws.command, ws.consents);
 }
 

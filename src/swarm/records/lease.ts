@@ -237,4 +237,4 @@ function ownLeaseRecord({ who, folder, command, now }: LeaseOptions): LeaseRecor
 }
 
 const inUse = ({ who, command, hostname: host, since }: LeaseRecord): string =>
-  `${who} is changing the cluster${command === '' ? '' : ` from ${host} (belt ${command}, started ${since})`}`;
+  `${who} is changing the cluster${command === '' ? '' : ` from ${host} ('belt ${command}', started ${since})`}`;

@@ -13,6 +13,8 @@ export interface TypedCommand {
   readonly args: readonly string[];
   /** Empty if no command was found. */
   readonly path: string;
+  /** The cluster that `--cluster` or the cluster file selects. */
+  readonly cluster?: string | undefined;
 }
 
 /** The corrected command, or null if there is no good guess. Only for commands that are not destructive. */

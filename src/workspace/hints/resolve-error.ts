@@ -1,6 +1,6 @@
 /** Resolves an error's hint into commands that work as printed in the current cluster. */
 import { BeltError, ERROR_CODES, EXIT, isBeltError } from '../../errors.ts';
-import { type Command, DESTRUCTIVE, formatCommand, withoutDestructive } from '../../hint.ts';
+import { DESTRUCTIVE, formatCommand, withoutDestructive } from '../../hint.ts';
 import { clusterExists, type ClusterFiles, clusterFiles, viewCluster } from '../../state/cluster.ts';
 import { findHome, readCurrent } from '../../state/home.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
@@ -17,18 +17,14 @@ export function resolveError(thrown: unknown, ports: Pick<Ports, 'cwd' | 'env'>,
   const error = readSystemError(thrown);
   if (!isBeltError(error)) return error;
   const { code, machine, retryable, hint: { commands = [], text = '', rerun, verbatim } = {} } = error;
-  const known = knownCluster(ports, typed.args);
+  const known = knownCluster(ports, typed.cluster);
   const isUsage = error.exit === EXIT.usage && typed.path !== '';
   const isDestructive = DESTRUCTIVE.has(typed.path);
   const correction = isDestructive || verbatim ? null : correctCommand(error, typed, known);
   const suggested = commands.map((one) => fillPlaceholders(verbatim ? one : withoutDestructive(one, isUsage), known));
   if (suggested.length === 0 && rerun && !isDestructive) suggested.push(['belt', ...typed.args]);
-  const lines = new Set(
-    (correction === null ? suggested : [correction]).map((one) => formatCommand(withFlags(one, known.flags))),
-  );
-  const fallback = isUsage
-    ? `belt ${typed.path} --help`
-    : ERROR_CODES[code].next.replace(/^belt(?= )/, formatCommand(['belt', ...known.flags]));
+  const lines = new Set((correction === null ? suggested : [correction]).map(formatCommand));
+  const fallback = isUsage ? `belt ${typed.path} --help` : ERROR_CODES[code].next;
   // A corrected typo needs no explanation of the syntax.
   const advice = correction !== null && error.slip !== undefined ? '' : text || (rerun ? 'Rerun the command.' : '');
   const separator = error.message.includes('\n') ? '\n' : /[.?]$/.test(error.message) ? ' ' : '. ';
@@ -43,7 +39,7 @@ export function resolveError(thrown: unknown, ports: Pick<Ports, 'cwd' | 'env'>,
 
 /** As {@link resolveError}, for an error that a command prints itself because it exits with a remote command's code. */
 export function resolveErrorIn({ ports, choice, command }: WorkspaceView, error: unknown): unknown {
-  return resolveError(error, ports, { args: choice.typed ?? [], path: command });
+  return resolveError(error, ports, { args: choice.typed ?? [], path: command, cluster: choice.cluster });
 }
 
 /** The cached managers, or none if the cache is damaged. */
@@ -55,26 +51,13 @@ function managersIn(files: ClusterFiles): string[] {
   }
 }
 
-/** Adds `--cluster` to each belt command, which would otherwise act on the current cluster. */
-function withFlags(command: Command, flags: readonly string[]): Command {
-  if (command.some((word) => typeof word === 'string' && /^--(cluster(=|$)|help$)/.test(word))) return command;
-  const isProgram = (at: number): boolean => at === 0 || typeof command[at - 1] === 'object';
-  return command.flatMap((word, at) => (word === 'belt' && isProgram(at) ? [word, ...flags] : [word]));
-}
-
-/** What the local state records about the cluster that the command was run on. `flags` select that cluster. */
-function knownCluster(
-  { cwd, env }: Pick<Ports, 'cwd' | 'env'>,
-  args: readonly string[],
-): KnownCluster & { readonly flags: readonly string[] } {
-  const requested = args.find((arg, at) => args[at - 1] === '--cluster' || arg.startsWith('--cluster='));
+/** What the local state records about the cluster that the command was run on. */
+function knownCluster({ cwd, env }: Pick<Ports, 'cwd' | 'env'>, selected: string | undefined): KnownCluster {
   let cluster = 'default';
-  let flags: string[] = [];
   try {
     const home = findHome(cwd);
-    cluster = requested?.replace('--cluster=', '') || env['BELT_CLUSTER'] || readCurrent(home).cluster;
-    if (!clusterExists(home, cluster)) return { cluster, flags, machines: [], managers: [] };
-    if (requested !== undefined) flags = ['--cluster', cluster];
+    cluster = selected || env['BELT_CLUSTER'] || readCurrent(home).cluster;
+    if (!clusterExists(home, cluster)) return { cluster, machines: [], managers: [] };
     const files = clusterFiles(home, cluster);
     const { machines } = viewCluster(home, cluster);
     const all = Object.values(machines);
@@ -82,10 +65,10 @@ function knownCluster(
     const addresses = Object.fromEntries(
       all.flatMap(({ name, publicIpv4, privateIpv4 }) => [publicIpv4, privateIpv4].map((address) => [address, name])),
     );
-    return { cluster, flags, machines: Object.keys(machines), datacenters, managers: managersIn(files), addresses };
+    return { cluster, machines: Object.keys(machines), datacenters, managers: managersIn(files), addresses };
   } catch {
     // The error itself reports an unreadable state.
-    return { cluster, flags, machines: [], managers: [] };
+    return { cluster, machines: [], managers: [] };
   }
 }
 
