@@ -85,12 +85,14 @@ export class ManagerConnections {
 
   connect(named: ManagerAddress): Promise<CallClient> {
     const manager = this.#moved(named);
-    const known = this.#open.get(manager.address);
+    // A new manager can have the address of a destroyed one, and each connection is verified for one node.
+    const key = `${manager.id} ${manager.address}`;
+    const known = this.#open.get(key);
     if (known !== undefined) return known;
     const fresh = this.dial(manager);
-    this.#open.set(manager.address, fresh);
+    this.#open.set(key, fresh);
     const forget = (): void => {
-      if (this.#open.get(manager.address) === fresh) this.#open.delete(manager.address);
+      if (this.#open.get(key) === fresh) this.#open.delete(key);
     };
     fresh.then((client) => client.onClose(forget), forget);
     return fresh;

@@ -128,11 +128,17 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
   };
 }
 
+/**
+ * A connection is verified for one machine, and a cloud can give a destroyed machine's address to a new one. By address
+ * alone, a call for the old machine would reach the new one.
+ */
+const connectionKey = ({ machine, address }: AgentEndpoint): string => `${machine} ${address}`;
+
 /** One connection to each agent, with who it is by its certificate. */
 class Connections {
   readonly #credentials: OperatorCredentials;
   readonly #options: AgentClientOptions;
-  /** Those that new calls go by, by address. */
+  /** Those that new calls go by, by {@link connectionKey}. */
   readonly #current = new Map<string, Promise<Peer>>();
   readonly #identities = new Map<string, CertificateIdentity>();
   readonly #all = new Set<CallClient>();
@@ -147,30 +153,31 @@ class Connections {
 
   /** A connection to an agent that is who it shall be. */
   async to(agent: AgentEndpoint): Promise<CallClient> {
-    const known = this.#current.get(agent.address);
+    const key = connectionKey(agent);
+    const known = this.#current.get(key);
     if (known !== undefined) {
       const { client, identity } = await known;
       // Who has another role by now shows its certificate of now on the next connection.
       if (identityMismatch(identity, agent, this.#isRevoked) === null) return client;
-      if (this.#current.get(agent.address) === known) this.#current.delete(agent.address);
+      if (this.#current.get(key) === known) this.#current.delete(key);
       return this.to(agent);
     }
     const fresh = this.#open(agent);
-    this.#current.set(agent.address, fresh);
+    this.#current.set(key, fresh);
     const forget = (): void => {
-      if (this.#current.get(agent.address) === fresh) this.#current.delete(agent.address);
+      if (this.#current.get(key) === fresh) this.#current.delete(key);
     };
     fresh.then(({ client }) => client.onClose(forget), forget);
     return (await fresh).client;
   }
 
-  identityOf({ address }: AgentEndpoint): CertificateIdentity | null {
-    return this.#identities.get(address) ?? null;
+  identityOf(agent: AgentEndpoint): CertificateIdentity | null {
+    return this.#identities.get(connectionKey(agent)) ?? null;
   }
 
   dropOthersThanManagers(): void {
     this.#options.idle?.clear();
-    for (const [address, { role }] of this.#identities) if (role !== 'manager') this.#current.delete(address);
+    for (const [key, { role }] of this.#identities) if (role !== 'manager') this.#current.delete(key);
   }
 
   close(): void {
@@ -196,7 +203,7 @@ class Connections {
   async #open(agent: AgentEndpoint): Promise<Peer> {
     const { idle, route, onBareMachine } = this.#options;
     const address = (await route?.(agent)) ?? agent.address;
-    const [key, generation] = [`${agent.machine} ${address}`, idle?.generation ?? 0];
+    const [key, generation] = [connectionKey({ ...agent, address }), idle?.generation ?? 0];
     const kept = idle?.take(key);
     const fits = kept !== undefined && identityMismatch(kept.identity, agent, this.#isRevoked) === null;
     if (!fits) kept?.client.close();
@@ -207,7 +214,7 @@ class Connections {
     if (identity.role === 'manager' && address === agent.address && agent.anyMachine !== true)
       this.#reusable.set(client, (next) => next.put(key, peer, generation));
     client.onClose(() => this.#all.delete(client) && this.#reusable.delete(client));
-    this.#identities.set(agent.address, identity);
+    this.#identities.set(connectionKey(agent), identity);
     if (identity.role === 'machine') await onBareMachine?.(client);
     return peer;
   }

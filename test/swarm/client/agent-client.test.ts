@@ -86,3 +86,17 @@ test('reports an unfinished rotation, not clock skew, for an operator certificat
   client.close();
   await harness.close();
 });
+
+test('a call for a destroyed machine never reaches the machine that has its address now', async () => {
+  const harness = new Harness();
+  const { endpoint } = await harness.machine('new0');
+  const destroyed = { ...endpoint, machine: 'mg0' };
+  const client = harness.clientAs('operator', 'alice');
+  const refusal = { code: 'certificate', machine: 'mg0' };
+  // The refused handshake must not fail a concurrent call for the new machine.
+  const concurrent = [destroyed, endpoint].map((agent) => client.call(agent, 'node.health', {}));
+  expect(await Promise.allSettled(concurrent)).toMatchObject([{ reason: refusal }, { value: { machine: 'new0' } }]);
+  await expect(client.call(destroyed, 'node.leave', {})).rejects.toMatchObject(refusal);
+  expect(client.identityOf(destroyed)).toBe(null);
+  await harness.close();
+});
