@@ -16,13 +16,14 @@ const AGENT_PORTS = [ENGINE_PORT, AGENT_PORT];
 export const ADDRESSES_PER_HOME = 254 * 254;
 
 /**
- * The address a home tries at `index` (0 … {@link ADDRESSES_PER_HOME} - 1): 127.h.x.y, h of the home's digest, x and y
- * in 1…254.
+ * The address a home tries at `index` (0 … {@link ADDRESSES_PER_HOME} - 1): 127.h.x.y, with x and y in 1…254. The home's
+ * digest selects h and the first x.
  */
 export function candidateAddress(home: string, uid: number, index: number): string {
   const digest = createHash('sha256').update(`${uid}\0${home}`).digest();
   const second = 1 + ((digest[0] as number) % 254);
-  return `127.${second}.${1 + Math.floor(index / 254)}.${1 + (index % 254)}`;
+  const third = 1 + (((digest[1] as number) + Math.floor(index / 254)) % 254);
+  return `127.${second}.${third}.${1 + (index % 254)}`;
 }
 
 /** What keeps an address ours. */
