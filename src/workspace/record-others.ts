@@ -37,27 +37,31 @@ export async function rediscoverMachines({
 /** How long read-only commands wait for a cloud, in ms. Commands that create machines retry for minutes. */
 const LIST_TIMEOUT_MS = 5_000;
 
-/**
- * Best-effort {@link recordOthers} for read-only commands. Returns the clouds' lists, even if the state is locked or
- * cannot be written. Null if credentials are missing or a cloud does not answer within `ms`.
- */
-export async function recordOthersIfPossible(ws: Workspace, ms = LIST_TIMEOUT_MS): Promise<MachineFleet | null> {
+/** Returns the clouds' lists, or null if credentials are missing or a cloud does not answer within `ms`. */
+export async function fleetIfAvailable(ws: WorkspaceView, ms: number): Promise<MachineFleet | null> {
   if (isWithoutCloud(ws)) return null;
   const deadline = within(ms, ws.signal);
   try {
-    const cluster = ws.cluster();
-    const fleet = await currentFleet(ws, cluster, deadline);
-    if (changedMachines(fleet, cluster.state).length > 0)
-      await recordOthers(ws).catch((error: unknown) => {
-        if (ws.signal.aborted || !(isBeltError(error) || isUnwritable(error))) throw error;
-      });
-    return fleet;
+    return await currentFleet(ws, ws.cluster(), deadline);
   } catch (error) {
     if (ws.signal.aborted || !(isBeltError(error) || deadline.aborted)) throw error;
     if (deadline.aborted)
       ws.tell('driver_silent', 'A cloud is unreachable, so belt uses the last known list of its machines');
     return null;
   }
+}
+
+/**
+ * Best-effort {@link recordOthers} for read-only commands. Returns {@link fleetIfAvailable}, even if the state is locked
+ * or cannot be written.
+ */
+export async function recordOthersIfPossible(ws: Workspace, ms = LIST_TIMEOUT_MS): Promise<MachineFleet | null> {
+  const fleet = await fleetIfAvailable(ws, ms);
+  if (fleet !== null && changedMachines(fleet, ws.cluster().state).length > 0)
+    await recordOthers(ws).catch((error: unknown) => {
+      if (ws.signal.aborted || !(isBeltError(error) || isUnwritable(error))) throw error;
+    });
+  return fleet;
 }
 
 /** Returns unrecorded machines, and recorded ones that have finished booting or changed address. */

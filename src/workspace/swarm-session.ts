@@ -240,6 +240,7 @@ function openSwarm(
       return way !== null && there !== undefined && way.appliesTo(there) ? way.bastion.route(address) : address;
     },
     warn: (message) => ctx.tell('agent_problem', message),
+    findVacated: async (managers) => (await import('./vacated-addresses.ts')).findVacated(ctx, managers),
   });
 }
 

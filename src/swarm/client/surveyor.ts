@@ -8,6 +8,7 @@ import type { AgentClient, AgentClientOptions, AgentEndpoint } from './agent-cli
 import type { AgentCache, KnownManager } from './agent-cache.ts';
 import { hasQuorum, judgeSurvey, type Answer, type Health, type Survey } from '../../planning/swarm/survey.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
+import { UNVERIFIED_PEER } from './verify-agent.ts';
 
 /** What is known before any agent is asked. */
 export interface SurveyorOptions {
@@ -20,6 +21,8 @@ export interface SurveyorOptions {
   readonly signal: AbortSignal;
   /** Receives warnings about managers that are skipped because of their certificates. */
   readonly warn: (message: string) => void;
+  /** Returns the names of those managers that, according to their clouds, no longer have these addresses. */
+  readonly findVacated?: ((managers: readonly AgentEndpoint[]) => Promise<readonly string[]>) | undefined;
   /** Reach a manager where the other managers list it, if it does not answer at its recorded address. */
   readonly followsManagers?: boolean | undefined;
   /** Shared by the steps of one command. */
@@ -155,7 +158,7 @@ export class Surveyor {
 
   async #query(until: 'enough' | 'all'): Promise<Survey> {
     const known = await this.#knownManagers();
-    const queried = await this.#queryKnown(known, until);
+    const queried = await this.#withoutReusedAddresses(await this.#queryKnown(known, until));
     const hasResponse = queried.reachable.length + queried.wrong.length > 0 || known.length === 0;
     const survey = hasResponse ? queried : ((await this.#successors(known, until)) ?? queried);
     // An invalid certificate does not mean that the manager is down. Report it, and continue with the other managers.
@@ -166,6 +169,25 @@ export class Surveyor {
     if (isFirst && (await this.#fetchRevocations(survey))) return this.#query(until);
     if (survey.reachable.length > 0) this.#remember(survey);
     return survey;
+  }
+
+  /**
+   * Drops the certificate errors of machines that have taken over a manager's address. That manager is unreachable, and
+   * a certificate error would block the recovery. The clouds are asked only if there is no quorum.
+   */
+  async #withoutReusedAddresses(survey: Survey): Promise<Survey> {
+    const { cache, findVacated } = this.#options;
+    const unverified = survey.voters.filter(({ name }) =>
+      survey.wrong.some(({ machine, reason }) => machine === name && reason === UNVERIFIED_PEER),
+    );
+    const vacated = new Set(unverified.filter(({ id }) => cache.isDestroyed(id)).map(({ name }) => name));
+    const uncertain = unverified.filter(({ name }) => !vacated.has(name)).map(({ name }) => this.#endpoint(name));
+    if (uncertain.length > 0 && findVacated !== undefined && !hasQuorum(survey))
+      for (const name of await findVacated(uncertain)) {
+        vacated.add(name);
+        this.#warnOnce(`${name} no longer has the address ${this.#endpoint(name).address}. Another machine uses it.`);
+      }
+    return { ...survey, wrong: survey.wrong.filter(({ machine }) => !vacated.has(machine ?? '')) };
   }
 
   async #queryKnown(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey> {

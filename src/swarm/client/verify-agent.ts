@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls';
 
 import { keyDigest, outOfTime } from '../../certs/identity.ts';
 import { type Identity, isCallersOwn } from '../../certs/profiles.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, type BeltErrorDetails, cmd } from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 
 /** The identity in a certificate (docs/internals/authorization.md). */
@@ -40,10 +40,14 @@ export interface AgentChecks {
   readonly isRevoked?: ((serial: string) => boolean) | undefined;
 }
 
-function refusal(agent: AgentEndpoint, reason: string, hint = cmd`belt certs renew ${agent.machine}`): BeltError {
-  return new BeltError('certificate', `${agent.machine} (${agent.address}): ${reason}`, {
+/** The `reason` of an error about a peer that has not proved to be the expected machine. */
+export const UNVERIFIED_PEER = 'unverified peer';
+
+function refusal(agent: AgentEndpoint, problem: string, details: BeltErrorDetails = {}): BeltError {
+  return new BeltError('certificate', `${agent.machine} (${agent.address}): ${problem}`, {
+    ...details,
     machine: agent.machine,
-    hint,
+    hint: details.hint ?? cmd`belt certs renew ${agent.machine}`,
   });
 }
 
@@ -79,7 +83,8 @@ function verifyCertificate(
   clusterId: string,
   identify: AgentChecks['identify'],
 ): CertificateIdentity {
-  const refuse = (reason: string, hint?: Command): BeltError => refusal(agent, reason, hint);
+  const refuse = (problem: string, hint?: Command): BeltError =>
+    refusal(agent, problem, { hint, reason: UNVERIFIED_PEER });
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) throw refuse('the agent presented no certificate');
   if (!socket.authorized) {

@@ -1,0 +1,18 @@
+/** Decides whether a manager's recorded address may now belong to another machine, because clouds reuse addresses. */
+import type { Machine } from '../../machines/machine.ts';
+
+/** The clouds' lists. A remembered machine that a cloud does not list has the status `unknown`. */
+interface Listing {
+  readonly machines: readonly Machine[];
+  readonly missing: readonly Machine[];
+  readonly down: readonly unknown[];
+}
+
+/** Returns true only if the lists show that the machine no longer exists, or no longer has the address `host`. */
+export function hasVacatedAddress({ machines, missing, down }: Listing, name: string, host: string): boolean {
+  if (missing.some((one) => one.name === name)) return true;
+  const machine = machines.find((one) => one.name === name);
+  // The `generic` driver does not list the hosts that a colleague has added.
+  if (machine === undefined) return down.length === 0 && machines.every(({ driver }) => driver !== 'generic');
+  return machine.status !== 'unknown' && ![machine.publicIpv4, machine.privateIpv4, machine.hostName].includes(host);
+}
