@@ -60,7 +60,7 @@ export const command = defineCommand({
     if (!mends) return EXIT.failed;
     const { done, left } = await fixFindings(ctx, findings, remove, fix);
     const fixed = fix ? await fixNodes(ctx, names) : 0;
-    ctx.ui.note(`Fixed ${done + fixed} of ${counted(rows.length, 'problem')}`);
+    ctx.ui.note(`Fixed ${Math.min(done + fixed, rows.length)} of ${counted(rows.length, 'problem')}`);
     if (left > 0)
       ctx.ui.note(`Skipped ${counted(left, 'problem')}. Try: belt doctor ${remove ? '--adopt' : '--remove'}`);
     return done + fixed < rows.length ? EXIT.partly : healthy;
