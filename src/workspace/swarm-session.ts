@@ -185,6 +185,7 @@ function waysTo(
     readKey,
     onKeyRefused: tellOfBooting(ctx),
     now: ctx.ports.now,
+    machines: () => Object.values(store.state.machines),
     viaOf: (machine) => (way?.appliesTo(machine) === true ? way.bastion.forward : undefined),
     onFirstSight: (machine, hostKey) => {
       // Those of `local` are files on this computer.

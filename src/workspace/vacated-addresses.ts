@@ -1,6 +1,6 @@
 /** Asks the clouds whether managers still have the addresses at which other machines answer. */
 import { hostOf } from '../net/addresses.ts';
-import { hasVacatedAddress } from '../planning/swarm/vacated-address.ts';
+import { hasVacatedAddress } from '../planning/swarm/reused-address.ts';
 import type { AgentEndpoint } from '../swarm/client/agent-client.ts';
 import { fleetIfAvailable } from './record-others.ts';
 import type { WorkspaceView } from './workspace.ts';

@@ -4,6 +4,7 @@
  */
 import { takeOwnKey } from '../../bootstrap/first-contact.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
+import { newerAtAddress } from '../../planning/swarm/reused-address.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import type { HostKeyRecord } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -22,6 +23,8 @@ export interface ConnectionsOptions {
   /** Keeps the key of a machine that was met for the first time; resolves when it is on disk. */
   readonly pin: (machine: string, key: HostKeyRecord) => Promise<void>;
   readonly now: () => number;
+  /** Returns the cluster's machine records. */
+  readonly machines: () => readonly Machine[];
   /** The way to a machine that is not reached directly. */
   readonly viaOf?: ((machine: Machine) => SshConnectOptions['via']) | undefined;
   /** Called where a key is believed because it is the first. */
@@ -58,6 +61,8 @@ export interface MachineLogin {
   readonly keyFile: string;
   /** The pinned keys; null for a machine that was never met, whose first key is believed. */
   readonly known: Pick<HostKeyRecord, 'keys' | 'source'> | null;
+  /** Finds a newer machine of the cluster that has this machine's address. */
+  readonly newerAt: (machine: Machine) => Machine | undefined;
   readonly via: SshConnectOptions['via'];
   readonly signal: AbortSignal;
   /** How long a machine may take to let us in, ms; one that is off is tried once. */
@@ -69,7 +74,7 @@ export interface MachineLogin {
 
 /**
  * The one way to a machine by SSH: what is believed of its host key, and how long it is waited for. Throws
- * `unreachable`, `ssh_auth`, `host_key_changed`, `interrupted`.
+ * `unreachable`, `ssh_auth`, `host_key_changed`, `refused`, `interrupted`.
  */
 export async function openMachine(machine: Machine, login: MachineLogin): Promise<SshConnection> {
   const { key, keyFile, known, via, signal, budgetMs, nowMs, onRetry } = login;
@@ -80,6 +85,17 @@ export async function openMachine(machine: Machine, login: MachineLogin): Promis
       machine: name,
       hint: cmd`belt status --wait active=<count>`,
     });
+  // All machines accept the cluster's key, so only a pinned host key would reveal that another one answers.
+  const newer = known === null ? login.newerAt(machine) : undefined;
+  if (newer !== undefined)
+    throw new BeltError(
+      'refused',
+      `${name} may no longer exist: the newer machine ${newer.name} has its address ${host}`,
+      {
+        machine: name,
+        hint: cmd`belt doctor`,
+      },
+    );
   // A machine that was switched off is tried once, as another operator may have started it, and not waited for.
   const isOff = machine.status === 'off';
   try {
@@ -110,6 +126,7 @@ export async function openMachine(machine: Machine, login: MachineLogin): Promis
 export class MachineConnections {
   readonly #options: ConnectionsOptions;
   #key: SshPrivateKey | undefined;
+  #newerAt: MachineLogin['newerAt'] | undefined;
 
   constructor(options: ConnectionsOptions) {
     this.#options = options;
@@ -126,11 +143,13 @@ export class MachineConnections {
   ): Promise<SshConnection> {
     const { keyFile, readKey, pinned, pin, now, viaOf, onFirstSight, onKeyRefused } = this.#options;
     this.#key ??= readKey();
+    this.#newerAt ??= newerAtAddress(this.#options.machines());
     const known = pinned(machine.name);
     const connection = await openMachine(machine, {
       key: this.#key,
       keyFile,
       known,
+      newerAt: this.#newerAt,
       via: viaOf?.(machine),
       signal,
       budgetMs,

@@ -9,7 +9,8 @@ import type { SshConnection, SshPrivateKey } from '../../ssh/client.ts';
 import { compressNames } from '../../range/compress.ts';
 import { firstSight, type HostKey } from '../../ssh/host-key.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import { openMachine } from '../../swarm/client/machine-connections.ts';
+import { newerAtAddress } from '../../planning/swarm/reused-address.ts';
+import { type MachineLogin, openMachine } from '../../swarm/client/machine-connections.ts';
 import { bastionRoute } from './bastion-route.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { recordOthersIfPossible } from '../record-others.ts';
@@ -32,6 +33,7 @@ export class RemoteAccess {
   readonly #key: SshPrivateKey;
   readonly #met = new Map<string, HostKey>();
   #saidWaiting = false;
+  #newerAt: MachineLogin['newerAt'] | undefined;
   #caughtUp: Promise<unknown> | undefined;
   #learned: Promise<void> | undefined;
 
@@ -82,15 +84,19 @@ export class RemoteAccess {
   async #catchUp(): Promise<void> {
     await recordOthersIfPossible(this.#ctx);
     await learnShared(this.#ctx);
+    this.#cluster = this.#ctx.cluster();
+    this.#newerAt = undefined;
   }
 
   async #connect(machine: MachineRecord, signal: AbortSignal, bootMs: number): Promise<SshConnection> {
     const known = this.#cluster.state.hostKeys[machine.name] ?? null;
     const way = await bastionRoute(this.#ctx);
+    this.#newerAt ??= newerAtAddress(Object.values(this.#cluster.state.machines));
     const connection = await openMachine(machine, {
       key: this.#key,
       keyFile: this.#cluster.files.sshKey,
       known,
+      newerAt: this.#newerAt,
       via: way?.appliesTo(machine) === true ? way.bastion.forward : undefined,
       signal,
       budgetMs: bootMs,

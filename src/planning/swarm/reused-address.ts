@@ -1,5 +1,6 @@
-/** Decides whether a manager's recorded address may now belong to another machine, because clouds reuse addresses. */
+/** Decides whether a recorded address now belongs to another machine, because clouds reuse addresses. Pure. */
 import type { Machine } from '../../machines/machine.ts';
+import { operatorAddress } from '../network/reach.ts';
 
 /** The clouds' lists. A remembered machine that a cloud does not list has the status `unknown`. */
 interface Listing {
@@ -15,4 +16,20 @@ export function hasVacatedAddress({ machines, missing, down }: Listing, name: st
   // The `generic` driver does not list the hosts that a colleague has added.
   if (machine === undefined) return down.length === 0 && machines.every(({ driver }) => driver !== 'generic');
   return machine.status !== 'unknown' && ![machine.publicIpv4, machine.privateIpv4, machine.hostName].includes(host);
+}
+
+/** Identifies an SSH server. A private address is unique only within its network. */
+const sshEndpointOf = (machine: Machine): string =>
+  [operatorAddress(machine), machine.sshPort, machine.publicIpv4 === null ? machine.network : ''].join(' ');
+
+/** Returns a function that finds a machine among `machines` that was created later and has the same SSH address. */
+export function newerAtAddress(machines: readonly Machine[]): (machine: Machine) => Machine | undefined {
+  const byEndpoint = Map.groupBy(machines, sshEndpointOf);
+  return (machine) =>
+    byEndpoint
+      .get(sshEndpointOf(machine))
+      ?.find(
+        ({ name, createdAt }) =>
+          name !== machine.name && Date.parse(createdAt ?? '') > Date.parse(machine.createdAt ?? ''),
+      );
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { hasVacatedAddress } from '../../../src/planning/swarm/vacated-address.ts';
+import { hasVacatedAddress, newerAtAddress } from '../../../src/planning/swarm/reused-address.ts';
 
 const HOST = '192.0.2.1';
 const mg0 = { name: 'mg0', driver: 'ec2', status: 'active', publicIpv4: HOST, privateIpv4: '10.0.0.1' };
@@ -21,4 +21,19 @@ test.each([
   ["may be a colleague's existing host", { machines: [{ ...other, driver: 'generic' }] }, false],
 ])('a manager that %s', (_, listing, isVacated) => {
   expect(hasVacatedAddress({ missing: [], down: [], ...listing }, 'mg0', HOST)).toBe(isVacated);
+});
+
+const old = { ...mg0, sshPort: 22, network: 'a', createdAt: '2026-01-01T00:00:00Z' };
+const later = { name: 'new0', createdAt: '2026-01-02T00:00:00Z' };
+
+test.each([
+  ['the same public address', {}, { ...later, network: 'b' }, 'new0'],
+  ['the same private address in one network', { publicIpv4: null }, later, 'new0'],
+  ['the same private address in another network', { publicIpv4: null }, { ...later, network: 'b' }, undefined],
+  ['another SSH port', {}, { ...later, sshPort: 2222 }, undefined],
+  ['an earlier creation time', {}, { ...later, createdAt: '2025-01-01T00:00:00Z' }, undefined],
+  ['no creation time', {}, { ...later, createdAt: null }, undefined],
+])('looking for a newer machine, given one with %s', (_, both, changes, found) => {
+  const machine = { ...old, ...both };
+  expect(newerAtAddress([machine, { ...machine, ...changes }])(machine)?.name).toBe(found);
 });
