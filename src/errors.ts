@@ -108,3 +108,9 @@ export type Outcome<T = void> =
 
 /** The `reason` of an error about a cluster whose agents have not formed a swarm. */
 export const NO_SWARM = 'no swarm';
+
+/** The `reason` of an error about a TLS peer that has not proved to be the expected machine. */
+export const UNVERIFIED_PEER = 'unverified peer';
+
+/** The `reason` of an error about a TLS peer that claims to be a manager of this cluster, but has an unknown CA. */
+export const MANAGER_OF_OTHER_CA = 'manager of another CA';

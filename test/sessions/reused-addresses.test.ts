@@ -22,11 +22,21 @@ function neighborOf(site) {
   return neighbor;
 }
 
-/** Destroys machines from a colleague's folder, so that `site` still has their records. */
-async function destroyElsewhere(site, range) {
+/** A colleague's folder, which begins as a copy of the site's. */
+function colleagueOf(site) {
   const colleague = new CrashSite(site);
+  onTestFinished(() => colleague.remove());
   cpSync(path.join(site.folder, '.belt'), path.join(colleague.folder, '.belt'), { recursive: true });
-  await colleague.done(`rm --yes --force ${range}`).finally(() => colleague.remove());
+  return colleague;
+}
+
+/** Destroys machines from a colleague's folder, so that `site` still has their records. */
+const destroyElsewhere = (site, range) => colleagueOf(site).done(`rm --yes --force ${range}`);
+
+/** Kills the driver's host process. Its successor assigns the lowest free addresses again. */
+function reuseAddresses(site) {
+  const { pid } = JSON.parse(readFileSync(path.join(site.env.BELT_LOCAL_HOME, 'host.json'), 'utf8'));
+  process.kill(pid, 'SIGKILL');
 }
 
 const addressesOf = async (site, range) => (await site.done(`ip ${range}`)).match(/127[.\d]+/g).sort();
@@ -69,9 +79,7 @@ test('removing a destroyed manager leaves the new manager at its address alone',
   await site.done('swarm form 3/3 mg[0:2]');
   const released = await addressesOf(site, 'mg[0:1]');
   await destroyElsewhere(site, 'mg[0:1]');
-  // A restarted host process assigns the lowest free addresses again.
-  const { pid } = JSON.parse(readFileSync(path.join(site.env.BELT_LOCAL_HOME, 'host.json'), 'utf8'));
-  process.kill(pid, 'SIGKILL');
+  reuseAddresses(site);
   await site.done('create 512mb new[0:1] --region a,b');
   expect(await addressesOf(site, 'new[0:1]')).toEqual(released);
 
@@ -80,4 +88,57 @@ test('removing a destroyed manager leaves the new manager at its address alone',
   const nodes = JSON.parse(await site.done('swarm nodes --json'));
   expect(nodes.map(({ name }) => name)).toEqual(['mg2', 'new0', 'new1']);
   expect(await managersOf(site)).toBe(3);
+});
+
+test('commands for a destroyed machine without a pinned host key do not reach the new one', async () => {
+  const site = openSite();
+  await site.done('create 512mb mg0 spare');
+  await site.done('swarm init mg0');
+  const colleague = colleagueOf(site);
+  await colleague.done('rm --yes spare');
+  reuseAddresses(site);
+  await colleague.done('create 512mb db1');
+  await colleague.done('swarm join mg0 db1');
+  // Without quorum, the managers cannot report the removal.
+  await colleague.done('kill --force mg0');
+  for (const command of ['exec spare -- pwd', 'certs renew spare', 'bootstrap --accept-new-host-key spare']) {
+    const { code, stdout, stderr } = await colleagueOf(site).belt(command.split(' '));
+    expect([command, code === 0, stdout + stderr]).toEqual([
+      command,
+      false,
+      expect.stringContaining('spare may no longer exist: the newer machine db1 has its address'),
+    ]);
+  }
+  await colleague.done('start mg0');
+  expect(await colleague.done('bootstrap db1')).toBe('db1: nothing to do\n');
+});
+
+test('an outdated folder does not restore while managers that it has never seen are running', async () => {
+  const site = openSite();
+  await site.done('create 512mb mg0');
+  await site.done('swarm init mg0');
+  await site.done('swarm backup');
+  const [beforeRotation, afterRotation, afterReuse] = [colleagueOf(site), colleagueOf(site), colleagueOf(site)];
+  const restore = (folder, flag = '--yes') => folder.belt(['swarm', 'restore', 'latest', '--create', flag]);
+  const replace = async (old, successor) => {
+    reuseAddresses(site);
+    await site.done(`create 512mb ${successor}`);
+    await site.done(`swarm join --manager ${old} ${successor}`);
+    await site.done(`swarm leave --yes --force ${old}`);
+    await site.done(`rm --yes ${old}`);
+  };
+  const advice = expect.stringContaining('If a colleague has rotated the CA, import a new export.');
+
+  await replace('mg0', 'mg1');
+  for (const flag of ['--dry-run', '--yes'])
+    expect(await restore(beforeRotation, flag)).toMatchObject({
+      code: 5,
+      stderr: expect.stringContaining('mg1 is still a manager'),
+    });
+  await site.done('certs rotate --yes');
+  expect(await restore(afterRotation)).toMatchObject({ code: 5, stderr: advice });
+  // mg2 gets the address of mg0.
+  await replace('mg1', 'mg2');
+  expect(await restore(afterReuse)).toMatchObject({ code: 1, stderr: advice });
+  expect(await site.done('ls --quiet')).toBe('mg2\n');
 });

@@ -10,6 +10,7 @@ import { needSameRestore } from '../../swarm/recovery/restore.ts';
 import { planRestore, refuseReturnedManagers, type RestorePlan } from '../../planning/recovery/restore-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { requireMachines } from '../../workspace/machines.ts';
+import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { planRecreation, namesIn, type Recreation, type RecreateOptions } from './recreate-machines.ts';
@@ -45,6 +46,8 @@ export async function prepareRestore(
   target: RestoreTarget,
   probing: Promise<Probe | null> | null = null,
 ): Promise<PlannedRestore> {
+  // A colleague may have replaced every manager that this directory knows.
+  const fleet = await recordOthersIfPossible(ws);
   await awaitMachinesUp(ws, target.managers);
   const recreation = target.create === false ? null : await planRecreation(ws, saved, target);
   return withSwarmAccess(ws, async ({ swarm }, { store }) => {
@@ -57,7 +60,11 @@ export async function prepareRestore(
     const { agents, docker } = backup;
     const isCreating = recreation !== null;
     const [first = '', ...others] = orderManagers({ docker, managers: inMesh(backup, places), isCreating });
-    const { machines, cluster } = store.state;
+    const { machines: recorded, cluster } = store.state;
+    // A dry run records nothing, but must find the same managers.
+    const unrecorded = fleet?.strangers.filter(({ name }) => recorded[name] === undefined) ?? [];
+    if (unrecorded.length > 0) swarm.meet(unrecorded);
+    const machines = { ...recorded, ...Object.fromEntries(unrecorded.map((one) => [one.name, one])) };
     const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
       const early = await probing;
       return early !== null && isStillValid(early, machines, monotonicMs()) ? early : probeMachines(swarm, machines);

@@ -22,6 +22,7 @@ import { rebuildSteps } from '../../planning/recovery/steps.ts';
 import { isElecting, nameMembers, noSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { requireMachines } from '../../workspace/machines.ts';
+import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -217,6 +218,8 @@ const LIST_LAG_MS = 120_000;
 
 /** Plans `--create` from the survivor's records of the former managers. */
 async function planReplacements(ws: Workspace, request: RebuildRequest): Promise<Replacements> {
+  // A colleague may have replaced the lost managers already.
+  await recordOthersIfPossible(ws);
   const { create } = request;
   if (create === false) return NO_REPLACEMENTS;
   const { machines } = ws.cluster().state;

@@ -4,6 +4,7 @@ import { compressNames } from '../../range/compress.ts';
 import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
 import { noQuorum } from '../topology/quorum.ts';
 import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../swarm/survey.ts';
+import { refuseManagersOfOtherCa } from './other-authority.ts';
 
 /** A surviving manager and its Raft state. */
 export interface Survivor {
@@ -59,6 +60,8 @@ export function planRebuild(input: RebuildInput): RebuildPlan {
   const best = bestOf(survivors, input);
   if (!force) refuseReform(input);
   const reform = !hasLeader(survey) || (from !== null && force);
+  // A voter with another CA has missed a rotation. `quorumError` refuses if such voters would complete a quorum.
+  if (reform) refuseManagersOfOtherCa(answers.filter((one) => !survey.voters.some(({ name }) => name === one.machine)));
   const survivor = reform ? best : (survivors.find(({ machine }) => machine === survey.leader) ?? best);
   const epoch = reform ? Infinity : survey.epoch;
   const members = new Set(survivor.raft.members.filter(({ voter }) => voter).map(({ name }) => name));

@@ -1,6 +1,6 @@
 /** Queries the managers' status and caches who they are. survey.ts evaluates the answers. */
 import type { Machine } from '../../machines/machine.ts';
-import { isBeltError } from '../../errors.ts';
+import { isBeltError, UNVERIFIED_PEER } from '../../errors.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
@@ -8,7 +8,6 @@ import type { AgentClient, AgentClientOptions, AgentEndpoint } from './agent-cli
 import type { AgentCache, KnownManager } from './agent-cache.ts';
 import { hasQuorum, judgeSurvey, type Answer, type Health, type Survey } from '../../planning/swarm/survey.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
-import { UNVERIFIED_PEER } from './verify-agent.ts';
 
 /** What is known before any agent is asked. */
 export interface SurveyorOptions {

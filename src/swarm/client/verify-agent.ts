@@ -4,7 +4,14 @@ import type { TLSSocket } from 'node:tls';
 
 import { keyDigest, outOfTime } from '../../certs/identity.ts';
 import { type Identity, isCallersOwn } from '../../certs/profiles.ts';
-import { BeltError, type BeltErrorDetails, cmd } from '../../errors.ts';
+import {
+  BeltError,
+  type BeltErrorDetails,
+  cmd,
+  failureIn,
+  MANAGER_OF_OTHER_CA,
+  UNVERIFIED_PEER,
+} from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 
 /** The identity in a certificate (docs/internals/authorization.md). */
@@ -40,9 +47,6 @@ export interface AgentChecks {
   readonly isRevoked?: ((serial: string) => boolean) | undefined;
 }
 
-/** The `reason` of an error about a peer that has not proved to be the expected machine. */
-export const UNVERIFIED_PEER = 'unverified peer';
-
 function refusal(agent: AgentEndpoint, problem: string, details: BeltErrorDetails = {}): BeltError {
   return new BeltError('certificate', `${agent.machine} (${agent.address}): ${problem}`, {
     ...details,
@@ -77,6 +81,17 @@ export function verifyAgent(
   return identity;
 }
 
+/** Whether an unverified certificate names a manager of this cluster. Use the claim only to refuse an action. */
+function claimsToManage(certificate: X509Certificate, clusterId: string, identify: AgentChecks['identify']): boolean {
+  try {
+    const { cluster, role } = identify(certificate);
+    return cluster === clusterId && role === 'manager';
+  } catch (error) {
+    failureIn(error);
+    return false;
+  }
+}
+
 function verifyCertificate(
   socket: TLSSocket,
   agent: AgentEndpoint,
@@ -94,8 +109,12 @@ function verifyCertificate(
         `the agent's certificate ${outOfTime(certificate, Date.now()) ?? 'is not valid yet'}`,
         cmd`belt ssh ${agent.machine} date -u`,
       );
-    if (verdict !== 'CERT_HAS_EXPIRED')
-      throw refuse(`the agent's certificate was not issued by this cluster's CA (${verdict})`);
+    if (verdict !== 'CERT_HAS_EXPIRED') {
+      const problem = `the agent's certificate was not issued by this cluster's CA (${verdict})`;
+      if (!claimsToManage(certificate, clusterId, identify)) throw refuse(problem);
+      const advice = 'If a colleague has rotated the CA, import a new export.';
+      throw refusal(agent, `${problem}. ${advice}`, { reason: MANAGER_OF_OTHER_CA });
+    }
     if (keyDigest(certificate) !== agent.pinnedKey)
       throw refuse(
         `the agent's certificate expired on ${certificate.validTo} and its key does not match the pinned key`,

@@ -1,6 +1,7 @@
 /** Which manager a rebuild starts from, and which nodes rejoin. */
 import { describe, expect, test } from 'vitest';
 
+import { BeltError, MANAGER_OF_OTHER_CA } from '../../../src/errors.ts';
 import { planRebuild } from '../../../src/planning/recovery/rebuild-plan.ts';
 import { judgeSurvey, type Answer } from '../../../src/planning/swarm/survey.ts';
 import { answer, id, members, NAMES, unreachable, view } from '../../swarm/client/manager-answers.ts';
@@ -47,6 +48,13 @@ describe('rebuild', () => {
       gone: [],
       absent: ['mg0', 'mg1', 'mg2'],
     });
+  });
+  test('refuses while an unknown manager runs with another CA, but not for a voter that missed a rotation', () => {
+    const wrong = new BeltError('certificate', 'Unknown CA', { reason: MANAGER_OF_OTHER_CA });
+    expect(() => plan([...lost, { ...unreachable('new0'), wrong }])).toThrow(
+      'new0 answered as a manager with another CA',
+    );
+    expect(plan([{ ...unreachable('mg0'), wrong }, ...lost.slice(1)]).reform).toBe(true);
   });
   test('starts from the specified manager', () => {
     expect(plan(lost, { from: 'mg3' }).survivor.machine).toBe('mg3');
