@@ -130,6 +130,13 @@ test('an outdated folder does not restore while managers that it has never seen 
   const advice = expect.stringContaining('If a colleague has rotated the CA, import a new export.');
 
   await replace('mg0', 'mg1');
+  // The variable disables the optional listing, as a slow cloud would.
+  expect(
+    await beforeRotation.belt(['swarm', 'restore', 'latest', '--create', '--yes'], { BELT_NO_CLOUD: '1' }),
+  ).toMatchObject({
+    code: 5,
+    stderr: expect.stringContaining('mg1 is still a manager'),
+  });
   for (const flag of ['--dry-run', '--yes'])
     expect(await restore(beforeRotation, flag)).toMatchObject({
       code: 5,

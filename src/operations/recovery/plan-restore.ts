@@ -61,8 +61,9 @@ export async function prepareRestore(
     const isCreating = recreation !== null;
     const [first = '', ...others] = orderManagers({ docker, managers: inMesh(backup, places), isCreating });
     const { machines: recorded, cluster } = store.state;
-    // A dry run records nothing, but must find the same managers.
-    const unrecorded = fleet?.strangers.filter(({ name }) => recorded[name] === undefined) ?? [];
+    // Nothing was recorded in a dry run, or if the cloud was slow. Any listed machine may be a manager.
+    const listed = fleet?.strangers ?? recreation?.existing ?? [];
+    const unrecorded = listed.filter(({ name }) => recorded[name] === undefined);
     if (unrecorded.length > 0) swarm.meet(unrecorded);
     const machines = { ...recorded, ...Object.fromEntries(unrecorded.map((one) => [one.name, one])) };
     const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
