@@ -9,6 +9,7 @@ test.skipIf(skipReason !== null)(
   'commands that require an engine print the released JSON keys',
   { timeout: 900_000 },
   async () => {
-    expect(missingKeys(recorded('078ddfa0.engine-json.txt'), await engineKeys(process.cwd()))).toEqual([]);
+    const released = ['078ddfa0', 'd74d8bfe'].flatMap((commit) => recorded(`${commit}.engine-json.txt`));
+    expect(missingKeys(released, await engineKeys(process.cwd()))).toEqual([]);
   },
 );

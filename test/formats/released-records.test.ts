@@ -7,6 +7,11 @@ import { beforeEach, describe, expect, test } from 'vitest';
 
 import { GroupState } from '../../src/operations/groups/group-state.ts';
 import { rememberPlaces } from '../../src/operations/backups/store-access.ts';
+import { decodeToken } from '../../src/operations/tokens/token-value.ts';
+import { decodeGrant } from '../../src/planning/tokens/grant.ts';
+import { readBackupState } from '../../src/swarm/backups/record.ts';
+import { noticesRecord } from '../../src/swarm/notify/record.ts';
+import { readDataRecord } from '../../src/swarm/volumes/data-record.ts';
 import { activityRecord, readInstallation } from '../../src/swarm/controller/record.ts';
 import { decryptSecrets } from '../../src/swarm/controller/secrets.ts';
 import { readCatalog } from '../../src/swarm/images/catalog.ts';
@@ -15,21 +20,16 @@ import { readIdentities } from '../../src/swarm/recovery/backup-keys.ts';
 import { readReleases } from '../../src/swarm/stacks/releases.ts';
 import { Checksum, decrypt, readManifest } from '../../src/swarm/volumes/backup-archive.ts';
 import { readVolumeBackups } from '../../src/swarm/volumes/backup-record.ts';
-import { releasedData } from './released.ts';
+import { releasedData, releasedRecords } from './released.ts';
 
-describe.each(['078ddfa0'])('data of %s', (commit) => {
+describe.each(['078ddfa0', 'd74d8bfe'])('data of %s', (commit) => {
   let folder;
   beforeEach(() => {
     ({ folder } = releasedData(commit));
   });
   const text = (file) => readFileSync(path.join(folder, file), 'utf8');
   const json = (file) => JSON.parse(text(file));
-
-  function recordsOf(cluster) {
-    const texts = json(`${cluster}/records.json`);
-    const read = async (_call, { name }) => ({ text: texts[name] ?? null, revision: texts[name] ? 1 : 0, now: 0 });
-    return { swarm: { cluster: read }, stored: (name) => JSON.parse(texts[name]) };
-  }
+  const recordsOf = (cluster) => releasedRecords(path.join(folder, cluster));
 
   test("the controller's records", async () => {
     const { swarm, stored } = recordsOf('controller');
@@ -59,7 +59,7 @@ describe.each(['078ddfa0'])('data of %s', (commit) => {
   });
 
   test('stack releases', async () => {
-    const configs = json('engine/configs.json');
+    const configs = json('engine/configs.json').filter(({ Spec }) => Spec.Labels['belt.release.stack'] === 'shop');
     const releases = await readReleases({ engine: async () => configs }, 'shop');
     expect(releases).toMatchObject([1, 2, 3].map((number) => ({ stack: 'shop', number, status: 'deployed' })));
     for (const { ID, Spec } of configs)
@@ -81,5 +81,29 @@ describe.each(['078ddfa0'])('data of %s', (commit) => {
     const input = Buffer.concat(await Array.fromAsync(plain));
     expect(checksum.sha256).toBe(manifest.sha256);
     expect(execFileSync('tar', ['-xzO'], { input, encoding: 'utf8' })).toBe('kept\n');
+  });
+});
+
+describe.each(['d74d8bfe'])('data of %s', (commit) => {
+  const recordsOf = (cluster) => releasedRecords(path.join(releasedData(commit).folder, cluster));
+
+  test('the data record and the backup record', async () => {
+    const { swarm, stored } = recordsOf('engine');
+    const [{ part: _part, ...entry }] = stored('data-0');
+    expect(entry.copies).toMatchObject([{ node: 'node1', state: 'current', pinned: true }]);
+    expect((await readDataRecord(swarm)).get('shop_data')).toMatchObject(entry);
+    expect(await readBackupState(swarm)).toMatchObject(stored('backups'));
+  });
+
+  test('an open notice', async () => {
+    const { swarm, stored } = recordsOf('controller');
+    expect(stored('notices').problems).toMatchObject([{ id: 'group/web', state: 'sent' }]);
+    expect((await noticesRecord.read(swarm)).value).toMatchObject(stored('notices'));
+  });
+
+  test('a deploy token', () => {
+    const token = decodeToken(readFileSync(path.join(releasedData(commit).folder, 'engine/token'), 'utf8'));
+    expect(token).toMatchObject({ cluster: 'default', managers: { mg0: expect.any(String) } });
+    expect(decodeGrant(token.facts.grant)).toEqual({ stacks: ['shop'], allow: ['port=443'] });
   });
 });

@@ -1,8 +1,17 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+
+/** Serves the cluster records in the `records.json` of `folder`, as the managers would. */
+export function releasedRecords(folder: string) {
+  const texts = JSON.parse(readFileSync(path.join(folder, 'records.json'), 'utf8'));
+  const read = async (_call, { name }) => ({ text: texts[name] ?? null, revision: texts[name] ? 1 : 0, now: 0 });
+  return { swarm: { cluster: read }, stored: (name) => JSON.parse(texts[name]) };
+}
 
 /** Unpacks the fixture of `commit` into a folder that is removed after the test. No machine of it is running. */
 export function releasedData(commit: string, { withLog = false } = {}): CrashSite {

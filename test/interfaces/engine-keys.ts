@@ -36,7 +36,9 @@ const SCRIPT = `apply; swarm status; image push ${IMAGE}; swarm drain node1; sta
   stack rollback shop --healthy-for 1s; stack ls; stack ps shop; stack history shop; service ls; image ls; top; volume ls;
   volume backup shop_data --to saved; volume backup --every 6h --to saved; swarm status; swarm nodes; swarm backup;
   swarm backup verify latest; volume restore shop_data --overwrite; volume move shop_data node1 --dry-run;
-  volume move shop_data node1; stack rm shop; image prune --dry-run; image prune; volume rm shop_data --node node1 --force`;
+  volume move shop_data node1; service ps shop_db; stack token ci --stack shop --allow port=443;
+  stack token; backup create --to store; backup ls; backup show; backup verify; backup drill; backup prune;
+  stack rm shop; image prune --dry-run; image prune; volume rm shop_data --node node1 --force`;
 
 /** Rejects if a command fails. */
 export async function engineKeys(root) {

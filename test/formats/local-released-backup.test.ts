@@ -1,0 +1,16 @@
+/** A backup that `belt backup create` of a released version wrote can be restored, with restic. */
+import { expect, test } from 'vitest';
+
+import { releasedData } from './released.ts';
+
+test.each(['d74d8bfe'])('a drill restores the nodes and the volume of %s', { timeout: 300_000 }, async (commit) => {
+  const site = releasedData(commit);
+  const from = '--cluster lost --from engine/store --identity engine/cluster/backup.key --json';
+  const [backup] = JSON.parse(await site.done(`backup ls ${from}`));
+  expect(backup).toMatchObject({ nodes: 2, services: 1, data: [{ name: 'shop_data', format: 'restic' }] });
+
+  const drill = JSON.parse((await site.belt(`backup drill --force ${from}`.split(' '))).stdout);
+  expect(drill.data).toEqual([{ name: 'shop_data', node: 'node1' }]);
+  // The fixture leaves out the layer with BusyBox.
+  expect(drill.problems).toEqual([expect.stringContaining('images/329dacd8')]);
+});
