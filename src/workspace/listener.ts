@@ -82,6 +82,8 @@ export const EVENTS = {
   sizes_differ: 'warning',
   stack_note: 'note',
   stack_warning: 'warning',
+  ignore_file_edited: 'note',
+  keys_at_risk: 'warning',
   volume_relayed: 'note',
   volume_backup: 'warning',
   machine_replaced: 'note',

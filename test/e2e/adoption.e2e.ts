@@ -8,6 +8,7 @@ import { skipReason, until } from './stage.ts';
 import { rm } from 'node:fs/promises';
 import { Session } from './session.ts';
 import { asToken, expectConfined } from './token-limits.ts';
+import { expectKeysStayLocal } from './image-keys.ts';
 
 const SHOP = `
 services:
@@ -123,6 +124,8 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     await user.belt('swarm backup --volumes --yes');
     expect(await swarm.fingerprint()).toEqual(before);
   });
+
+  test('deploys a project with COPY . and without its keys', () => expectKeysStayLocal(swarm));
 
   test('a token deploys its stack from an empty checkout', async () => {
     ci = new Session('none');

@@ -32,7 +32,7 @@ export const command = defineCommand({
       row.next == null ? row : { ...row, next: ctx.ui.suggest(row.next) };
     const rows = findings.map(({ document }) => scoped(document));
     const isSilent = all.some(({ document }) => document.finding === 'silent swarm');
-    const advice = names.length > 0 || isSilent ? [] : (await adviceFor(ctx)).map(scoped);
+    const advice = names.length > 0 || isSilent ? [] : (await adviceFor(ctx, { checkImages: true })).map(scoped);
     const healthy = strict && advice.length > 0 ? EXIT.failed : EXIT.done;
     const mends = adopt || fix || remove;
     // A dry run prints its steps instead of the findings.

@@ -26,6 +26,7 @@ import {
   storeAccess,
   type StoreChoice,
 } from './store-access.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 export interface DestinationChoice extends StoreChoice {
   /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used. */
@@ -57,8 +58,9 @@ function rememberedLocation(ws: WorkspaceView): string | null {
 const refuseNewerDestination = (ws: WorkspaceView): void => void rememberedLocation(ws);
 
 /** Keeps the destination in the cluster's folder, because a lost cluster cannot name it. */
-export function rememberLocation(ws: WorkspaceView, { to, access }: OpenDestination, isDefault = true): void {
+export function rememberLocation(ws: WorkspaceView, { to, access, store }: OpenDestination, isDefault = true): void {
   refuseNewerDestination(ws);
+  protectProject(ws, [store.location]);
   if (access !== null) rememberPlaces(ws, ws.cluster().files, [{ to, nodes: [], ...access }]);
   if (isDefault) replaceFileSync(rememberedFile(ws), `${JSON.stringify({ version: 1, to })}\n`);
 }

@@ -14,6 +14,7 @@ import { publishImages, uploadBlobs } from '../images/push-images.ts';
 import type { OpenDestination } from './destination.ts';
 import { partFailure, type SaveRun } from './save-data.ts';
 import type { Layers } from '../recovery/early-transfers.ts';
+import { warnOfStoredKeys } from '../keys/stored-images.ts';
 
 type Layer = BackupManifest['layers'][number];
 
@@ -107,4 +108,5 @@ export async function restoreLayers(
   const stores = await imageStores(swarm, ws.signal);
   await uploadBlobs(stores, savedLayers(from, layers), ws.signal);
   await publishImages(ws, swarm, stores, images);
+  await warnOfStoredKeys(ws, swarm, images);
 }

@@ -19,6 +19,7 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { encodeState } from '../../state/state-file.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 /** Another operator, whose certificate, key and root certificate are written to a directory. */
 export interface OtherOperator {
@@ -83,6 +84,7 @@ export async function issueCertificate(
       throw error;
     });
     for (const [file, text] of Object.entries(files)) replaceFileSync(path.join(folder, file), text);
+    protectProject(ws, [path.resolve(folder, 'operator.key'), path.resolve(folder, 'state.json')]);
     return { ...issued, folder };
   }
   const { name, folder, certificate } = await withSwarmAccess(ws, async (access, { files }) => {

@@ -26,6 +26,7 @@ import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
 import { placeClaims } from '../backups/store-access.ts';
 import { followUpCommand } from './config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
 export async function createCluster(
@@ -56,6 +57,7 @@ export async function createCluster(
       });
     settle();
   } else await newCluster(home, name, ws.command, ws.ports, { settle });
+  protectProject(ws);
   await consentToTyped(ws, editConfig('', words, blocks));
   return { folder: files.folder, already };
 }
@@ -85,6 +87,7 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   // Only the keys, because a value can be a secret.
   endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
   const already = await ws.establish(async ({ files }) => {
+    protectProject(ws);
     const before = readOrEmpty(files.config);
     const after = editConfig(before, words, blocks, driver, path.relative(ws.ports.cwd, files.config));
     if (after !== before) replaceFileSync(files.config, after);

@@ -24,6 +24,7 @@ import {
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { readKeyFile, readNamed } from '../recovery/backup-files.ts';
 import { issueForOperator } from '../certs/operators.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 /** The files of a cluster folder that an export may contain. */
 const MEMBERS: ReadonlySet<string> = new Set([
@@ -148,6 +149,7 @@ export async function importCluster(ws: Workspace, fileArg: string, identity?: s
     return imported;
   }
   ensureHome(ws.home);
+  protectProject(ws);
   const staging = temporaryName(folder);
   mkdirSync(staging, { mode: 0o700 });
   try {

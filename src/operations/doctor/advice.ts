@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-import { isBeltError } from '../../errors.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { JOURNAL_MAX } from '../../swarm/records/journal.ts';
 import { isLeaseHeld } from '../../swarm/records/lease.ts';
@@ -19,6 +19,7 @@ import { servicesOf } from '../services/check-services.ts';
 import { readDataProblems } from '../volumes/data-problems.ts';
 import { visibleBackups } from '../../swarm/backups/record.ts';
 import { upkeepFindings } from './upkeep.ts';
+import { findExposedKeys } from '../keys/stored-images.ts';
 
 /** A row of `belt doctor --json`. It has the keys of every other finding, and `severity`. */
 export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
@@ -54,7 +55,7 @@ const advice = (finding: Advice['finding'], name: string, message: string, next:
 });
 
 /** Nothing if there is no swarm. A swarm that does not answer is a finding of its own, so it adds nothing here. */
-export async function adviceFor(ws: WorkspaceView): Promise<Advice[]> {
+export async function adviceFor(ws: WorkspaceView, { checkImages = false } = {}): Promise<Advice[]> {
   const cluster = ws.cluster();
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return [];
   return withSwarm(ws, cluster, async (swarm) => {
@@ -65,6 +66,7 @@ export async function adviceFor(ws: WorkspaceView): Promise<Advice[]> {
     return [
       ...data.map(({ volume, message, next }) => advice('unavailable data', volume, message, next)),
       ...serviceAdvice(services),
+      ...(checkImages ? await imageAdvice(ws, swarm) : []),
       ...(await upkeepFindings(ws, swarm)).map((one) => advice(one.finding, one.name, one.message, one.next)),
       ...(services?.total ? await holdAdvice(swarm) : []),
       ...unfinished.map((one) => advice('unfinished operation', one.action, describeUnfinished(one), one.next)),
@@ -91,6 +93,14 @@ function serviceAdvice(health: ServiceHealth | null): Advice[] {
       beltCommand(['docker', 'service', 'ps', '--no-trunc', service.name]),
     ),
   }));
+}
+
+/** A reader's certificate cannot list the images, and gets no such findings. */
+async function imageAdvice(ws: WorkspaceView, swarm: Swarm): Promise<Advice[]> {
+  const exposed = await findExposedKeys(ws, swarm).catch(failureIn);
+  return isBeltError(exposed)
+    ? []
+    : exposed.map(({ name, message, next }) => advice('exposed key', name, message, next));
 }
 
 async function holdAdvice(swarm: Swarm): Promise<Advice[]> {

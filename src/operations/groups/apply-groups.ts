@@ -35,6 +35,7 @@ import { reencryptSchedule } from '../recovery/schedule-backups.ts';
 import { applyNotifySettings } from '../notify/notify-settings.ts';
 import { warnWithoutAutoscaler } from '../autoscaling/group-sizes.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -185,4 +186,5 @@ async function writeConfig(ctx: GroupContext): Promise<void> {
     writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name });
   };
   await newCluster(ws.home, name, ws.command, ws.ports, { settle });
+  protectProject(ws);
 }

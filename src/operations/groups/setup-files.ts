@@ -14,6 +14,8 @@ import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { counted } from '../../range/counted.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { type Declared, findUpward, readDeclared } from './declared.ts';
+import { containsKey, readOwnKeys } from '../keys/own-keys.ts';
+import type { OwnKeys } from '../../planning/images/key-files.ts';
 
 type Entries = Readonly<Record<string, GroupEntry>>;
 
@@ -45,10 +47,16 @@ function readSource(folder: string, source: string): { readonly text: string } |
   }
 }
 
-function inline({ files, setup }: SetupEntry, folder: string, report: (message: string) => void): SetupEntry {
+function inline(
+  { files, setup }: SetupEntry,
+  folder: string,
+  keys: () => OwnKeys,
+  report: (message: string) => void,
+): SetupEntry {
   const read = (key: string, source: string): string => {
     const result = readSource(folder, source);
     if ('problem' in result) report(`${key}: ${source} ${result.problem}`);
+    else if (containsKey(result.text, keys())) report(`${key}: ${source} contains a cluster key`);
     return 'text' in result ? result.text : '';
   };
   const texts = Object.entries(files ?? {}).map(([target, file]) => {
@@ -65,12 +73,12 @@ function inline({ files, setup }: SetupEntry, folder: string, report: (message: 
  * The groups with their files and scripts inline, as the cluster stores them, so that a controller requires no project
  * folder. Throws `config` with every file that cannot be used.
  */
-export function withInlineSetup({ groups, path: file, placeOf }: Declared): Entries {
+export function withInlineSetup({ ws, groups, path: file, placeOf }: Declared): Entries {
   const problems: ConfigProblem[] = [];
   const entries = Object.entries(groups).map(([name, entry]) => {
     const report = (message: string): void =>
       void problems.push({ place: placeOf(`groups.${name}`), message: `groups.${name}.${message}` });
-    return [name, { ...entry, ...inline(entry, path.dirname(file), report) }] as const;
+    return [name, { ...entry, ...inline(entry, path.dirname(file), () => readOwnKeys(ws.home), report) }] as const;
   });
   const withSetup = entries.filter(([, entry]) => setupOf(entry) !== null);
   const [[first] = []] = withSetup;

@@ -8,6 +8,7 @@ import { blobsOf, IMAGE_LIMITS } from '../../swarm-agent/protocol/images.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { memoryBlob } from './local-image.ts';
 import { publishImages, uploadBlobs } from './push-images.ts';
+import { warnOfStoredKeys } from '../keys/stored-images.ts';
 
 /** A backup is built and opened in memory. */
 const BACKUP_BYTES_MAX = 1_000_000_000;
@@ -61,6 +62,7 @@ export async function restoreImages(ws: Workspace, swarm: Swarm, backup: BackupI
     const stores = await imageStores(swarm, ws.signal);
     await uploadBlobs(stores, layersOf(backup), ws.signal);
     await publishImages(ws, swarm, stores, backup.images);
+    await warnOfStoredKeys(ws, swarm, backup.images);
     return [];
   } catch (error) {
     return [

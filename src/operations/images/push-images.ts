@@ -17,6 +17,8 @@ import { type Blob, findVariants, identityOf, type LocalImage, saveLocalImage } 
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { isRunnable, platformsOf } from '../../planning/stacks/platforms.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
+import { protectProject } from '../keys/ignore-files.ts';
+import { refuseImageWithKeys, warnOfUploadedKeys } from '../keys/local-images.ts';
 
 export interface PushedImage {
   readonly name: string;
@@ -42,6 +44,7 @@ export async function pushImages(ws: Workspace, names: readonly string[]): Promi
         `Image ${name} is for ${image.platform}, so no current node (${platforms.join(', ')}) can run it`,
       );
   propose(ws, stepOn('copy', names, 'upload the images to the managers'));
+  protectProject(ws);
   return withLeasedSwarm(ws, (leased, swarm) => uploadImages(leased, swarm, images, { renew: true }));
 }
 
@@ -63,6 +66,7 @@ export async function uploadImages(
   for (const [name, variants] of images) {
     const id = identityOf(variants);
     const known = stored.get(id);
+    if (known) await warnOfUploadedKeys(ws, { name, digest: known.digest }, variants);
     const { image, uploadedBytes } = known
       ? { image: known, uploadedBytes: 0 }
       : await uploadImage(ws, stores, name, variants);
@@ -88,6 +92,7 @@ function uploadImage(
   return ws.during('copy', `uploading ${name}`, null, async (report) => {
     report({ note: 'reading the image' });
     using saved = await saveLocalImage(ws.ports, name, variants);
+    await refuseImageWithKeys(ws, name, saved.blobs);
     const uploadedBytes = await uploadBlobs(stores, saved.blobs, ws.signal, (done) =>
       report({ done, total: saved.blobs.length, note: '' }),
     );

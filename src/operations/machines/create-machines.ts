@@ -23,6 +23,7 @@ import { warnAboutQuotas, warnAboutScale } from './create-quota.ts';
 import { estimateOf, formatMinDuration } from './create-cost.ts';
 import { checkUserData, cloudInitFile } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 export interface CreateOptions {
   /** Whether to wait until the machines are active, up to the request's timeout. */
@@ -71,7 +72,10 @@ export async function createMachines(
             'shares_computer',
             'Machines of the local driver are simulated on this computer. belt exec and belt ssh run commands here, as your user.',
           );
-        return leased.establish((open) => createMachinesLocked(leased, open, request, choice));
+        return leased.establish((open) => {
+          protectProject(leased);
+          return createMachinesLocked(leased, open, request, choice);
+        });
       },
       { allowWithoutQuorum: true },
     );

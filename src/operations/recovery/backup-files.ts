@@ -19,6 +19,7 @@ import { readHead } from '../../files/user-text.ts';
 import { LIMITS } from '../../input/limits.ts';
 import { readBackupBytes } from './backup-input.ts';
 import { splitPem } from '../../certs/identity.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 /** The path for a new backup: the named file, or else one in the cluster's folder. Throws `usage`. */
 export function newBackupFile(ws: WorkspaceView, fileArg: string | undefined): string {
@@ -49,6 +50,8 @@ export function newBackupFile(ws: WorkspaceView, fileArg: string | undefined): s
 export async function writeBackup(ws: WorkspaceView, file: string, encrypted: Uint8Array): Promise<void> {
   if (path.dirname(file) === backupsFolder(ws)) mkdirSync(backupsFolder(ws), { recursive: true, mode: 0o700 });
   await replaceFile(file, encrypted);
+  // One pattern covers all backups that are named after their time.
+  protectProject(ws, [file.replace(/[\d-]{10}T[\d-]{12}Z\.age$/, (name) => name.replace(/\d/g, '?'))]);
 }
 
 export interface OpenOptions {

@@ -13,6 +13,7 @@ import { CA_PASSPHRASE, newCluster } from '../../workspace/new-cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { OpenBackup } from './backup-files.ts';
 import { addRetired } from './backup-trust.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 /**
  * Recreates `.belt/<cluster>/` with its CA, configuration, machines and host keys, and with a new operator certificate
@@ -63,6 +64,7 @@ export async function clusterFromBackup(
     },
   });
   if (isTemporary) return;
+  protectProject(ws, identity === undefined ? [] : [path.resolve(ws.ports.cwd, identity)]);
   const digest = caDigest(splitPem(folder.caCertificate)[0] ?? '');
   ws.tell('cluster_from_backup', `Recreated the folder of cluster ${name} from the backup (CA ${digest})`);
 }

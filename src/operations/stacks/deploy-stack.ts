@@ -22,6 +22,9 @@ import { renderFiles } from './render-stack.ts';
 import { requireGranted } from './require-granted.ts';
 import { runSecretCommands } from './secret-commands.ts';
 import { trustedKeys, verifySignature } from './signed-images.ts';
+import { protectBuilds } from '../keys/ignore-files.ts';
+import { refuseStackWithKeys } from '../keys/stack-files.ts';
+import { warnOfStoredKeys } from '../keys/stored-images.ts';
 
 export interface DeployOptions extends Pick<ReleaseOptions, 'dryRun' | 'healthyMs' | 'rollback' | 'onPlan'> {
   /** The limit for the whole command, including a build and a rollback. Waits for load balancers extend the default. */
@@ -57,6 +60,7 @@ export function deployStack(
     ]);
     // A mistake in the files is reported first, and before any command runs.
     const checked = await buildStack(unleased, project, null, isBeltError(nodes) ? [] : nodes);
+    refuseStackWithKeys(unleased.home, project.project, checked.objects);
     if (isBeltError(nodes)) throw nodes;
     const {
       project: { name: stack, secrets },
@@ -68,7 +72,9 @@ export function deployStack(
     return hooked(unleased, { deploy: [stack] }, dryRun, async () => {
       // A prompt or a build can take long, so they run before the lease is taken.
       const loaded = { ...project, outputs: await runSecretCommands(unleased, project) };
-      if (loaded.outputs.size > 0) await buildStack(unleased, loaded, null);
+      if (loaded.outputs.size > 0)
+        refuseStackWithKeys(unleased.home, project.project, (await buildStack(unleased, loaded, null)).objects);
+      if (!dryRun) protectBuilds(unleased, project.project);
       const images = await prepareImages(unleased, loaded, checked.file, nodes, { all: build, dryRun });
       const locals = images.flatMap(({ name, users, local: [image] }) =>
         image === undefined ? [] : [...users.keys()].map((service) => ({ service, name, image })),
@@ -135,7 +141,14 @@ export function rollBackStack(
           Object.values(services).map((service) => extensionOf(service).resolved?.reference ?? ''),
         ))
           if (keysOf(image).length > 0 && !running.includes(image)) await verifySignature(ws, image, keysOf(image));
-        const stored = new Set((await readCatalog(swarm)).map(({ digest }) => digest));
+        const catalog = await readCatalog(swarm);
+        const used = new Set(Object.values(services).map(({ image }) => storedDigest(image)));
+        await warnOfStoredKeys(
+          ws,
+          swarm,
+          catalog.filter(({ digest }) => used.has(digest)),
+        );
+        const stored = new Set(catalog.map(({ digest }) => digest));
         for (const [name, { image }] of Object.entries(services))
           if (storedDigest(image) !== null && !stored.has(storedDigest(image) ?? ''))
             ws.tell(

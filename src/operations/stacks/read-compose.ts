@@ -15,6 +15,7 @@ import {
 } from '../../planning/stacks/convert.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type DockerRun, type DockerRunOptions, OUTPUT_MAX, runDocker } from '../docker/run-docker.ts';
+import { screenLocalFiles } from '../keys/stack-files.ts';
 
 export interface ComposeRequest {
   /** The stack's name. Defaults to Compose's project name. */
@@ -186,7 +187,7 @@ export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Pro
     project,
     folder,
     warnings,
-    read: readLocalFiles,
+    read: (root) => screenLocalFiles(ws.home, root, readLocalFiles(root)),
     isLocal: (source) => !absolute.has(source) || (folder !== '/' && `${source}/`.startsWith(`${folder}/`)),
     variables,
   };

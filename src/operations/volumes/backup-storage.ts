@@ -18,6 +18,7 @@ import { refuseNewerJson } from '../../files/format-version.ts';
 import type { FileStore } from '../../files/file-store.ts';
 import { isVolumeName } from '../../planning/volumes/locate.ts';
 import { filesAt, isStoreUrl } from '../backups/store-access.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 export interface StoredBackup extends BackupName {
   /** The location of the archive. */
@@ -78,6 +79,7 @@ export function knownDestinations(ws: WorkspaceView): string[] {
 
 export function rememberDestination(ws: WorkspaceView, to: string | null): void {
   const known = knownDestinations(ws);
+  if (to !== null) protectProject(ws, [`${to}/${ws.cluster().tag.clusterId}`]);
   if (to === null || known.includes(to)) return;
   replaceFileSync(
     destinationsFile(ws),

@@ -36,7 +36,7 @@ export interface LocalFile {
 }
 
 /** The files at a path, or a phrase that says why they cannot be used. */
-export type LocalFiles = readonly LocalFile[] | { readonly problem: string };
+export type LocalFiles = readonly LocalFile[] | { readonly problem: string; readonly hasKeys?: boolean };
 
 export interface ConvertOptions {
   readonly read: (path: string) => LocalFiles;
@@ -216,6 +216,10 @@ class Conversion {
       );
       return [];
     };
+    if ('problem' in files && files.hasKeys) {
+      this.#findings.refusals.push(`Service ${service} mounts ${path}, but ${files.problem}. Remove the mount.`);
+      return [];
+    }
     if ('problem' in files)
       return refuse(
         isReadOnly

@@ -8,6 +8,7 @@ import { readDeclared } from '../../../src/operations/groups/declared.ts';
 import { withInlineSetup } from '../../../src/operations/groups/setup-files.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
+import { generateSshKeyPair } from '../../../src/ssh/key-pair.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -27,6 +28,8 @@ test.each([
   ['files: { /a: /etc/passwd }', "must be inside the cluster file's directory"],
   ['files: { /a: link }', "must be inside the cluster file's directory"],
   ['files: { /a: .belt/key }', 'outside .belt'],
+  ['files: { /a: copy }', 'copy contains a cluster key'],
+  ['setup: [copy]', 'copy contains a cluster key'],
   ['files: { /a: binary }', 'must be UTF-8 text'],
   ['files: { /a: random }', 'the limit is 16 KiB'],
   ['setup: [shared]', 'can be modified by other users'],
@@ -39,7 +42,9 @@ test.each([
   ['packages: [openssh-server-]', 'must be a package name'],
   ['role: none, labels: { a: b }', 'is not allowed with role none'],
 ])('%s is refused', async (keys, message) => {
-  mkdirSync(at('.belt'), { mode: 0o700 });
+  mkdirSync(at('.belt/shop'), { recursive: true, mode: 0o700 });
+  const { privateKey } = generateSshKeyPair('shop');
+  for (const name of ['.belt/shop/ssh_key', 'copy']) writeFileSync(at(name), privateKey);
   const files = { '.belt/key': 'key', binary: '\0', shared: 'true', windows: '#!/bin/sh\r\n' };
   for (const [name, text] of Object.entries(files)) writeFileSync(at(name), text);
   writeFileSync(at('random'), randomBytes(20_000).toString('hex'));

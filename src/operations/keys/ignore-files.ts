@@ -1,0 +1,109 @@
+/** Keeps `.belt`, and the secrets that belt writes elsewhere in a project, out of Docker's build contexts. */
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
+import path from 'node:path';
+import * as v from 'valibot';
+
+import { readUserText, writeUserText } from '../../files/user-text.ts';
+import {
+  BELT_FOLDERS,
+  markedPatterns,
+  missingPatterns,
+  patternFor,
+  withPatterns,
+} from '../../planning/images/dockerignore.ts';
+import { type ComposeProject, unescaped } from '../../planning/stacks/compose.ts';
+import type { Home } from '../../state/home.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+
+type Project = Pick<WorkspaceView, 'home' | 'tell'>;
+
+const IGNORE = '.dockerignore';
+const DOCKER_FILE = /dockerfile|containerfile|dockerignore|compose.*\.ya?ml$/i;
+const Build = v.object({
+  context: v.string(),
+  dockerfile: v.optional(v.string(), 'Dockerfile'),
+  additional_contexts: v.optional(v.record(v.string(), v.string()), {}),
+});
+
+/** Resolves the symbolic links in the part of an absolute path that exists. */
+const resolved = (file: string): string =>
+  existsSync(file) ? realpathSync(file) : path.join(resolved(path.dirname(file)), path.basename(file));
+const rootOf = (home: Home): string => resolved(path.dirname(home.folder));
+const isInside = (folder: string, file: string): boolean => !/^(\.\.(\/|$)|$)/.test(path.relative(folder, file));
+
+function readIgnoreFile(file: string): string {
+  if (!existsSync(file)) return '';
+  if (!statSync(file).isFile()) throw new Error('it is not a regular file');
+  return readUserText(file);
+}
+
+/** The absolute paths of the exports, backups and keys that belt wrote into the project. A `?` matches any character. */
+export function writtenPaths(home: Home): string[] {
+  const root = rootOf(home);
+  try {
+    const patterns = markedPatterns(readIgnoreFile(path.join(root, IGNORE)));
+    return patterns.filter((one) => !/^\.belt\.ya?ml$/.test(one)).map((one) => path.join(root, one));
+  } catch {
+    // The attempt to edit the file reports why it cannot be read.
+    return [];
+  }
+}
+
+/** `.belt.yml` is included because it may have cloud credentials. */
+const privatePaths = (home: Home): string[] => [
+  ...[home.folder, home.projectFile ?? []].flat().map(resolved),
+  ...writtenPaths(home),
+];
+
+/** A failure only warns, because belt checks each image before an upload. */
+function exclude(ws: Project, context: string, file: string, paths: readonly string[], { isQuiet = false } = {}): void {
+  const inner = paths.filter((one) => isInside(context, one)).map((one) => patternFor(path.relative(context, one)));
+  if (inner.length === 0 && !existsSync(path.join(context, '.belt'))) return;
+  const patterns = [BELT_FOLDERS, ...inner.filter((one) => !one.split('/').includes('.belt'))];
+
+  try {
+    const text = readIgnoreFile(file);
+    const missing = missingPatterns(text, patterns);
+    if (missing.length === 0) return;
+    // Otherwise a cloned project could make belt append to any of the user's files.
+    if (!/\.(docker|container|git)ignore$/.test(resolved(file))) throw new Error('it links to another kind of file');
+    writeUserText(file, withPatterns(text, missing));
+    if (!isQuiet) ws.tell('ignore_file_edited', `Added ${missing.join(', ')} to ${file} to keep secrets out of images`);
+  } catch (error) {
+    const remedy = `Add ${patterns.join(', ')} to that file, or a build may copy the cluster's keys.`;
+    ws.tell('keys_at_risk', `Failed to edit ${file}: ${(error as Error).message}. ${remedy}`);
+  }
+}
+
+/** Protects a plain `docker build` in the project's directory. `written` are further paths that hold secrets. */
+export function protectProject(ws: Project, written: readonly string[] = []): void {
+  if (!existsSync(ws.home.folder)) return;
+  const root = rootOf(ws.home);
+  const names = readdirSync(root);
+  const paths = [...privatePaths(ws.home), ...written.filter((one) => path.isAbsolute(one)).map(resolved)];
+
+  // Without Docker files, the new file changes no build. It is part of the setup then, like `.belt/.gitignore`.
+  const isQuiet = !names.some((name) => DOCKER_FILE.test(name));
+  for (const name of new Set([IGNORE, ...names.filter((one) => one.endsWith(IGNORE))]))
+    exclude(ws, root, path.join(root, name), paths, { isQuiet });
+}
+
+/** Protects every local build context of a Compose project. */
+export function protectBuilds(ws: Project, { services }: ComposeProject): void {
+  protectProject(ws);
+  const paths = existsSync(ws.home.folder) ? privatePaths(ws.home) : [];
+
+  for (const service of Object.values(services)) {
+    const build = v.safeParse(Build, service['build']);
+    if (!build.success) continue;
+    const main = unescaped(build.output.context);
+    const contexts = [main, ...Object.values(build.output.additional_contexts).map(unescaped)];
+    // Compose makes local paths absolute. The other contexts are URLs, images and services.
+    for (const context of contexts.filter((one) => path.isAbsolute(one) && existsSync(one)).map(resolved))
+      exclude(ws, context, path.join(context, IGNORE), paths);
+
+    // BuildKit reads a Dockerfile's own ignore file instead of the context's.
+    const own = path.resolve(main, unescaped(build.output.dockerfile) + IGNORE);
+    if (path.isAbsolute(main) && existsSync(own)) exclude(ws, resolved(main), own, paths);
+  }
+}

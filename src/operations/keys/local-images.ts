@@ -1,0 +1,63 @@
+/** Checks this computer's images for cluster keys before an upload. */
+import { BeltError, cmd } from '../../errors.ts';
+import { type FileFacts, findKeyFiles, listPaths } from '../../planning/images/key-files.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { type Blob, type LocalImage, saveLocalImage } from '../images/local-image.ts';
+import { readOwnKeys } from './own-keys.ts';
+import { scanBlob } from './scan-blob.ts';
+import { scanOnce } from './scan-cache.ts';
+import { warnOfKeys } from './stored-images.ts';
+
+/** Every layer counts, because a file that a later layer deletes is still in the image. */
+async function scanBlobs(blobs: readonly Blob[], signal: AbortSignal): Promise<FileFacts[]> {
+  const facts: FileFacts[][] = [];
+  for (const { digest, open } of blobs) facts.push(await scanOnce('blob', digest, () => scanBlob(open(), signal)));
+  return facts.flat();
+}
+
+/** Throws `refused` if the image contains cluster keys, or cannot be checked. The manifest is the last blob. */
+export async function refuseImageWithKeys(ws: WorkspaceView, name: string, blobs: readonly Blob[]): Promise<void> {
+  const digest = blobs.at(-1)?.digest ?? '';
+  const facts = await scanOnce('image', digest, () => scanBlobs(blobs, ws.signal)).catch((cause: Error) => {
+    ws.signal.throwIfAborted();
+    throw new BeltError('refused', `Failed to check image ${name} for cluster keys: ${cause.message}`, {
+      cause,
+      hint: cmd`docker history ${name}`,
+    });
+  });
+
+  const found = findKeyFiles(facts, readOwnKeys(ws.home));
+  if (found.length > 0)
+    throw new BeltError('refused', `Image ${name} contains cluster keys, so it was not uploaded: ${listPaths(found)}`, {
+      hint: {
+        commands: [cmd`docker history ${name}`, cmd`belt doctor`],
+        text: 'Exclude the files in .dockerignore, and rebuild the image (deploy with --build). Deleting them in a later step is not enough. Rotate the keys if the image has left this computer.',
+      },
+    });
+
+  const encrypted = facts.filter(({ isEncrypted }) => isEncrypted);
+  if (encrypted.length > 0)
+    ws.tell(
+      'keys_at_risk',
+      `Image ${name} contains age-encrypted files: ${listPaths(encrypted)}. Add any cluster export or backup to .dockerignore.`,
+    );
+}
+
+/** Warns if an image that the cluster already stores contains keys. Reading the local copy saves a download. */
+export async function warnOfUploadedKeys(
+  ws: WorkspaceView,
+  { name, digest }: { readonly name: string; readonly digest: string },
+  variants: readonly LocalImage[],
+): Promise<void> {
+  const scan = async (): Promise<FileFacts[]> => {
+    using saved = await saveLocalImage(ws.ports, name, variants);
+    return await scanBlobs(saved.blobs, ws.signal);
+  };
+
+  try {
+    warnOfKeys(ws, name, findKeyFiles(await scanOnce('image', digest, scan), readOwnKeys(ws.home)));
+  } catch (error) {
+    ws.signal.throwIfAborted();
+    ws.tell('keys_at_risk', `Failed to check image ${name} for cluster keys: ${(error as Error).message}`);
+  }
+}

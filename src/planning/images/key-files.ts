@@ -1,0 +1,77 @@
+/** Decides which of an application's files hold a cluster's keys, and what must be replaced after a leak. Pure. */
+
+export type KeyKind = 'ca' | 'ssh' | 'operator' | 'backup' | 'settings';
+
+/** What a check keeps of a file. It depends on no cluster, so it stays valid after a rotation. */
+export interface FileFacts {
+  readonly path: string;
+  /** The digests of the private keys in the file. */
+  readonly keys: readonly string[];
+  /** Whether the file is encrypted with age, as exports and backups are. */
+  readonly isEncrypted: boolean;
+}
+
+export interface OwnKey {
+  readonly kind: KeyKind;
+  /** The cluster that uses the key now. Null for a key that was replaced, or whose cluster was removed. */
+  readonly cluster: string | null;
+}
+
+/** The keys in this project's `.belt`, by digest. */
+export type OwnKeys = ReadonlyMap<string, OwnKey>;
+
+export interface KeyFile extends OwnKey {
+  readonly path: string;
+}
+
+/** Rotations and interrupted writes add suffixes to these names. */
+const NAMES: readonly (readonly [RegExp, KeyKind])[] = [
+  [/^ca\.key(\.|$)/, 'ca'],
+  [/^ssh_key(?!.*\.pub)(\.|$)/, 'ssh'],
+  [/^(operator\.key(\.|$)|key\.pem$)/, 'operator'],
+  [/^backup\.key(\.|$)/, 'backup'],
+  [/^(config\.yml|state\.json)$/, 'settings'],
+];
+const SHOWN_MAX = 5;
+
+const folderOf = (file: string): string => file.slice(0, file.lastIndexOf('/') + 1);
+
+/** What a file of this name holds if it is in a cluster folder. */
+export function kindOfName(file: string): KeyKind | null {
+  const name = file.slice(folderOf(file).length);
+  return NAMES.find(([pattern]) => pattern.test(name))?.[1] ?? null;
+}
+
+/** The files that contain one of `own`, and the private files of any cluster folder, even a renamed one. */
+export function findKeyFiles(files: readonly FileFacts[], own: OwnKeys): KeyFile[] {
+  const paths = new Set(files.map(({ path }) => path));
+  const isInClusterFolder = (file: string): boolean =>
+    /(^|\/)\.belt\/(?!hooks\/)[^/]+\//.test(file) ||
+    ['state.json', 'operator.key'].every((name) => paths.has(folderOf(file) + name));
+
+  return files.flatMap(({ path, keys }): KeyFile[] => {
+    const known = keys.flatMap((digest) => own.get(digest) ?? []);
+    if (known.length > 0) return known.map((key) => ({ ...key, path }));
+    const kind = kindOfName(path);
+    return kind !== null && isInClusterFolder(path) ? [{ path, kind, cluster: null }] : [];
+  });
+}
+
+/** Lists the first paths. They are quoted, because an image chooses them. */
+export function listPaths(files: readonly { readonly path: string }[]): string {
+  const paths = [...new Set(files.map(({ path }) => JSON.stringify(path)))];
+  const more = paths.length > SHOWN_MAX ? ` and ${paths.length - SHOWN_MAX} more` : '';
+  return paths.slice(0, SHOWN_MAX).join(', ') + more;
+}
+
+/** The kinds of leaked keys that may still work. A key counts as replaced only if `cluster` has a different one here. */
+export function kindsToReplace(found: readonly KeyFile[], own: OwnKeys, cluster: string): KeyKind[] {
+  const kinds = new Set(found.map(({ kind }) => kind));
+  const isReplaced = (kind: KeyKind): boolean =>
+    kinds.has(kind) &&
+    [...own.values()].some((key) => key.kind === kind && key.cluster === cluster) &&
+    !found.some((key) => key.kind === kind && key.cluster !== null);
+
+  // An operator's earlier certificate works until the CA changes. Nothing shows whether credentials were replaced.
+  return [...kinds].filter((kind) => !isReplaced(kind === 'operator' || kind === 'settings' ? 'ca' : kind));
+}
