@@ -1,7 +1,8 @@
-/** Measures a deployment without changes beside an earlier build, and what each wave adds. See README.md. */
+/** Measures deployments without changes and of one layer beside an earlier build, and what each wave adds. See README.md. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { randomBytes } from 'node:crypto';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { loadavg, tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 
@@ -13,6 +14,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '9' },
     belt: { type: 'string', default: BUILT },
     baseline: { type: 'string', default: BUILT },
+    files: { type: 'string', default: '500' },
     project: { type: 'string' },
   },
 });
@@ -54,6 +56,49 @@ function measureUnchanged(): void {
   console.log(`no change: ${own.toFixed(0)} ms, baseline ${baseline.toFixed(0)} ms (${(own / baseline).toFixed(2)})`);
 }
 
+/** The CPU time of the child processes that have ended, which Linux counts in hundredths of a second. */
+function childCpuMs(): number {
+  const fields = readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ') ?? [];
+  return 10 * (Number(fields[13]) + Number(fields[14]));
+}
+
+/** Replaces the last layer of an image whose base has 20 MB. The new layer has `--files` files of 4 KB. */
+function measureOneLayer(): void {
+  const at = (name: string): string => path.join(folder, 'waves', name);
+  writeFileSync(
+    at('compose.yaml'),
+    JSON.stringify({ services: { s0: { image: IMAGE, stop_signal: 'SIGKILL', deploy: { endpoint_mode: 'dnsrr' } } } }),
+  );
+  writeFileSync(at('base'), randomBytes(20e6));
+  appendFileSync(at('Dockerfile'), 'COPY base /base\nCOPY app /app\n');
+  mkdirSync(at('app'));
+
+  const sides = [values.belt, values.baseline].map((program) => ({
+    program,
+    wall: [] as number[],
+    cpu: [] as number[],
+  }));
+  for (let round = 0; round <= Number(values.rounds); round += 1)
+    for (const { program, wall, cpu } of round % 2 === 0 ? sides : sides.toReversed()) {
+      for (let file = 0; file < Number(values.files); file += 1)
+        writeFileSync(at(`app/${file}`), randomBytes(2048).toString('hex'));
+      run(`build -q -t ${IMAGE} waves`, 'docker');
+      const cpuBefore = childCpuMs();
+      const began = performance.now();
+      run(`${DEPLOY} --yes`, program);
+      wall.push(performance.now() - began);
+      cpu.push(childCpuMs() - cpuBefore);
+    }
+
+  for (const kind of ['wall', 'cpu'] as const) {
+    const [own = 0, baseline = 0] = sides.map((side) => median(side[kind].slice(1)));
+    console.log(
+      `one layer, ${kind}: ${own.toFixed(0)} ms, baseline ${baseline.toFixed(0)} ms (${(own / baseline).toFixed(2)})`,
+    );
+  }
+  console.log(`load average: ${loadavg().join(', ')}`);
+}
+
 /** A wave adds the time from its dependency's healthy task to the creation of its own, by Docker's timestamps. */
 function measureWaves(): void {
   run(DEPLOY);
@@ -83,6 +128,7 @@ try {
   measureUnchanged();
   write(2);
   measureWaves();
+  measureOneLayer();
 } finally {
   run(values.project === undefined ? 'cluster rm waves --yes --force' : 'stack rm waves --yes');
   run(`image rm -f ${IMAGE}`, 'docker');
