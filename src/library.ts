@@ -15,7 +15,7 @@ import { removeMachines as remove } from './operations/machines/remove-machines.
 import type { Machine } from './machines/machine.ts';
 import { expandRanges } from './range/expand.ts';
 import { parseTopology } from './planning/topology/parse.ts';
-import { currentFleet } from './workspace/machines.ts';
+import { currentFleet } from './workspace/inventory/clouds.ts';
 
 export { BeltError, type ErrorCode, type ExitCode, type Outcome } from './errors.ts';
 export type { Machine, MachineStatus } from './machines/machine.ts';

@@ -12,6 +12,7 @@ import { compareExec } from './exec.ts';
 import { measureJoin } from './live.ts';
 import { belt, measureCommand, PROGRAM, row, formatCost } from './measure-command.ts';
 import { guard } from './guard.ts';
+import { compareDaily } from './daily.ts';
 
 const { values } = parseArgs({
   options: {
@@ -24,7 +25,7 @@ const { values } = parseArgs({
     shared: { type: 'string', default: '8' },
     /** The programs to compare in the `exec` benchmark. */
     programs: { type: 'string', default: 'belt,ssh,pssh,ansible' },
-    /** The earlier build for the part `guard`. */
+    /** The earlier build for the parts `guard` and `daily`. */
     baseline: { type: 'string', default: PROGRAM },
     parts: { type: 'string', default: 'local,agents,apply,digitalocean,ec2,azure,openstack,exec' },
   },
@@ -101,6 +102,7 @@ for (const part of values.parts.split(',')) {
     await measureJoin({ workers: machines, hosts: Number(values.shared), applies: part === 'apply' });
   else if (part === 'guard')
     await guard(values.baseline, rounds, { workers: machines, hosts: Number(values.shared), applies: false });
+  else if (part === 'daily') await compareDaily(values.baseline, machines);
   else if (part === 'exec') await compareExec({ hosts, rounds, concurrency, programs: values.programs.split(',') });
   else await onCloud(part as keyof typeof EVERY_CLOUD);
 }

@@ -19,15 +19,18 @@ export class Context extends Workspace {
     ports: Ports,
     ui: Ui,
     flags: GlobalFlags &
-      Pick<Choice, 'allowDataLoss' | 'allowQuorumLoss' | 'dryRun' | 'proposed' | 'home' | 'grant' | 'onSelect'>,
+      Pick<
+        Choice,
+        'allowDataLoss' | 'allowQuorumLoss' | 'dryRun' | 'proposed' | 'home' | 'grant' | 'onSelect' | 'unsaved'
+      >,
     command: string,
     typed: readonly string[] = [],
   ) {
-    const { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect } = flags;
+    const { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect, unsaved } = flags;
     super(
       ports,
       terminalListener(ui, flags),
-      { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect, typed },
+      { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect, unsaved, typed },
       command,
     );
     this.ui = ui;

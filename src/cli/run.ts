@@ -17,6 +17,7 @@ import { splitLine } from './args/split.ts';
 import { isSelector } from '../range/selector.ts';
 import { secretsIn } from '../input/secrets.ts';
 import { DryRun } from '../workspace/propose.ts';
+import { inventoryNeedOf } from './inventory-needs.ts';
 
 export type Terminal = Pick<UiOptions, 'stdout' | 'stderr' | 'stdin' | 'showAfterMs'>;
 
@@ -112,9 +113,14 @@ async function runParsed(command: Command, parsed: ParsedLine, line: Line): Prom
       runParsed(command, { ...parsed, flags: { ...parsed.flags, ...choice } }, { ...line, ports: inner }),
     );
   }
+  const need = inventoryNeedOf(path);
+  if (need !== 'cached') await (await import('../workspace/inventory/refresh.ts')).refreshBeforeCommand(context, need);
   const args = await selected(context, parsed.args);
   // Flags hold ranges too: `belt --host @role=manager docker …`.
-  const selecting = args === parsed.args ? context : new Context(ports, ui, { ...flags, ...args }, path, argv);
+  const selecting =
+    args === parsed.args
+      ? context
+      : new Context(ports, ui, { ...flags, ...args, unsaved: context.unsaved }, path, argv);
   const { withCommandJournal } = await import('../workspace/command-journal.ts');
   const showPlan = async (error: unknown): Promise<void> => {
     if (isBeltError(error) && error.reason === NO_SWARM)

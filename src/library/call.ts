@@ -7,6 +7,7 @@ import { readSystemError } from '../workspace/hints/system-error.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
 import { withCommandJournal } from '../workspace/command-journal.ts';
+import { refreshBeforeCommand } from '../workspace/inventory/refresh.ts';
 
 /** Runs `act` in the workplace. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
 export async function on<T>(place: Workplace, act: (workspace: Workspace) => Promise<T>): Promise<T> {
@@ -24,6 +25,7 @@ export async function on<T>(place: Workplace, act: (workspace: Workspace) => Pro
       { cluster, driver, allowDataLoss, proposed: [] },
       'program',
     );
+    await refreshBeforeCommand(ws, 'current');
     return await withCommandJournal(ws, () => act(ws));
   } catch (error) {
     throw stop.signal.aborted && !isBeltError(error) ? stop.signal.reason : readSystemError(error);

@@ -3,7 +3,7 @@ import { BeltError, type Outcome, cmd } from '../errors.ts';
 import type { ClusterTag, Machine, MachineStatus } from '../machines/machine.ts';
 import { failed } from '../machines/outcome.ts';
 import { type Driver, ListedInPart } from './driver.ts';
-import { listedByName } from './fleet.ts';
+import { listedByName } from '../planning/machines/fleet.ts';
 import { pollDelayMs } from '../concurrency/poll.ts';
 import { realPace, type Pace } from '../concurrency/clock.ts';
 

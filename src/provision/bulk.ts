@@ -2,7 +2,7 @@
 import { asBeltError, BeltError, type Outcome, cmd } from '../errors.ts';
 import type { StateStore } from '../state/store.ts';
 import { failed } from '../machines/outcome.ts';
-import { forget } from './create.ts';
+import { forget } from '../state/machine-records.ts';
 import type { Driver } from './driver.ts';
 import type { Machine } from '../machines/machine.ts';
 import { DRIVERS_AT_ONCE } from './fleet.ts';

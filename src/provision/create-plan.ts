@@ -1,7 +1,7 @@
 /** What a `create` would do, as data: what is there already, which died order goes on, what is ordered anew. Pure. */
 import type { OrderRecord } from '../state/state.ts';
 import type { Machine, OrderedMachine } from '../machines/machine.ts';
-import { listedByName } from './fleet.ts';
+import { listedByName } from '../planning/machines/fleet.ts';
 
 /** What was asked, in the driver's own terms. */
 export interface CreateAsk {

@@ -16,7 +16,9 @@ import {
 import type { ClusterTag, Machine } from '../machines/machine.ts';
 import { nameProblem } from '../range/names.ts';
 import type { Created, Driver } from './driver.ts';
-import { type Down, isDown, type Lister, type Sweep, sweep } from './fleet.ts';
+import { type Lister, sweep } from './fleet.ts';
+import { type Down, isDown, type Sweep } from '../planning/machines/fleet.ts';
+import { forget, record } from '../state/machine-records.ts';
 
 export interface CreateDeps {
   readonly store: StateStore;
@@ -104,31 +106,11 @@ function refuseUnanswered(ask: CreateAsk, state: Readonly<ClusterState>, down: r
   if (broken !== undefined) throw broken.error;
 }
 
-/** Notes a machine as it was seen, and pins the host key that the user has told of it. */
-export function record(state: ClusterState, machine: Machine): void {
-  const { hostKey, ...rest } = machine;
-  const known = state.machines[machine.name];
-  // Some clouds list a machine's type without its memory, which was known when it was made.
-  const memoryMb =
-    machine.memoryMb ?? (known?.id === machine.id && known.size === machine.size ? known.memoryMb : null);
-  state.machines[machine.name] = { ...rest, memoryMb, tags: { ...machine.tags } };
-  if (hostKey !== undefined)
-    state.hostKeys[machine.name] ??= { keys: [hostKey], source: 'told', pinnedAt: machine.createdAt ?? '' };
-}
-
 /** Pins the throw-away host key that the order gave its machines. */
 function pinInjected(state: ClusterState, orderId: string, name: string, nowMs: number): void {
   const contact = state.orders[orderId]?.contact;
   if (contact !== undefined)
     state.hostKeys[name] ??= { keys: [contact.hostKey], source: 'injected', pinnedAt: new Date(nowMs).toISOString() };
-}
-
-/** Forgets a machine and all that hangs on it. */
-export function forget(state: ClusterState, name: string): void {
-  delete state.machines[name];
-  delete state.hostKeys[name];
-  delete state.removals[name];
-  state.resizing = state.resizing.filter((one) => one !== name);
 }
 
 /**

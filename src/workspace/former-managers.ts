@@ -12,13 +12,15 @@ import { type FormerManager, keysRecord } from '../swarm/records/keys.ts';
 import { readRoots } from './cluster-credentials.ts';
 import { withSwarm } from './swarm-session.ts';
 import type { WorkspaceView } from './workspace.ts';
+import { incarnationOf } from '../machines/identity.ts';
 
 const FORMER_MAX = 100;
 const HEALTH_MS = 2_000;
 
 const digest = (text: string): string => createHash('sha256').update(text.trim()).digest('hex').slice(0, 16);
-const identityOf = ({ id, createdAt, driver }: MachineRecord): string =>
-  driver === 'azure' ? `${id} ${createdAt}` : id;
+/** The identity in the form that the record stores. */
+const identityOf = (machine: MachineRecord): string =>
+  incarnationOf(machine) === null ? machine.id : `${machine.id} ${machine.createdAt}`;
 
 /** The digests of this directory's trusted CAs, the signing one first, and of its SSH key. */
 export function keyIdsOf(files: ClusterFiles): { readonly cas: string[]; readonly ssh: string | null } {

@@ -2,11 +2,13 @@
 import { BeltError, type BeltErrorDetails } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { machineKey } from '../machines/machine.ts';
-import { driversInPlay, mergeFleet, nameOfDown, sweep } from '../provision/fleet.ts';
+import type { MachineFleet } from '../planning/machines/fleet.ts';
 import { readRanges } from './ranges.ts';
 import { unknownMachines } from './unknown-machines.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
-import { isolatedListers } from './provider-outage.ts';
+import { currentFleet } from './inventory/clouds.ts';
+import { isSameMachine } from '../machines/identity.ts';
+import { refreshInventory } from './inventory/refresh.ts';
 
 export interface Selection {
   readonly machines: readonly MachineRecord[];
@@ -61,7 +63,8 @@ async function afterBoot(
   const listed = new Map((await currentFleet(ctx, cluster)).machines.map((one) => [machineKey(one), one]));
   return machines.map((machine) => {
     const current = machine.status === 'new' ? listed.get(machineKey(machine)) : undefined;
-    return current === undefined || current.status === 'unknown' ? machine : { ...current, tags: { ...current.tags } };
+    if (current === undefined || current.status === 'unknown' || !isSameMachine(current, machine)) return machine;
+    return { ...current, tags: { ...current.tags } };
   });
 }
 
@@ -75,28 +78,14 @@ async function asListed(ctx: WorkspaceView, machines: readonly MachineRecord[]):
   });
 }
 
-/** Merges the drivers' current lists into the recorded machines. Warns about each unreachable driver or region. */
-export async function currentFleet(ctx: WorkspaceView, cluster: ClusterView, signal = ctx.signal) {
-  if (!cluster.exists) return mergeFleet(cluster.state, []);
-  const names = await clusterDriverNames(ctx, cluster);
-  const drivers = await (names.length > 1 ? isolatedListers(ctx, names) : ctx.drivers(names));
-  const fleet = mergeFleet(cluster.state, await sweep(drivers, cluster.tag, signal));
-  for (const one of fleet.down)
-    ctx.tell(
-      'driver_silent',
-      `${nameOfDown(one)} is unreachable, so its machines are shown as last seen: ${one.error.message}`,
-    );
-  return fleet;
-}
+/** The machines as the clouds list them. Waits longer for the managers only if a recorded machine has disappeared. */
+export async function listFleet(ws: WorkspaceView): Promise<MachineFleet> {
+  const cluster = ws.cluster();
+  const fleet = await currentFleet(ws, cluster);
+  if (fleet.missing.length === 0) return fleet;
 
-/** The drivers of the cluster's machines, orders and groups, or else the configured one. */
-async function clusterDriverNames(ctx: WorkspaceView, cluster: ClusterView): Promise<string[]> {
-  const names = new Set([...driversInPlay(cluster.state), ...(ctx.choice.drivers ?? [])]);
-  return names.size === 0 ? [(await ctx.settings()).driver] : [...names];
-}
-
-export async function clusterDrivers(ctx: WorkspaceView, cluster: ClusterView) {
-  return ctx.drivers(await clusterDriverNames(ctx, cluster));
+  const { machines } = await refreshInventory(ws, 'shared');
+  return machines === cluster.state.machines ? fleet : currentFleet(ws, ws.cluster());
 }
 
 /** Returns the machines' drivers that only forget a removed machine, because they did not create it. */

@@ -1,32 +1,31 @@
-/** A command's way to the cluster's agents and machines: credentials, remembered managers, SSH connections, the CA. */
-import { existsSync } from 'node:fs';
-
 import type { EngineSpec } from '../bootstrap/desired-state.ts';
-import { BeltError, isBeltError, cmd } from '../errors.ts';
+import { type BeltError, isBeltError } from '../errors.ts';
 import type { ClusterFiles, OpenCluster } from '../state/cluster.ts';
-import { readCurrent } from '../state/home.ts';
 import type { Settings } from '../config/settings.ts';
 import type { ClusterState } from '../state/state.ts';
 import { chooseKind, type KindChoice } from '../planning/network/kind.ts';
-import { type Peerings, peersOf, placeOf } from '../planning/network/place.ts';
+import { peersOf, placeOf } from '../planning/network/place.ts';
 import type { Machine } from '../machines/machine.ts';
 import { raftLimits } from '../swarm-agent/identity/config.ts';
 import { type AgentCache, agentCacheIn } from '../swarm/client/agent-cache.ts';
 import type { ConnectionsOptions } from '../swarm/client/machine-connections.ts';
 import type { SwarmAccess } from '../swarm/client/access.ts';
-import { Swarm } from '../swarm/client/swarm.ts';
+import type { Swarm } from '../swarm/client/swarm.ts';
 import { firstSight } from '../ssh/host-key.ts';
 import { type BastionRoute, bastionRoute } from './access/bastion-route.ts';
 import { awaitBooting } from './booting-machines.ts';
 import { reportOptionEffects } from './consent.ts';
 import { certificateLifetime } from './certificate-lifetime.ts';
-import { readAuthority, readCredentials, readRoots } from './cluster-credentials.ts';
+import { readAuthority, readRoots } from './cluster-credentials.ts';
 import type { ClusterView, LockedCluster, Workspace, WorkspaceView } from './workspace.ts';
 import { CA_PASSPHRASE, ensureAuthority } from './new-cluster.ts';
 import { dockerNetwork, type NetworkSettings, networkSettings } from './network/network-settings.ts';
 import { noCluster } from './no-cluster.ts';
 import { operatorAddress } from '../planning/network/reach.ts';
 import { metadataOrigin } from '../planning/nodes/spot.ts';
+import { isSameMachine } from '../machines/identity.ts';
+import { refreshInventory } from './inventory/refresh.ts';
+import { openSwarm, withRecordedSwarm } from './open-swarm.ts';
 
 /** Machines worked on at once over SSH or TLS, where the configuration says nothing. */
 const CONCURRENCY = 50;
@@ -55,23 +54,26 @@ export async function withSwarm<T>(
   act: (swarm: Swarm) => Promise<T>,
   met: readonly string[] = Object.keys(cluster.state.hostKeys),
 ): Promise<T> {
-  if (!cluster.exists) throw noCluster(cluster);
-  const { peerings } = networkSettings(await ctx.settings());
-  const way = await bastionRoute(ctx);
-  const swarm = openSwarm(ctx, cluster.files, cluster.state, peerings, way, met);
-  let found: readonly string[] | null = null;
+  let isOutdated = false;
   try {
-    return await act(swarm);
+    return await withRecordedSwarm(ctx, cluster, met, async (swarm) => {
+      try {
+        return await act(swarm);
+      } catch (error) {
+        // Nothing was done where no manager has answered.
+        isOutdated = isBeltError(error, 'no_quorum') && ctx.choice.grant === undefined && (await mayBeReplaced(swarm));
+        throw error;
+      }
+    });
   } catch (error) {
-    // Nothing was done where no manager has answered.
-    if (isBeltError(error, 'no_quorum') && ctx.choice.grant === undefined && (await mayBeReplaced(swarm)))
-      found = await (await import('./record-others.ts')).rediscoverMachines(ctx);
-    if (found === null) throw error;
-  } finally {
-    swarm.close();
-    way?.bastion.close();
+    if (!isOutdated) throw error;
+
+    // The managers may have been replaced while this command was running.
+    const before = ctx.cluster().state.machines;
+    const { machines } = await refreshInventory(ctx, 'listed', { managersAreDown: true });
+    if (Object.values(machines).every((one) => isSameMachine(before[one.name], one))) throw error;
+    return withSwarm(ctx, ctx.cluster(), act, Object.keys(machines));
   }
-  return withSwarm(ctx, ctx.cluster(), act, found);
 }
 
 /** Whether no manager responds, or those that do know another one by an address that this directory does not have. */
@@ -183,15 +185,14 @@ function waysTo(
   return {
     keyFile: files.sshKey,
     readKey,
-    onKeyRefused: tellOfBooting(ctx),
+    onRetry: tellOfBooting(ctx),
     now: ctx.ports.now,
-    machines: () => Object.values(store.state.machines),
+    inventory: () => store.state,
     viaOf: (machine) => (way?.appliesTo(machine) === true ? way.bastion.forward : undefined),
     onFirstSight: (machine, hostKey) => {
       // Those of `local` are files on this computer.
       if (machine.driver !== 'local') ctx.tell('first_host_key', firstSight(machine.name, hostKey));
     },
-    pinned: (name) => store.state.hostKeys[name] ?? null,
     pin: (name, key) => store.note((state) => void (state.hostKeys[name] = key)),
   };
 }
@@ -199,7 +200,8 @@ function waysTo(
 /** Tells of a machine that refuses the key; once a command, for a hundred machines that boot are no hundred lines. */
 function tellOfBooting(ctx: WorkspaceView): (error: BeltError, budgetMs: number) => void {
   let isSaid = false;
-  return ({ message, next = '' }, budgetMs) => {
+  return ({ code, message, next = '' }, budgetMs) => {
+    if (code !== 'ssh_auth') return;
     if (!isSaid)
       ctx.tell(
         'machine_booting',
@@ -207,42 +209,6 @@ function tellOfBooting(ctx: WorkspaceView): (error: BeltError, budgetMs: number)
       );
     isSaid = true;
   };
-}
-
-function openSwarm(
-  ctx: WorkspaceView,
-  files: ClusterFiles,
-  state: Readonly<ClusterState>,
-  peerings: Peerings,
-  way: BastionRoute | null,
-  met: readonly string[] = Object.keys(state.hostKeys),
-): Swarm {
-  // One that is there tells of others that are lost.
-  if (![files.operatorCertificate, files.caCertificate, files.caKey].some(existsSync)) {
-    throw new BeltError('failed', `Cluster ${ctx.clusterName} has no swarm yet`, {
-      hint: cmd`belt swarm form <topology> <range>`,
-    });
-  }
-  const credentials = readCredentials(files, state.cluster.id);
-  const active = readCurrent(ctx.home).active[ctx.clusterName] ?? null;
-  return new Swarm({
-    credentials,
-    cache: agentCache(files),
-    machines: new Map(Object.entries(state.machines)),
-    active,
-    peerings,
-    contacted: met,
-    signal: ctx.signal,
-    idle: ctx.choice.idle,
-    // These directories cannot list the machines in the cloud.
-    followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']) || ctx.choice.followsShared,
-    route: async ({ machine, address }) => {
-      const there = state.machines[machine];
-      return way !== null && there !== undefined && way.appliesTo(there) ? way.bastion.route(address) : address;
-    },
-    warn: (message) => ctx.tell('agent_problem', message),
-    findVacated: async (managers) => (await import('./vacated-addresses.ts')).findVacated(ctx, managers),
-  });
 }
 
 /** How the engines meet: as the swarm was made, else as it would be made of these machines. */

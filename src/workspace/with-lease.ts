@@ -11,11 +11,11 @@ import { clusterExists, type ClusterFiles, clusterFiles } from '../state/cluster
 import { takeLock } from '../state/lock.ts';
 import { type Lease, acquireLease } from '../swarm/records/lease.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
-import { catchUp, ensureCaughtUp } from './catch-up.ts';
 import { ownCertificate } from './cluster-credentials.ts';
-import { changeSharer, learnShared } from './shared-state.ts';
+import { changeSharer } from './shared-state.ts';
 import { agentCache, hasSwarm, withSwarm } from './swarm-session.ts';
 import { Workspace, type WorkspaceView } from './workspace.ts';
+import { refreshInventory } from './inventory/refresh.ts';
 
 /** The default time to wait for another operator to finish, ms. */
 const WAIT_MS = 10_000;
@@ -44,8 +44,8 @@ export async function withLease<T>(
     return action(ws);
   // A deploy token has no machine records to learn or share.
   const isToken = ws.choice.grant !== undefined;
-  if (!allowWithoutQuorum && !isToken) await ensureCaughtUp(ws);
   const { files } = ws.cluster();
+  if (!allowWithoutQuorum && agentCache(files).managers.length === 0) await refreshInventory(ws);
   const isFormed = allowWithoutQuorum ? agentCache(files).managers.length > 0 : await hasSwarm(ws);
   if (!isFormed) return withLocalLock(ws, action, { waitMs, allowWithoutQuorum });
   using graceful = withGracePeriod(ws);
@@ -62,7 +62,8 @@ export async function withLease<T>(
     const held = leasedWorkspace(ws, allowWithoutQuorum ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
       if (isToken) return await action(held);
-      if (lease.previousFolder !== folderId(ws)) await catchUp(held).then(() => learnShared(held, swarm));
+      // The last holder may have been killed before it shared its machines, so only the clouds know them.
+      await refreshInventory(held, lease.previousFolder === folderId(ws) ? 'shared' : 'verified', { swarm });
       return await runAndShare(held, swarm, action);
     } finally {
       await lease.release();
@@ -143,7 +144,7 @@ async function withLocalLock<T>(
   const lock = takeLock(path.join(folder, ws.cluster().state.cluster.id), ws.command, now());
   try {
     // Another command may have formed the swarm meanwhile. Its managers then grant the lease.
-    if (options.allowWithoutQuorum !== true) await ensureCaughtUp(ws);
+    if (options.allowWithoutQuorum !== true) await refreshInventory(ws);
     if (agentCache(ws.cluster().files).managers.length === 0) return await runAndShare(held, null, action);
   } finally {
     lock.release();

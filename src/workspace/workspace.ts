@@ -40,6 +40,8 @@ import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } f
 import type { Step } from '../planning/steps/step.ts';
 import { DryRun } from './propose.ts';
 import type { Grant } from '../planning/tokens/grant.ts';
+import { UnsavedChanges } from './inventory/unsaved.ts';
+import { readInventoryFile, noteRemovals } from '../state/inventory-file.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports {
@@ -113,8 +115,8 @@ export interface Choice {
   readonly allowQuorumLoss?: boolean | undefined;
   /** The cluster's lease is held already by the maker of this workspace. */
   readonly leased?: boolean | undefined;
-  /** The shared machine records replace this directory's, because it does not list the machines in a cloud. */
-  readonly followsShared?: boolean | undefined;
+  /** Shared by all workspaces of a command. */
+  readonly unsaved?: UnsavedChanges | undefined;
   /** Set if parts of the command change the cluster concurrently. */
   readonly sharedLock?: SharedLock | undefined;
   /** Shares {@link SwarmAccess.prepared} between the rounds of a command. */
@@ -137,6 +139,7 @@ export class Workspace {
   readonly command: string;
   /** What this user has said about configuration files. */
   readonly consents: Consents;
+  readonly unsaved: UnsavedChanges;
   #home: Home | undefined;
   #settings: Promise<Settings> | undefined;
   readonly #drivers = new Map<string, Promise<Driver>>();
@@ -144,7 +147,8 @@ export class Workspace {
   constructor(ports: Ports, listener: Listener, choice: Choice, command: string, consents = new Consents(ports.env)) {
     this.ports = ports;
     this.listener = listener;
-    this.choice = choice;
+    this.unsaved = choice.unsaved ?? new UnsavedChanges();
+    this.choice = { ...choice, unsaved: this.unsaved };
     this.command = command;
     this.consents = consents;
     if (choice.driver !== undefined && findDriver(choice.driver, ports.env) === undefined)
@@ -208,7 +212,9 @@ export class Workspace {
     const name = this.clusterName;
     const files = clusterFiles(this.home, name);
     const exists = clusterExists(this.home, name) || name !== DEFAULT_CLUSTER;
-    const state = store?.state ?? (exists ? viewCluster(this.home, name) : emptyState(name, '', ''));
+    const state =
+      store?.state ??
+      (exists ? this.unsaved.over(files.folder, viewCluster(this.home, name)) : emptyState(name, '', ''));
     return { name, files, exists, state, tag: { cluster: name, clusterId: state.cluster.id } };
   }
 
@@ -227,16 +233,21 @@ export class Workspace {
     const name = this.clusterName;
     const { exists, files } = this.cluster();
     if (!exists) throw noCluster({ name, files });
+    // A newer format is refused before any change.
+    readInventoryFile(files.folder);
     const lock = (): Promise<OpenCluster> => openWithWait(this.home, name, this.command, this.ports);
     const open = await (this.choice.sharedLock?.acquire(lock) ?? lock());
+    const before = { ...open.store.state.machines };
     try {
       this.#tellOrigin(name, open.files);
       const result = await act({ ...open, tag: { cluster: name, clusterId: open.store.state.cluster.id } });
       await open.store.flush();
+      this.unsaved.clear(files.folder);
       return result;
     } finally {
       // Written while the lock is ours. A failure to write must not hide the error that led here.
       await open.store.flush().catch(() => undefined);
+      noteRemovals(files.folder, before, open.store.state.machines);
       open.close();
     }
   }
@@ -313,7 +324,7 @@ export class Workspace {
     const block = await findDriver(name, this.ports.env)?.block();
     if (block !== undefined) await (await import('./consent.ts')).requireConsent(this, settings, block);
     if (!clusterExists(this.home, this.clusterName)) return options;
-    return withRecordedRegions(options, name, viewCluster(this.home, this.clusterName));
+    return withRecordedRegions(options, name, this.cluster().state);
   }
 
   /** Whether the list of the driver of this name may lack, for a while, what was made. */
@@ -331,6 +342,6 @@ export class Workspace {
     }
     const exists = clusterExists(this.home, this.clusterName);
     const place = { env: this.ports.env, clusterFolder: clusterFiles(this.home, this.clusterName).folder };
-    return optionsInForce(name, settings, () => (exists ? viewCluster(this.home, this.clusterName) : null), place);
+    return optionsInForce(name, settings, () => (exists ? this.cluster().state : null), place);
   }
 }

@@ -18,7 +18,7 @@ vi.mock('../../src/operations/controller/run-duties.ts');
 vi.mock('../../src/operations/controller/verify-access.ts');
 vi.mock('../../src/operations/groups/keep-groups.ts', () => ({ keepGroups: vi.fn() }));
 vi.mock('../../src/swarm/controller/manager-files.ts');
-vi.mock('../../src/workspace/shared-state.ts');
+vi.mock('../../src/workspace/inventory/refresh.ts');
 vi.mock('../../src/workspace/swarm-session.ts');
 vi.mock('../../src/workspace/workspace.ts');
 

@@ -47,6 +47,7 @@ const MIDDLE = [
   'src/config/',
   'src/state/',
   'src/planning/network/',
+  'src/planning/machines/',
   'src/planning/recovery/',
   'src/planning/swarm/',
 ];
@@ -191,6 +192,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ],
   ['src/planning/network/', ['src/errors.ts', 'src/net/', 'src/machines/']],
   ['src/planning/swarm/', PLANS],
+  ['src/planning/machines/', [...PLANS, 'src/state/state.ts']],
   ['src/planning/recovery/', [...PLANS, 'src/state/state.ts']],
   ['src/certs/', ['src/errors.ts']],
   ['src/ssh/', LOW],
@@ -383,6 +385,7 @@ export const BOUNDED: Readonly<Record<string, string>> = {
   'src/concurrency/fan-out.ts': 'the sliding window itself',
   'src/concurrency/run-all.ts': 'the sliding window itself',
   'drivers/registry.ts': 'the drivers there are',
+  'src/workspace/inventory/version.ts': 'the managers of a swarm',
   'src/swarm-agent/control/route.ts': 'the managers of a swarm',
   'src/swarm-agent/recovery/rejoin.ts': 'the managers of a swarm',
   'src/swarm-agent/engine/change-nodes.ts': 'a slice of fixed size',

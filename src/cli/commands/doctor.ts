@@ -11,7 +11,6 @@ import { counted } from '../../range/counted.ts';
 import { printableLine } from '../output/printable.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, flag } from '../options.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 
 export const command = defineCommand({
   positionals: { names: 'any' },
@@ -24,7 +23,6 @@ export const command = defineCommand({
   },
   examples: ['belt doctor', 'belt doctor --fix', 'belt doctor --adopt stray', 'belt doctor --remove --yes'],
   async run(ctx, { names, adopt, fix, remove, strict }) {
-    await learnShared(ctx);
     const cluster = ctx.cluster();
     const { fleet, findings: all } = await ctx.ui.progress('checking the cluster', null, () => examine(ctx, cluster));
     const findings = selectFindings(all, names);

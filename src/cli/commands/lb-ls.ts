@@ -4,7 +4,7 @@ import { onDeclared } from '../../operations/groups/declared.ts';
 import { compressNames } from '../../range/compress.ts';
 import { defineCommand } from '../command.ts';
 import { LIST, showList } from '../views/list.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** Formats members as `web[1:2] (healthy), web3 (unhealthy)`. */
 function describeMembers({ members }: BalancerRow): string {
@@ -22,7 +22,7 @@ export const command = defineCommand({
   examples: ['belt lb ls', 'belt lb ls --json'],
   async run(ctx, args) {
     const ws = onDeclared(ctx);
-    await learnShared(ws);
+    await refreshInventory(ws, 'shared');
     await showList(ctx, args, await listBalancers(ws), {
       columns: {
         NAME: ({ name }) => name,

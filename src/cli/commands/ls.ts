@@ -1,13 +1,12 @@
 /** `belt ls`: the machines as the clouds list them now. */
 import { counted } from '../../range/counted.ts';
 import { EXIT } from '../../errors.ts';
-import { currentFleet } from '../../workspace/machines.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
 import { unknownMachines } from '../../workspace/unknown-machines.ts';
 import { defineCommand } from '../command.ts';
 import { LIST } from '../views/list.ts';
 import { showMachines } from '../views/machines.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
+import { listFleet } from '../../workspace/machines.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },
@@ -20,13 +19,7 @@ export const command = defineCommand({
   async run(ctx, args) {
     const cluster = ctx.cluster();
     const names = args.ranges.length === 0 ? null : ctx.names(args.ranges);
-    const { machines, missing, doubles, down } = await ctx.ui.progress('listing machines', null, async () => {
-      const fleet = await currentFleet(ctx, cluster);
-      if (fleet.missing.length === 0 || cluster.state.hasController !== true) return fleet;
-      // The controller may have removed those machines.
-      await learnShared(ctx);
-      return currentFleet(ctx, ctx.cluster());
-    });
+    const { machines, missing, doubles, down } = await ctx.ui.progress('listing machines', null, () => listFleet(ctx));
     if (names !== null) unknownMachines(cluster, names, machines);
     const shown = names === null ? machines : machines.filter(({ name }) => names.includes(name));
     await showMachines(ctx, shown, args);

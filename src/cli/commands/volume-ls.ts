@@ -5,14 +5,12 @@ import { formatBytes } from '../../planning/volumes/messages.ts';
 import { defineCommand } from '../command.ts';
 import { flag } from '../options.ts';
 import { LIST, showList } from '../views/list.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },
   options: { ...LIST, all: { alias: 'a', ...flag('Also show empty, disposable and network volumes') } },
   examples: ['belt volume ls', "belt volume ls --all 'node[1:3]'", 'belt volume ls --sort bytes- --json'],
   async run(ctx, args) {
-    await learnShared(ctx);
     const { volumes, unknown } = await listVolumes(ctx, args.ranges.length === 0 ? null : ctx.names(args.ranges));
     const shown = volumes.filter(({ status }) => args.all || status === 'protected');
     const hidden = volumes.length - shown.length;

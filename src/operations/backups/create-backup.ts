@@ -27,7 +27,6 @@ import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 import { hasSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { captureSwarm, missingCaKey } from '../recovery/back-up-swarm.ts';
@@ -36,6 +35,7 @@ import { captureSetup } from './cluster-setup.ts';
 import { type DestinationChoice, openDestination, rememberLocation, shareKey } from './destination.ts';
 import { saveImages } from './image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from './save-data.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface CreateOptions extends DestinationChoice {
   /** Additional age public keys that can decrypt the destination's backups. */
@@ -74,7 +74,7 @@ export async function takeFullBackup(ws: Workspace, options: CreateOptions): Pro
   const destination = await openDestination(ws, options, true);
   propose(ws, stepOn('copy', [ws.clusterName], `back up to ${destination.to}`));
 
-  await learnShared(ws);
+  await refreshInventory(ws, 'shared');
   return withBackupRun(ws, destination, 'Backing up', async (run) => {
     await shareKey(destination, options.recipients);
     const created = await writeFullBackup(run, { isFull: options.full, cold: options.cold, resumeMs: 0 });

@@ -27,12 +27,12 @@ import { Repository } from '../../swarm/backups/repository.ts';
 import { readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type BackupRun, withBackupRun } from './backup-run.ts';
 import { type DestinationChoice, openDestination } from './destination.ts';
 import { requireBackupId } from './inspect-backups.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface PruneResult {
   readonly removed: readonly string[];
@@ -96,7 +96,7 @@ async function removeSelected(ws: Workspace, choice: DestinationChoice, select: 
       default: false,
     });
   propose(ws, steps);
-  await learnShared(ws);
+  await refreshInventory(ws, 'shared');
   return withBackupRun(ws, destination, 'Removing backups', (run) =>
     pruneIn(run, (...seen) => select(...seen).filter((id) => planned.includes(id)), true),
   );

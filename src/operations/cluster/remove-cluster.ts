@@ -12,12 +12,14 @@ import { type Machine, machineKey } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { LIST_LAG_MS, unseenMachines } from '../../provision/create-plan.ts';
-import { driversInPlay, type MachineFleet, isDown, nameOfDown } from '../../provision/fleet.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
+import { type MachineFleet, isDown, nameOfDown } from '../../planning/machines/fleet.ts';
 import type { Snapshot } from '../../provision/snapshots.ts';
 import { compressNames } from '../../range/compress.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { currentFleet, nonDestroyingDrivers } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers } from '../../workspace/machines.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -32,6 +34,7 @@ import { findBalancers } from '../load-balancers/find-balancers.ts';
 import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { type DissolveChoice, guardForeignSwarm } from './foreign-swarm.ts';
+import { isSameMachine } from '../../machines/identity.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
   /** Continue even if a cloud is unreachable, or may still be creating machines. */
@@ -196,7 +199,7 @@ async function destroyAll(
   // The confirmation does not cover machines created since the prompt, and orphaned ones would be billed forever.
   const fleet = await currentFleet(ws, ws.cluster(store));
   if (!force) refuseUnlisted(ws, store.state, fleet);
-  const added = reachable(fleet).filter(({ id }) => !machines.some((one) => one.id === id));
+  const added = reachable(fleet).filter((listed) => !machines.some((one) => isSameMachine(one, listed)));
   if (added.length > 0)
     throw new BeltError(
       'refused',

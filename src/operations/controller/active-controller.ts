@@ -16,11 +16,10 @@ import {
   type Installation,
   readInstallation,
 } from '../../swarm/controller/record.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 import { spreadController } from '../../workspace/spread-controller.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { checkController } from '../groups/controller-checks.ts';
 import { ControllerHook } from '../groups/controller-hook.ts';
 import { followData } from '../volumes/sync-data.ts';
@@ -30,6 +29,7 @@ import { copyProject, refreshCopy } from './duty-workspace.ts';
 import type { Unpacked } from './manager-workspace.ts';
 import { runDuties } from './run-duties.ts';
 import { verifyAccess } from './verify-access.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** How often the other managers are asked whether their service runs, ms. */
 const VERIFY_MS = 3_600_000;
@@ -62,7 +62,7 @@ export class ActiveController {
   /** Runs until the workspace is aborted. */
   async run({ everyMs, drainMs }: Installation): Promise<void> {
     const ws = this.#ws;
-    await learnShared(ws);
+    await refreshInventory(ws);
     const hook = new ControllerHook(this.#own.hook);
     const refresh: Duty = {
       name: 'the update of its machine records',
@@ -100,11 +100,6 @@ export class ActiveController {
     return redact(message, this.#hidden).slice(0, 1_000);
   }
 
-  #open(): Workspace {
-    const { ports, listener, choice, command, consents } = this.#ws;
-    return new Workspace(ports, listener, { ...choice, followsShared: !this.#heals }, command, consents);
-  }
-
   async #heal(everyMs: number, drainMs: number): Promise<void> {
     const { keepGroups } = await import('../groups/keep-groups.ts');
     const onManager = {
@@ -136,8 +131,8 @@ export class ActiveController {
       return null;
     };
     for (;;) {
-      const failure = await check(this.#open()).catch(failureIn);
-      await this.#afterCheck(failure ?? (await autoscaler.scaleServices(this.#open()).catch(failureIn)) ?? null);
+      const failure = await check(this.#ws.with({})).catch(failureIn);
+      await this.#afterCheck(failure ?? (await autoscaler.scaleServices(this.#ws.with({})).catch(failureIn)) ?? null);
       await realPace.sleep(everyMs, this.#ws.signal);
     }
   }
@@ -172,7 +167,7 @@ export class ActiveController {
 
   /** Hands over only to a standby that passes a test which fails here, so that the controllers cannot take turns. */
   async #handOverIfUnable(): Promise<void> {
-    const ws = this.#open();
+    const ws = this.#ws.with({});
     if ((await verifyAccess(ws).catch(failureIn)) === undefined) return;
     await withSwarmAccess(ws, async (access, { store }) => {
       for (const name of await this.#standbys(access.swarm)) {

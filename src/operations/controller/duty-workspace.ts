@@ -5,15 +5,15 @@ import path from 'node:path';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { SharedLock } from '../../state/shared-lock.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** Copies the project, which must not be locked. Returns a function that opens a new workspace in the copy. */
 export function copyProject({ ports, listener, command, consents }: Workspace): () => Workspace {
   const cwd = path.join(ports.cwd, '..', 'duties');
   cpSync(ports.cwd, cwd, { recursive: true });
-  const choice = { sharedLock: new SharedLock(), followsShared: true };
+  const choice = { sharedLock: new SharedLock() };
   return () => new Workspace({ ...ports, cwd }, listener, choice, command, consents);
 }
 
@@ -27,6 +27,6 @@ export async function refreshCopy(copy: Workspace, original: Workspace): Promise
     update(to[file], readFileSync(from[file], 'utf8'));
   const installation = await withSwarm(original, copy.cluster(), readInstallation);
   if (installation !== null) update(to.config, installation.config);
-  await learnShared(copy);
+  await refreshInventory(copy);
   return null;
 }

@@ -5,15 +5,16 @@
 import { findDriver } from '../../../drivers/registry.ts';
 import { BeltError, failureIn, type Outcome, cmd } from '../../errors.ts';
 import type { ClusterState } from '../../state/state.ts';
-import { forget, record } from '../../provision/create.ts';
+import { forget, record } from '../../state/machine-records.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { type Down, type MachineFleet, mergeFleet, sweep } from '../../provision/fleet.ts';
+import { sweep } from '../../provision/fleet.ts';
+import { type Down, type MachineFleet, mergeFleet } from '../../planning/machines/fleet.ts';
 import type { CloudPart, PartsFound } from '../../provision/parts.ts';
 import { nameProblem } from '../../range/names.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
-import { clusterDrivers } from '../../workspace/machines.ts';
+import { clusterDrivers } from '../../workspace/inventory/clouds.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
 import { type Finding, machineFindings } from './findings.ts';
 import { examineNodes } from './node-findings.ts';
@@ -227,12 +228,7 @@ export function amend(state: ClusterState, findings: readonly Finding[], remove:
     if (!('machine' in finding)) continue;
     const act = remedy(finding, remove);
     if (act === 'forget') forget(state, finding.machine.name);
-    else if (act === 'record') {
-      const { name, id } = finding.machine;
-      // What is remembered of another machine of the name, its host key first of all, is wrong of this one.
-      if (state.machines[name]?.id !== id) forget(state, name);
-      record(state, finding.machine);
-    }
+    else if (act === 'record') record(state, finding.machine);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Defines the findings of `belt doctor`, and detects mismatches between machines and their records. Pure. */
 import type { Machine } from '../../machines/machine.ts';
-import type { MachineFleet } from '../../provision/fleet.ts';
+import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import type { CloudPart } from '../../provision/parts.ts';
 import { nameProblem } from '../../range/names.ts';
 import type { NodeMismatch } from '../../swarm/nodes/node-mismatches.ts';

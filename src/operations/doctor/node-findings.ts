@@ -2,7 +2,7 @@
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
 import { hostOf } from '../../net/addresses.ts';
-import type { MachineFleet } from '../../provision/fleet.ts';
+import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { readFleet } from '../../swarm/nodes/read-fleet.ts';

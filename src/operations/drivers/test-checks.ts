@@ -3,7 +3,7 @@ import { BeltError, type Outcome } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { awaitStatus } from '../../provision/await-status.ts';
-import { record } from '../../provision/create.ts';
+import { record } from '../../state/machine-records.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';

@@ -8,7 +8,6 @@ import { clusterExists } from '../../state/cluster.ts';
 import type { ConfigValue } from '../../config/config-file.ts';
 import { configError } from '../../config/config-problem.ts';
 import { IMPLIED } from '../../config/settings.ts';
-import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { ProblemCollector } from '../../workspace/hints/problems.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -20,7 +19,6 @@ import { requireBalancers, resolveEntries } from '../load-balancers/declared.ts'
 import type { FileClaim } from '../../config/consent.ts';
 import { setupClaims, withInlineSetup, backupClaims } from './setup-files.ts';
 import type { BackupEntry } from '../../planning/backups/specification.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 import { groupDrivers, sizesOn } from '../../planning/groups/providers.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
 import {
@@ -33,6 +31,7 @@ import {
 import { formerPrices, type Offer, readSupply, type Supply } from './offers.ts';
 import { suppliedContext, withDefaults } from './resolve-group.ts';
 import { UnknownRegion } from '../machines/create-request.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -103,13 +102,10 @@ export async function openAppliedContext(ws: Workspace): Promise<GroupContext> {
 
 async function readGroupState(ws: Workspace): Promise<GroupState> {
   if (!clusterExists(ws.home, ws.clusterName)) return new GroupState();
-  await ensureCaughtUp(ws);
+  // A cluster file can select another cluster than the one that the command started with.
+  if (ws.choice.leased !== true) await refreshInventory(ws);
   if (!(await hasSwarm(ws))) return new GroupState();
-  return withSwarm(ws, ws.cluster(), async (swarm) => {
-    const state = await GroupState.read(swarm);
-    if (ws.choice.leased !== true) await learnShared(ws, swarm);
-    return state;
-  });
+  return withSwarm(ws, ws.cluster(), (swarm) => GroupState.read(swarm));
 }
 
 async function buildContext(

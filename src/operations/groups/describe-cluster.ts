@@ -9,7 +9,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { formatTopology } from '../../planning/topology/parse.ts';
 import { fittingTopology } from '../../planning/topology/placement.ts';
-import { currentFleet } from '../../workspace/machines.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { GroupState } from './group-state.ts';

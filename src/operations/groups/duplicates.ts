@@ -4,12 +4,13 @@ import type { Wait, ObservedState } from '../../planning/groups/observed-state.t
 import { type Machine, machineKey } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { hostOf } from '../../net/addresses.ts';
-import { forget } from '../../provision/create.ts';
-import type { MachineFleet } from '../../provision/fleet.ts';
+import { forget } from '../../state/machine-records.ts';
+import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
-import { catchUp } from '../../workspace/catch-up.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { isSameMachine } from '../../machines/identity.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** How long a duplicate must be listed before it is destroyed, ms. A listing may show a machine that is gone. */
 const CONFIRM_MS = 30_000;
@@ -90,9 +91,9 @@ export async function destroyDuplicates(ws: Workspace, due: readonly Machine[]):
         throw new BeltError(failure.code, failure.message, { cause: failure, hint: cmd`belt doctor` });
     }
     await store.change((state) => {
-      for (const { name, id } of due) if (state.machines[name]?.id === id) forget(state, name);
+      for (const one of due) if (isSameMachine(state.machines[one.name], one)) forget(state, one.name);
     });
   });
   // The remaining machine may not be in the local state.
-  await catchUp(ws);
+  await refreshInventory(ws, 'verified');
 }

@@ -11,13 +11,14 @@ import type {
 import { clusterExists } from '../../state/cluster.ts';
 import { type Machine, SPEC_TAG } from '../../machines/machine.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
-import { driversInPlay, type MachineFleet } from '../../provision/fleet.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
+import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { isOlderThan } from '../../swarm/upgrade/engine-version.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { type FleetView, readFleet } from '../../swarm/nodes/read-fleet.ts';
-import { outdatedRecords, updateRecords } from '../../workspace/booting-machines.ts';
-import { currentFleet } from '../../workspace/machines.ts';
+import { listedChanges, recordListed } from '../../workspace/inventory/store.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { folderId } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -28,9 +29,9 @@ import { trackOutages, unreportedOutages, withOutage } from '../../planning/grou
 import { driverIn, HOSTS_DRIVER, withoutDriver } from '../../planning/groups/providers.ts';
 import { regionOf } from '../../planning/groups/regions.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
-import { recordOthers } from '../../workspace/record-others.ts';
 import { fittingOffer, type Offer, resizedFrom } from './offers.ts';
 import { recordOutages } from './provider-state.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface Observation {
   readonly observed: ObservedState;
@@ -55,12 +56,12 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
     };
   const fleet = await currentFleet(ws, ws.cluster());
   // The steps that follow connect to machines by their records.
-  if (ws.choice.leased === true && outdatedRecords(fleet.machines, ws.cluster().state).length > 0)
-    await ws.change(({ store }) => updateRecords(store, fleet.machines));
+  if (ws.choice.leased === true && listedChanges(ws.cluster().state, fleet.machines).length > 0)
+    await ws.change(({ store }) => recordListed(store, fleet.machines));
   if (ws.choice.leased === true && ws.choice.drivers !== undefined) {
     // The lease only updated the records of drivers that this directory already had machines on.
     const known = driversInPlay(ws.cluster().state);
-    if (fleet.strangers.some(({ driver }) => !known.includes(driver))) await recordOthers(ws);
+    if (fleet.strangers.some(({ driver }) => !known.includes(driver))) await refreshInventory(ws, 'verified');
   }
   const view = (await hasSwarm(ws)) ? await withSwarm(ws, ws.cluster(), (swarm) => readFleet(swarm)) : null;
   const { adopted, history } = groupState.current;

@@ -9,7 +9,7 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { outcomeError, messageWithHint } from '../../machines/outcome-error.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
-import { forget } from '../../provision/create.ts';
+import { forget } from '../../state/machine-records.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import { fittingTopology } from '../../planning/topology/placement.ts';

@@ -5,10 +5,11 @@ import { BeltError } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
 import type { Machine, MachineStatus } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
-import { currentFleet } from '../../workspace/machines.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { unknownMachines } from '../../workspace/unknown-machines.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { listFleet } from '../../workspace/machines.ts';
 
 /** The statuses in display order. */
 export const STATUSES = ['new', 'active', 'off', 'error', 'unknown'] as const satisfies readonly MachineStatus[];
@@ -41,7 +42,7 @@ export function parseWait(text: string): WaitCondition {
 /** Lists the named machines from the clouds, or all if `names` is null. Throws `unknown_machine`. */
 export async function fetchMachines(ws: WorkspaceView, names: readonly string[] | null): Promise<Machine[]> {
   const cluster = ws.cluster();
-  const { machines } = await currentFleet(ws, cluster);
+  const { machines } = await listFleet(ws);
   if (names !== null) unknownMachines(cluster, names, machines);
   return machines.filter((machine) => names === null || names.includes(machine.name));
 }

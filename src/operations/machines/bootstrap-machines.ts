@@ -8,8 +8,7 @@ import { bootstrapAll } from '../../swarm/client/operations.ts';
 import { renewCertificates } from '../../swarm/client/renew.ts';
 import { checkHooks, withHooks } from '../../workspace/hooks.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { recordOthersIfPossible } from '../../workspace/record-others.ts';
-import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
+import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { requireConfiguredPort } from '../../workspace/network/data-path-port.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -57,7 +56,6 @@ async function bootstrap(
   if (runtime !== undefined) await importRuntime(path.resolve(ws.ports.cwd, runtime));
   // With a mesh, the agent blocks all other engine ports.
   await requireConfiguredPort(ws);
-  await recordOthersIfUnpinned(ws, names);
   return withSwarmAccess(
     ws,
     async (access, { store }) => {
@@ -74,14 +72,6 @@ async function bootstrap(
   );
 }
 
-/** Without a pinned host key, only the records can show that a colleague's machine has taken over an address. */
-async function recordOthersIfUnpinned(ws: Workspace, names: readonly string[]): Promise<void> {
-  const { files, state } = ws.cluster();
-  const isUnpinned = (name: string): boolean =>
-    state.hostKeys[name] === undefined && state.machines[name]?.driver !== 'generic';
-  if (names.some(isUnpinned) && agentCache(files).managers.length > 0) await recordOthersIfPossible(ws);
-}
-
 /** Renews certificates over SSH and returns their expiry times. Throws `unknown_machine` before any change. */
 export async function renewMachines(
   ws: Workspace,
@@ -89,7 +79,6 @@ export async function renewMachines(
 ): Promise<Outcome<{ readonly certificateExpires: string | null }>[]> {
   await requireMachines(ws, ws.cluster(), names);
   propose(ws, stepOn('rotate', names, 'renew the certificates'));
-  await recordOthersIfUnpinned(ws, names);
   return withSwarmAccess(ws, async (access, { store }) => {
     const machines = await requireMachines(ws, ws.cluster(store), names);
     return ws.during('renew', 'renewing certificates', machines.length, (report) =>

@@ -2,9 +2,11 @@
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { compressNames } from '../../range/compress.ts';
+import { isStillToCome } from '../../provision/create-plan.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface MachineAddress extends Pick<Machine, 'name' | 'publicIpv4' | 'privateIpv4'> {
   /** The requested address, or null if the cloud has not assigned one yet. */
@@ -17,10 +19,18 @@ export async function machineAddresses(
   names: readonly string[],
   isPrivate: boolean,
 ): Promise<MachineAddress[]> {
-  const fleet = await recordOthersIfPossible(ws);
+  const { fleet } = await refreshInventory(ws, 'listed');
   const addressOf = (machine: Parameters<typeof operatorAddress>[0]): string | null =>
     isPrivate ? machine.privateIpv4 : operatorAddress(machine);
   const known = await requireMachines(ws, ws.cluster(), names);
+  // The cloud may have given a destroyed machine's address to another one.
+  const gone = new Set(fleet?.missing.filter((one) => !isStillToCome(one, ws.ports.now())).map(({ name }) => name));
+  const unlisted = names.filter((name) => gone.has(name));
+  if (unlisted.length > 0)
+    throw new BeltError('unknown_machine', `The cloud no longer lists ${compressNames(unlisted)}`, {
+      hint: cmd`belt doctor`,
+    });
+
   const fresh = new Map(fleet?.machines.map((one) => [one.name, one]));
   return known.map((machine) => {
     const current = { ...machine, ...fresh.get(machine.name) };

@@ -6,7 +6,6 @@ import { onMachines } from '../../provision/bulk.ts';
 import type { PowerAction } from '../../provision/driver.ts';
 import { resolveResize } from '../../provision/sizes.ts';
 import { REBOOT } from '../../swarm/client/machine-script.ts';
-import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { type GuardedAction, guardQuorum } from '../../workspace/quorum-guard.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -54,7 +53,6 @@ export async function powerMachines(
   names: readonly string[],
   { force, drain }: EvacuationOptions,
 ): Promise<Outcome[]> {
-  await ensureCaughtUp(ws);
   const cluster = ws.cluster();
   const known = await requireMachines(ws, cluster, names);
   if (action === 'pause' || action === 'unpause') await requireAbility(ws, known, 'pause', cmd`belt stop --help`);
@@ -135,7 +133,6 @@ export async function resizeMachines(
   names: readonly string[],
   force: boolean,
 ): Promise<Outcome[]> {
-  await ensureCaughtUp(ws);
   const cluster = ws.cluster();
   const machines = await requireMachines(ws, cluster, names);
   await requireAbility(ws, machines, 'resize', 'Create new machines of the other size instead.');

@@ -17,9 +17,9 @@ import {
   refusedWarning,
 } from '../../planning/volumes/guard.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
-import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { currentFleet, nonDestroyingDrivers, machinesNamed, selectMachines } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers, machinesNamed, selectMachines } from '../../workspace/machines.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -110,7 +110,6 @@ export async function removeMachines(
   names: readonly string[],
   options: EvacuationOptions,
 ): Promise<Outcome[]> {
-  await ensureCaughtUp(ws);
   const present = await confirmRemove(ws, names, options);
   const exists = present.length > 0 && clusterExists(ws.home, ws.clusterName);
   const action = () => withLease(ws, (leased) => remove(leased, present, options), { allowWithoutQuorum: true });

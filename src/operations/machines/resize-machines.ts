@@ -3,8 +3,9 @@ import type { Outcome } from '../../errors.ts';
 import type { ClusterState } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { onMachines } from '../../provision/bulk.ts';
-import { record } from '../../provision/create.ts';
-import { listedByName, sweep } from '../../provision/fleet.ts';
+import { record } from '../../state/machine-records.ts';
+import { sweep } from '../../provision/fleet.ts';
+import { listedByName } from '../../planning/machines/fleet.ts';
 import type { LockedCluster, WorkspaceView } from '../../workspace/workspace.ts';
 
 type Open = Pick<LockedCluster, 'store' | 'tag'>;

@@ -5,9 +5,9 @@ import { closest } from '../../input/closest.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isSelector } from '../../range/selector.ts';
 import { listNodes, type NodeRow } from '../../swarm/client/nodes.ts';
-import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** Selector keys that are read from belt's machine records. */
 const RECORDED = {
@@ -77,7 +77,7 @@ async function selectNames(ws: Workspace, word: string, refresh: () => Promise<u
 /** Applies {@link selectNames} to each argument except `rest`, which belongs to another program. */
 export async function withSelected<Args extends object>(ws: Workspace, args: Args): Promise<Args> {
   let refreshed: Promise<unknown> | null = null;
-  const refresh = (): Promise<unknown> => (refreshed ??= recordOthersIfPossible(ws));
+  const refresh = (): Promise<unknown> => (refreshed ??= refreshInventory(ws, 'listed'));
   const read = async (value: unknown): Promise<unknown> => {
     if (!Array.isArray(value)) return isSelector(value) ? selectNames(ws, value, refresh) : value;
     const words: unknown[] = [];

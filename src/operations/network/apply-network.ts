@@ -7,12 +7,12 @@ import { formatCommand } from '../../hint.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import { record } from '../../provision/create.ts';
+import { record } from '../../state/machine-records.ts';
 import type { RuleChange } from '../../provision/firewall.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { pushEndpoints, recordNodeAddresses } from '../../swarm/network/update-endpoints.ts';
-import { currentFleet } from '../../workspace/machines.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import {
   applyRules,
   syncServicePortsWithLock,
@@ -24,7 +24,6 @@ import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 import { shareConfigIfPossible } from '../controller/share-config.ts';
 
 export interface AppliedNetwork {
@@ -38,8 +37,6 @@ export interface AppliedNetwork {
 /** Throws `config` if a cloud would reject the rules, `refused` if they would break overlays, or an agent's error. */
 export async function applyNetwork(ws: Workspace, bootMs?: number): Promise<AppliedNetwork> {
   const cluster = ws.cluster();
-  // Without this, a directory that does not know of the controller would close its ports.
-  await learnShared(ws);
   // The engines of booting machines cannot be queried yet.
   if (bootMs === undefined) await requireSwarmPort(ws, networkSettings(await ws.settings()).rules.dataPathPort);
   const rules = await ws.change(async ({ store }) => {

@@ -10,7 +10,6 @@ import { needSameRestore } from '../../swarm/recovery/restore.ts';
 import { planRestore, refuseReturnedManagers, type RestorePlan } from '../../planning/recovery/restore-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { planRecreation, namesIn, type Recreation, type RecreateOptions } from './recreate-machines.ts';
@@ -18,6 +17,7 @@ import { monotonicMs } from '../../concurrency/clock.ts';
 import { ANSWER_MS, isStillValid, type Probe, probeMachines } from './probe-machines.ts';
 import { BeltError } from '../../errors.ts';
 import { quorumOf } from '../../planning/topology/quorum.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** The machines to restore onto. Specify either `managers` or `create`. */
 export interface RestoreTarget extends RecreateOptions {
@@ -47,7 +47,7 @@ export async function prepareRestore(
   probing: Promise<Probe | null> | null = null,
 ): Promise<PlannedRestore> {
   // A colleague may have replaced every manager that this directory knows.
-  const fleet = await recordOthersIfPossible(ws);
+  const { fleet } = await refreshInventory(ws, 'verified');
   await awaitMachinesUp(ws, target.managers);
   const recreation = target.create === false ? null : await planRecreation(ws, saved, target);
   return withSwarmAccess(ws, async ({ swarm }, { store }) => {

@@ -7,7 +7,7 @@ import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
-import { forget } from '../../provision/create.ts';
+import { forget } from '../../state/machine-records.ts';
 import { compressNames } from '../../range/compress.ts';
 import {
   selectSuccessors,
@@ -22,7 +22,6 @@ import { rebuildSteps } from '../../planning/recovery/steps.ts';
 import { isElecting, nameMembers, noSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -36,6 +35,7 @@ import {
   describeRecreation,
 } from './recreate-machines.ts';
 import { localBackups } from './backup-age.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
 const POLL = { everyMs: 500, maxAttempts: 6 } as const;
@@ -219,7 +219,7 @@ const LIST_LAG_MS = 120_000;
 /** Plans `--create` from the survivor's records of the former managers. */
 async function planReplacements(ws: Workspace, request: RebuildRequest): Promise<Replacements> {
   // A colleague may have replaced the lost managers already.
-  await recordOthersIfPossible(ws);
+  await refreshInventory(ws, 'verified');
   const { create } = request;
   if (create === false) return NO_REPLACEMENTS;
   const { machines } = ws.cluster().state;

@@ -12,7 +12,7 @@ import { recordBootstrapped } from '../../swarm/client/record-bootstrap.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { BootstrapPipeline } from '../../swarm/nodes/pipeline.ts';
 import type { Report } from '../../machines/progress.ts';
-import { updateRecords } from '../../workspace/booting-machines.ts';
+import { recordListed } from '../../workspace/inventory/store.ts';
 import { requiresMeshSoFar } from '../../workspace/swarm-session.ts';
 import type { LockedCluster, WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -124,7 +124,7 @@ export class RecoveryPipeline implements AsyncDisposable {
       if (status === 'error') this.#fail(name, new Error('The machine failed to start (status error)'));
     const up = seen.filter(({ name, status }) => status === 'active' && this.#booting.has(name));
     if (up.length === 0) return;
-    await updateRecords(open.store, up);
+    await recordListed(open.store, up);
     const mesh = await requiresMeshSoFar(ws, open.store.state);
     for (const machine of up) {
       machines.set(machine.name, machine);

@@ -10,18 +10,20 @@ import type { StepSight } from '../../swarm/recovery/rebuild.ts';
 import { type Batch, type FormerMachines, planRecreate } from '../../planning/recovery/recreate-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { hasHooks, withHooks } from '../../workspace/hooks.ts';
-import { currentFleet } from '../../workspace/machines.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from '../machines/create-request.ts';
 import { createMachinesLocked } from '../machines/create-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { ACTIVE_MS, RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
-import { type Down, driversInPlay, isDown, nameOfDown } from '../../provision/fleet.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
+import { type Down, isDown, nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Amounts, addAmounts, formatAmounts } from '../../planning/groups/prices.ts';
 import { currencyOf } from '../../../drivers/registry.ts';
 import type { StateStore } from '../../state/store.ts';
 import { openPaths, type PlannedRoles } from '../../workspace/network/network-plan.ts';
+import { isSameMachine } from '../../machines/identity.ts';
 
 export interface RecreateOptions {
   /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
@@ -67,8 +69,8 @@ export async function planRecreation(
   const gone = missing.filter((one) => one.createdAt !== null && !mayAppear(one)).map(({ name }) => name);
   const { orders, machines: records } = ws.cluster().state;
   // An interrupted run may have created a machine without recording it. The create step resumes its order.
-  const isUnrecorded = ({ name, id, tags }: Machine): boolean =>
-    records[name]?.id !== id && Object.hasOwn(orders, tags['belt.order'] ?? '');
+  const isUnrecorded = (one: Machine): boolean =>
+    !isSameMachine(records[one.name], one) && Object.hasOwn(orders, one.tags['belt.order'] ?? '');
   const existing = machines.filter((one) => !gone.includes(one.name) && !isUnrecorded(one));
   const addressDrivers = new Set(
     (await ws.drivers(drivers)).filter(({ abilities }) => abilities.givesAddress !== null).map(({ name }) => name),

@@ -7,7 +7,7 @@ import { monotonicMs } from '../../concurrency/clock.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Actions } from '../../planning/steps/step.ts';
-import { forget } from '../../provision/create.ts';
+import { forget } from '../../state/machine-records.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';

@@ -8,11 +8,11 @@ import { cacheFolder } from '../../files/user-folders.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { bastionRoute } from '../../workspace/access/bastion-route.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
-import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import { compareNames } from '../../range/compare-names.ts';
 
 /** Returns a machine's host alias. It includes the cluster, because two clusters may use the same machine name. */
 export const hostAlias = (cluster: string, machine: string): string => `${machine}.${cluster}`;
@@ -83,12 +83,10 @@ export interface SshConfig {
  * `failed` if OpenSSH cannot use the folder's path.
  */
 export async function sshConfig(ws: Workspace, names: readonly string[] | null): Promise<SshConfig> {
-  await recordOthersIfPossible(ws);
-  const { machines: known, hostKeys } = ws.cluster().state;
-  if (Object.keys(known).some((name) => (hostKeys[name]?.source ?? 'injected') === 'injected')) await learnShared(ws);
+  await refreshInventory(ws, 'listed');
   const cluster = ws.cluster();
   const { files, state } = cluster;
-  const all = await requireMachines(ws, cluster, names ?? Object.keys(state.machines));
+  const all = await requireMachines(ws, cluster, names ?? Object.keys(state.machines).sort(compareNames));
   const machines = all.filter((machine) => operatorAddress(machine) !== null);
   if (files.folder.includes('${'))
     throw new BeltError('failed', `Cannot use the directory ${files.folder}, because OpenSSH expands \${…} in paths`, {

@@ -19,6 +19,7 @@ import { IMAGE_TAG, imageHash } from './image-tag.ts';
 import { createRequestFor } from '../recovery/recreate-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
+import { isSameMachine } from '../../machines/identity.ts';
 
 type Records = Readonly<Record<string, Machine>>;
 
@@ -33,7 +34,10 @@ export function absentNodes(
     const placement = placements[name];
     if (placement === undefined) return [];
     const record = records[name];
-    const machine = record === undefined ? 'none' : record.id === placement.id ? 'old' : 'new';
+    const age = isSameMachine(record, { ...placement, createdAt: placement.createdAt ?? null, tags: {} })
+      ? 'old'
+      : 'new';
+    const machine = record === undefined ? 'none' : age;
     const isNode = rows.includes(name);
     // The placement was saved, but the node has not left yet.
     if (isNode && machine === 'old') return [];
@@ -140,10 +144,10 @@ export function recreateActions(context: RecreateContext): Actions {
 }
 
 function placementOf({ rows }: Pick<NodeChangeContext, 'rows'>, machine: Machine): Placement {
-  const { name, id, driver, size, spot = false, region, datacenter, privateIpv4 } = machine;
+  const { name, id, createdAt, driver, size, spot = false, region, datacenter, privateIpv4 } = machine;
   const row = rows.find((one) => one.name === name);
   const manages = row?.role === 'manager';
-  return { id, driver, size, spot, region, datacenter, privateIpv4, manages, labels: row?.labels ?? {} };
+  return { id, createdAt, driver, size, spot, region, datacenter, privateIpv4, manages, labels: row?.labels ?? {} };
 }
 
 async function recreateMachines(

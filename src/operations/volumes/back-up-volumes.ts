@@ -24,7 +24,6 @@ import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { DataEntry, DataRecord } from '../../planning/volumes/copies.ts';
 import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import type { LastBackup } from '../../swarm-agent/protocol/volume-backups.ts';
-import { learnShared } from '../../workspace/shared-state.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import type { BackupSigner } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
@@ -32,6 +31,7 @@ import { clusterFolderName, requireOwner } from '../../swarm/backups/ownership.t
 import { readBackupState } from '../../swarm/backups/record.ts';
 import { packedCopy, withLocalCopy } from '../../swarm/volumes/local-copy.ts';
 import { filesAt } from '../backups/store-access.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface VolumeBackupRequest {
   /** Empty for all protected named volumes. */
@@ -74,7 +74,7 @@ interface Run extends VolumeBackupRequest {
 /** A failure of one volume does not stop the others. Takes no lease, so that healing continues meanwhile. */
 export async function backUpVolumes(ws: Workspace, request: VolumeBackupRequest): Promise<VolumeBackupResult> {
   for (const volume of request.volumes) requireVolumeName(volume);
-  await learnShared(ws);
+  await refreshInventory(ws, 'shared');
   return withVolumeAccess(ws, (access) =>
     ws.during('backup', 'Backing up volumes', null, (report) =>
       backUpAll(

@@ -7,11 +7,12 @@ import { neverReported, readData } from '../../swarm/volumes/read-data.ts';
 import { type DataHost, withRecordedCopies } from '../../planning/volumes/at-risk.ts';
 import type { NodeData } from '../../planning/volumes/model.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
-import { currentFleet } from '../../workspace/machines.ts';
+import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { agentCache, engineSpec, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { copyHostOf } from '../../swarm/volumes/read-view.ts';
+import { isOnMachine } from '../../planning/volumes/copies.ts';
 
 /** The nodes, and what Swarm runs on them. `workload` is null if there are no engines, or Docker does not answer. */
 export interface ClusterWorkload {
@@ -66,7 +67,10 @@ export async function inspectHosts(
     ({ machine }) => machine,
   );
   return names.map((name) => {
-    const own = copies.get(copyHostOf(swarm, { name, id: '' }).machine ?? '') ?? [];
+    const host = copyHostOf(swarm, { name, id: nodes.get(name)?.id ?? '' });
+    const own = (copies.get(host.machine ?? '') ?? []).filter(
+      (copy) => copy.nodeId === host.nodeId || isOnMachine(copy, host),
+    );
     // The copies of a machine that has left the swarm are recorded as lost.
     const expected = own.filter(({ state }) => state !== 'lost' || !nodes.has(name));
     return {

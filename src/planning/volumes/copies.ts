@@ -44,7 +44,18 @@ export type DataEntry = v.InferOutput<typeof DataEntry>;
 /** The entries by name. */
 export type DataRecord = ReadonlyMap<string, DataEntry>;
 
-export type CopyHost = Pick<DataCopy, 'nodeId' | 'machine'> & { readonly name: string };
+export type CopyHost = Pick<DataCopy, 'nodeId' | 'machine'> & {
+  readonly name: string;
+  /** The machine's creation time, if its ID is reused (machines/identity.ts). */
+  readonly incarnation?: number | undefined;
+};
+
+/** Whether the copy is on the host's machine. A copy that is older than the machine was on a predecessor with its ID. */
+export const isOnMachine = (copy: Pick<DataCopy, 'machine' | 'since'>, host: CopyHost): boolean =>
+  copy.machine !== null && copy.machine === host.machine && copy.since >= (host.incarnation ?? 0);
+
+/** The `since` of a copy that is on `host`. A restore or a slow clock could date the copy before its machine. */
+export const sinceOn = (host: CopyHost, since: number): number => Math.max(since, host.incarnation ?? 0);
 
 export const isBindPath = (name: string): boolean => name.startsWith('/');
 
@@ -65,7 +76,9 @@ export function homeOf(entry: DataEntry | undefined): DataCopy | undefined {
   return current.length > 1 ? undefined : (current[0] ?? lost[0]);
 }
 
-export function newCopy({ name, nodeId, machine }: CopyHost, since: number): DataCopy {
+export function newCopy(host: CopyHost, now: number): DataCopy {
+  const { name, nodeId, machine } = host;
+  const since = sinceOn(host, now);
   return { node: name, nodeId, machine, state: 'current', since, created: false, pinned: false, backup: null };
 }
 

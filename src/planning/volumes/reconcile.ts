@@ -2,7 +2,15 @@
  * Updates the data record from what nodes and Docker report. This is the only code that infers from labels, tasks and
  * scans which copy is current. Pure.
  */
-import { type BackupRef, type DataCopy, type DataEntry, type DataRecord, newCopy, newerBackup } from './copies.ts';
+import {
+  sinceOn,
+  type BackupRef,
+  type DataCopy,
+  type DataEntry,
+  type DataRecord,
+  newCopy,
+  newerBackup,
+} from './copies.ts';
 import { hasOneHome, itemOn, movedName } from './locate.ts';
 import { requiresPin } from './pin-label.ts';
 import { type Evidence, evidenceOf, type Observation, type Sighting } from './sightings.ts';
@@ -93,6 +101,8 @@ function candidatesOf(name: string, before: DataEntry | undefined, evidence: Evi
       node: host.name,
       nodeId: host.nodeId,
       machine: host.machine ?? old.machine,
+      // The row of a destroyed node can outlive its machine, so only an answer proves which machine has the copy.
+      since: host.data.source === 'live' ? sinceOn(host, old.since) : old.since,
       created: content === 'data' || content === 'empty' || (old.created && !hasNewPin),
       pinned: isPinned,
       backup: old.state === 'superseded' ? old.backup : newerBackup(old.backup, backup),

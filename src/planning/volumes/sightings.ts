@@ -1,7 +1,7 @@
 /** Collects what labels, tasks and scans show about each volume and bind mount, in one pass over the cluster. Pure. */
 import type { Service, Workload } from '../tasks/workload.ts';
 import { itemsOf } from './at-risk.ts';
-import { type BackupRef, type DataCopy, type DataRecord, isBindPath, isSetAside } from './copies.ts';
+import { isOnMachine, type BackupRef, type DataCopy, type DataRecord, isBindPath, isSetAside } from './copies.ts';
 import { servicesUsing, type VolumeHost } from './locate.ts';
 import type { DataItem } from './model.ts';
 import { pinLabel } from './pin-label.ts';
@@ -94,7 +94,7 @@ function matchCopies(copies: readonly DataCopy[], hosts: ReadonlyMap<string, Vol
   const matched = new Map<VolumeHost, DataCopy>();
   for (const copy of copies) {
     const [exact] = hosts.get(copy.nodeId) ?? [];
-    const host = exact ?? hosts.get(copy.machine ?? '')?.[0];
+    const host = exact ?? hosts.get(copy.machine ?? '')?.find((one) => isOnMachine(copy, one));
     if (host !== undefined && (exact !== undefined || !matched.has(host))) matched.set(host, copy);
   }
   return matched;

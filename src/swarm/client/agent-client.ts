@@ -31,6 +31,8 @@ export interface OperatorCredentials {
 export interface AgentClientOptions extends AgentChecks {
   /** Connect and handshake, ms. Default 3,000. */
   readonly connectTimeoutMs?: number;
+  /** Ends the connections, including those that are still being opened. */
+  readonly signal?: AbortSignal;
   /** Where an agent that is not reached directly is dialed, `host:port`. */
   readonly route?: ((agent: AgentEndpoint) => Promise<string>) | undefined;
   /** Called before the first call on a connection to a machine that is no node yet; what it asks is awaited. */
@@ -221,7 +223,7 @@ class Connections {
 
   async #dial(agent: AgentEndpoint, address: string): Promise<Peer> {
     const { key, cert, roots, clusterId } = this.#credentials;
-    const { connectTimeoutMs = 3000 } = this.#options;
+    const { connectTimeoutMs = 3000, signal } = this.#options;
     let identity: CertificateIdentity | undefined;
     const client = await dial({
       address,
@@ -231,6 +233,7 @@ class Connections {
       roots,
       context: this.#context,
       timeoutMs: connectTimeoutMs,
+      ...(signal && { signal }),
       hear: (error, isGoodbye) =>
         (isGoodbye && error.code === 'certificate' ? certificateRejection : translateAgentError)(
           error,

@@ -4,33 +4,34 @@
  */
 import { takeOwnKey } from '../../bootstrap/first-contact.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import { newerAtAddress } from '../../planning/swarm/reused-address.ts';
+import { newerAtAddress } from '../../planning/machines/reused-address.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
-import type { HostKeyRecord } from '../../state/state.ts';
+import type { ClusterState, HostKeyRecord } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { startHint } from '../../machines/start-hint.ts';
 import type { SshConnection, SshConnectOptions, SshPrivateKey } from '../../ssh/client.ts';
 import type { HostKey } from '../../ssh/host-key.ts';
 import { waitForSsh } from '../../ssh/wait.ts';
+import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
 
 export interface ConnectionsOptions {
   /** The cluster's private key file. */
   readonly keyFile: string;
   /** Reads it, when the first connection is made. Throws `state_damaged`. */
   readonly readKey: () => SshPrivateKey;
-  /** The pinned keys of a machine, null for one that was never met. */
-  readonly pinned: (machine: string) => Pick<HostKeyRecord, 'keys' | 'source'> | null;
+  /** The inventory, which has the pinned keys. */
+  readonly inventory: () => Pick<Readonly<ClusterState>, 'machines' | 'hostKeys'>;
   /** Keeps the key of a machine that was met for the first time; resolves when it is on disk. */
   readonly pin: (machine: string, key: HostKeyRecord) => Promise<void>;
   readonly now: () => number;
-  /** Returns the cluster's machine records. */
-  readonly machines: () => readonly Machine[];
+  /** Leaves a temporary host key in place, for a caller that may be unable to store its successor. */
+  readonly keepsInjectedKey?: boolean;
   /** The way to a machine that is not reached directly. */
   readonly viaOf?: ((machine: Machine) => SshConnectOptions['via']) | undefined;
   /** Called where a key is believed because it is the first. */
   readonly onFirstSight?: ((machine: Machine, key: HostKey) => void) | undefined;
-  /** Called each time a machine refuses the key and is waited for, with the longest time that takes, milliseconds. */
-  readonly onKeyRefused?: ((error: BeltError, budgetMs: number) => void) | undefined;
+  /** Called each time a machine is waited for, with the longest time that takes, milliseconds. */
+  readonly onRetry?: ((error: BeltError, budgetMs: number) => void) | undefined;
 }
 
 /**
@@ -123,6 +124,15 @@ export async function openMachine(machine: Machine, login: MachineLogin): Promis
   }
 }
 
+/** The name's pinned key, or the lack of one, belongs to the recorded machine and proves nothing about an earlier one. */
+function requireNotReplaced(machine: Machine, recorded: Machine | undefined): void {
+  if (recorded === undefined || isSameMachine(machine, recorded) || !isCreatedAfter(recorded, machine)) return;
+  throw new BeltError('refused', `${machine.name} was replaced while this command was running`, {
+    machine: machine.name,
+    hint: { rerun: true, text: 'Rerun the command to use the new machine.' },
+  });
+}
+
 export class MachineConnections {
   readonly #options: ConnectionsOptions;
   #key: SshPrivateKey | undefined;
@@ -141,10 +151,13 @@ export class MachineConnections {
     signal: AbortSignal,
     budgetMs: number = machine.driver === 'local' ? BUDGET_MS.local : BUDGET_MS.other,
   ): Promise<SshConnection> {
-    const { keyFile, readKey, pinned, pin, now, viaOf, onFirstSight, onKeyRefused } = this.#options;
+    const { keyFile, readKey, inventory, pin, now, viaOf, onFirstSight, onRetry } = this.#options;
     this.#key ??= readKey();
-    this.#newerAt ??= newerAtAddress(this.#options.machines());
-    const known = pinned(machine.name);
+    const { machines, hostKeys } = inventory();
+    requireNotReplaced(machine, machines[machine.name]);
+    this.#newerAt ??= newerAtAddress(Object.values(machines));
+
+    const known = hostKeys[machine.name] ?? null;
     const connection = await openMachine(machine, {
       key: this.#key,
       keyFile,
@@ -154,7 +167,7 @@ export class MachineConnections {
       signal,
       budgetMs,
       nowMs: now(),
-      onRetry: (error) => error.code === 'ssh_auth' && onKeyRefused?.(error, budgetMs),
+      onRetry: (error) => onRetry?.(error, budgetMs),
     });
     if (known === null) {
       onFirstSight?.(machine, connection.hostKey);
@@ -164,7 +177,7 @@ export class MachineConnections {
         pinnedAt: new Date(now()).toISOString(),
       });
     }
-    if (known?.source === 'injected') {
+    if (known?.source === 'injected' && this.#options.keepsInjectedKey !== true) {
       try {
         await takeOwnKey({
           machine,

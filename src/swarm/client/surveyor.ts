@@ -315,9 +315,8 @@ export class Surveyor {
   async #discoverManagers(max: number): Promise<readonly KnownManager[]> {
     const { machines, active, contacted } = this.#options;
     const { bootstrapped } = this.#options.cache;
-    const names = [
-      ...new Set([...(active === null ? [] : [active]), ...(bootstrapped.length > 0 ? bootstrapped : contacted)]),
-    ]
+    const candidates = this.followsManagers || bootstrapped.length === 0 ? contacted : bootstrapped;
+    const names = [...new Set([...(active === null ? [] : [active]), ...candidates, ...bootstrapped])]
       .filter((name) => machines.has(name))
       .slice(0, max);
     for (let at = 0; at < names.length; at += SEARCH.concurrency) {

@@ -7,6 +7,8 @@ import { ClusterRecord, managersTooOld, type RecordClient } from './cluster-reco
 const Placement = v.object({
   /** The cloud ID of the machine that is replaced. */
   id: v.string(),
+  /** Part of the machine's identity. Earlier releases omit and ignore it. */
+  createdAt: v.nullish(v.string()),
   driver: v.string(),
   size: v.string(),
   spot: v.optional(v.boolean(), false),

@@ -7,25 +7,20 @@ import { nameProblem } from '../../range/names.ts';
 import { HostKeyRecord, MachineRecord } from '../../state/state.ts';
 import type { RecordClient } from './cluster-record.ts';
 import { PagedRecord } from './paged-record.ts';
+import type { MachineList, SharedMachine } from '../../planning/machines/shared-entries.ts';
 
 /** Host keys become lines of a known_hosts file. */
 const KEY_LINE = /^[\w@.-]+ [A-Za-z0-9+/=]+$/;
 
-const SharedMachine = v.object({
+const Entry = v.object({
   machine: MachineRecord,
   hostKey: v.nullable(HostKeyRecord),
-  /** SHA-256 of the agent's public key. */
   agentKey: v.nullable(v.string()),
-  /** When the machine was destroyed, ms since 1970. Null while it exists. */
   removedAt: v.nullable(v.number()),
 });
-export type SharedMachine = v.InferOutput<typeof SharedMachine>;
-
-/** `hosts` holds those of the generic driver. The controller reads all of them, and operators only those of groups. */
-export type MachineList = 'machines' | 'hosts';
 
 const recordOf = (list: MachineList): PagedRecord<SharedMachine> =>
-  new PagedRecord<SharedMachine>(list, SharedMachine, ({ machine }) => machine.name);
+  new PagedRecord<SharedMachine>(list, Entry, ({ machine }) => machine.name);
 
 const isValid = ({ machine, hostKey }: SharedMachine): boolean =>
   nameProblem(machine.name) === null && (hostKey?.keys ?? []).every((key) => KEY_LINE.test(key));

@@ -2,7 +2,13 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { machineKey } from '../../machines/machine.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
-import { type CopyHost, type DataCopy, type DataRecord, isBindPath } from '../../planning/volumes/copies.ts';
+import {
+  isOnMachine,
+  type CopyHost,
+  type DataCopy,
+  type DataRecord,
+  isBindPath,
+} from '../../planning/volumes/copies.ts';
 import type { VolumeView } from '../../planning/volumes/locate.ts';
 import type { NodeData } from '../../planning/volumes/model.ts';
 import { reconcileData } from '../../planning/volumes/reconcile.ts';
@@ -15,6 +21,7 @@ import { readVolumeBackups } from './backup-record.ts';
 import { readDataRecord } from './data-record.ts';
 import { readData, readReportedData } from './read-data.ts';
 import { SPOT_LABEL } from '../../planning/nodes/spot.ts';
+import { incarnationOf } from '../../machines/identity.ts';
 
 export interface ViewOptions {
   /** Selects the nodes that are scanned. The others are judged by their last reports. Default: all. */
@@ -33,7 +40,8 @@ const RETRIES = 2;
 
 export function copyHostOf(swarm: Pick<Swarm, 'machine'>, { name, id }: Pick<NodeRow, 'name' | 'id'>): CopyHost {
   const machine = swarm.machine(name);
-  return { name, nodeId: id, machine: machine === undefined ? null : machineKey(machine) };
+  if (machine === undefined) return { name, nodeId: id, machine: null };
+  return { name, nodeId: id, machine: machineKey(machine), incarnation: incarnationOf(machine) ?? undefined };
 }
 
 /** Changes nothing. Requires quorum, and throws `no_engine` if no node has an engine. */
@@ -84,8 +92,7 @@ export function viewOf(
     isSpot: SPOT_LABEL in row.labels || swarm.machine(row.name)?.spot === true,
     data: data.get(row.name) ?? ({ source: 'none' } as const),
   }));
-  const machineExists = ({ node, machine }: DataCopy): boolean =>
-    machine !== null && copyHostOf(swarm, { name: node, id: '' }).machine === machine;
+  const machineExists = (copy: DataCopy): boolean => isOnMachine(copy, copyHostOf(swarm, { name: copy.node, id: '' }));
   const record = reconcileData(stored, { hosts, workload, backups: backups.last, names, machineExists, now });
   return { hosts, workload, record, stored, machineExists, now };
 }

@@ -5,6 +5,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { recordBackups } from './backup-record.ts';
 import { editDataRecord } from './data-record.ts';
 import { copyHostOf } from './read-view.ts';
+import { sinceOn } from '../../planning/volumes/copies.ts';
 
 /**
  * Adds the entries of a backup's data record that the cluster lacks. A current copy now belongs to the node with its
@@ -24,7 +25,13 @@ export async function restoreDataRecord(
     const host = hosts.get(copy.node);
     const isExpected = names.has(`${copy.node} ${name}`);
     if (host === undefined || host.nodeId === copy.nodeId || copy.state !== 'current') return copy;
-    return { ...copy, nodeId: host.nodeId, machine: host.machine, created: copy.created && isExpected };
+    return {
+      ...copy,
+      nodeId: host.nodeId,
+      machine: host.machine,
+      since: sinceOn(host, copy.since),
+      created: copy.created && isExpected,
+    };
   };
   await editDataRecord(swarm, (record) => {
     for (const entry of entries)

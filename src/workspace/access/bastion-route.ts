@@ -68,6 +68,17 @@ async function createRoute(ctx: RouteContext): Promise<BastionRoute | null> {
   };
 }
 
+/** Returns a function that gives the address at which to dial an agent: its own, or a tunnel through the bastion. */
+export function agentRoute(
+  route: BastionRoute | null,
+  state: Readonly<ClusterState>,
+): (agent: { readonly machine: string; readonly address: string }) => Promise<string> {
+  return async ({ machine: name, address }) => {
+    const machine = state.machines[name];
+    return machine !== undefined && route?.appliesTo(machine) === true ? route.bastion.route(address) : address;
+  };
+}
+
 /** Returns the dialer for a machine that may have no public address, or null for a direct connection. */
 export async function dialThrough(ctx: RouteContext, name: string, driver: string): Promise<Dial | null> {
   const route = await bastionRoute(ctx);

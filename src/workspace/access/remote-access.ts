@@ -9,14 +9,12 @@ import type { SshConnection, SshPrivateKey } from '../../ssh/client.ts';
 import { compressNames } from '../../range/compress.ts';
 import { firstSight, type HostKey } from '../../ssh/host-key.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import { newerAtAddress } from '../../planning/swarm/reused-address.ts';
-import { type MachineLogin, openMachine } from '../../swarm/client/machine-connections.ts';
+import { MachineConnections } from '../../swarm/client/machine-connections.ts';
 import { bastionRoute } from './bastion-route.ts';
-import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
-import { recordOthersIfPossible } from '../record-others.ts';
-import { learnShared } from '../shared-state.ts';
 import { readSshKey } from './ssh-key.ts';
 import type { ClusterView, Workspace } from '../workspace.ts';
+import { isSameMachine } from '../../machines/identity.ts';
+import { refreshInventory } from '../inventory/refresh.ts';
 
 /** How long a machine that refuses may go on booting, milliseconds. */
 const BOOT_MS = 15_000;
@@ -29,84 +27,76 @@ export const FIRST_BOOT_MS = 120_000;
  */
 export class RemoteAccess {
   readonly #ctx: Workspace;
-  #cluster: ClusterView;
+  readonly #keyFile: string;
   readonly #key: SshPrivateKey;
   readonly #met = new Map<string, HostKey>();
+  #state: ClusterView['state'];
   #saidWaiting = false;
-  #newerAt: MachineLogin['newerAt'] | undefined;
-  #caughtUp: Promise<unknown> | undefined;
-  #learned: Promise<void> | undefined;
+  #connections: Promise<MachineConnections> | undefined;
+  #refreshed: Promise<void> | undefined;
 
-  constructor(ctx: Workspace, cluster: ClusterView) {
+  constructor(ctx: Workspace, { files, state }: ClusterView) {
     this.#ctx = ctx;
-    this.#cluster = cluster;
-    this.#key = readSshKey(cluster.files);
+    this.#state = state;
+    this.#keyFile = files.sshKey;
+    this.#key = readSshKey(files);
   }
 
   /** Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
-  async connect(machine: MachineRecord, signal: AbortSignal, bootMs: number = BOOT_MS): Promise<SshConnection> {
-    if (this.#cluster.state.hasController === true) machine = await this.#healed(machine);
-    // Another operator may have pinned its key.
-    const source = this.#cluster.state.hostKeys[machine.name]?.source ?? 'injected';
-    const mayBeShared = source === 'injected' && agentCacheIn(this.#cluster.files.folder).managers.length > 0;
-    if (mayBeShared && machine.driver !== 'generic') machine = (await this.#successorOf(machine)) ?? machine;
+  async connect(selected: MachineRecord, signal: AbortSignal, bootMs: number = BOOT_MS): Promise<SshConnection> {
+    // Without a pinned key, only the cloud can show that the address now belongs to another machine.
+    if (this.#state.hostKeys[selected.name] === undefined && selected.driver !== 'generic') await this.#refresh();
+    const machine = this.#successorOf(selected) ?? selected;
+
     try {
       return await this.#connect(machine, signal, bootMs);
     } catch (error) {
       if (!isBeltError(error, 'unreachable') && !isBeltError(error, 'host_key_changed')) throw error;
-      const successor = await this.#successorOf(machine);
-      if (successor === null) throw error;
-      return await this.#connect(successor, signal, bootMs);
+      const pinned = this.#state.hostKeys[machine.name]?.pinnedAt;
+      await this.#refresh();
+      const successor = this.#successorOf(machine);
+      const pinnedNow = this.#state.hostKeys[machine.name]?.pinnedAt ?? pinned;
+      if (successor === null && pinnedNow === pinned) throw error;
+      return await this.#connect(successor ?? machine, signal, bootMs);
     }
   }
 
-  /**
-   * The machine that another folder, such as a keeper's, has put in this one's place since, or this one at a new
-   * address; null where there is neither.
-   */
-  async #successorOf(machine: MachineRecord): Promise<MachineRecord | null> {
-    await (this.#caughtUp ??= this.#catchUp());
-    this.#cluster = this.#ctx.cluster();
-    const now = this.#cluster.state.machines[machine.name];
-    const isNews = now?.id !== machine.id || operatorAddress(now) !== operatorAddress(machine);
-    return now !== undefined && isNews ? now : null;
+  /** Asks the clouds and the managers, once for all machines. */
+  #refresh(): Promise<void> {
+    this.#refreshed ??= refreshInventory(this.#ctx, 'listed').then(() => {
+      this.#state = this.#ctx.cluster().state;
+      this.#connections = undefined;
+    });
+    return this.#refreshed;
   }
 
-  /** The controller's replacement for the machine, or the machine itself. This avoids a wait for a dead address. */
-  async #healed(machine: MachineRecord): Promise<MachineRecord> {
-    this.#learned ??= learnShared(this.#ctx);
-    await this.#learned;
-    this.#cluster = this.#ctx.cluster();
-    const now = this.#cluster.state.machines[machine.name];
-    return now !== undefined && Date.parse(now.createdAt ?? '') > Date.parse(machine.createdAt ?? '') ? now : machine;
-  }
-
-  async #catchUp(): Promise<void> {
-    await recordOthersIfPossible(this.#ctx);
-    await learnShared(this.#ctx);
-    this.#cluster = this.#ctx.cluster();
-    this.#newerAt = undefined;
+  /** The replacement or the new address that a refresh has found, or null. */
+  #successorOf(machine: MachineRecord): MachineRecord | null {
+    const current = this.#refreshed === undefined ? undefined : this.#state.machines[machine.name];
+    if (current === undefined) return null;
+    return isSameMachine(current, machine) && operatorAddress(current) === operatorAddress(machine) ? null : current;
   }
 
   async #connect(machine: MachineRecord, signal: AbortSignal, bootMs: number): Promise<SshConnection> {
-    const known = this.#cluster.state.hostKeys[machine.name] ?? null;
-    const way = await bastionRoute(this.#ctx);
-    this.#newerAt ??= newerAtAddress(Object.values(this.#cluster.state.machines));
-    const connection = await openMachine(machine, {
-      key: this.#key,
-      keyFile: this.#cluster.files.sshKey,
-      known,
-      newerAt: this.#newerAt,
-      via: way?.appliesTo(machine) === true ? way.bastion.forward : undefined,
-      signal,
-      budgetMs: bootMs,
-      nowMs: this.#ctx.ports.now(),
-      onRetry: (error) => this.#sayWaiting(error, bootMs),
-    }).catch((error: unknown) => {
+    this.#connections ??= this.#openConnections();
+    return (await this.#connections).connect(machine, signal, bootMs).catch((error: unknown) => {
       throw isBeltError(error, 'unreachable') && machine.status !== 'off' ? this.#withAddress(error, machine) : error;
     });
-    if (known === null) this.#met.set(machine.name, connection.hostKey);
-    return connection;
+  }
+
+  async #openConnections(): Promise<MachineConnections> {
+    const route = await bastionRoute(this.#ctx);
+    return new MachineConnections({
+      keyFile: this.#keyFile,
+      readKey: () => this.#key,
+      inventory: () => this.#state,
+      now: this.#ctx.ports.now,
+      viaOf: (machine) => (route?.appliesTo(machine) === true ? route.bastion.forward : undefined),
+      onRetry: (error, bootMs) => this.#sayWaiting(error, bootMs),
+      onFirstSight: ({ name }, key) => this.#met.set(name, key),
+      pin: () => Promise.resolve(),
+      keepsInjectedKey: true,
+    });
   }
 
   /** Where a cloud's rules let in some addresses only, silence may be about this computer's. */

@@ -20,6 +20,7 @@ function history(db, ...states) {
         ...(words.includes('pin') && { labels: { 'belt.volume.pg': 'true' } }),
         ...(words.includes('new') && { nodeId: `${name}2`, machine: `m-${name}2` }),
         ...(words.includes('rejoined') && { nodeId: `${name}2` }),
+        ...(words.includes('reused') && { nodeId: `${name}2`, incarnation: 90_000 }),
       };
     });
     const workload = {
@@ -113,4 +114,16 @@ test('a pin may be set by hand only on a node that has a copy', () => {
   expect(next('b', HOME)).toBe('belt volume move pg b');
   expect(next('b', HOME, { b: '' })).toBe('belt volume restore pg --node b');
   expect([next('a', HOME), next('b', { ...HOME, b: 'data' })]).toEqual([undefined, undefined]);
+});
+
+test('a replacement that reuses the machine ID inherits neither the copy nor its backup', () => {
+  const copiesAfter = (words) =>
+    history(PINNED, HOME, { b: '' }, { a: words })
+      .record.get('pg')
+      .copies.map(({ state, backup }) => [state, backup?.at]);
+  expect(copiesAfter('data reused')).toEqual(copiesAfter('data new'));
+  expect(copiesAfter('data reused')).toEqual([
+    ['undecided', undefined],
+    ['lost', BACKUP.at],
+  ]);
 });

@@ -15,8 +15,8 @@ import { readDoctor } from './doctor.ts';
 import { followLogs, type LogRequest, logMessage } from './logs.ts';
 import { type Prices, readPrices } from './prices.ts';
 import type { BackupState } from '../../../swarm/backups/record.ts';
-import { learnShared } from '../../../workspace/shared-state.ts';
 import { readBackups, readBalancers, readVolumes } from './resources.ts';
+import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 
 /** What the cluster's files on this computer record. */
 export interface Inventory {
@@ -87,7 +87,7 @@ export function accessCluster(origin: Workspace): ClusterAccess {
     volumes: (swarm) => readVolumes(swarm, ws.signal),
     backups: (state) => readBackups(ws, state),
     balancers: () => readBalancers(ws),
-    doctor: () => learnShared(ws).then(() => readDoctor(ws, cluster())),
+    doctor: () => refreshInventory(ws, 'shared').then(() => readDoctor(ws, cluster())),
     followLogs(request) {
       const report: Listener['tell'] = ({ message }) => void request.onEntry(logMessage(request.target, message));
       return followLogs(workspace(request.signal, { ...SILENT, tell: report }), request);

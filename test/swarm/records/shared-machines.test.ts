@@ -2,9 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 
-import { learned, published } from '../../../src/swarm/records/merge-machines.ts';
+import { published } from '../../../src/planning/machines/shared-entries.ts';
 import { readSharedMachines, updateSharedMachines } from '../../../src/swarm/records/shared-machines.ts';
 import { NOTE_MAX } from '../../../src/swarm-agent/protocol/journal-calls.ts';
+import { machineUid } from '../../../src/machines/identity.ts';
 
 const random = (encoding: BufferEncoding) => randomBytes(32).toString(encoding);
 const pin = (key, source = 'first-sight') => ({ keys: [`ssh-ed25519 ${key}`], source, pinnedAt: '2026' }) as never;
@@ -18,33 +19,6 @@ const entry = (day, hostKey, more = {}) => ({
   agentKey: null as string | null,
   removedAt: null,
 });
-const applyShared = (own, shared, nodes = ['web1']) =>
-  learned(
-    { machines: own ? { web1: own.machine } : {}, hostKeys: own?.hostKey ? { web1: own.hostKey } : {} },
-    () => undefined,
-    shared,
-    new Set(nodes),
-  );
-
-test('a directory takes a shared key only if it has pinned none, or only a temporary one', () => {
-  const shared = [entry(1, pin('B', 'bootstrap'))];
-  for (const own of [null, pin('A', 'injected')])
-    expect(applyShared(entry(1, own), shared).hostKeys.get('web1')).toEqual(pin('B', 'bootstrap'));
-  expect(applyShared(entry(1, pin('A')), shared)).toMatchObject({
-    hostKeys: new Map(),
-    forget: [],
-    conflicts: ['web1'],
-  });
-});
-
-test('a replacement is taken with its key if it is newer and a node, also where IDs are names', () => {
-  for (const more of [{}, { driver: 'azure', id: 'web1' }]) {
-    const [old, next] = [entry(1, pin('A'), more), entry(2, pin('B'), more)];
-    expect(applyShared(old, [next])).toMatchObject({ forget: ['web1'], machines: [next.machine], conflicts: [] });
-    for (const news of [applyShared(next, [old]), applyShared(old, [next], []), applyShared(null, [next], [])])
-      expect(news).toMatchObject({ forget: [], machines: [], hostKeys: new Map() });
-  }
-});
 
 test('a shared key changes only when an operator accepts a new one', () => {
   const [a, b] = [[entry(1, pin('A'))], [entry(1, pin('B'))]];
@@ -57,9 +31,15 @@ test('an outdated directory neither restores a destroyed machine nor hides its r
   const [old, next] = [[entry(1, pin('A'))], [entry(2, pin('B'))]];
   const removed = published(old, old, [], 1);
   expect(published(removed, old, old, 2)).toEqual(removed);
-  expect([applyShared(old[0], removed).forget, applyShared(next[0], removed).forget]).toEqual([['web1'], []]);
   expect([published(next, old, old, 2), published(next, old, [], 2)]).toEqual([next, next]);
   expect(published(removed, [], [], 100 * 86_400_000)).toEqual([]);
+});
+
+test('a removal without quorum is shared by a later operation, unless the machine was recorded again', () => {
+  const shared = [entry(1, pin('A'))];
+  const removed = new Set([machineUid(shared[0].machine)]);
+  expect(published(shared, [], [], 7, removed)).toMatchObject([{ removedAt: 7, hostKey: null }]);
+  expect(published(shared, shared, shared, 7, removed)).toEqual(shared);
 });
 
 test('10,000 machines fit, and one change writes one page', async () => {

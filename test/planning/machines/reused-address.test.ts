@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { hasVacatedAddress, newerAtAddress } from '../../../src/planning/swarm/reused-address.ts';
+import { hasVacatedAddress, newerAtAddress } from '../../../src/planning/machines/reused-address.ts';
 
 const HOST = '192.0.2.1';
 const mg0 = { name: 'mg0', driver: 'ec2', status: 'active', publicIpv4: HOST, privateIpv4: '10.0.0.1' };

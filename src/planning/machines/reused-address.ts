@@ -1,6 +1,7 @@
 /** Decides whether a recorded address now belongs to another machine, because clouds reuse addresses. Pure. */
 import type { Machine } from '../../machines/machine.ts';
 import { operatorAddress } from '../network/reach.ts';
+import { isCreatedAfter } from '../../machines/identity.ts';
 
 /** The clouds' lists. A remembered machine that a cloud does not list has the status `unknown`. */
 interface Listing {
@@ -28,8 +29,5 @@ export function newerAtAddress(machines: readonly Machine[]): (machine: Machine)
   return (machine) =>
     byEndpoint
       .get(sshEndpointOf(machine))
-      ?.find(
-        ({ name, createdAt }) =>
-          name !== machine.name && Date.parse(createdAt ?? '') > Date.parse(machine.createdAt ?? ''),
-      );
+      ?.find((other) => other.name !== machine.name && isCreatedAfter(other, machine));
 }

@@ -1,0 +1,76 @@
+/** Asks the clouds which machines exist. */
+import { within } from '../../concurrency/clock.ts';
+import { isBeltError } from '../../errors.ts';
+import { type MachineFleet, mergeFleet, nameOfDown, type Sweep } from '../../planning/machines/fleet.ts';
+import type { Driver } from '../../provision/driver.ts';
+import { driversInPlay, sweep } from '../../provision/fleet.ts';
+import { isolatedListers } from '../provider-outage.ts';
+import type { ClusterView, WorkspaceView } from '../workspace.ts';
+import { cloudWaitMs } from './needs.ts';
+import { hostOf } from '../../net/addresses.ts';
+import { hasVacatedAddress } from '../../planning/machines/reused-address.ts';
+import type { AgentEndpoint } from '../../swarm/client/agent-client.ts';
+
+/** The drivers of the cluster's machines, orders and groups, and `others`, or else the configured one. */
+async function driverNames(ws: WorkspaceView, cluster: ClusterView, others: readonly string[] = []): Promise<string[]> {
+  const names = new Set([...driversInPlay(cluster.state), ...(ws.choice.drivers ?? []), ...others]);
+  return names.size === 0 ? [(await ws.settings()).driver] : [...names];
+}
+
+export async function clusterDrivers(ws: WorkspaceView, cluster: ClusterView): Promise<Driver[]> {
+  return ws.drivers(await driverNames(ws, cluster));
+}
+
+/** Warns about each unreachable driver or region. */
+async function list(
+  ws: WorkspaceView,
+  cluster: ClusterView,
+  signal: AbortSignal,
+  others?: readonly string[],
+): Promise<Sweep[]> {
+  const names = await driverNames(ws, cluster, others);
+  const drivers = await (names.length > 1 ? isolatedListers(ws, names) : ws.drivers(names));
+  const sweeps = await sweep(drivers, cluster.tag, signal);
+
+  for (const one of sweeps.flatMap(({ down }) => down))
+    ws.tell(
+      'driver_silent',
+      `${nameOfDown(one)} is unreachable, so its machines are shown as last seen: ${one.error.message}`,
+    );
+  return sweeps;
+}
+
+/** The live status of the inventory's machines, beside those that only a cloud knows. Changes no record. */
+export async function currentFleet(ws: WorkspaceView, cluster: ClusterView): Promise<MachineFleet> {
+  return mergeFleet(cluster.state, cluster.exists ? await list(ws, cluster, ws.signal) : []);
+}
+
+/** Returns the lists, or null if credentials are missing or a cloud does not answer within `timeoutMs`. */
+export async function askClouds(
+  ws: WorkspaceView,
+  cluster: ClusterView,
+  { timeoutMs, drivers }: { readonly timeoutMs: number; readonly drivers?: readonly string[] },
+): Promise<Sweep[] | null> {
+  if (ws.ports.env['BELT_NO_CLOUD'] || ws.choice.grant !== undefined) return null;
+
+  const deadline = within(timeoutMs, ws.signal);
+  try {
+    return await list(ws, cluster, deadline, drivers);
+  } catch (error) {
+    if (ws.signal.aborted || !(isBeltError(error) || deadline.aborted)) throw error;
+    if (deadline.aborted)
+      ws.tell('driver_silent', 'A cloud is unreachable, so belt uses the last known list of its machines');
+    return null;
+  }
+}
+
+/** Returns the names of the agents whose machines no longer have these addresses. Empty without the clouds' lists. */
+export async function findVacated(ws: WorkspaceView, agents: readonly AgentEndpoint[]): Promise<string[]> {
+  const cluster = ws.cluster();
+  const timeoutMs = cloudWaitMs('verified', Object.keys(cluster.state.machines).length);
+  const sweeps = await askClouds(ws, cluster, { timeoutMs });
+  if (sweeps === null) return [];
+
+  const fleet = mergeFleet(cluster.state, sweeps);
+  return agents.flatMap(({ machine, address }) => (hasVacatedAddress(fleet, machine, hostOf(address)) ? machine : []));
+}

@@ -1,0 +1,169 @@
+/** The one entry point through which a folder learns which machines other operators have changed. */
+import { type BeltError, failureIn } from '../../errors.ts';
+import { mergeFleet } from '../../planning/machines/fleet.ts';
+import type { Reconciliation } from '../../planning/machines/inventory.ts';
+import { compressNames } from '../../range/compress.ts';
+import { readInventoryFile, updateInventoryFile } from '../../state/inventory-file.ts';
+import type { ClusterState } from '../../state/state.ts';
+import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
+import { type ClusterView, Workspace, type WorkspaceView } from '../workspace.ts';
+import { askClouds } from './clouds.ts';
+import type { SharedRecords } from './managers.ts';
+import { cloudWaitMs, type Inventory, type InventoryNeed, type InventoryOptions, managerWait } from './needs.ts';
+import type { Answers } from './store.ts';
+
+/** `withheld`: the managers are too old to have records, or this certificate may not read them. */
+type ManagersAnswer = SharedRecords | 'unchanged' | 'withheld' | 'no answer';
+
+// Most commands find that nothing has changed, and do without these modules.
+const version = () => import('./version.ts');
+const session = () => import('../open-swarm.ts');
+
+/**
+ * Brings the machines of `ws.cluster()` up to date. Never fails because a source is unavailable. The result reports
+ * which ones answered.
+ */
+export async function refreshInventory(
+  ws: WorkspaceView,
+  need: InventoryNeed = 'current',
+  options: InventoryOptions = {},
+): Promise<Inventory> {
+  const { exists, state } = ws.cluster();
+  // A deploy token has no machine records to learn.
+  if (!exists || need === 'cached' || ws.choice.grant !== undefined)
+    return { machines: state.machines, fleet: null, answered: { managers: false, clouds: false } };
+
+  // The records are a cache, which a command that only reads updates too.
+  const writer =
+    ws instanceof Workspace ? ws : new Workspace(ws.ports, ws.listener, ws.choice, ws.command, ws.consents);
+  return new Refresh(writer, need, options).run();
+}
+
+/** Ignores an unusable folder. The command reports that itself, after its usage errors, unless it needs no folder. */
+export async function refreshBeforeCommand(ws: Workspace, need: InventoryNeed): Promise<void> {
+  await refreshInventory(ws, need).catch(failureIn);
+}
+
+/** Whether this folder has never created or contacted a machine, so its lack of known managers proves nothing. */
+function isBlank({ hostKeys, orders }: Readonly<ClusterState>): boolean {
+  return Object.keys(hostKeys).length === 0 && Object.keys(orders).length === 0;
+}
+
+const isWithheld = ({ code }: BeltError): boolean => code === 'forbidden' || code === 'bad_request';
+
+/** Whether a manager's address did not react. Asking again would only repeat the wait. */
+const isSilence = ({ code, reason }: BeltError): boolean =>
+  code === 'timeout' || (code === 'unreachable' && reason !== 'ECONNREFUSED');
+
+class Refresh {
+  readonly #ws: Workspace;
+  readonly #need: InventoryNeed;
+  readonly #options: InventoryOptions;
+  #managers: ManagersAnswer = 'no answer';
+  #clouds: Answers['clouds'] = 'not asked';
+  #result: Reconciliation | null = null;
+
+  constructor(ws: Workspace, need: InventoryNeed, options: InventoryOptions) {
+    this.#ws = ws;
+    this.#need = need;
+    this.#options = options;
+  }
+
+  async run(): Promise<Inventory> {
+    const searches = this.#need === 'current' && !this.#knowsManagers();
+    if (this.#knowsManagers() && this.#options.managersAreDown !== true) await this.#askManagers({ probes: true });
+
+    if (this.#requiresClouds() || (searches && isBlank(this.#ws.cluster().state))) {
+      await this.#askClouds({ adopts: true });
+      // The new machines may be the managers, and the cluster may have their keys.
+      const hasNews = this.#result?.changes.length !== 0 && typeof this.#managers === 'string';
+      if (hasNews && this.#knowsManagers()) await this.#askManagers({ probes: false });
+    }
+
+    if (searches && (await this.#findManagers())) await this.#askManagers({ probes: false });
+    if ((this.#result?.undecided.length ?? 0) > 0) await this.#askClouds({ adopts: false });
+    return this.#finish();
+  }
+
+  #knowsManagers(): boolean {
+    return agentCacheIn(this.#ws.cluster().files.folder).managers.length > 0;
+  }
+
+  #requiresClouds(): boolean {
+    if (this.#need === 'listed' || this.#need === 'verified') return true;
+    return this.#need !== 'quick' && this.#managers === 'no answer' && this.#knowsManagers();
+  }
+
+  /** Asks the machines whether another operator has formed a swarm of them. */
+  async #findManagers(): Promise<boolean> {
+    const cluster = this.#ws.cluster();
+    const names = Object.keys(cluster.state.machines);
+    const mayHaveAgents = isBlank(cluster.state) || agentCacheIn(cluster.files.folder).bootstrapped.length > 0;
+    if (names.length === 0 || !mayHaveAgents) return false;
+
+    const { withRecordedSwarm } = await session();
+    return (await withRecordedSwarm(this.#ws, cluster, names, (swarm) => swarm.formed()).catch(failureIn)) === true;
+  }
+
+  async #askManagers({ probes }: { readonly probes: boolean }): Promise<void> {
+    const before = this.#ws.cluster();
+    try {
+      const probed = probes ? await this.#probe(before) : null;
+      this.#managers =
+        probed ?? (await (await import('./managers.ts')).readSharedRecords(this.#ws, this.#options.swarm));
+    } catch (error) {
+      this.#managers = isWithheld(failureIn(error)) ? 'withheld' : 'no answer';
+    }
+    if (typeof this.#managers !== 'string') await this.#merge(before, { adopts: false });
+  }
+
+  /** Returns null if the records must be read. */
+  async #probe({ files, state }: ClusterView): Promise<ManagersAnswer | null> {
+    const { mergedVersion, probeSharedVersion, readSharedVersion } = await version();
+    const { swarm } = this.#options;
+    const answer = await (swarm ? readSharedVersion(swarm) : probeSharedVersion(this.#ws, managerWait(this.#need)));
+    if (typeof answer === 'string')
+      return mergedVersion(answer, state) === readInventoryFile(files.folder).merged ? 'unchanged' : null;
+
+    if (answer.some(isWithheld)) return 'withheld';
+    if (this.#need === 'quick' || answer.some(({ code }) => code === 'no_quorum')) return 'no answer';
+    // The known managers may have been replaced, which a full survey finds out.
+    return answer.every(isSilence) ? 'no answer' : null;
+  }
+
+  async #askClouds(options: Pick<Answers, 'adopts'>): Promise<void> {
+    const before = this.#ws.cluster();
+    const timeoutMs = cloudWaitMs(this.#need, Object.keys(before.state.machines).length);
+    const drivers = this.#result?.undecided.map(({ driver }) => driver) ?? [];
+    this.#clouds = (await askClouds(this.#ws, before, { timeoutMs, drivers })) ?? 'no answer';
+    await this.#merge(before, options);
+  }
+
+  async #merge(before: ClusterView, { adopts }: Pick<Answers, 'adopts'>): Promise<void> {
+    const records = typeof this.#managers === 'string' ? null : this.#managers;
+    const cluster = this.#managers === 'unchanged' ? { shared: [], nodes: new Set<string>() } : records;
+    const answers = { cluster, clouds: this.#clouds, adopts, hasController: records?.hasController };
+    this.#result = await (await import('./store.ts')).mergeAnswers(this.#ws, before, answers);
+  }
+
+  async #finish(): Promise<Inventory> {
+    const ws = this.#ws;
+    const { files, state } = ws.cluster();
+    const conflicts = this.#result?.conflicts ?? [];
+    if (conflicts.length > 0)
+      ws.tell(
+        'host_key_conflict',
+        `Another operator pinned a different SSH host key for ${compressNames(conflicts)}. Your pinned key stays in use.`,
+      );
+
+    const isSettled = conflicts.length === 0 && !ws.unsaved.has(files.folder) && ws.choice.dryRun !== true;
+    if (isSettled && typeof this.#managers !== 'string')
+      updateInventoryFile(files.folder, { merged: (await version()).mergedVersion(this.#managers.version, state) });
+
+    return {
+      machines: state.machines,
+      fleet: typeof this.#clouds === 'string' ? null : mergeFleet(state, this.#clouds),
+      answered: this.#result?.answered ?? { managers: this.#managers === 'unchanged', clouds: false },
+    };
+  }
+}

@@ -1,0 +1,89 @@
+/** Finds out cheaply whether a folder has already merged the cluster's shared records. */
+import { crc32 } from 'node:zlib';
+
+import { factsOf } from '../../certs/identity.ts';
+import { realPace } from '../../concurrency/clock.ts';
+import { type BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { machineUid } from '../../machines/identity.ts';
+import { joinHostPort } from '../../net/addresses.ts';
+import { agentPortOf } from '../../net/ports.ts';
+import { operatorAddress } from '../../planning/network/reach.ts';
+import type { ClusterState } from '../../state/state.ts';
+import { agentCacheIn, type KnownManager } from '../../swarm/client/agent-cache.ts';
+import { type AgentEndpoint, createAgentClient } from '../../swarm/client/agent-client.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import { agentRoute, bastionRoute } from '../access/bastion-route.ts';
+import { readCredentials } from '../cluster-credentials.ts';
+import type { WorkspaceView } from '../workspace.ts';
+import type { ManagerWait } from './needs.ts';
+
+/** How long the last known leader may take before the other managers are asked too, ms. */
+const HEAD_START_MS = 100;
+
+/** The version of the shared records. It includes their text, because a restore takes revisions back. */
+export async function readSharedVersion(client: RecordClient): Promise<string> {
+  const read = async (name: string): Promise<string> => {
+    const { revision, text } = await client.cluster('notes.read', { name });
+    return `${revision}.${crc32(text ?? '')}`;
+  };
+  return (await Promise.all([read('machines'), read('hosts'), read('controller')])).join(' ');
+}
+
+/** Changes if either side changes, for example because an import or a checkout has replaced `state.json`. */
+export function mergedVersion(shared: string, { machines, hostKeys, hasController }: Readonly<ClusterState>): string {
+  const own = Object.values(machines).map(
+    (one) => `${machineUid(one)} ${operatorAddress(one)} ${hostKeys[one.name]?.source}`,
+  );
+  return `${shared} ${crc32(`${own.join()} ${hasController}`)}`;
+}
+
+/**
+ * Returns the version from the first known manager that answers, or else every manager's failure. No quorum has
+ * confirmed that manager, so the answer only decides whether the records are read.
+ */
+export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): Promise<string | BeltError[]> {
+  const { files, state } = ws.cluster();
+  const cache = agentCacheIn(files.folder);
+  const route = await bastionRoute(ws);
+  const answered = new AbortController();
+  const signal = AbortSignal.any([ws.signal, answered.signal]);
+  const client = createAgentClient(readCredentials(files, state.cluster.id), {
+    route: agentRoute(route, state),
+    connectTimeoutMs: wait.connectMs,
+    identify: factsOf,
+    isRevoked: (serial) => cache.isRevoked(serial),
+    signal,
+  });
+
+  const failures: BeltError[] = [];
+  const ask = async (manager: KnownManager): Promise<string> => {
+    if (manager.name !== cache.leader) await realPace.sleep(HEAD_START_MS, signal);
+    const agent = { ...endpointOf(manager, state), pinnedKey: cache.keyOf(manager.name) };
+    const version = await readSharedVersion({
+      cluster: (call, params) => client.cluster([agent], call, params, { timeoutMs: wait.answerMs, signal }),
+    }).catch(failureIn);
+    if (!isBeltError(version)) return version;
+
+    failures.push(isBeltError(version.cause) ? version.cause : version);
+    throw version;
+  };
+
+  try {
+    return await Promise.any(cache.managers.map(ask));
+  } catch {
+    ws.signal.throwIfAborted();
+    return failures;
+  } finally {
+    client.close();
+    answered.abort();
+    route?.bastion.close();
+  }
+}
+
+function endpointOf({ name, id, address }: KnownManager, { machines }: Readonly<ClusterState>): AgentEndpoint {
+  const endpoint = { machine: name, address, nodeId: id, role: 'manager' } as const;
+  const machine = machines[name];
+  const host = machine === undefined ? null : operatorAddress(machine);
+  if (machine === undefined || host === null) return endpoint;
+  return { ...endpoint, address: joinHostPort(host, agentPortOf(machine)) };
+}

@@ -1,0 +1,68 @@
+/** Connects to the agents of the machines that the folder has recorded. */
+import { existsSync } from 'node:fs';
+
+import { BeltError, cmd } from '../errors.ts';
+import type { ClusterFiles } from '../state/cluster.ts';
+import { readCurrent } from '../state/home.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Peerings } from '../planning/network/place.ts';
+import { agentCacheIn } from '../swarm/client/agent-cache.ts';
+import { Swarm } from '../swarm/client/swarm.ts';
+import { agentRoute, type BastionRoute, bastionRoute } from './access/bastion-route.ts';
+import { readCredentials } from './cluster-credentials.ts';
+import type { ClusterView, WorkspaceView } from './workspace.ts';
+import { networkSettings } from './network/network-settings.ts';
+import { noCluster } from './no-cluster.ts';
+import { findVacated } from './inventory/clouds.ts';
+
+/** As `withSwarm()`, but never refreshes the inventory. */
+export async function withRecordedSwarm<T>(
+  ctx: WorkspaceView,
+  cluster: ClusterView,
+  met: readonly string[],
+  act: (swarm: Swarm) => Promise<T>,
+): Promise<T> {
+  if (!cluster.exists) throw noCluster(cluster);
+  const { peerings } = networkSettings(await ctx.settings());
+  const way = await bastionRoute(ctx);
+  const swarm = openSwarm(ctx, cluster.files, cluster.state, peerings, way, met);
+  try {
+    return await act(swarm);
+  } finally {
+    swarm.close();
+    way?.bastion.close();
+  }
+}
+
+export function openSwarm(
+  ctx: WorkspaceView,
+  files: ClusterFiles,
+  state: Readonly<ClusterState>,
+  peerings: Peerings,
+  way: BastionRoute | null,
+  met: readonly string[] = Object.keys(state.hostKeys),
+): Swarm {
+  // One that is there tells of others that are lost.
+  if (![files.operatorCertificate, files.caCertificate, files.caKey].some(existsSync)) {
+    throw new BeltError('failed', `Cluster ${ctx.clusterName} has no swarm yet`, {
+      hint: cmd`belt swarm form <topology> <range>`,
+    });
+  }
+  const credentials = readCredentials(files, state.cluster.id);
+  const active = readCurrent(ctx.home).active[ctx.clusterName] ?? null;
+  return new Swarm({
+    credentials,
+    cache: agentCacheIn(files.folder),
+    machines: new Map(Object.entries(state.machines)),
+    active,
+    peerings,
+    contacted: met,
+    signal: ctx.signal,
+    idle: ctx.choice.idle,
+    // These directories cannot list the machines in the cloud.
+    followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']),
+    route: agentRoute(way, state),
+    warn: (message) => ctx.tell('agent_problem', message),
+    findVacated: (managers) => findVacated(ctx, managers),
+  });
+}
