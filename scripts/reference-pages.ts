@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 
 import { driverBlocks } from '../drivers/registry.ts';
+import { CLASSES, classOfKey } from '../src/config/classes.ts';
 import { ERROR_CODES } from '../src/errors.ts';
 import { exampleDescriptions } from './schemas.ts';
 
@@ -37,6 +38,7 @@ interface Schema {
   readonly description?: string;
   readonly default?: unknown;
   readonly properties?: Readonly<Record<string, Schema>>;
+  readonly anyOf?: readonly Schema[];
   readonly additionalProperties?: Schema;
 }
 type Values = Readonly<Record<string, unknown>>;
@@ -66,6 +68,9 @@ belt reads each key from the first of these sources that sets it:
 2. Environment variables: \`BELT_REGION\` for \`region\`, \`BELT_EC2_REGION\` for \`ec2.region\`, and those listed below
 3. \`.belt/CLUSTER/config.yml\`, which \`belt cluster update KEY=VALUE\` edits
 4. \`.belt.yml\` in the current directory or a parent
+
+A key of the class \`fact\` is [stored in the cluster](../guides/shared-settings.md), whose value replaces an unedited
+one in these files. A \`credential\` or \`preference\` stays on your computer.
 
 \`belt cluster config\` shows the effective values and their sources. \`.belt.yml.example\` in the package has an example
 of every key. belt asks once before it sends credentials to an address from a file; \`belt cluster config --trust\`
@@ -103,10 +108,13 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
   const undescribed = drivers.filter((name) => !descriptions.has(name));
   if (undescribed.length > 0) throw new Error(`.belt.yml.example has no comment above ${undescribed.join(', ')}`);
   const headings = ['Key', 'Description', 'Value'];
-  const keyTable = (properties: Schema['properties'] = {}, examples: Values = {}): string[] =>
+  const keyTable = (properties: Schema['properties'] = {}, examples: Values = {}, prefix = ''): string[] =>
     table(
-      headings,
-      Object.entries(properties).map(([key, schema]) => keyRow(key, schema, examples[key])),
+      [...headings, 'Class'],
+      Object.entries(properties).map(([key, schema]) => [
+        ...keyRow(key, schema, examples[key]),
+        classOfKey(prefix + key) ?? '',
+      ]),
     );
   const hosts = /^# {2}hosts:\n(?:# {4}.*\n)+/m.exec(example)?.[0].replaceAll(/^# {2}/gm, '') ?? '';
   return [
@@ -116,12 +124,17 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
     ...drivers.flatMap((name) => [
       `## ${name}\n`,
       `${descriptions.get(name)}\n`,
-      ...keyTable(keys[name]?.properties, values[name] as Values),
+      ...keyTable(keys[name]?.properties, values[name] as Values, `${name}.`),
       ...(name === 'generic' ? [`\`\`\`yaml\n${hosts}\`\`\`\n`] : []),
     ]),
     '## Cluster file\n',
     'A [cluster file](../guides/cluster-file.md) accepts the keys above, except secrets, and these:\n',
-    ...table(headings, nestedRows({ properties: { cluster, limits, backup } }, '')),
+    ...table(headings, nestedRows({ properties: { cluster, limits, backup: backup.anyOf?.[0] ?? {} } }, '')),
+    '`backup: off` ends the schedule, and `limits: {}` removes the limits.\n',
+    ...table(
+      ['Key', 'Class'],
+      Object.entries(CLASSES.clusterFile).map(([key, kind]) => [code(key), kind]),
+    ),
     'Each entry under `groups` accepts:\n',
     ...table(headings, nestedRows(groups.additionalProperties ?? {}, '')),
     'Each entry under [`load_balancers`](../guides/load-balancers.md) accepts:\n',

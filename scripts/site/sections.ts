@@ -16,6 +16,7 @@ export const SECTIONS = {
     'Migrations and jobs': 'docs/guides/jobs.md',
     Autoscaling: 'docs/guides/autoscaling.md',
     'Deploy from CI': 'docs/guides/ci.md',
+    'Shared settings': 'docs/guides/shared-settings.md',
     Operations: 'docs/guides/operations.md',
     Upkeep: 'docs/guides/upkeep.md',
     Notifications: 'docs/guides/notifications.md',

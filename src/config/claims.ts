@@ -7,6 +7,8 @@ import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 
 /** The maximum number of list elements to show. */
 const SHOWN_MAX = 5;
+/** Programs, paths and endpoints that only cause a warning in a file, where the user can read them beforehand. */
+const ASKED_FROM_CLUSTER: readonly string[] = ['cloud_init', 'engine_install_url', 'machine_proxy'];
 
 /** Returns the active top-level and driver claims in key order. `project` is the project directory. */
 export function claimsOf(settings: Settings, driver: DriverBlock | null, project: string): FileClaim[] {
@@ -41,15 +43,15 @@ export function imageClaims(groups: Images, file: string, project: string): File
   );
 }
 
-function claim(key: string, effect: OptionEffect, { value, source }: Sourced, project: string): FileClaim {
+function claim(key: string, effect: OptionEffect, { value, source, fromCluster }: Sourced, project: string): FileClaim {
   const text = effect.show ?? ((one: unknown) => (typeof one === 'string' ? one : JSON.stringify(one)));
   const all = [withoutSecrets(key, value, '(secret)')].flat();
   const shown = isSecretKey(key) ? all : all.slice(0, SHOWN_MAX).map(text);
   const more = all.length > SHOWN_MAX ? ` and ${all.length - SHOWN_MAX} more` : '';
   return {
     key,
-    place: source,
-    first: effect.first,
+    place: fromCluster ? `The cluster (${source})` : source,
+    first: fromCluster && ASKED_FROM_CLUSTER.includes(key) ? 'ask' : effect.first,
     does: `${effect.does} ${shown.join(', ')}${more}`,
     hash: claimHash(project, key, value),
   };

@@ -16,6 +16,8 @@ import { variableName } from './variables.ts';
 import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 import { BackupEntry } from '../planning/backups/specification.ts';
 
+const BackupOff = v.literal('off', 'must be off, or a mapping with the keys to and every');
+
 /** The keys that a cluster file accepts in addition to those of `.belt.yml`. */
 export const CLUSTER_KEYS = {
   cluster: v.pipe(
@@ -26,16 +28,17 @@ export const CLUSTER_KEYS = {
   groups: Groups,
   limits: Limits,
   load_balancers: BalancerEntries,
-  backup: BackupEntry,
+  backup: v.union([BackupEntry, BackupOff]),
 } as const;
 
 export interface Declaration {
   /** The cluster's name, or null for the current cluster. */
   readonly cluster: string | null;
   readonly groups: Readonly<Record<string, GroupEntry>>;
-  readonly limits: Limits;
+  /** Undefined if the file omits the key, which keeps the cluster's value. The same holds for `backup`. */
+  readonly limits: Limits | undefined;
   readonly loadBalancers: BalancerEntries;
-  readonly backup?: BackupEntry | undefined;
+  readonly backup?: BackupEntry | 'off' | undefined;
   /** The values to store in the cluster's configuration. */
   readonly config: readonly ConfigValue[];
 }
@@ -55,7 +58,11 @@ export function clusterNamedIn(content: string): string | undefined {
 /** Parses a cluster file. Throws `config` with all problems, each with its line and column. */
 export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]): Declaration {
   const withColumns = { ...file, columns: true };
-  const { values, problems } = readConfigFile(withColumns, { ...TOP_LEVEL, ...CLUSTER_KEYS }, blocks);
+  // A union would hide which key of the mapping is wrong.
+  const backup = /\bbackup['"]?\s*:\s*['"]?off\b/.test(file.content.replace(/#.*/g, ''))
+    ? CLUSTER_KEYS.backup
+    : BackupEntry;
+  const { values, problems } = readConfigFile(withColumns, { ...TOP_LEVEL, ...CLUSTER_KEYS, backup }, blocks);
   const topLevelValue = (key: string): unknown =>
     values.find((value) => value.block === null && value.key === key)?.value;
   const config = values.filter(({ block, key }) => block !== null || !Object.hasOwn(CLUSTER_KEYS, key));
@@ -69,8 +76,8 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
   return {
     cluster: (topLevelValue('cluster') as string | undefined) ?? null,
     groups: groups ?? {},
-    limits: (topLevelValue('limits') as Limits | undefined) ?? {},
-    backup: topLevelValue('backup') as BackupEntry | undefined,
+    limits: topLevelValue('limits') as Limits | undefined,
+    backup: topLevelValue('backup') as Declaration['backup'],
     loadBalancers,
     config,
   };
@@ -130,7 +137,7 @@ function withSuggestion(problem: ConfigProblem): ConfigProblem {
 
 /** Formats a declaration as a cluster file with all defaults filled in. */
 export function formatDeclaration(declaration: Omit<Declaration, 'cluster'> & { readonly cluster: string }): string {
-  const { cluster, groups, limits, loadBalancers, config } = declaration;
+  const { cluster, groups, limits = {}, loadBalancers, config } = declaration;
   const document = new Document({ cluster });
   for (const { block, key, value } of config) document.setIn(block === null ? [key] : [block, key], value);
   if (Object.keys(limits).length > 0) document.set('limits', limits);

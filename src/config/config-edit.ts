@@ -10,6 +10,7 @@ import { configError, type ConfigProblem, isSecretKey } from './config-problem.t
 import { coerce } from './settings.ts';
 import { currentName } from './variables.ts';
 import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
+import { requireUsablePatterns } from './trust-patterns.ts';
 
 /**
  * `content` with the assignments made. Keys are `region` or `ec2.region`; `KEY=` removes one. A key that several
@@ -66,6 +67,7 @@ function assign(draft: { content: string }, its: Assignment, blocks: readonly Dr
   const result = coerce(key, schema, text, parseYaml);
   // What a secret is, is not repeated.
   if (!result.ok) return [{ place: isSecretKey(key) ? key : assignment, message: result.message }];
+  if (key === 'trust') requireUsablePatterns(result.value, 'Invalid value');
   draft.content = editYaml(draft.content, path, result.value);
   return [];
 }

@@ -4,6 +4,8 @@ import { stringify } from 'yaml';
 import { keepSpelling } from '../input/yaml.ts';
 import { configData } from './config-file.ts';
 import { withoutSecrets } from './config-problem.ts';
+import { editYaml } from '../input/yaml-edit.ts';
+import { classOfKey } from './classes.ts';
 
 type Block = Record<string, unknown>;
 const isBlock = (value: unknown): value is Block =>
@@ -31,4 +33,11 @@ export function portableConfig(contents: readonly string[]): string {
     }
   }
   return Object.keys(all).length === 0 ? '' : stringify(all);
+}
+
+/** Sets configuration keys such as `ec2.region` in a generated file. A null value removes the key. */
+export function withSettings(content: string, settings: Readonly<Record<string, { readonly value: unknown }>>): string {
+  return Object.entries(settings)
+    .filter(([key]) => classOfKey(key) === 'fact')
+    .reduce((text, [key, { value }]) => editYaml(text, key.split('.'), value ?? undefined), content);
 }

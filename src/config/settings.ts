@@ -4,12 +4,13 @@
  */
 import * as v from 'valibot';
 
-import type { ConfigFile, Named } from './config-file.ts';
+import type { ConfigFile, ConfigValue, Named } from './config-file.ts';
 import { complaint, configError, type ConfigProblem } from './config-problem.ts';
 import { FIREWALL_KEYS } from '../machines/firewall-options.ts';
 import { TOP_LEVEL, type DriverBlock, type TopLevelKey } from './top-level-keys.ts';
 import { variableName } from './variables.ts';
 import { booleanOf, splitList } from '../input/spellings.ts';
+import type { FileValue } from '../planning/facts/merge.ts';
 import { exceededLimit } from './size-limits.ts';
 
 /** One value and where it came from, for `belt cluster config` and for messages. */
@@ -18,7 +19,23 @@ export interface Sourced {
   readonly source: string;
   /** It stands in a configuration file, which may be another user's. */
   readonly fromFile?: true;
+  /** It is a fact from the cluster that this folder's files do not have. */
+  readonly fromCluster?: true;
 }
+
+/** The values of `.belt.yml` and the cluster's `config.yml`, by keys such as `region` and `ec2.region`. */
+export type FileSettings = Readonly<Record<string, FileValue>>;
+
+/** What the cluster's facts change about the files. */
+export interface FactLayer {
+  /** A null value removes the key. */
+  readonly overrides: Readonly<Record<string, Sourced>>;
+  /** Whether a value in `belt.cluster.yml` yields to the cluster's. */
+  readonly isOutdated: (key: string, value: unknown) => boolean;
+}
+
+export const dottedKey = ({ block, key }: Pick<ConfigValue, 'block' | 'key'>): string =>
+  block === null ? key : `${block}.${key}`;
 
 export interface Settings {
   /** The driver of new machines; `local` where nothing names one. */
@@ -27,6 +44,8 @@ export interface Settings {
   readonly top: Readonly<Partial<Record<TopLevelKey, Sourced>>>;
   /** The given keys of each driver's block, defaults not filled in. */
   readonly blocks: Readonly<Record<string, Readonly<Record<string, Sourced>>>>;
+  /** Undefined if the folder has cached no facts. */
+  readonly facts?: FactLayer | undefined;
 }
 
 /** The driver to use if none is configured, and what `network: auto` means. */
@@ -47,6 +66,7 @@ export interface SettingsSources {
   readonly projectFile: ConfigFile | null;
   /** A cluster file whose keys are about to become those of the cluster's file. */
   readonly declaredFile?: ConfigFile | undefined;
+  readonly facts?: ((files: FileSettings) => FactLayer) | undefined;
 }
 
 const DEFAULT_DRIVER = 'local';
@@ -104,10 +124,16 @@ export function resolveSettings(
   const blocks: Record<string, Record<string, Sourced>> = Object.fromEntries(
     drivers.map((driver) => [driver.name, {}]),
   );
-  for (const file of [sources.projectFile, sources.clusterFile, sources.declaredFile ?? null]) {
+  for (const file of [sources.projectFile, sources.clusterFile]) {
     if (file === null) continue;
     if (yaml === null) return null;
     written.push(...layFile(yaml, file, drivers, top, blocks, problems));
+  }
+  const facts = sources.facts?.(flatten({ top, blocks }, sources.clusterFile));
+  layFacts(facts?.overrides ?? {}, drivers, top, blocks);
+  if (sources.declaredFile !== undefined) {
+    if (yaml === null) return null;
+    written.push(...layFile(yaml, sources.declaredFile, drivers, top, blocks, problems, facts?.isOutdated));
   }
   layEnvironment(sources.env, drivers, top, blocks, problems, parseYaml);
   for (const [key, text] of Object.entries(sources.flags)) {
@@ -125,7 +151,51 @@ export function resolveSettings(
     ({ place }) => chosen.driver === 'ec2' || !/^\$AWS_(ENDPOINT_URL|REGION)$/.test(place),
   );
   if (relevant.length > 0) throw configError(relevant);
-  return { ...chosen, top, blocks };
+  return { ...chosen, top, blocks, facts };
+}
+
+function flatten({ top, blocks }: Pick<Settings, 'top' | 'blocks'>, config: ConfigFile | null): FileSettings {
+  const flat: Record<string, FileValue> = {};
+  for (const [block, values] of [[null, top] as const, ...Object.entries(blocks)])
+    for (const [key, { value, source }] of Object.entries(values)) {
+      const origin = config !== null && source.startsWith(`${config.name}:`) ? 'config' : 'project';
+      flat[dottedKey({ block, key })] = { value, origin };
+    }
+  return flat;
+}
+
+/** The files' own values, without flags, variables or facts. Throws `config`. */
+export function fileSettings(
+  { projectFile, clusterFile }: Pick<SettingsSources, 'projectFile' | 'clusterFile'>,
+  drivers: readonly DriverBlock[],
+  yaml: YamlReader,
+): FileSettings {
+  const read = { top: {}, blocks: {} };
+  const problems: ConfigProblem[] = [];
+  for (const file of [projectFile, clusterFile])
+    if (file !== null) layFile(yaml, file, drivers, read.top, read.blocks, problems);
+  if (problems.length > 0) throw configError(problems);
+  return flatten(read, clusterFile);
+}
+
+/** Skips a value that this release does not accept, because an error would also block the command that corrects it. */
+function layFacts(
+  overrides: FactLayer['overrides'],
+  drivers: readonly DriverBlock[],
+  top: Partial<Record<string, Sourced>>,
+  blocks: Blocks,
+): void {
+  const lay = (block: string | null, schemas: v.ObjectEntries, target: typeof top): void => {
+    for (const [key, schema] of Object.entries(schemas)) {
+      const fact = overrides[dottedKey({ block, key })];
+      if (fact === undefined || exceededLimit(key, fact.value) !== null) continue;
+      const parsed = v.safeParse(schema, fact.value);
+      if (fact.value === null) delete target[key];
+      else if (parsed.success) target[key] = { ...fact, value: parsed.output };
+    }
+  };
+  lay(null, TOP_LEVEL, top);
+  for (const { name, schema } of drivers) lay(name, schema.entries, blocks[name] ?? {});
 }
 
 /** The driver that is named, else that of the one block in a file: a variable alone selects no cloud. */
@@ -138,7 +208,8 @@ function chooseDriver(
   const known = drivers.map(({ name }) => name);
   if (chosen !== undefined) {
     const driver = String(chosen.value);
-    if (!known.includes(driver))
+    // A colleague's plugin is only required by the commands that use the driver.
+    if (!known.includes(driver) && chosen.fromCluster !== true)
       problems.push({
         place: chosen.source,
         message: `unknown driver '${driver}'. Available drivers: ${known.join(', ')}`,
@@ -166,10 +237,12 @@ function layFile(
   top: Partial<Record<string, Sourced>>,
   blocks: Blocks,
   problems: ConfigProblem[],
+  isOutdated?: FactLayer['isOutdated'],
 ): readonly Named[] {
   const read = yaml.readConfigFile(file, TOP_LEVEL, drivers);
   problems.push(...read.problems);
   for (const entry of read.values) {
+    if (isOutdated?.(dottedKey(entry), entry.value)) continue;
     const sourced = { value: entry.value, source: entry.place, fromFile: true as const };
     if (entry.block === null) {
       top[entry.key] = sourced;

@@ -16,6 +16,8 @@ export interface PlanRequest {
   readonly file?: string;
   /** Override the data guard, even if the only copy of a volume is lost. */
   readonly force?: boolean;
+  /** Use the file's settings even if the cluster has replaced them since. */
+  readonly revert?: boolean;
 }
 
 export interface ApplyRequest extends PlanRequest {
@@ -76,7 +78,7 @@ export interface ApplyResult extends ClusterPlan {
   readonly services: ServiceHealth | null;
 }
 
-const PLAN = { file: v.optional(TEXT), force: FLAG };
+const PLAN = { file: v.optional(TEXT), force: FLAG, revert: FLAG };
 const APPLY = {
   ...PLAN,
   timeout: v.optional(TEXT, '1h'),
@@ -87,8 +89,8 @@ const APPLY = {
 /** Compares the cluster with its file and changes nothing. Rejects with `config` if the file is invalid. */
 export function planCluster(place: Workplace, request: PlanRequest = {}): Promise<ClusterPlan> {
   return on(place, (ws) => {
-    const { file, force } = readRequest(PLAN, request);
-    return planGroups(ws, file, force);
+    const { file, force, revert } = readRequest(PLAN, request);
+    return planGroups(ws.with({ revert }), file, force);
   });
 }
 
@@ -98,10 +100,14 @@ export function planCluster(place: Workplace, request: PlanRequest = {}): Promis
  */
 export function applyCluster(place: Workplace, request: ApplyRequest = {}): Promise<ApplyResult> {
   return changing(place, async (ws) => {
-    const { file, force, timeout, drainTimeout, onPlan } = readRequest(APPLY, request);
+    const { file, force, revert, timeout, drainTimeout, onPlan } = readRequest(APPLY, request);
     const timeoutMs = parseDuration(timeout, 'timeout');
     const drainMs = parseDuration(drainTimeout, 'drain-timeout');
-    const plan = await applyGroups(ws, { file, force, timeoutMs, drainMs }, (planned) => void onPlan?.(planned));
+    const plan = await applyGroups(
+      ws.with({ revert }),
+      { file, force, timeoutMs, drainMs },
+      (planned) => void onPlan?.(planned),
+    );
     return { ...plan, services: await checkServices(ws) };
   });
 }

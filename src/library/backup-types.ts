@@ -32,6 +32,8 @@ export interface CreateBackupRequest extends BackupStore {
   readonly full?: boolean;
   /** Stop the source engine instead of freezing it. Requires confirmation. */
   readonly cold?: boolean;
+  /** Replace the cluster's backup key with this folder's, or with `identity`. */
+  readonly newKey?: boolean;
 }
 
 /** The defaults are 6, 7, 4 and 0. */
@@ -46,6 +48,8 @@ export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full'
   readonly instanceRole?: boolean;
   /** How long to wait for the first backup. Default: `10m`. */
   readonly timeout?: string;
+  /** Replace the cluster's backup key with this folder's, or with `identity`. */
+  readonly newKey?: boolean;
 }
 
 export interface BackupDetails {

@@ -72,7 +72,7 @@ export function createBackup(
 ): Promise<BackupDetails & { readonly failure: BeltError | null }> {
   return on(place, async (ws) => {
     const { to: location, ...options } = readRequest(
-      { ...STORE, to: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG },
+      { ...STORE, to: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG, newKey: FLAG },
       request,
     );
     const backup = describeEntry((await takeFullBackup(ws, { ...options, location })).entry);
@@ -135,13 +135,14 @@ export function scheduleBackups(
     keep: v.optional(KeepPolicy),
     recipients: RECIPIENTS,
     instanceRole: FLAG,
+    newKey: FLAG,
     timeout: TIMEOUT,
   };
   return on(place, async (ws) => {
     if (request === null) return endBackupSchedule(ws).then(() => ({ first: null }));
-    const { identity, key, timeout, instanceRole, ...rest } = readRequest(options, request);
+    const { identity, key, newKey, timeout, instanceRole, ...rest } = readRequest(options, request);
     const entry = parseBackupOption(BackupEntry, { ...rest, instance_role: instanceRole });
-    return setBackupSchedule(ws, { identity, key, entry, waitMs: parseDuration(timeout, 'timeout') });
+    return setBackupSchedule(ws, { identity, key, newKey, entry, waitMs: parseDuration(timeout, 'timeout') });
   });
 }
 

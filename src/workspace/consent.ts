@@ -18,7 +18,18 @@ export interface ConsentContext {
 export async function requireConsent(ctx: ConsentContext, settings: Settings, driver: DriverBlock): Promise<void> {
   await requireApproval(
     ctx,
-    claimsOf(settings, driver, ctx.home.folder).filter(({ first }) => first === 'ask'),
+    claimsOf(settings, driver, ctx.home.folder).filter(
+      ({ first, key }) => first === 'ask' && key.startsWith(`${driver.name}.`),
+    ),
+  );
+}
+
+/** Prompts for the top-level programs, paths and endpoints that come from the cluster, before machines get them. */
+export async function requireFactConsent(ctx: ConsentContext, { except = '' } = {}): Promise<void> {
+  const claims = claimsOf(await ctx.settings(), null, ctx.home.folder);
+  await requireApproval(
+    ctx,
+    claims.filter(({ first, key }) => first === 'ask' && key !== except),
   );
 }
 

@@ -2,9 +2,17 @@
 import { BeltError, cmd, type HintInput } from '../errors.ts';
 import { readCurrent } from '../state/home.ts';
 import type { WorkspaceView } from './workspace.ts';
+import { isProtected } from '../swarm-agent/protocol/facts.ts';
+import { readFactsCache } from './facts/cache.ts';
 
 /** Throws `protected` if the configuration protects the cluster. `what` is a subject and verb: "2 machines are". */
 export async function refuseProtected(ws: WorkspaceView, what: string): Promise<void> {
+  await (await import('./facts/confirm.ts')).confirmGuard(ws, 'protected');
+  if (ws.choice.grant !== undefined && isProtected(readFactsCache(ws).facts))
+    throw new BeltError('protected', `Cluster ${ws.clusterName} is protected, so ${what} not destroyed`, {
+      hint: 'A deploy token cannot remove the protection. Ask an operator.',
+    });
+
   const setting = (await ws.settings()).top.protected;
   if (setting?.value !== true) return;
   const message = `Cluster ${ws.clusterName} is protected (${setting.source}), so ${what} not destroyed`;

@@ -11,6 +11,7 @@ import { agentCache, withSwarm } from './swarm-session.ts';
 import type { Workspace, WorkspaceView } from './workspace.ts';
 import { recordDepartures } from './former-managers.ts';
 import { readInventoryFile } from '../state/inventory-file.ts';
+import { publishFacts } from './facts/publish.ts';
 
 /** The timeout of each call after an operation, which may have stopped the managers, ms. */
 const SHARE_MS = 3_000;
@@ -54,6 +55,7 @@ export function changeSharer(ws: Workspace, swarm: RecordClient | null): (only?:
     if (only !== undefined) return;
     if (managers.length > 1) await recordDepartures(ws, client, managers, machines);
     managers = agentCache(ws.cluster().files).managers;
+    await publishFacts(ws, client);
   };
   const isOver = (): boolean => {
     const { files } = ws.cluster();

@@ -14,7 +14,7 @@ import type { Swarm } from '../swarm/client/swarm.ts';
 import { firstSight } from '../ssh/host-key.ts';
 import { type BastionRoute, bastionRoute } from './access/bastion-route.ts';
 import { awaitBooting } from './booting-machines.ts';
-import { reportOptionEffects } from './consent.ts';
+import { reportOptionEffects, requireFactConsent } from './consent.ts';
 import { certificateLifetime } from './certificate-lifetime.ts';
 import { readAuthority, readRoots } from './cluster-credentials.ts';
 import type { ClusterView, LockedCluster, Workspace, WorkspaceView } from './workspace.ts';
@@ -129,6 +129,7 @@ export async function withSwarmAccess<T>(
   const way = await bastionRoute(ctx);
   const asked = ctx.cluster();
   if (!asked.exists) throw noCluster(asked);
+  await requireFactConsent(ctx, { except: 'cloud_init' });
   await reportOptionEffects(ctx, null);
   // Who only asks managers speaks no SSH, and does not wait until that is loaded.
   const [{ MachineConnections }, { readSshKey }] = await Promise.all([

@@ -35,7 +35,7 @@ import type { Report } from '../machines/progress.ts';
 import { noCluster } from './no-cluster.ts';
 import type { SharedLock } from '../state/shared-lock.ts';
 import { openWithWait } from './open-with-wait.ts';
-import { readSettings } from './read-settings.ts';
+import { settingsReader } from './read-settings.ts';
 import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } from './listener.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { DryRun } from './propose.ts';
@@ -97,6 +97,8 @@ export interface Choice {
   readonly driver?: string | undefined;
   /** A cluster file, whose keys stand above the cluster's own until they are written there. */
   readonly declared?: ConfigFile | undefined;
+  /** The cluster file's values apply even if the cluster has replaced them since. */
+  readonly revert?: boolean | undefined;
   /** The drivers of the groups, if any group selects its own. They are searched even if they have no known machine. */
   readonly drivers?: readonly string[] | undefined;
   /** What the groups imply for settings that the configuration leaves open. */
@@ -141,7 +143,7 @@ export class Workspace {
   readonly consents: Consents;
   readonly unsaved: UnsavedChanges;
   #home: Home | undefined;
-  #settings: Promise<Settings> | undefined;
+  readonly #settings = settingsReader(this, () => this.#drivers.clear());
   readonly #drivers = new Map<string, Promise<Driver>>();
 
   constructor(ports: Ports, listener: Listener, choice: Choice, command: string, consents = new Consents(ports.env)) {
@@ -262,8 +264,7 @@ export class Workspace {
 
   /** The configuration in force. Throws `config` with every mistake at once. */
   settings(): Promise<Settings> {
-    this.#settings ??= readSettings(this);
-    return this.#settings;
+    return this.#settings();
   }
 
   blocks(): Promise<readonly DriverBlock[]> {

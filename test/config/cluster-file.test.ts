@@ -38,7 +38,7 @@ test('reads a complete cluster file and fills in defaults', () => {
   const { cluster, groups, config, limits } = read(GOOD);
   expect([cluster, limits, config.map(({ block, key, value }) => [block, key, value])]).toEqual([
     'prod',
-    {},
+    undefined,
     [
       [null, 'driver', 'digitalocean'],
       ['digitalocean', 'monitoring', true],

@@ -24,18 +24,19 @@ const OPTIONS = {
 interface ApplyArgs {
   readonly file?: string | undefined;
   readonly force: boolean;
+  readonly revert: boolean;
   readonly timeout: string;
   readonly 'drain-timeout': string;
 }
 
 /** Prints the plan, applies it after confirmation, and reports the result. */
 async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes: readonly string[] = []) {
-  const { file, force } = args;
+  const { file, force, revert } = args;
   const timeoutMs = parseDuration(args.timeout, 'timeout');
   const drainMs = parseDuration(args['drain-timeout'], 'drain-timeout');
   // Planning comes before the first task that reveals the cluster's size.
   keepHeapSmall();
-  const plan = await applyGroups(ctx, { file, force, timeoutMs, drainMs, edit, resumes }, (before) => {
+  const plan = await applyGroups(ctx.with({ revert }), { file, force, timeoutMs, drainMs, edit, resumes }, (before) => {
     if (ctx.choice.dryRun || (!ctx.ui.json && hasChanges(before))) showGroupsPlan(ctx, before);
   });
   if (ctx.choice.dryRun) return;

@@ -30,6 +30,7 @@ import { LIST, showList } from '../views/list.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
+const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;
 
 export const create = defineCommand({
   options: {
@@ -37,6 +38,7 @@ export const create = defineCommand({
     to: text("Directory or s3://BUCKET/PREFIX (default: the schedule's, or the last one used)"),
     ...BACKUP_STORE,
     ...RECIPIENT,
+    ...NEW_KEY,
     cold: flag('Stop Docker on one manager during the copy instead of pausing it, for very large swarms'),
     full: flag('Upload everything again, instead of building on earlier backups'),
   },
@@ -46,6 +48,7 @@ export const create = defineCommand({
     const { entry, ...figures } = await takeFullBackup(ctx, {
       ...(await readDestination(ctx, { ...store, from: to })),
       recipients: recipient,
+      newKey: store['new-key'],
       full,
       cold,
     });
@@ -162,6 +165,7 @@ export const schedule = defineCommand({
     ...BACKUP_STORE,
     'instance-role': flag("Have the managers use their EC2 instance role instead of the store's key"),
     ...RECIPIENT,
+    ...NEW_KEY,
     timeout: textOr('10m', 'Longest wait for the first backup, which continues afterwards'),
   },
   examples: [
@@ -201,6 +205,7 @@ export const schedule = defineCommand({
     const result = await setBackupSchedule(ctx, {
       ...(await readDestination(ctx, args)),
       entry,
+      newKey: args['new-key'],
       waitMs: parseDuration(args.timeout, 'timeout'),
     });
     ctx.ui.report(result, (ui) => {

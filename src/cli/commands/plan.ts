@@ -13,7 +13,9 @@ export const command = defineCommand({
       const content = await showDeclared(ctx, args.file);
       return ctx.ui.report({ content }, (ui) => ui.line(content.trimEnd()));
     }
-    const plan = await ctx.ui.progress('planning changes', null, () => planGroups(ctx, args.file, args.force));
+    const plan = await ctx.ui.progress('planning changes', null, () =>
+      planGroups(ctx.with({ revert: args.revert }), args.file, args.force),
+    );
     showGroupsPlan(ctx, plan);
   },
 });

@@ -5,7 +5,7 @@ import { endVolumeSchedule, scheduleVolumeBackups } from '../../operations/volum
 import { resolveLocation } from '../../operations/volumes/backup-storage.ts';
 import { restoreVolume } from '../../operations/volumes/restore-volume.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
-import { withOwnRecipient, validateRecipients } from '../../swarm/recovery/backup-keys.ts';
+import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { EVERY_MS } from '../../swarm-agent/protocol/backup-calls.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
@@ -15,6 +15,7 @@ import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { DRY_RUN, flag, IDENTITY, RECIPIENT, text, textOr } from '../options.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { backupRecipients } from '../../operations/backups/cluster-key.ts';
 
 const KEEP = { scheduled: 10, max: 1000 } as const;
 
@@ -49,13 +50,18 @@ export const backup = defineCommand({
       await endVolumeSchedule(ctx);
       return ctx.ui.report({ schedule: null }, (ui) => ui.text('Scheduled volume backups are disabled.'));
     }
-    const request = { volumes, to, keep, recipients: await withOwnRecipient(backupKey, recipient) };
+    const request = {
+      volumes,
+      to,
+      keep,
+      recipients: await backupRecipients(ctx, recipient, { isSchedule: everyMs !== null }),
+    };
     const result = await (everyMs === null
       ? backUpVolumes(ctx, request)
       : scheduleVolumeBackups(ctx, { ...request, everyMs, keep: keep ?? KEEP.scheduled }));
     show(ctx, result);
     if (everyMs !== null) ctx.ui.note('The schedule is set. It runs while belt keep is running.');
-    if (request.recipients.length === 1 && result.backups.length > 0)
+    if (recipient.length === 0 && request.recipients.length === 1 && result.backups.length > 0)
       ctx.ui.warn(`Only ${backupKey} can decrypt these backups. Keep a copy elsewhere, or add a key with --recipient.`);
     if (result.failure !== null) throw result.failure;
   },

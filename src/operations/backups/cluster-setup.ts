@@ -24,7 +24,7 @@ import { readControllerSetup } from '../controller/ensure-controller.ts';
 import { openAppliedContext } from '../groups/context.ts';
 import { GroupState, type StoredGroups } from '../groups/group-state.ts';
 import { observe } from '../groups/observe.ts';
-import { readSwarmSchedule } from '../recovery/schedule-backups.ts';
+import { readSwarmSchedule } from '../../swarm/recovery/swarm-schedule.ts';
 import { setupOf } from '../../planning/groups/setup-specification.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 

@@ -32,12 +32,13 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { captureSwarm, missingCaKey } from '../recovery/back-up-swarm.ts';
 import { type BackupRun, withBackupRun } from './backup-run.ts';
 import { captureSetup } from './cluster-setup.ts';
-import { type DestinationChoice, openDestination, rememberLocation, shareKey } from './destination.ts';
+import { rememberLocation, shareKey } from './destination.ts';
 import { saveImages } from './image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from './save-data.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import { openForWriting, shareDestination, type WriteChoice } from './write-destination.ts';
 
-export interface CreateOptions extends DestinationChoice {
+export interface CreateOptions extends WriteChoice {
   /** Additional age public keys that can decrypt the destination's backups. */
   readonly recipients: readonly string[];
   /** Build on nothing that the destination already has. */
@@ -71,7 +72,7 @@ export async function takeFullBackup(ws: Workspace, options: CreateOptions): Pro
       `back up the cluster, its images and its data to ${options.location ?? 'its backup destination'}`,
     ),
   );
-  const destination = await openDestination(ws, options, true);
+  const destination = await openForWriting(ws, options);
   propose(ws, stepOn('copy', [ws.clusterName], `back up to ${destination.to}`));
 
   await refreshInventory(ws, 'shared');
@@ -79,6 +80,7 @@ export async function takeFullBackup(ws: Workspace, options: CreateOptions): Pro
     await shareKey(destination, options.recipients);
     const created = await writeFullBackup(run, { isFull: options.full, cold: options.cold, resumeMs: 0 });
     rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
+    if (run.state.schedule === null) await shareDestination(ws, destination);
     return created;
   });
 }

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import * as v from 'valibot';
-import { decrypt, encrypt, type Identities, ownIdentities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
-import { BeltError, failureIn } from '../../errors.ts';
+import { decrypt, encrypt, type Identities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
+import { BeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
@@ -12,9 +12,6 @@ import { clusterExists } from '../../state/cluster.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
 import { keyIdOf, sha256Of, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
 import { clusterFolderName, type DestinationOwner, readOwner } from '../../swarm/backups/ownership.ts';
-import { type BackupState, readBackupState } from '../../swarm/backups/record.ts';
-import { lastKnownRecords } from '../../swarm/volumes/data-record.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { identitiesFor } from '../recovery/backup-files.ts';
 import { resolveLocation } from '../volumes/backup-storage.ts';
@@ -25,8 +22,12 @@ import {
   type StoreAccess,
   storeAccess,
   type StoreChoice,
+  placeClaims,
 } from './store-access.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { claimHash, type FileClaim } from '../../config/consent.ts';
+import { requireApproval } from '../../workspace/consent.ts';
+import { learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
 
 export interface DestinationChoice extends StoreChoice {
   /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used. */
@@ -43,7 +44,7 @@ export interface OpenDestination extends Destination {
 
 const Remembered = v.object({ version: v.literal(1), to: v.string() });
 const rememberedFile = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backup-destination.json');
-const ownDirectory = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
+export const ownDirectory = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
 const WRAPPED_KEYS_MAX = 64;
 
 function rememberedLocation(ws: WorkspaceView): string | null {
@@ -57,7 +58,7 @@ function rememberedLocation(ws: WorkspaceView): string | null {
 /** Throws `state_newer` if a newer belt wrote the file. */
 const refuseNewerDestination = (ws: WorkspaceView): void => void rememberedLocation(ws);
 
-/** Keeps the destination in the cluster's folder, because a lost cluster cannot name it. */
+/** Records that this folder has chosen the destination, which counts as consent. Earlier releases also read it. */
 export function rememberLocation(ws: WorkspaceView, { to, access, store }: OpenDestination, isDefault = true): void {
   refuseNewerDestination(ws);
   protectProject(ws, [store.location]);
@@ -65,27 +66,43 @@ export function rememberLocation(ws: WorkspaceView, { to, access, store }: OpenD
   if (isDefault) replaceFileSync(rememberedFile(ws), `${JSON.stringify({ version: 1, to })}\n`);
 }
 
-/** The record as any reachable manager has it. Null without a cluster folder. */
-async function lastBackupState(ws: WorkspaceView): Promise<BackupState | null> {
-  if (!clusterExists(ws.home, ws.clusterName)) return null;
-  return withSwarm(ws, ws.cluster(), async (swarm) =>
-    readBackupState((await swarm.survey()).leader === null ? lastKnownRecords(swarm) : swarm),
-  ).catch((error: unknown) => failureIn(error) && null);
+/** The consents that the cluster's destination requires: for its endpoint, or for a directory that a colleague chose. */
+export function destinationClaims(ws: WorkspaceView): FileClaim[] {
+  const shared = sharedDestination(ws);
+  if (shared === undefined) return [];
+  const { to, endpoint = null, region = '' } = shared;
+  const { files } = ws.cluster();
+  if (isStoreUrl(to)) return placeClaims(files, [{ to, endpoint, region, nodes: [] }]);
+  if (to === rememberedLocation(ws)) return [];
+
+  const key = 'backups.to';
+  const does = `reads and writes backups on this computer in ${to}`;
+  return [{ key, place: 'The cluster', first: 'ask', does, hash: claimHash(files.folder, key, to) }];
+}
+
+/** The schedule's destination, or else the last one that any operator used. */
+async function defaultDestination(ws: WorkspaceView): Promise<SharedDestination | undefined> {
+  const shared = (await learnBackupState(ws))?.schedule?.entry ?? sharedDestination(ws);
+  if (shared !== undefined && !isStoreUrl(shared.to)) await requireApproval(ws, destinationClaims(ws));
+  return shared;
 }
 
 /** Whether the cluster has a destination of `belt backup`. */
 export const hasDestination = async (ws: WorkspaceView): Promise<boolean> =>
-  rememberedLocation(ws) !== null || (await lastBackupState(ws))?.schedule != null;
+  rememberedLocation(ws) !== null ||
+  (await learnBackupState(ws))?.schedule != null ||
+  sharedDestination(ws) !== undefined;
 
 /**
- * Throws `failed` if there are no backups, and `config` for the wrong key. With `mayBeNew`, an empty destination gets
- * the cluster's own key, which is created if necessary. Writes nothing to the destination.
+ * Throws `failed` if there are no backups, and `config` for the wrong key. With `keyForEmpty`, an empty destination
+ * gets that key. Writes nothing to the destination.
  */
 export async function openDestination(
   ws: WorkspaceView,
   choice: DestinationChoice,
-  mayBeNew = false,
+  keyForEmpty?: () => Promise<Identities>,
 ): Promise<OpenDestination> {
+  const mayBeNew = keyForEmpty !== undefined;
   const isHere = clusterExists(ws.home, ws.clusterName);
   if (!isHere && (choice.location === undefined || choice.identity === undefined))
     throw new BeltError(
@@ -93,9 +110,9 @@ export async function openDestination(
       'No cluster found here. Specify the destination with --from, and the backup key with --identity.',
     );
   if (isHere && mayBeNew) refuseNewerDestination(ws);
-  const scheduled = choice.location === undefined ? (await lastBackupState(ws))?.schedule?.entry : undefined;
-  const to = resolveLocation(ws, choice.location ?? scheduled?.to ?? rememberedLocation(ws) ?? ownDirectory(ws));
-  const access = isStoreUrl(to) ? await storeAccess(ws, to, { ...choice, shared: scheduled }) : null;
+  const shared = choice.location === undefined ? await defaultDestination(ws) : undefined;
+  const to = resolveLocation(ws, choice.location ?? shared?.to ?? rememberedLocation(ws) ?? ownDirectory(ws));
+  const access = isStoreUrl(to) ? await storeAccess(ws, to, { ...choice, shared: shared ?? choice.shared }) : null;
   const [, parent = to, named] = /^(.*)\/(cluster-[0-9a-f]{32})$/.exec(to) ?? [];
   const root = await filesAt(ws, parent, access ?? {});
   const own = isHere ? clusterFolderName(ws.cluster().tag.clusterId) : undefined;
@@ -106,8 +123,7 @@ export async function openDestination(
   const store = root.within(own ?? named ?? (await onlyCluster(root)));
   const owner = await readOwner(store);
   if (owner === undefined && !mayBeNew && (await store.list('catalog')).length === 0) throw noBackups(to);
-  const isNew = owner === undefined && mayBeNew && choice.identity === undefined;
-  const given = isNew ? await ownIdentities(ws.cluster().files.backupKey) : identitiesFor(ws, choice.identity);
+  const given = owner === undefined && mayBeNew ? await keyForEmpty() : identitiesFor(ws, choice.identity);
   const found = (await matchingKey(given.keys, owner)) ?? (await matchingKey(await unwrapKeys(store, given), owner));
   if (found === undefined)
     throw new BeltError('config', `No key in ${given.file} matches the backups in ${to}`, {

@@ -44,6 +44,7 @@ import {
 } from './inspect-backups.ts';
 import { resumeSchedules, scheduleCredentials } from './resume-schedules.ts';
 import { gapsOf, readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
+import { shareDestination } from './write-destination.ts';
 
 export interface ClusterRestoreRequest extends BackupChoice, RestoreTarget {
   /** How long the services and balancers may take to become healthy, ms. */
@@ -72,6 +73,7 @@ export async function restoreClusterFolder(ws: Workspace, choice: BackupChoice):
   endDryRun(ws, stepOn('restore', [cluster], 'recreate the cluster folder'));
   await recreateFolder(ws, inputs, choice);
   rememberLocation(ws, inputs.destination);
+  await shareDestination(ws, inputs.destination);
   return cluster;
 }
 
@@ -121,6 +123,7 @@ export async function restoreCluster(ws: Workspace, request: ClusterRestoreReque
     defersData,
   });
   rememberLocation(ws, destination);
+  await shareDestination(ws, destination);
   await withLeasedSwarm(ws, async (leased, swarm) => {
     await updateBackupState(swarm, (state) => ({
       generation,

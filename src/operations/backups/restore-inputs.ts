@@ -7,7 +7,6 @@ import { listSome } from '../../planning/volumes/messages.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import {
   type BackupChoice,
-  chooseEntry,
   type ChosenBackup,
   describeEntry,
   type OpenState,
@@ -15,6 +14,8 @@ import {
   otherBackup,
   whyNotComplete,
 } from './inspect-backups.ts';
+import { chooseAcrossMoves } from './moved-schedule.ts';
+import { spanOf } from '../../range/counted.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
@@ -28,7 +29,7 @@ export async function readRestoreInputs(
 ): Promise<RestoreInputs> {
   const lacksState = ({ manifest }: CatalogEntry): boolean =>
     choice.withoutServices ? manifest.state === null : manifest.missing.some(({ part }) => part === 'state');
-  const chosen = await chooseEntry(ws, choice, (one) => !lacksState(one));
+  const chosen = await chooseAcrossMoves(ws, choice, (one) => !lacksState(one));
   const { entry, catalog } = chosen;
   const failure = entry.damage.size > 0 || lacksState(entry) ? whyNotComplete(describeEntry(entry)) : null;
   if (failure !== null && choice.force !== true)
@@ -36,6 +37,7 @@ export async function readRestoreInputs(
       hint: `${otherBackup(catalog)} Pass --force to restore the intact parts of this one.`,
     });
   const state = await openState(ws, chosen, choice.force);
+  if (choice.id === 'latest') warnIfOld(ws, entry, state);
   const at = catalog.entries.indexOf(entry);
   const record = new Map(state.backup.data?.map((one) => [one.name, one]));
   // Backups that failed to save the state may still have newer data.
@@ -51,6 +53,18 @@ export async function readRestoreInputs(
     backup: choice.withoutServices ? { ...state.backup, docker: null } : state.backup,
     wanted,
   };
+}
+
+/** A backup that is older than this many intervals of its schedule may not be the cluster's last one. */
+const INTERVALS_MAX = 3;
+
+function warnIfOld(ws: WorkspaceView, { manifest }: CatalogEntry, { setup: { schedule } }: OpenState): void {
+  const ageMs = ws.ports.now() - manifest.takenAt;
+  if (schedule !== null && ageMs > INTERVALS_MAX * schedule.everyMs)
+    ws.tell(
+      'old_backup',
+      `Backup ${manifest.id} is ${spanOf(ageMs)} old, but its schedule ran every ${schedule.entry.every}. Another destination may have a newer one.`,
+    );
 }
 
 /** What a partial backup lacks, and what replaces it. */

@@ -21,12 +21,18 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
 import type { SecretChange } from '../controller/setup.ts';
 import type { WriterTarget } from './backup-run.ts';
-import { type DestinationChoice, openDestination, rememberLocation, shareKey } from './destination.ts';
-import { testStore } from './store-access.ts';
+import { rememberLocation, shareKey } from './destination.ts';
+import { testStore, isStoreUrl } from './store-access.ts';
+import { openForWriting, type WriteChoice } from './write-destination.ts';
+import { factsOfSchedule, KEY_FACT, sharedDestination, STORE_SECRET } from './backup-facts.ts';
+import { readClusterKey } from './cluster-key.ts';
+import { leavePointer } from './moved-schedule.ts';
+import { keyIdOf } from '../../swarm/backups/keys.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { confirmFacts } from '../../workspace/facts/confirm.ts';
+import { noteFacts } from '../../workspace/facts/publish.ts';
 
-export const STORE_SECRET = 'backup-store';
-
-export interface ScheduleOptions extends Pick<DestinationChoice, 'identity' | 'key'> {
+export interface ScheduleOptions extends Pick<WriteChoice, 'identity' | 'key' | 'newKey'> {
   readonly entry: BackupEntry;
   readonly isDeclared?: boolean;
   /** How long to wait for the first backup, ms. It continues on the managers afterwards. */
@@ -83,7 +89,8 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
     `have the controller on the managers back up ${describeSchedule(given)}`,
   );
   endDryRun(ws, steps);
-  const destination = await openDestination(ws, { ...options, ...given, location: given.to }, true);
+  const destination = await openForWriting(ws, { ...options, ...given, location: given.to }, { isSchedule: true });
+  const former = sharedDestination(ws);
   const secret = storeSecret(destination, given.instance_role);
   const before = await withSwarm(ws, cluster, readBackupState);
   await requireOwner(destination.store, before.generation || before.now);
@@ -103,6 +110,9 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
     })),
   );
   rememberLocation(ws, destination);
+  noteFacts(ws, { ...factsOfSchedule(schedule), [KEY_FACT]: { id: keyIdOf(destination.keys), scheduledTo: entry.to } });
+  await confirmFacts(ws);
+  await leavePointer(ws, former && isStoreUrl(former.to) ? former : undefined, destination, options);
   if (recipients.length === 0)
     ws.tell('backup_note', `Keep a copy of ${destination.identities.file} elsewhere. A restore requires it.`);
   return { schedule: entry, first: options.waitMs === 0 ? null : await awaitFirst(ws, dueAt, options.waitMs) };
@@ -137,25 +147,37 @@ function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string
 export async function endBackupSchedule(ws: Workspace): Promise<void> {
   const cluster = requireCluster(ws);
   propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
+  // Until now, the schedule may be the only record of the key and the destination.
+  await readClusterKey(ws);
   await withSwarm(ws, cluster, (swarm) =>
     updateBackupState(swarm, () => ({ schedule: null, problem: null, failures: 0 })),
   );
+  if ('backup' in readFactsCache(ws).facts) noteFacts(ws, { backup: 'off' });
+  await confirmFacts(ws);
   await ensureController(ws, {
     purpose: 'disable scheduled backups',
     secrets: [{ name: STORE_SECRET, value: null, label: '' }],
   });
 }
 
-/** What a cluster file changes, as one line of its plan. A schedule that no file has set is only ever replaced. */
-export async function declaredScheduleChange(ws: Workspace, entry: BackupEntry | undefined): Promise<ConfigChange[]> {
+/** What a cluster file changes, as one line of its plan. A file without the key keeps the schedule. */
+export async function declaredScheduleChange(
+  ws: Workspace,
+  entry: BackupEntry | 'off' | undefined,
+): Promise<ConfigChange[]> {
   const exists = clusterExists(ws.home, ws.clusterName) && (await hasSwarm(ws));
   const schedule = exists ? (await withSwarm(ws, ws.cluster(), readBackupState)).schedule : null;
-  if (isDeepStrictEqual(schedule?.declared ?? undefined, entry)) return [];
+  if (entry === undefined && schedule?.declared)
+    ws.tell(
+      'setting_outdated',
+      'The cluster file omits backup, so the schedule continues. To end it, add backup: off.',
+    );
+  if (entry === undefined || isDeepStrictEqual(schedule === null ? 'off' : schedule.declared, entry)) return [];
   return [
     {
       key: 'backup',
       was: schedule ? describeSchedule(schedule.entry) : undefined,
-      becomes: entry ? describeSchedule(entry) : 'off',
+      becomes: entry === 'off' ? entry : describeSchedule(entry),
     },
   ];
 }
@@ -163,7 +185,7 @@ export async function declaredScheduleChange(ws: Workspace, entry: BackupEntry |
 /** Waits only long enough to notice a store that the managers cannot reach, ms. */
 const APPLY_WAIT_MS = 60_000;
 
-export async function applyDeclaredSchedule(ws: Workspace, entry: BackupEntry | undefined): Promise<void> {
-  if (entry === undefined) await endBackupSchedule(ws);
+export async function applyDeclaredSchedule(ws: Workspace, entry: BackupEntry | 'off'): Promise<void> {
+  if (entry === 'off') await endBackupSchedule(ws);
   else await setBackupSchedule(ws, { entry, isDeclared: true, waitMs: APPLY_WAIT_MS });
 }

@@ -13,7 +13,7 @@ import { type BackupRun, isRunning, withBackupRun, type WriterTarget } from './b
 import { writeFullBackup } from './create-backup.ts';
 import { describeEntry, whyNotComplete } from './inspect-backups.ts';
 import { pruneIn } from './prune-backups.ts';
-import { STORE_SECRET } from './schedule.ts';
+import { recordSchedule, STORE_SECRET } from './backup-facts.ts';
 
 /** The first wait after a failure, which doubles up to the interval, ms. */
 const RETRY_MS = 120_000;
@@ -61,6 +61,7 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
   const backUp = async (run: BackupRun): Promise<string | null> => {
     // Another controller has taken this backup while this one waited.
     if (run.state.dueAt !== state.dueAt) return null;
+    await recordSchedule(run.nodes.swarm, schedule, target.keys);
     const { entry } = await writeFullBackup(run, { isFull: false, resumeMs: state.failures > 0 ? everyMs : 0 }).catch(
       async (error: unknown) => {
         if (isBeltError(error, 'disk')) await applyRetention(run, schedule.entry.keep, true);

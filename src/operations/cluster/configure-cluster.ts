@@ -27,6 +27,9 @@ import { placeClaims } from '../backups/store-access.ts';
 import { followUpCommand } from './config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { classOfKey } from '../../config/classes.ts';
+import { confirmFacts } from '../../workspace/facts/confirm.ts';
+import { requestKeys } from '../../workspace/facts/publish.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
 export async function createCluster(
@@ -86,17 +89,38 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
     if (port !== undefined) await requireSwarmPort(ws, Number(port || DATA_PATH_PORT));
   // Only the keys, because a value can be a secret.
   endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
-  const already = await ws.establish(async ({ files }) => {
+  const keys = keysSetBy(words, driver, blocks).filter((key) => classOfKey(key) === 'fact');
+  const unconfirmed = keys.length === 0 ? null : await confirmFacts(ws, { readOnly: true });
+  const overrides = settings === null ? {} : ((await ws.settings()).facts?.overrides ?? {});
+  const isFileUnchanged = await ws.establish(async ({ files }) => {
     protectProject(ws);
     const before = readOrEmpty(files.config);
     const after = editConfig(before, words, blocks, driver, path.relative(ws.ports.cwd, files.config));
     if (after !== before) replaceFileSync(files.config, after);
     return after === before;
   });
+  const already = isFileUnchanged && !keys.some((key) => key in overrides);
   await consentToTyped(ws, typed);
+  await requestKeys(ws, keys, { withKeyFiles: settings !== null });
+  if (keys.length > 0) await publishKeys(ws.with({}), unconfirmed);
   if (choice !== null) ws.tell('driver_chosen', choice.notice);
   await warnAboutOverrides(ws, given);
   return { already, next: already ? [] : followUpCommands(ws, words) };
+}
+
+function keysSetBy(words: readonly string[], driver: string, blocks: readonly DriverBlock[]): string[] {
+  const named = words.findLast((word) => word.startsWith('driver='))?.slice('driver='.length) ?? driver;
+  return words.map((word) => fullPath(word.split('=')[0] ?? '', named, blocks).join('.'));
+}
+
+/** Only warns without quorum, because a setting such as `allow_from` may be what restores access. */
+async function publishKeys(ws: WorkspaceView, earlier: BeltError | null): Promise<void> {
+  const failure = earlier?.code === 'no_quorum' ? earlier : await confirmFacts(ws);
+  if (failure !== null)
+    ws.tell(
+      'settings_unconfirmed',
+      `The change applies only to this folder so far: ${failure.message}. Rerun the command when the managers are available.`,
+    );
 }
 
 /** Throws `config` for a `region` or `image` that the resulting driver would reject in every command. */
@@ -185,10 +209,12 @@ export async function configurationOf(
   trust: boolean,
   setups: readonly FileClaim[] = [],
 ): Promise<SettingRow[]> {
+  await confirmFacts(ws, { readOnly: true });
   const settings = await ws.settings();
   if (trust) {
     const programs = [...hookClaims(ws.home), ...pluginClaims(ws.home, ws.ports.env), ...setups];
-    await trustAll(ws, settings, [...programs, ...placeClaims(ws.cluster().files)]);
+    const { destinationClaims } = await import('../backups/destination.ts');
+    await trustAll(ws, settings, [...programs, ...destinationClaims(ws), ...placeClaims(ws.cluster().files)]);
   }
   const { driver, driverSource, top } = settings;
   const driverRows = Object.entries(await ws.driverOptions(driver, settings)).map(([key, value]) => {

@@ -25,6 +25,7 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { readKeyFile, readNamed } from '../recovery/backup-files.ts';
 import { issueForOperator } from '../certs/operators.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { confirmFacts } from '../../workspace/facts/confirm.ts';
 
 /** The files of a cluster folder that an export may contain. */
 const MEMBERS: ReadonlySet<string> = new Set([
@@ -60,6 +61,7 @@ export interface Exported {
 /** Issues a certificate for the operator, and encrypts it together with the local state. Throws `unknown_cluster`. */
 export async function exportCluster(ws: Workspace, request: ExportRequest): Promise<Exported> {
   const { files, state } = ws.cluster();
+  await confirmFacts(ws);
   const { text, leftOut } = await configText(await ws.settings(), request.withKeys);
   const {
     files: operatorFiles,

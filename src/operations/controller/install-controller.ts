@@ -30,6 +30,7 @@ import {
   withSetup,
 } from './setup.ts';
 import { controllerConfig } from './share-config.ts';
+import { confirmFacts } from '../../workspace/facts/confirm.ts';
 
 export interface InstallRequest extends SetupChange {
   /** What the controller is required for, such as "run scheduled backups". */
@@ -88,6 +89,7 @@ export async function installController(ws: Workspace, request: InstallRequest):
   const message = `Install the controller on ${compressNames(names)}${purpose === undefined ? '' : ` to ${purpose}`}?`;
   if (!request.confirmed) await ws.ask({ code: 'controller', message, default: false });
   const program = await ws.during('look', 'packing belt', null, readProgram);
+  await confirmFacts(ws);
   const options = { everyMs: setup.everyMs, drainMs: setup.drainMs, config: await controllerConfig(ws) };
   const secrets = withSetup({ cluster: ws.clusterName, env: collected.env, files: collected.files, hook: null }, setup);
   return withLease(ws, (leased) => deployController(leased, program, options, secrets), LEASE);

@@ -4,6 +4,7 @@ import { installationRecord } from '../../swarm/controller/record.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { learnFacts } from '../../workspace/facts/learn.ts';
 
 /** Keys that only the operator's commands read. A controller of an earlier release would reject them. */
 const OPERATOR_KEYS: readonly string[] = ['notify', 'trust', 'backup'];
@@ -22,6 +23,7 @@ export async function controllerConfig(ws: WorkspaceView): Promise<string> {
 /** Does nothing if the cluster has no controller, or if this is the controller. Secrets are left out. */
 export async function shareConfig(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
   if (ws.cluster().state.hasController !== true || ws.ports.env['BELT_CONTROLLER']) return;
+  await learnFacts(ws, swarm);
   const config = await controllerConfig(ws);
   await installationRecord.update(swarm, (installation) => installation && { ...installation, config });
 }

@@ -20,6 +20,7 @@ import { readDataProblems } from '../volumes/data-problems.ts';
 import { visibleBackups } from '../../swarm/backups/record.ts';
 import { upkeepFindings } from './upkeep.ts';
 import { findExposedKeys } from '../keys/stored-images.ts';
+import { backupFindings } from '../backups/fact-findings.ts';
 
 /** A row of `belt doctor --json`. It has the keys of every other finding, and `severity`. */
 export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
@@ -33,6 +34,7 @@ export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
     | 'outdated key'
     | 'low disk space'
     | 'notifications off'
+    | 'backups off'
     | 'rejected backup';
   readonly severity: 'warning';
   readonly name: string;
@@ -63,7 +65,9 @@ export async function adviceFor(ws: WorkspaceView, { checkImages = false } = {})
     const services = await servicesOf(swarm, ws.signal, engines === null ? null : undefined);
     const unfinished = await readUnfinished(swarm, ws.ports.now(), JOURNAL_MAX);
     const data = services?.total ? await readDataProblems(swarm, ws.signal) : [];
+    const backups = await visibleBackups(swarm);
     return [
+      ...(await backupFindings(ws, swarm, backups)).map((one) => advice(one.finding, 'backup', one.message, one.next)),
       ...data.map(({ volume, message, next }) => advice('unavailable data', volume, message, next)),
       ...serviceAdvice(services),
       ...(checkImages ? await imageAdvice(ws, swarm) : []),
@@ -71,7 +75,7 @@ export async function adviceFor(ws: WorkspaceView, { checkImages = false } = {})
       ...(services?.total ? await holdAdvice(swarm) : []),
       ...unfinished.map((one) => advice('unfinished operation', one.action, describeUnfinished(one), one.next)),
       // Managers take a new scheduled backup by themselves after the CA changes.
-      ...(backup?.last == null && (await visibleBackups(swarm)) === null ? await backupAdvice(ws) : []),
+      ...(backup?.last == null && backups === null ? await backupAdvice(ws) : []),
     ];
   }).catch((error: unknown) => {
     if (!isBeltError(error) || error.code === 'interrupted') throw error;

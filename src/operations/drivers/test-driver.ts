@@ -4,7 +4,7 @@ import type { Settings } from '../../config/settings.ts';
 import { asBeltError, BeltError, cmd } from '../../errors.ts';
 import { redact, secretValues } from '../../input/secrets.ts';
 import type { Driver } from '../../provision/driver.ts';
-import { reportOptionEffects } from '../../workspace/consent.ts';
+import { reportOptionEffects, requireFactConsent } from '../../workspace/consent.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { onDeclared } from '../groups/declared.ts';
@@ -187,6 +187,7 @@ export async function testDriver(
   const earlier = await removeTestClusters(ws, driver.name);
   for (const name of earlier.removed) ws.tell('driver_test', `Removed cluster ${name} of an earlier test`);
   for (const { message } of earlier.failures) ws.tell('left_behind', message);
+  await requireFactConsent(user);
   await reportOptionEffects(user, driver.name);
   const results = new Results(ws, await secretsOf(user, settings));
   const cluster = new TestCluster(user, settings);

@@ -36,6 +36,7 @@ import { applyNotifySettings } from '../notify/notify-settings.ts';
 import { warnWithoutAutoscaler } from '../autoscaling/group-sizes.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { noteFacts, publishFacts, requestKeys } from '../../workspace/facts/publish.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -82,11 +83,15 @@ export async function applyGroups(
   await requireApproval(ctx.ws, ctx.claims ?? [], trust);
   const changesSchedule = plan.configuration.some(({ key }) => key === 'backup');
   // Missing credentials are reported before any machine is created.
-  if (changesSchedule && ctx.backup !== undefined) await storeAccess(ctx.ws, ctx.backup.to, ctx.backup);
+  if (changesSchedule && typeof ctx.backup === 'object') await storeAccess(ctx.ws, ctx.backup.to, ctx.backup);
   if (isChanged) await confirmPlan(ctx.ws, plan);
   // Also if the plan is empty, because the file must match the declaration that the cluster stores.
   if (ctx.edited !== null) writeEdited(ctx.edited);
   if (isChanged) await writeConfig(ctx);
+  await requestKeys(
+    ctx.ws,
+    plan.configuration.map(({ key }) => key),
+  );
   const storeDeclaration = (): void => {
     resumeGroups();
     const { current: stored } = groupState;
@@ -98,7 +103,7 @@ export async function applyGroups(
     });
   };
   await reconcile(ctx, request, storeDeclaration);
-  if (changesSchedule) await applyDeclaredSchedule(ctx.ws, ctx.backup);
+  if (changesSchedule && ctx.backup !== undefined) await applyDeclaredSchedule(ctx.ws, ctx.backup);
   const outdated = isChanged ? await reencryptSchedule(ctx.ws) : null;
   if (outdated !== null) ws.tell('old_backup', outdated);
   await applyNotifySettings(ctx.ws);
@@ -134,6 +139,8 @@ async function reconcile(context: GroupContext, request: ApplyOptions, storeDecl
     await withSwarm(leased, leased.cluster(), async (swarm) => {
       await ctx.groupState.refresh(swarm);
       await declareBalancers(swarm, ctx.loadBalancers);
+      noteFacts(leased, ctx.facts ?? {});
+      await publishFacts(leased, swarm);
       await shareConfig(leased, swarm);
     });
     storeDeclaration();

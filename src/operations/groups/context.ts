@@ -30,8 +30,11 @@ import {
 } from './contradictions.ts';
 import { formerPrices, type Offer, readSupply, type Supply } from './offers.ts';
 import { suppliedContext, withDefaults } from './resolve-group.ts';
+import type { FactValues } from '../../planning/facts/fact.ts';
 import { UnknownRegion } from '../machines/create-request.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import { currentDeclaration } from './declared-facts.ts';
+import { learnFacts } from '../../workspace/facts/learn.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -48,7 +51,9 @@ export interface GroupContext {
   /** The load balancers of the file. Empty if there is no file. */
   readonly loadBalancers: DeclaredBalancers;
   /** The backup schedule of the file. */
-  readonly backup?: BackupEntry | undefined;
+  readonly backup?: BackupEntry | 'off' | undefined;
+  /** What `apply` records about the file. */
+  readonly facts?: FactValues;
   /** Keys that the file sets in the cluster's configuration. */
   readonly config: readonly ConfigValue[];
   /** The cluster file as this command edited it. It is not written yet. */
@@ -61,24 +66,29 @@ export interface GroupContext {
 export async function openContext(ws: Workspace, file?: string, edit?: Edit): Promise<GroupContext> {
   const declared = await readDeclared(ws, file, edit);
   const groups = withInlineSetup(declared);
+  refuseContradictions(declared, await declared.ws.settings());
+  const groupState = await readGroupState(declared.ws);
+  const current = await currentDeclaration(declared, groupState.current.limits);
   const settings = await declared.ws.settings();
   const { driver, driverSource } = settings;
-  refuseContradictions(declared, settings);
-  const groupState = await readGroupState(declared.ws);
   refusePrivateNetwork(declared, settings);
   for (const balancer of Object.values(resolveEntries(declared.loadBalancers, groups, driver)))
     if (declared.ws.choice.drivers === undefined) await requireBalancers(declared.ws, balancer.driver);
   // The network is chosen when the managers are up. The machines of other providers may not exist by then.
   const implied = { ...declared.ws.choice.implied, network: 'mesh' } as const;
   const scoped = meshedDrivers(declared, settings).length > 0 ? declared.ws.with({ implied }) : declared.ws;
-  const context = await buildContext(scoped, groups, declared.limits, groupState, declared);
+  const context = await buildContext(scoped, groups, current.limits, groupState, {
+    ...declared,
+    limits: current.limits,
+  });
   // Commands that do not read the cluster file require a driver too.
   const impliedConfig = driverSource === IMPLIED ? [{ block: null, key: 'driver', value: driver, place: '' }] : [];
   return {
     ...context,
     loadBalancers: resolveEntries(declared.loadBalancers, context.declared.groups, driver),
-    backup: declared.backup,
-    config: [...declared.config, ...impliedConfig],
+    backup: current.backup,
+    facts: current.facts,
+    config: [...current.config, ...impliedConfig],
     edited: declared.edited,
     claims: [...setupClaims(declared, groups, groupState.current.groups), ...backupClaims(declared)],
   };
@@ -105,7 +115,11 @@ async function readGroupState(ws: Workspace): Promise<GroupState> {
   // A cluster file can select another cluster than the one that the command started with.
   if (ws.choice.leased !== true) await refreshInventory(ws);
   if (!(await hasSwarm(ws))) return new GroupState();
-  return withSwarm(ws, ws.cluster(), (swarm) => GroupState.read(swarm));
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
+    const state = await GroupState.read(swarm);
+    await learnFacts(ws, swarm);
+    return state;
+  });
 }
 
 async function buildContext(

@@ -66,7 +66,7 @@ function* groupConflicts({ ws }: Declared, settings: Settings, at: string, entry
     yield [`${at}.spot`, `spot instances are not available on ${all}`];
 }
 
-function* limitConflicts({ groups, limits }: Declared, settings: Settings): Generator<Conflict> {
+function* limitConflicts({ groups, limits = {} }: Declared, settings: Settings): Generator<Conflict> {
   const entries = Object.values(groups);
   const min = entries.reduce((sum, entry) => sum + countOf(entry), 0);
   if (entries.some(({ autoscale }) => autoscale !== undefined) && min > (limits.machines ?? min))
@@ -153,7 +153,7 @@ function* supplyConflicts({ limits }: Declared, group: Group, supplies: readonly
     ];
   for (const { driver, offers, perHour } of supplies) {
     const types = orderable(offers).map(({ asked }) => asked.size.type);
-    if (limits.price !== undefined && perHour === null && types.length > 0 && isBilled(driver))
+    if (limits?.price !== undefined && perHour === null && types.length > 0 && isBilled(driver))
       yield [
         `groups.${name}`,
         `limits.price cannot be enforced because ${driver} reports no price for ${types.join(' or ')}. Use limits.machines instead.`,

@@ -25,6 +25,7 @@ import { declaredDrivers, driverIn } from '../../planning/groups/providers.ts';
 import { requiresFormat2 } from '../../planning/groups/specification.ts';
 import { orderable, orderedAt } from './offers.ts';
 import { type PlanPrices, planPrices } from './plan-prices.ts';
+import { clusterChanges } from './declared-facts.ts';
 
 export interface GroupsPlan extends PlanPrices {
   readonly cluster: string;
@@ -77,7 +78,7 @@ export async function planObserved(
   await warnAboutRisks(ctx);
   const dropped = new StepList(after.voters, after.reachable);
   dropped.add('destroy', [...new Set(duplicates)], duplicateReason(surplus));
-  const { changes } = declaredConfig(configContent(ctx), ctx.config);
+  const changes = await clusterChanges(ctx, declaredConfig(configContent(ctx), ctx.config).changes);
   const remainingNodes = finalNames.filter((name) => (observed.members.get(name)?.node ?? null) !== null);
   const balancers = await planLoadBalancers(
     ws,

@@ -135,7 +135,7 @@ export function setupClaims({ ws, placeOf }: Declared, groups: Entries, applied:
 
 /** A cloned project must not make the backups, which have the CA key, readable for a third party. */
 export function backupClaims({ ws, backup, path: place }: Declared): FileClaim[] {
-  const [key, recipients = []] = ['backup.recipients', backup?.recipients] as const;
+  const [key, recipients = []] = ['backup.recipients', backup === 'off' ? [] : backup?.recipients] as const;
   const does = `lets ${recipients.join(', ')} decrypt the backups`;
   return recipients.length === 0
     ? []

@@ -15,7 +15,7 @@ import { driversInPlay } from '../../provision/fleet.ts';
 import { nameOfDown } from '../../planning/machines/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import { planNetworkForCreate, warnAboutNetwork } from '../../workspace/network/planned-network.ts';
-import { reportOptionEffects } from '../../workspace/consent.ts';
+import { reportOptionEffects, requireFactConsent } from '../../workspace/consent.ts';
 import { checkHooks, withHooks } from '../../workspace/hooks.ts';
 import { recordRules } from '../../workspace/network/network-plan.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -94,6 +94,7 @@ export async function createMachinesLocked(
   const { names, driver } = request;
   const deps = await depsOf(ws, request, open);
   const plan = await buildPlan(ws, request, deps);
+  await requireFactConsent(ws);
   await reportOptionEffects(ws, driver.name);
   if (plan.orders.length > 0) {
     const network = await planNetworkForCreate(ws, plan);

@@ -21,6 +21,7 @@ import { type BackupState, visibleBackups } from '../../swarm/backups/record.ts'
 import { readCurrentBackups } from '../../swarm/volumes/backup-record.ts';
 import { backupWarnings } from '../backups/status.ts';
 import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../volumes/data-problems.ts';
+import { backupFindings } from '../backups/fact-findings.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
@@ -49,10 +50,8 @@ export interface SwarmReport {
 /** Throws `no_quorum` if the managers have lost quorum. `withEngines` also checks the nodes' engine versions. */
 export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promise<SwarmReport> {
   const cluster = ws.cluster();
-  const { status, answers, bugs, services, unfinished, volumeBackups, backups, controller, data } = await withSwarm(
-    ws,
-    cluster,
-    async (swarm) => {
+  const { status, answers, bugs, services, unfinished, volumeBackups, backups, controller, data, findings } =
+    await withSwarm(ws, cluster, async (swarm) => {
       swarm.followManagers();
       const known = await swarm.cluster('cluster.status', {}).catch(async (error: unknown) => {
         const answers = await swarm.healths(Object.keys(cluster.state.machines));
@@ -70,9 +69,9 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
       ]);
       const isSuspect = isUncertain || (services?.unhealthy.length ?? 0) + (known.engines?.down.length ?? 0) > 0;
       const data = withEngines && isSuspect && services?.error === null ? await readDataProblems(swarm, ws.signal) : [];
-      return { status: known, answers, bugs, services, unfinished, volumeBackups, backups, controller, data };
-    },
-  );
+      const findings = await backupFindings(ws, swarm, backups);
+      return { status: known, findings, answers, bugs, services, unfinished, volumeBackups, backups, controller, data };
+    });
   const expiring = expiryWarnings(cluster.files, ws.ports.now());
   const storage = answers.flatMap(({ machine, health }) =>
     health?.storage == null ? [] : [[machine, health.storage] as const],
@@ -85,6 +84,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
       ...problemsOf(answers),
       ...staleBackups(status, ws.ports.now()),
       ...backupWarnings(backups, ws.ports.now()),
+      ...findings.map(({ message, next }) => `${message}. Run: ${next}`),
       ...(volumeBackups === null ? [] : volumeBackupWarnings(volumeBackups, ws.ports.now())),
       ...controllerWarnings(controller),
       ...expiring,

@@ -3,9 +3,9 @@ import { existsSync, readFileSync } from 'node:fs';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { readUserText } from '../../files/user-text.ts';
-import { operatorKeysIn, portableConfig } from '../../config/portable-config.ts';
+import { operatorKeysIn, portableConfig, withSettings } from '../../config/portable-config.ts';
 import { packArchive, type ClusterFolder, type FullBackup } from '../../swarm/recovery/backup-archive.ts';
-import { signerIn, withOwnRecipient } from '../../swarm/recovery/backup-keys.ts';
+import { signerIn } from '../../swarm/recovery/backup-keys.ts';
 import { readServices } from '../../swarm/tasks/read-workload.ts';
 import { hasQuorum, noSwarm, quorumError } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -25,6 +25,9 @@ import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { readRetired } from './backup-trust.ts';
 import { copyDocker, type CopyOptions } from './copy-docker.ts';
+import { backupRecipients } from '../backups/cluster-key.ts';
+import { learnFacts } from '../../workspace/facts/learn.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
 
 export interface BackupResult {
   /** The encrypted archive. */
@@ -63,7 +66,7 @@ export function backUpSwarm(
   if (cluster.exists && !existsSync(files.caKey)) return Promise.reject(missingCaKey(files));
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     await sourceManager(swarm);
-    const allRecipients = await withOwnRecipient(files.backupKey, recipients);
+    const allRecipients = await backupRecipients(ws, recipients);
     // Volumes take longest, so they come first, and the cluster's state is as recent as possible.
     const { volumes, volumeFailure } = await includeVolumes(ws, withVolumes, allRecipients);
     const {
@@ -147,7 +150,12 @@ export async function currentFolder(ws: Workspace, records: RecordClient): Promi
   const { schedule, last } = await readVolumeBackups(records);
   const volumeDestinations = [...new Set([schedule, ...last].flatMap((one) => one?.to ?? []))].sort().slice(-20);
   const isUnattended = schedule !== null || cluster.state.hasController === true;
-  return { ...folderOf(ws, cluster), retired: readRetired(cluster.files), volumeDestinations, isUnattended };
+
+  await learnFacts(ws, records);
+  const folder = folderOf(ws, cluster);
+  const config = withSettings(folder.config, (await ws.settings()).facts?.overrides ?? {});
+  const { facts } = readFactsCache(ws);
+  return { ...folder, config, facts, retired: readRetired(cluster.files), volumeDestinations, isUnattended };
 }
 
 /** The error for a backup that was written without Docker's Swarm state. */

@@ -14,6 +14,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import type { OpenBackup } from './backup-files.ts';
 import { addRetired } from './backup-trust.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { cacheFacts } from '../../workspace/facts/learn.ts';
 
 /**
  * Recreates `.belt/<cluster>/` with its CA, configuration, machines and host keys, and with a new operator certificate
@@ -63,6 +64,7 @@ export async function clusterFromBackup(
       hostKeys: folder.hostKeys,
     },
   });
+  await cacheFacts(ws.with({ cluster: name }), folder.facts ?? {});
   if (isTemporary) return;
   protectProject(ws, identity === undefined ? [] : [path.resolve(ws.ports.cwd, identity)]);
   const digest = caDigest(splitPem(folder.caCertificate)[0] ?? '');

@@ -94,11 +94,11 @@ export function drillState(
   folder: ClusterFolder,
 ): Promise<DrillResult> {
   const { agents, docker } = backup;
-  const copy = localCopy(backup);
-  const sandboxFolder = { ...folder, config: 'driver: local\n', hostKeys: {} };
+  const sandboxFolder = { ...folder, config: 'driver: local\n', hostKeys: {}, facts: {} };
+  const copy = { ...localCopy(backup), folder: sandboxFolder };
   return withSandbox(ws, async (sandbox) => {
     let startedAt = performance.now();
-    await clusterFromBackup(sandbox, { file, backup: { ...copy, folder: sandboxFolder } }, undefined);
+    await clusterFromBackup(sandbox, { file, backup: copy }, undefined);
     await restoreBackup(sandbox, copy, ORIGINAL_LAYOUT);
     const gone = nodesLostIn(lose, copy);
     if (lose !== 'all') startedAt = await loseAndRecover(sandbox, lose, gone);

@@ -36,6 +36,7 @@ import { EarlyTransfers, type Layers } from './early-transfers.ts';
 import { findsManagerAfter, probeEarly } from './probe-machines.ts';
 import { checkSshAccess } from './ssh-access.ts';
 import { formatHint } from '../../hint.ts';
+import { cacheFacts } from '../../workspace/facts/learn.ts';
 
 export interface Restored extends RestoredSwarm {
   readonly volumes: readonly VolumeOutcome[];
@@ -139,6 +140,8 @@ export async function restoreBackup(
   // The request for the lease waits for the lost managers too.
   const probing = probeEarly(ws);
   const restore = async (leased: Workspace): Promise<Restored> => {
+    if (backup.agents.clusterId === leased.cluster().tag.clusterId)
+      await cacheFacts(leased, backup.folder?.facts ?? {});
     const plan = await prepareRestore(leased, backup, target, probing);
     const plannedAt = monotonicMs();
     await confirm(leased, plan, [

@@ -7,7 +7,6 @@ import { lookFor } from '../../concurrency/poll.ts';
 import { BeltError, isBeltError, cmd, failureIn } from '../../errors.ts';
 import { parseStoreUrl, type StoreKey } from '../../files/object-store.ts';
 import { encodeContents, type ClusterFolder } from '../../swarm/recovery/backup-archive.ts';
-import { ownIdentities, recipientsOf } from '../../swarm/recovery/backup-keys.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { BackupPlace, BackupSchedule } from '../../swarm-agent/protocol/backup-calls.ts';
 import type { BackupStatus } from '../../swarm-agent/protocol/backup-status.ts';
@@ -21,6 +20,8 @@ import { splitPem } from '../../certs/identity.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
 import { ClusterRecord } from '../../swarm/records/cluster-record.ts';
 import { currentFolder } from './back-up-swarm.ts';
+import { backupRecipients } from '../backups/cluster-key.ts';
+import { readSwarmSchedule, type SwarmSchedule } from '../../swarm/recovery/swarm-schedule.ts';
 
 export interface ScheduleRequest {
   readonly everyMs: number;
@@ -57,16 +58,13 @@ export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): 
       ws,
       stepOn('update', [ws.clusterName], `schedule backups to ${request.to.join(', ')}, keeping ${request.keep}`),
     );
-    const clusterRecipients = await recipientsOf(await ownIdentities(cluster.files.backupKey));
-    const recipients = [...new Set([...clusterRecipients, ...request.recipients])];
+    const recipients = await backupRecipients(ws, request.recipients, { isSchedule: true });
     const { everyMs, keep, key } = request;
     await storeSwarmSchedule(ws, swarm, { everyMs, keep, places, recipients }, key);
     const status = await ws.during('backup', 'waiting for the first backup', null, () => firstBackup(ws, swarm));
     return { status, policy, warnings: warningsOf(places, recipients) };
   });
 }
-
-type SwarmSchedule = Omit<BackupSchedule, 'left'>;
 
 /** Digests of the inputs to the schedule's encrypted data. */
 const ENCRYPTED_INPUTS = new ClusterRecord(
@@ -79,13 +77,13 @@ const ENCRYPTED_INPUTS = new ClusterRecord(
 
 function digestsOf(
   ws: Workspace,
-  { caCertificate, volumeDestinations, config }: ClusterFolder,
+  { caCertificate, volumeDestinations, config, facts }: ClusterFolder,
 ): { version: 1; essentials: string; rest: string } {
   const machines = Object.values(ws.cluster().state.machines).map(({ name, id }) => `${name} ${id}`);
   return {
     version: 1,
     essentials: sha256Of(JSON.stringify([splitPem(caCertificate)[0], volumeDestinations])),
-    rest: sha256Of(JSON.stringify([config, machines.sort()])),
+    rest: sha256Of(JSON.stringify([config, facts, machines.sort()])),
   };
 }
 
@@ -99,15 +97,6 @@ export async function storeSwarmSchedule(
   await setSchedule(swarm, { ...schedule, left: await operatorData(ws.cluster(), folder, schedule.recipients) }, key);
   await ENCRYPTED_INPUTS.update(swarm, () => digestsOf(ws, folder));
   rememberPlaces(ws, ws.cluster().files, schedule.places);
-}
-
-/** Null without a schedule, and if the managers' agents are too old to return it. */
-export async function readSwarmSchedule(swarm: Swarm): Promise<SwarmSchedule | null> {
-  if ((await swarm.cluster('cluster.status', {})).backup == null) return null;
-  return swarm.cluster('backups.reseal', {}).then(
-    ({ schedule }) => schedule,
-    (error: unknown) => (isBeltError(error, 'bad_request') ? null : Promise.reject(error)),
-  );
 }
 
 /** Gives the schedule the current CA, configuration, machines and volume destinations. Returns why it failed, or null. */

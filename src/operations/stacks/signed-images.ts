@@ -1,4 +1,6 @@
 /** Verifies images with cosign, by the configuration's `trust` rules. */
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -6,17 +8,58 @@ import { digestOf, matchesImage, repositoryOf, storedDigest } from '../../planni
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { messagesIn } from './read-compose.ts';
 import { tryProgram } from '../../concurrency/subprocess.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { KEY_FILE } from '../../planning/facts/fact.ts';
+import { type TrustRules, trustRulesIn } from '../../planning/facts/stricter.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { confirmGuard } from '../../workspace/facts/confirm.ts';
+import { requireUsablePatterns } from '../../config/trust-patterns.ts';
 
 const VERIFY_MS = 120_000;
 
 /** Returns a function that lists the keys of which one must have signed an image. Empty if no rule covers the image. */
 export async function trustedKeys(ws: WorkspaceView): Promise<(image: string) => string[]> {
-  const rules = ((await ws.settings()).top.trust?.value ?? []) as readonly { images: string; key: string }[];
-  const project = path.dirname(ws.home.folder);
-  return (image) =>
-    rules
-      .filter(({ images }) => storedDigest(image) === null && matchesImage(images, image))
-      .map(({ key }) => path.resolve(project, key));
+  await confirmGuard(ws, 'trust');
+  const { top, facts: layer } = await ws.settings();
+  const { facts } = readFactsCache(ws);
+  const rules = trustRulesIn(top.trust?.value);
+  // A token's checkout and variables can cover more images, but cannot change the keys of the cluster's rules.
+  const binding = ws.choice.grant === undefined ? [] : trustRulesIn(facts['trust']?.value);
+  const shared = top.trust?.fromFile ? layer?.overrides : undefined;
+  const warned = new Set<string>();
+  requireUsablePatterns(rules, top.trust?.source ?? '');
+  requireUsablePatterns(binding, 'The cluster');
+
+  return (image) => {
+    if (storedDigest(image) !== null) return [];
+    const covering = (all: TrustRules): TrustRules => all.filter(({ images }) => matchesImage(images, image));
+    if (covering(binding).length > 0)
+      return covering(binding).map(({ key }) => keyFile(ws, key, facts[KEY_FILE + key]?.value));
+
+    const keys = covering(rules).map(({ key }) => keyFile(ws, key, shared?.[KEY_FILE + key]?.value));
+    if (keys.length === 0 && !warned.has(image)) warnOfNearRule(ws, [...binding, ...rules], image);
+    warned.add(image);
+    return keys;
+  };
+}
+
+/** The project's file, or a file with the cluster's copy of the key if that is in force. */
+function keyFile(ws: WorkspaceView, name: string, shared: unknown): string {
+  if (typeof shared !== 'string') return path.resolve(path.dirname(ws.home.folder), name);
+  const folder = path.join(ws.cluster().files.folder, 'trust-keys');
+  const file = path.join(folder, `${createHash('sha256').update(shared).digest('hex').slice(0, 32)}.pub`);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  if (!existsSync(file)) replaceFileSync(file, `${shared}\n`);
+  return file;
+}
+
+function warnOfNearRule(ws: WorkspaceView, rules: TrustRules, image: string): void {
+  const near = rules.find(({ images }) => matchesImage(`${images}/*`, image));
+  if (near !== undefined)
+    ws.tell(
+      'stack_warning',
+      `Image ${image} is not verified, because the trust rule for ${near.images} does not cover the repositories below it. Change the pattern to ${near.images}/*.`,
+    );
 }
 
 /** Throws `refused` unless one of the keys has signed the reference's digest, and `config` without cosign. */

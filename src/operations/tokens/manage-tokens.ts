@@ -29,6 +29,7 @@ import { revokeOperator } from '../certs/operators.ts';
 import { requireEngines } from '../services/require-engines.ts';
 import { checkStackName } from '../stacks/read-compose.ts';
 import { encodeToken } from './token-value.ts';
+import { publishFacts } from '../../workspace/facts/publish.ts';
 
 export interface TokenRequest extends Grant {
   readonly name: string;
@@ -157,6 +158,7 @@ export async function issueToken(ws: Workspace, request: TokenRequest): Promise<
         `An earlier token ${name} stays valid. To end it, run: belt stack token --revoke ${earlier.serial}`,
       );
     propose(ws, stepOn('update', [name], `issue a deploy token for ${[...stacks, ...allow].join(', ')}`));
+    await publishFacts(ws, swarm);
     // A token may read this key, but not choose it.
     await secretNamingKey(swarm, true);
     const { pem: key, publicKey } = newKey();

@@ -10,6 +10,8 @@ import type { AgentHandle } from '../recovery/agent-handle.ts';
 import type { Handlers } from '../rpc/dispatch.ts';
 import { ReportStore } from '../volumes/report-store.ts';
 import { DataScanner } from '../volumes/scanner.ts';
+import { FACTS_RECORD } from '../protocol/facts.ts';
+import { visibleFacts } from './visible-facts.ts';
 
 /** Intervals, ms: between scans, between rounds of copying, and between reports when nothing has changed. */
 const INTERVAL_MS = { scan: 10_000, copy: 3_000, firstRefresh: 60_000, refresh: 1_800_000 } as const;
@@ -39,9 +41,11 @@ export class DataService {
         ? { engine: false, items: [], omitted: 0 }
         : { engine: true, ...(await this.#scanner.scan({ paths, measure: true })) },
     'node.data-reports': async ({ after, names }) => this.#store().store.page(after, names),
-    'node.data-record': async ({ name }) => {
+    'node.data-record': async ({ name }, { caller }) => {
       const note = this.#store().manager.group.state.tables.settings.get(`note/${name}`);
-      return { text: note?.value ?? null, revision: note?.revision ?? 0 };
+      const text = note?.value ?? null;
+      const isFiltered = name === FACTS_RECORD && caller.role !== 'operator';
+      return { text: isFiltered ? visibleFacts(text) : text, revision: note?.revision ?? 0 };
     },
     'member.data': async (scan, { caller }) => {
       const { manager, store } = this.#store();

@@ -14,6 +14,8 @@ import type { AgentHandle } from '../recovery/agent-handle.ts';
 import type { HandlerOf, CallContext } from '../rpc/dispatch.ts';
 import { parseRecord } from '../store/operator-records.ts';
 import { ROLLOUT_RECORD, TokenRollout } from '../protocol/token-rollout.ts';
+import { FACTS_RECORD } from '../protocol/facts.ts';
+import { visibleFacts } from './visible-facts.ts';
 
 /** The calls whose row in the table lists `deployer`. One without a guard below does not compile. */
 type TokenCall = { [N in CallName]: 'deployer' extends (typeof CALLS)[N]['roles'][number] ? N : never }[CallName];
@@ -78,6 +80,10 @@ const readNote: Guards<TokenCall>['notes.read'] = async ({ name }, { grant, call
   if (READABLE.includes(name)) return call('notes.read', { name });
   if (HIDDEN.includes(name)) return { text: null, revision: 0 };
   if (name === IMAGE_RECORD) return call('notes.read', { name: tokenCatalogName(grant.stacks) });
+  if (name === FACTS_RECORD) {
+    const note = await call('notes.read', { name });
+    return { ...note, text: visibleFacts(note.text) };
+  }
   if (name === ROLLOUT_RECORD) {
     const note = await call('notes.read', { name });
     return grant.stacks.includes(parsed(TokenRollout, note.text)?.stack ?? '') ? note : { ...note, text: null };

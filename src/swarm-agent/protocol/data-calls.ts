@@ -74,12 +74,12 @@ export const DATA_CALLS = {
     write: false,
     params: v.object({
       name: v.optional(
-        v.pipe(v.string(), v.regex(/^(data(-\d{1,3})?|volume-backups|volume-backup-list(-\d{1,3})?|backups)$/)),
+        v.pipe(v.string(), v.regex(/^(data(-\d{1,3})?|volume-backups|volume-backup-list(-\d{1,3})?|backups|facts)$/)),
         'data',
       ),
     }),
     result: v.object({ text: v.nullable(v.string()), revision: Count }),
-    does: "read this manager's copy of the records of data and volume backups",
+    does: "read this manager's copy of the records of data, backups and facts",
   },
   'member.data': {
     plane: 'node',

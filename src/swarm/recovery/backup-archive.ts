@@ -27,6 +27,7 @@ import { type Identities, isEncrypted, decrypt } from './backup-keys.ts';
 import { ImageCatalog, type StoredImage } from '../../swarm-agent/protocol/images.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { DataEntry } from '../../planning/volumes/copies.ts';
+import { StoredFacts } from '../../swarm-agent/protocol/facts.ts';
 
 export { type BackupSigner, checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
 
@@ -74,6 +75,8 @@ const ClusterFolder = v.object({
   /** YAML. */
   config: v.string(),
   hostKeys: v.record(v.string(), HostKeyRecord),
+  /** An earlier release ignores these, and finds their values in `config`. */
+  facts: v.optional(StoredFacts),
   retired: v.optional(RetiredAuthorities),
   /** Where `belt volume backup` writes. */
   volumeDestinations: v.optional(v.array(v.string())),

@@ -64,11 +64,6 @@ export async function recipientsOf({ keys }: Identities): Promise<string[]> {
   return recipients;
 }
 
-/** `recipients` and the public keys of the cluster's own identity, which is created if it is missing. */
-export async function withOwnRecipient(keyFile: string, recipients: readonly string[]): Promise<string[]> {
-  return [...new Set([...recipients, ...(await recipientsOf(await ownIdentities(keyFile)))])];
-}
-
 /** The operator's key and certificate, which sign backups. */
 export const signerIn = ({ operatorKey, operatorCertificate }: ClusterFiles) => ({
   key: readFileSync(operatorKey, 'utf8'),

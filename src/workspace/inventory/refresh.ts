@@ -123,7 +123,7 @@ class Refresh {
     const { swarm } = this.#options;
     const answer = await (swarm ? readSharedVersion(swarm) : probeSharedVersion(this.#ws, managerWait(this.#need)));
     if (typeof answer === 'string')
-      return mergedVersion(answer, state) === readInventoryFile(files.folder).merged ? 'unchanged' : null;
+      return mergedVersion(this.#ws, answer, state) === readInventoryFile(files.folder).merged ? 'unchanged' : null;
 
     if (answer.some(isWithheld)) return 'withheld';
     if (this.#need === 'quick' || answer.some(({ code }) => code === 'no_quorum')) return 'no answer';
@@ -158,7 +158,7 @@ class Refresh {
 
     const isSettled = conflicts.length === 0 && !ws.unsaved.has(files.folder) && ws.choice.dryRun !== true;
     if (isSettled && typeof this.#managers !== 'string')
-      updateInventoryFile(files.folder, { merged: (await version()).mergedVersion(this.#managers.version, state) });
+      updateInventoryFile(files.folder, { merged: (await version()).mergedVersion(ws, this.#managers.version, state) });
 
     return {
       machines: state.machines,

@@ -16,6 +16,7 @@ import { agentRoute, bastionRoute } from '../access/bastion-route.ts';
 import { readCredentials } from '../cluster-credentials.ts';
 import type { WorkspaceView } from '../workspace.ts';
 import type { ManagerWait } from './needs.ts';
+import { hasFactsCache } from '../facts/place.ts';
 
 /** How long the last known leader may take before the other managers are asked too, ms. */
 const HEAD_START_MS = 100;
@@ -26,15 +27,19 @@ export async function readSharedVersion(client: RecordClient): Promise<string> {
     const { revision, text } = await client.cluster('notes.read', { name });
     return `${revision}.${crc32(text ?? '')}`;
   };
-  return (await Promise.all([read('machines'), read('hosts'), read('controller')])).join(' ');
+  return (await Promise.all([read('machines'), read('hosts'), read('controller'), read('facts')])).join(' ');
 }
 
 /** Changes if either side changes, for example because an import or a checkout has replaced `state.json`. */
-export function mergedVersion(shared: string, { machines, hostKeys, hasController }: Readonly<ClusterState>): string {
+export function mergedVersion(
+  ws: WorkspaceView,
+  shared: string,
+  { machines, hostKeys, hasController }: Readonly<ClusterState>,
+): string {
   const own = Object.values(machines).map(
     (one) => `${machineUid(one)} ${operatorAddress(one)} ${hostKeys[one.name]?.source}`,
   );
-  return `${shared} ${crc32(`${own.join()} ${hasController}`)}`;
+  return `${shared} ${crc32(`${own.join()} ${hasController} ${hasFactsCache(ws)}`)}`;
 }
 
 /**

@@ -93,7 +93,7 @@ const EDGES = {
   'swarm/recovery/backup-keys.ts': {
     isEncrypted: constant(true),
     decrypt: () => (plain) => plain,
-    withOwnRecipient: cached(allArguments),
+    ownIdentities: (real) => (file) => clock.hold(real(file)),
     recipientsOf: cached(allArguments),
   },
   'files/object-streams.ts': {

@@ -81,9 +81,9 @@ export const BACKUP_EDGES = {
     world.belt.secrets = secrets;
   },
   controllerSecret: ({ world }, _ws, name) => world.belt.secrets?.find((secret) => secret.name === name)?.value ?? null,
-  readControllerSetup: async ({ world }) => world.belt.secrets ?? null,
+  readControllerSetup: async ({ world }) => (world.belt.secrets ? { secrets: world.belt.secrets } : null),
   controllerCredentials: async () => [],
-  restoreController: async ({ world }, _ws, secrets) => {
+  restoreController: async ({ world }, _ws, { secrets }) => {
     world.belt.secrets = secrets;
     return world.managers.map(({ name }) => name);
   },

@@ -1,0 +1,89 @@
+/** Keeps an old cluster file from undoing the changes that were made since it was written. */
+import type { ConfigChange } from '../../config/cluster-file.ts';
+import { dottedKey } from '../../config/settings.ts';
+import { requireUsablePatterns } from '../../config/trust-patterns.ts';
+import { authorOf, type FactValues, isSameValue, valueDigest } from '../../planning/facts/fact.ts';
+import { isOutdated } from '../../planning/facts/merge.ts';
+import type { Limits } from '../../planning/groups/specification.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { updateCommand } from '../../workspace/facts/learn.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import type { Declared } from './declared.ts';
+
+interface CurrentDeclaration extends Pick<Declared, 'config' | 'backup'> {
+  readonly limits: Limits;
+  /** What `apply` records about the file. */
+  readonly facts: FactValues;
+}
+
+function warnOfKept(ws: WorkspaceView, key: string, advice: string): void {
+  const fact = readFactsCache(ws).facts[key];
+  if (fact === undefined) return;
+  ws.tell(
+    'setting_outdated',
+    `The cluster file has an earlier value of ${key}, so the cluster keeps the one set by ${authorOf(fact)}. ${advice}`,
+  );
+}
+
+/** The file's `limits` or `backup`, or undefined if the cluster keeps its own. */
+function unlessOutdated<Key extends 'limits' | 'backup'>(declared: Declared, key: Key): Declared[Key] | undefined {
+  const { facts, applied, operator } = readFactsCache(declared.ws);
+  const fact = facts[key];
+  const value = declared[key];
+  if (fact === undefined || value === undefined || declared.ws.choice.revert === true) return value;
+  if (!isOutdated({ value, origin: 'project' }, applied[key] ?? valueDigest(null), fact, operator)) return value;
+
+  warnOfKept(declared.ws, key, "To use the file's value, pass --revert.");
+  return undefined;
+}
+
+/** Groups and load balancers always follow the file, so the operator learns whose declaration the plan replaces. */
+function warnOfOtherFile(ws: WorkspaceView, digest: string): void {
+  const { facts, applied, operator } = readFactsCache(ws);
+  const last = facts['cluster-file'];
+  if (last === undefined || last.value === digest) return;
+
+  const isEarlier = last.former.includes(valueDigest(digest));
+  const isOwn = applied['cluster-file'] === valueDigest(last.value);
+  if (isOwn && (!isEarlier || last.by === operator)) return;
+  const detail = isEarlier ? ' This file is an earlier version.' : '';
+  ws.tell('setting_replaced', `A different cluster file was last applied by ${authorOf(last)}.${detail}`);
+}
+
+/** The file without its outdated values, with a warning for each. Omitted limits keep their `stored` values. */
+export async function currentDeclaration(declared: Declared, stored: Limits): Promise<CurrentDeclaration> {
+  const { ws, groups, loadBalancers } = declared;
+  const values = Object.fromEntries(declared.config.map((entry) => [dottedKey(entry), entry.value]));
+  requireUsablePatterns(values['trust'], declared.placeOf('trust'));
+  const digest = valueDigest([groups, loadBalancers, declared.limits, declared.backup, values]);
+  warnOfOtherFile(ws, digest);
+
+  const { facts: layer } = await ws.settings();
+  const outdated = Object.keys(values).filter((key) => layer?.isOutdated(key, values[key]));
+  for (const key of outdated)
+    warnOfKept(ws, key, `To use the file's value, pass --revert, or run: ${updateCommand(key, values[key])}`);
+
+  const limits = unlessOutdated(declared, 'limits');
+  return {
+    config: declared.config.filter((entry) => !outdated.includes(dottedKey(entry))),
+    limits: limits ?? stored,
+    backup: unlessOutdated(declared, 'backup'),
+    facts: { 'cluster-file': digest, ...(limits && { limits }) },
+  };
+}
+
+/** The changes to the cluster, given those to this folder's config.yml, which may be outdated. */
+export async function clusterChanges(
+  { ws, config }: Pick<Declared, 'ws' | 'config'>,
+  toFile: readonly ConfigChange[],
+): Promise<ConfigChange[]> {
+  const overrides = (await ws.settings()).facts?.overrides ?? {};
+  return config.flatMap((entry) => {
+    const key = dottedKey(entry);
+    const change = toFile.find((one) => one.key === key);
+    const shared = overrides[key];
+    if (shared === undefined) return change ?? [];
+    if (isSameValue(shared.value, entry.value)) return [];
+    return { key, was: shared.value ?? undefined, becomes: change?.becomes ?? entry.value };
+  });
+}

@@ -1,0 +1,101 @@
+/** The three-way merge of a folder's files, their values at the last synchronization, and the cluster's facts. Pure. */
+import { type Fact, type Facts, type FactValues, isGuard, isSameValue, valueDigest } from './fact.ts';
+import { stricter } from './stricter.ts';
+
+/** `project` files are usually in version control, where a checkout can bring back an old value. */
+export type Origin = 'config' | 'project';
+
+export interface FileValue {
+  readonly value: unknown;
+  readonly origin: Origin;
+}
+
+/** A null digest means that the key has not been synchronized yet. */
+export type Base = Readonly<Record<string, { readonly digest: string | null; readonly origin: Origin }>>;
+
+export interface MergeInput {
+  readonly files: Readonly<Record<string, FileValue>>;
+  /** The files that exist. A lost file removes no key. */
+  readonly present: readonly Origin[];
+  /** Undefined before the first synchronization. */
+  readonly base: Base | undefined;
+  readonly facts: Facts;
+  /** When a command set each key that is not published yet, ms since 1970. */
+  readonly requested: Readonly<Record<string, number>>;
+  readonly operator: string;
+}
+
+export interface Merged {
+  /** The values to publish. Null removes a key. */
+  readonly edits: FactValues;
+  /** The values in force that differ from the files'. */
+  readonly overrides: FactValues;
+  /** The keys that changed in the files or were never synchronized, and yield to the cluster anyway. */
+  readonly ignored: readonly string[];
+}
+
+/** Whether a file's value is merely old. `base` is the digest of the value that the folder had before. */
+export function isOutdated({ value, origin }: FileValue, base: string, fact: Fact, operator: string): boolean {
+  const digest = valueDigest(value);
+  const current = valueDigest(fact.value);
+  if (digest === current) return false;
+  if (digest === base) return true;
+  if (value !== null && !fact.former.includes(digest)) return false;
+
+  // A return to an earlier value is only deliberate if it starts from the current one.
+  return base !== current || (origin === 'project' && fact.by !== operator);
+}
+
+function baseDigest({ base }: MergeInput, key: string): string | null {
+  if (base === undefined) return null;
+  return base[key] === undefined ? valueDigest(null) : base[key].digest;
+}
+
+function valueInForce(input: MergeInput, key: string): unknown {
+  const fact = input.facts[key];
+  const value = input.files[key]?.value ?? null;
+  if (fact === undefined) return value;
+
+  const requestedAt = input.requested[key];
+  if (requestedAt !== undefined) return fact.isInherited || requestedAt >= fact.at ? value : fact.value;
+
+  const base = baseDigest(input, key);
+  if (base === null) return fact.former.includes(valueDigest(value)) ? fact.value : stricter(key, value, fact.value);
+
+  const formerOrigin = input.base?.[key]?.origin;
+  if (formerOrigin !== undefined && input.files[key]?.origin !== formerOrigin && !input.present.includes(formerOrigin))
+    return fact.value;
+
+  const origin = input.files[key]?.origin ?? formerOrigin ?? 'project';
+  if (value === null && origin === 'project' && isGuard(key)) return fact.value;
+  return isOutdated({ value, origin }, base, fact, input.operator) ? fact.value : value;
+}
+
+/** Decides each key: an edit in the files wins, and a value that is unchanged or merely old yields to the cluster. */
+export function mergeFacts(input: MergeInput): Merged {
+  const edits: Record<string, unknown> = {};
+  const overrides: Record<string, unknown> = {};
+  const ignored: string[] = [];
+
+  for (const key of Object.keys({ ...input.files, ...input.facts })) {
+    const own = input.files[key]?.value;
+    const value = valueInForce(input, key);
+    if (!isSameValue(value, input.facts[key]?.value)) edits[key] = value;
+    if (isSameValue(value, own)) continue;
+
+    overrides[key] = value;
+    const isChanged = valueDigest(own) !== (baseDigest(input, key) ?? valueDigest(null));
+    if ((isChanged || key in input.requested) && !(key in edits)) ignored.push(key);
+  }
+  return { edits, overrides, ignored };
+}
+
+/** The base that the files become. The `unsettled` keys are decided again, as at a first synchronization. */
+export function baseOf(files: MergeInput['files'], unsettled: readonly string[] = []): Base {
+  return Object.fromEntries(
+    Object.entries(files).map(([key, { value, origin }]) => [
+      key,
+      { digest: unsettled.includes(key) ? null : valueDigest(value), origin },
+    ]),
+  );
+}

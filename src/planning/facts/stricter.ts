@@ -1,0 +1,25 @@
+/** Combines the guards of a folder and a cluster when it is unknown which are newer. Pure. */
+import * as v from 'valibot';
+
+import { matchesImage } from '../images/reference.ts';
+
+const TrustRules = v.array(v.object({ images: v.string(), key: v.string() }));
+export type TrustRules = v.InferOutput<typeof TrustRules>;
+
+/** The rules in a value of `trust`. Empty if the key is not set. */
+export const trustRulesIn = (value: unknown): TrustRules => (v.is(TrustRules, value) ? value : []);
+
+/** Any one key may sign an image, so more patterns are stricter, but more keys for a pattern are not. */
+function stricterTrust(own: TrustRules, shared: TrustRules): TrustRules {
+  const agreed = shared.filter((rule) => own.some(({ images, key }) => images === rule.images && key === rule.key));
+  const kept = shared.filter((rule) => agreed.includes(rule) || !agreed.some(({ images }) => images === rule.images));
+  const added = own.filter((rule) => !shared.some(({ images }) => matchesImage(images, rule.images)));
+  return [...kept, ...added];
+}
+
+/** The stricter value of `protected` or `trust`, and the cluster's value of any other key. */
+export function stricter(key: string, own: unknown, shared: unknown): unknown {
+  if (key === 'protected' && own === true) return true;
+  if (key === 'trust' && trustRulesIn(own).length > 0) return stricterTrust(trustRulesIn(own), trustRulesIn(shared));
+  return shared;
+}

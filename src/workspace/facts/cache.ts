@@ -1,0 +1,74 @@
+/** `facts.json`: the cluster's facts as this folder last saw them, and what its own files contained then. */
+import { existsSync, readFileSync } from 'node:fs';
+import * as v from 'valibot';
+
+import { BeltError, cmd } from '../../errors.ts';
+import { isUnwritable, replaceFileSync } from '../../files/atomic-file.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import { StoredFacts } from '../../swarm-agent/protocol/facts.ts';
+import { factsFile, type FactsPlace, noticeFacts, unwrittenCaches } from './place.ts';
+
+const Base = v.record(
+  v.string(),
+  v.object({ digest: v.nullable(v.string()), origin: v.picklist(['config', 'project']) }),
+);
+
+const FactsCache = v.object({
+  version: v.literal(1),
+  facts: StoredFacts,
+  /** The name in this folder's certificate. */
+  operator: v.string(),
+  /** One base for each project that uses the folder, because each has its own `.belt.yml`. */
+  bases: v.record(v.string(), Base),
+  /** When a command set each key that is not published yet, ms since 1970. */
+  requested: v.record(v.string(), v.number()),
+  /** The digests of the facts without a configuration key, as this folder last set them. */
+  applied: v.record(v.string(), v.string()),
+});
+export type FactsCache = Readonly<v.InferOutput<typeof FactsCache>>;
+
+const EMPTY: FactsCache = { version: 1, facts: {}, operator: '', bases: {}, requested: {}, applied: {} };
+
+const textIn = (file: string): string | null => (existsSync(file) ? readFileSync(file, 'utf8') : null);
+
+function parse(text: string, file: string): FactsCache {
+  refuseNewerJson(text, 1, file);
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), FactsCache), text);
+  if (parsed.success) return parsed.output;
+  throw new BeltError('state_damaged', `${file} is corrupt`, {
+    hint: { commands: [cmd`rm ${file}`], text: 'belt then reads the settings from the cluster again.' },
+  });
+}
+
+/** Throws `state_damaged` and `state_newer`. */
+export function readFactsCache(ws: FactsPlace): FactsCache {
+  const file = factsFile(ws);
+  const stored = textIn(file);
+  const unwritten = unwrittenCaches.get(file);
+  const text = unwritten?.replaces === stored ? unwritten.text : stored;
+
+  const cache = text === null ? EMPTY : parse(text, file);
+  noticeFacts(file, JSON.stringify(cache.facts));
+  return cache;
+}
+
+/** Writes the cache if it has changed. In a dry run or a read-only folder, only this process sees the change. */
+export function updateFactsCache(ws: FactsPlace, change: (cache: FactsCache) => Partial<FactsCache>): void {
+  if (!clusterExists(ws.home, ws.clusterName)) return;
+  const file = factsFile(ws);
+  const before = readFactsCache(ws);
+  const cache = v.parse(FactsCache, { ...before, ...change(before) });
+  const text = `${JSON.stringify(cache)}\n`;
+  const replaces = textIn(file);
+
+  noticeFacts(file, JSON.stringify(cache.facts));
+  unwrittenCaches.set(file, { text, replaces });
+  if (ws.choice.dryRun === true) return;
+  try {
+    if (text !== replaces) replaceFileSync(file, text);
+    unwrittenCaches.delete(file);
+  } catch (error) {
+    if (!isUnwritable(error)) throw error;
+  }
+}
