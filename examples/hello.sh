@@ -3,7 +3,9 @@
 # Usage: examples/hello.sh [DIRECTORY]. Requires Docker with Compose 2 or newer. It is safe to rerun.
 set -eu
 clone=$(cd "$(dirname "$0")/.." && pwd)
-[ ! -x "$clone/bin/belt" ] || PATH=$clone/bin:$PATH
+# A clone can run its own sources only after npm ci. Until then, the installed belt is used.
+if [ -x "$clone/bin/belt" ] && [ -d "$clone/node_modules" ]; then PATH=$clone/bin:$PATH; fi
+command -v belt >/dev/null || { echo "belt is not on the PATH. Install it as $clone/README.md describes." >&2; exit 1; }
 mkdir -p "${1:-belt-hello}/.belt"
 cd "${1:-belt-hello}"
 

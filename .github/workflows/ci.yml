@@ -25,7 +25,7 @@ jobs:
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v4
         with: { node-version: '${{ matrix.node }}' }
-      - run: npm install --global "git+file://$PWD"
+      - run: npm install --global --allow-git=root "git+file://$PWD"
       - name: Run the README's first example
         working-directory: ${{ runner.temp }}
         run: |

@@ -18,7 +18,15 @@ async function install(revision: string): Promise<number> {
     run('git', 'clone', '--quiet', '--no-checkout', ROOT, `${cwd}/clone`);
     run('git', '-C', `${cwd}/clone`, 'checkout', '-qB', 'install', run('git', '-C', ROOT, 'rev-parse', revision));
     const env = { ...process.env, npm_config_cache: `${cwd}/cache` };
-    const command = ['npm', 'install', '--global', '--prefix', `${cwd}/prefix`, `git+file://${cwd}/clone`];
+    const command = [
+      'npm',
+      'install',
+      '--global',
+      '--allow-git=root',
+      '--prefix',
+      `${cwd}/prefix`,
+      `git+file://${cwd}/clone`,
+    ];
     const { wallMs, cpuMs } = await measureCommand(command, { cwd, env });
     const cacheMb = Number.parseInt(run('du', '-sm', `${cwd}/cache`), 10);
     const times = [`${(wallMs / 1000).toFixed(1)} s`, `CPU ${(cpuMs / 1000).toFixed(1)} s`];

@@ -1,22 +1,27 @@
 /**
  * `npm run test:installs` tests each installation method in a clean environment, runs the quickstart, and prints a
  * table of sizes and durations. Arguments select methods by name. `binary`, `deb` and `image` require Docker Engine
- * (DOCKER_HOST). `git` and `git-dep` check the command and the library only.
+ * (DOCKER_HOST), as does `hello`. The installs from git run no quickstart, and use the newest npm or the one in their name.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { gitDependency, gitGlobal } from './git-url.ts';
+import { gitDependency, hello, readme } from './git-url.ts';
 import { npmPackage } from './npm-package.ts';
 import type { InstallResult, InstallContext } from './context.ts';
 import { binary, deb, image } from './without-node.ts';
 
 const METHODS: Readonly<Record<string, (site: InstallContext) => Promise<InstallResult>>> = {
   npm: npmPackage,
-  git: gitGlobal,
-  'git-dep': gitDependency,
+  git: (site) => readme(site, 'latest'),
+  'git-11': (site) => readme(site, '11'),
+  'git-10': (site) => readme(site, '10'),
+  'git-dep': (site) => gitDependency(site, 'latest'),
+  'dep-11': (site) => gitDependency(site, '11'),
+  'dep-10': (site) => gitDependency(site, '10'),
+  hello,
   binary,
   deb,
   image,
