@@ -50,6 +50,8 @@ export interface PreparedChange extends JournaledOperation {
   readonly steps: readonly Step[];
   /** The nodes that the steps were planned for, if they were read again. */
   readonly fleet?: Fleet;
+  /** The steps interrupt the agents' quorum on purpose, and stop no task. */
+  readonly pausesQuorum?: boolean;
   readonly warnings: readonly string[];
   /** The confirmation prompt, or null for none. */
   readonly question: string | null;
@@ -150,9 +152,13 @@ function planAndRun(
       progress,
     };
     const prepared = await prepare(context);
-    const { steps, question } = prepared;
+    const { steps, question, pausesQuorum = false } = prepared;
     // Before hooks run and the journal entry begins, so that a plan that is out of date leaves no trace.
-    const plan = { steps, managers: managersIn(prepared.fleet ?? fleet), force: force || allowQuorumLoss };
+    const plan = {
+      steps,
+      managers: managersIn(prepared.fleet ?? fleet),
+      force: force || allowQuorumLoss || pausesQuorum,
+    };
     checkPlan(plan);
     const evacuation = moveVolumes && view.workload ? await planEvacuation(ws, access, steps, moveVolumes) : null;
     const verdict = await guard.judge(isDataChecked ? [] : steps, evacuation);

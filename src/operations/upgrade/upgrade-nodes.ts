@@ -2,7 +2,13 @@
  * Rolling changes for `belt swarm upgrade` and `belt restart`: one batch of nodes at a time, with the swarm running.
  */
 import { BeltError } from '../../errors.ts';
-import { type AbsentNode, planRoll, type RollAction } from '../../planning/steps/roll.ts';
+import {
+  type AbsentNode,
+  AGENT_DOWNTIME,
+  isTooSmallForQuorum,
+  planRoll,
+  type RollAction,
+} from '../../planning/steps/roll.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import type { Action, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -140,16 +146,17 @@ async function prepareUpgrade(
   const drains = request.drain && changeContext.workload !== null;
   const restarted = reboot ? await restartedBefore(ws, request, changeContext) : [];
   const { unverified, failing } = healthBaseline(changeContext, present, ws.ports.now());
-  const { steps, on } =
+  const { steps, on, pausesQuorum } =
     round === undefined
       ? await planUpgrade(request, changeContext, { restarted, missing, present, due, drains, unverified })
-      : { steps: due.engines.size > 0 ? round : [], on: present };
+      : { steps: due.engines.size > 0 ? round : [], on: present, pausesQuorum: false };
   const prepared = {
     action,
     subject: names,
     keeps: keptBaseline(failing),
     steps,
     fleet: changeContext.fleet,
+    pausesQuorum,
     question: null,
     actions: rollActions({ ws, request, changeContext, due, failing }),
     warnings: [
@@ -158,6 +165,8 @@ async function prepareUpgrade(
       ...(await engineUpgradeWarnings(ws, changeContext, due.engines)),
     ],
   };
+  if (pausesQuorum) prepared.warnings.push(`The upgrade restarts a manager's agent, and ${AGENT_DOWNTIME}`);
+
   const affected = machines.filter(({ name }) => on.includes(name));
   const extended =
     image === null
@@ -240,7 +249,7 @@ async function planUpgrade(
   request: UpgradeOptions,
   changeContext: NodeChangeContext,
   { restarted, missing, present, due, drains, unverified }: UpgradeState,
-): Promise<{ readonly steps: Step[]; readonly on: readonly string[] }> {
+): Promise<{ readonly steps: Step[]; readonly on: readonly string[]; readonly pausesQuorum: boolean }> {
   const { fleet, pendingReverts } = changeContext;
   const { reboot, force, allowQuorumLoss = false } = request;
   const operation = rollActionOf(request);
@@ -260,6 +269,11 @@ async function planUpgrade(
     ),
   ];
   const workers = fleet.workers.filter(({ name }) => request.names.includes(name)).length;
+
+  const isAgentOnly = operation === 'upgrade' && request.engine === null && !request.os;
+  const changesManager = fleet.managers.some(({ name }) => on.includes(name));
+  const pausesQuorum = isAgentOnly && changesManager && isTooSmallForQuorum(fleet);
+
   const steps = planRoll(fleet, {
     names: on,
     idle: [
@@ -273,7 +287,8 @@ async function planUpgrade(
     why: reasonFor(request),
     parallel: parseParallel(request.parallel, workers),
     drains,
-    force: force || allowQuorumLoss,
+    isAgentOnly,
+    force: force || allowQuorumLoss || pausesQuorum,
     standIns: pendingReverts.standIns,
     separateReasons: new Map(
       [...due.engines].flatMap(([name, change]) =>
@@ -283,7 +298,7 @@ async function planUpgrade(
     demoteFirst: on.filter((name) => due.engines.get(name)?.isDowngrade),
     absent,
   });
-  return { steps, on };
+  return { steps, on, pausesQuorum };
 }
 
 function isListed({ agents, engines, systems, sizes, images }: PendingChanges, name: string): boolean {

@@ -27,6 +27,8 @@ export interface Roll {
   readonly parallel: number;
   /** Whether the change stops containers, so that nodes are drained before and activated after. */
   readonly drains: boolean;
+  /** Only agents restart, so Docker and its tasks keep running. */
+  readonly isAgentOnly?: boolean;
   /** Take managers down even if that loses quorum temporarily. */
   readonly force: boolean;
   /** Nodes that an interrupted run left drained, and that this run does not drain. */
@@ -59,7 +61,7 @@ export function planRoll(fleet: Fleet, roll: Roll): Step[] {
   const [canary, ...others] = workers;
   if (canary !== undefined)
     addBatchSteps(planner, roll, [canary], others.length + targets.length > 0 ? `${why} (canary)` : why);
-  if (targets.length > 0 && !force) standIns.push(...promoteTemporaryManagers(planner, names));
+  if (targets.length > 0 && !force) standIns.push(...promoteTemporaryManagers(planner, roll));
   for (const one of targets) {
     if (one.name === planner.leader) planner.transferLeadership([one.name]);
     addBatchSteps(planner, roll, [one], why);
@@ -188,7 +190,27 @@ function temporaryManagersNeeded(managers: number, alive: number): number {
   return more;
 }
 
-function promoteTemporaryManagers(planner: ManagerPlanner, names: readonly string[]): FleetMember[] {
+/** What a restart of a manager's agent means if the quorum depends on that agent. */
+export const AGENT_DOWNTIME =
+  'belt cannot manage the cluster until the agent is back. Docker and its tasks keep running.';
+const MANAGER_DOWNTIME =
+  'the swarm cannot be managed, and tasks that have no other node stop, until the manager is back.';
+
+/** Whether all managers are reachable, and there are still too few nodes to keep quorum while one is down. */
+export function isTooSmallForQuorum(fleet: Fleet): boolean {
+  const planner = new ManagerPlanner(fleet);
+  const { managers, alive } = planner;
+  if (alive < managers.length) return false;
+
+  for (let more = temporaryManagersNeeded(managers.length, alive); more > 0; more -= 1) {
+    const spare = planner.spareFor('');
+    if (spare === null) return true;
+    planner.promote(spare, 'temporary manager');
+  }
+  return false;
+}
+
+function promoteTemporaryManagers(planner: ManagerPlanner, { names, isAgentOnly }: Roll): FleetMember[] {
   const promoted: FleetMember[] = [];
   const { managers, alive } = planner;
   for (let more = temporaryManagersNeeded(managers.length, alive); more > 0; more -= 1) {
@@ -201,7 +223,7 @@ function promoteTemporaryManagers(planner: ManagerPlanner, names: readonly strin
         {
           hint: {
             commands: [cmd`belt swarm status`],
-            text: 'To accept the downtime, pass --allow-quorum-loss: the swarm cannot be managed, and tasks that have no other node stop, until the manager is back.',
+            text: `To accept the downtime, pass --allow-quorum-loss: ${isAgentOnly ? AGENT_DOWNTIME : MANAGER_DOWNTIME}`,
           },
         },
       );
