@@ -8,7 +8,6 @@ import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { hasEnded } from '../../planning/docker/health.ts';
 import { NO_RETRY, RUN_LABEL } from '../../planning/docker/jobs.ts';
 import { STACK_LABEL } from '../../planning/docker/objects.ts';
-import { storedDigest } from '../../planning/images/reference.ts';
 import { mountsOf } from '../../planning/stacks/anonymous.ts';
 import { pick } from '../../planning/stacks/compose.ts';
 import type { LiveService, LiveSpec, LiveTask } from '../../planning/stacks/live.ts';
@@ -23,7 +22,7 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { findAnonymous } from '../stacks/anonymous-data.ts';
-import { registryLogins } from '../stacks/render-stack.ts';
+import { optionalLogin } from '../stacks/render-stack.ts';
 import { tryUndo } from '../volumes/volume-access.ts';
 import { type ExecRequest, execInContainer } from './exec-service.ts';
 import { findContainers, runningContainer, type ServiceContainer } from './find-service.ts';
@@ -86,7 +85,7 @@ export function runTask(ws: Workspace, request: ExecRequest, streams: TerminalSt
     const create = async (): Promise<string> => {
       const spec = await besideData(ws, swarm, request.target);
       propose(ws, stepOn('deploy', [Name], 'run a one-off task'));
-      const login = await loginFor(ws, ContainerSpec.Image);
+      const login = await optionalLogin(ws, ContainerSpec.Image);
       isCreated = true;
       return createService(swarm, oneOffSpec(spec, name, request), login);
     };
@@ -103,12 +102,6 @@ export function runTask(ws: Workspace, request: ExecRequest, streams: TerminalSt
         ws.tell('left_behind', `Failed to remove the one-off task. Run: belt docker service rm ${name}`);
     }
   });
-}
-
-/** Without the Docker CLI there is no login, and a node that has the image can still run it. */
-async function loginFor(ws: Workspace, image: string): Promise<string | undefined> {
-  if (storedDigest(image) !== null) return undefined;
-  return (await registryLogins(ws, [image]).catch((error: unknown) => failureIn(error) && null))?.get(image);
 }
 
 /** The service's specification, placed with the volumes of its running task. */

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
-import { canonical, DEFINITION_LABEL, type LiveService, shortName } from '../../planning/stacks/live.ts';
+import { canonical, DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { DeploymentWatch, type ServiceProblem, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
@@ -23,6 +23,8 @@ import { planRollouts, rollOut } from './balanced-rollout.ts';
 import type { Deadline } from './deadline.ts';
 import { LONG_JOB_MS, runningJobs } from './long-jobs.ts';
 import { autoscaleLabels, withLiveReplicas } from '../../planning/autoscaling/labels.ts';
+import { hasSameRepository } from '../../planning/images/registry-login.ts';
+import { optionalLogin } from './render-stack.ts';
 
 const POLL_MS = 200;
 /** How often the list of nodes is read again. It is large in a large cluster. */
@@ -161,13 +163,28 @@ export async function undoRelease(
       // Unless the release changed the bounds, the live replica count is the controller's latest decision.
       const hasBounds = canonical(autoscaleLabels(earlier.Labels)) === canonical(autoscaleLabels(Spec.Labels));
       const spec = withLiveReplicas(earlier, hasBounds ? Spec : null);
-      await updateService(swarm, ID, () => (isHeld ? heldBack(spec) : withOwnUpdateConfig(spec)));
+      await updateService(
+        swarm,
+        ID,
+        () => (isHeld ? heldBack(spec) : withOwnUpdateConfig(spec)),
+        await loginForUndo(ws, Spec, earlier),
+      );
       if (isHeld) await rollOut(ws, swarm, ID, { deadline, by: 'endBy', isUndo: true });
       if (!isCronjob(earlier.Labels)) restored.set(name, earlier.Labels[DEFINITION_LABEL]);
     } else if (earlier !== null && (SCHEDULE_LABEL in earlier.Labels || (isIdle(earlier) && !hasCompleted(service))))
-      await updateService(swarm, ID, (live) => succeeding(earlier, live, ws.ports.now()));
+      await updateService(
+        swarm,
+        ID,
+        (live) => succeeding(earlier, live, ws.ports.now()),
+        await loginForUndo(ws, Spec, earlier),
+      );
     else if (earlier === null || !hasCompleted(service))
       await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
   }
   return new DeploymentWatch(before, restored, { healthyMs: 0, now: ws.ports.now(), changed: [...restored.keys()] });
+}
+
+/** This computer's login, if the release has replaced the stored one together with the repository. */
+async function loginForUndo(ws: Workspace, live: LiveSpec, earlier: LiveSpec): Promise<string | undefined> {
+  return hasSameRepository(live, earlier) ? undefined : optionalLogin(ws, earlier.TaskTemplate.ContainerSpec.Image);
 }

@@ -10,8 +10,10 @@ import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import * as v from 'valibot';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { ContainerServiceSpec } from '../../planning/docker/objects.ts';
+import { storedDigest } from '../../planning/images/reference.ts';
+import { loginIn } from '../../planning/images/registry-login.ts';
 import { EXTENSION, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -52,7 +54,7 @@ export async function renderFiles(
       networks.push(v.parse(v.looseObject({ Name: v.string() }), await json(request)));
     if (kind === 'services' && request.method === 'POST') {
       const spec = v.parse(ContainerServiceSpec, await json(request));
-      services.set(shortName(spec), { spec, login: request.headers['x-registry-auth']?.toString() });
+      services.set(shortName(spec), { spec, login: loginIn(request.headers['x-registry-auth']?.toString()) });
     }
     if (kind === 'info') return { Swarm: { ControlAvailable: true, LocalNodeState: 'active' } };
     if (name !== undefined) return { ID: name, Scope: 'swarm' };
@@ -103,4 +105,10 @@ export async function registryLogins(
   const services = Object.fromEntries(images.map((image, at) => [`s${at}`, { image, deploy: {} }]));
   const rendered = await renderFiles(ws, 'belt', ['-'], JSON.stringify({ version: '3.9', services }));
   return new Map(images.map((image, at) => [image, rendered.services.get(`s${at}`)?.login]));
+}
+
+/** Without the Docker CLI there is no login, and a node that has the image can still run it. */
+export async function optionalLogin(ws: WorkspaceView, image: string): Promise<string | undefined> {
+  if (storedDigest(image) !== null) return undefined;
+  return (await registryLogins(ws, [image]).catch((error: unknown) => failureIn(error) && null))?.get(image);
 }

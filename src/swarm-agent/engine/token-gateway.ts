@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import * as v from 'valibot';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { ApiTask, STACK_LABEL } from '../../planning/docker/objects.ts';
-import { repositoryOf } from '../../planning/images/reference.ts';
+import { loginForUpdate } from '../../planning/images/registry-login.ts';
 import { allows, type Grant, owns, TOKEN_LABEL, encodeGrant } from '../../planning/tokens/grant.ts';
 import {
   type VolumeReports,
@@ -34,8 +34,6 @@ const BODY_BYTES_MAX = 2 * 1024 * 1024;
 const CALL_MS = 30_000;
 /** Secrets are named after a keyed hash of their content, and all who deploy must use the same key. */
 const NAMING_KEY = 'belt-secret-naming-key';
-/** `{}` as a registry login. */
-const NO_LOGIN = 'e30=';
 
 const forbidden = (why: string): BeltError =>
   new BeltError('forbidden', `The deploy token does not allow this: ${why}`);
@@ -142,11 +140,20 @@ class Exchange {
     const spec = v.parse(TokenService, body);
     for (const attachment of [...(spec.TaskTemplate.Networks ?? []), ...(spec.Networks ?? [])])
       attachment.Target = resolveObject(view.network, attachment.Target ?? '')?.id;
-    // Docker would send the login that is stored with the service to whichever registry the new image names.
-    const before = view.services.find(({ ID }) => ID === current?.id)?.Spec.TaskTemplate.ContainerSpec?.Image;
-    const hasMoved =
-      before !== undefined && repositoryOf(before) !== repositoryOf(spec.TaskTemplate.ContainerSpec.Image ?? '');
-    return this.#forward(url(current?.id), spec, hasMoved ? NO_LOGIN : undefined);
+    if (current === undefined) return this.#forward(url(), spec);
+
+    // The choice of the login is only right for the version of the service that it was made for.
+    const before = view.services.find(({ ID }) => ID === current.id);
+    const version = new URL(url(), 'http://docker').searchParams.get('version');
+    if (before === undefined || version !== String(before.Version.Index))
+      return this.#send({ message: 'update out of sequence' }, 500);
+
+    const { login, query } = loginForUpdate(before, spec, this.#givenLogin());
+    return this.#forward(url(current.id) + query, spec, { login });
+  }
+
+  #givenLogin(): string | undefined {
+    return this.#request.headers['x-registry-auth']?.toString();
   }
 
   async #body(): Promise<object> {
@@ -160,9 +167,8 @@ class Exchange {
   }
 
   /** Of the caller's headers, only the registry login reaches Docker. */
-  async #forward(path: string, body?: object, defaultLogin?: string): Promise<void> {
-    const { method, headers: given } = this.#request;
-    const login = given['x-registry-auth'] || defaultLogin;
+  async #forward(path: string, body?: object, { login } = { login: this.#givenLogin() }): Promise<void> {
+    const { method } = this.#request;
     const headers = {
       'content-type': 'application/json',
       ...(login === undefined ? {} : { 'x-registry-auth': login }),

@@ -5,8 +5,9 @@ import { BeltError, isBeltError } from '../../errors.ts';
 import { OUTDATED } from '../client/engine-call.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiService, type ApiSpec } from '../../planning/docker/objects.ts';
+import { loginForUpdate, type UpdateLogin } from '../../planning/images/registry-login.ts';
 
-const Inspected = v.pick(ApiService, ['Version', 'Spec']);
+const Inspected = v.pick(ApiService, ['Version', 'Spec', 'PreviousSpec']);
 export type ServiceSpec = ApiSpec;
 
 /** Attempts when another client changes the service between the read and the write. */
@@ -19,8 +20,8 @@ export async function createService(swarm: Pick<Swarm, 'engine'>, body: ServiceS
 }
 
 /**
- * Updates the spec with `edit`, unless that returns null. Without `login`, the service keeps its own. False if the
- * service is missing. Rejects with `engine`.
+ * Updates the spec with `edit`, unless that returns null. Without `login`, the service keeps its own for the same
+ * repository. False if the service is missing. Rejects with `engine`.
  */
 export async function updateService(
   swarm: Pick<Swarm, 'engine'>,
@@ -40,15 +41,30 @@ export async function updateService(
     const body = edit(service.output.Spec);
     if (body === null) return true;
     try {
-      await swarm.engine({
-        method: 'POST',
-        path: `${path}/update?version=${service.output.Version.Index}`,
+      await sendUpdate(
+        swarm,
+        `${path}/update?version=${service.output.Version.Index}`,
         body,
-        login,
-      });
+        loginForUpdate(service.output, body, login),
+      );
       return true;
     } catch (error) {
       if (!isBeltError(error, 'engine') || error.reason !== OUTDATED || attempt >= ATTEMPTS) throw error;
     }
+  }
+}
+
+async function sendUpdate(
+  swarm: Pick<Swarm, 'engine'>,
+  path: string,
+  body: ServiceSpec,
+  { login, query }: UpdateLogin,
+): Promise<void> {
+  try {
+    await swarm.engine({ method: 'POST', path: path + query, body, login });
+  } catch (error) {
+    if (query === '' || !isBeltError(error, 'forbidden')) throw error;
+    // A deploy token may not choose among the stored logins. The agent chooses for it, by the same rule.
+    await swarm.engine({ method: 'POST', path, body, login });
   }
 }

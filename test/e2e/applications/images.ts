@@ -1,5 +1,4 @@
 /** Images from a private registry, signed images, images for another CPU, and the containerd image store. */
-import { spawn } from 'node:child_process';
 import { copyFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
@@ -11,14 +10,11 @@ import { readCompose } from '../../../src/operations/stacks/read-compose.ts';
 import { buildStack } from '../../../src/operations/stacks/stack-file.ts';
 import { readDockerNodes } from '../../../src/swarm/tasks/read-workload.ts';
 import { withLeasedSwarm } from '../../../src/workspace/with-lease.ts';
+import { AUTHS, REGISTRY, relayRegistry, startRegistry } from '../private-registry.ts';
 import { eventually } from '../production/cluster.ts';
 import { buildSmall, exits, must, QUICK, SERVER } from './kit.ts';
 
-const PORT = 5059;
-const REGISTRY = `127.0.0.1:${PORT}`;
 const [WEB, CPU] = [`${REGISTRY}/team/web:1`, `${REGISTRY}/cpu`];
-/** The user `test` with the password `test`. */
-const HTPASSWD = 'test:$2b$04$HoppMNjGEs0VXxzvuzNpxuC5RzbkJuryyvkdvDkIf0FiDlinRZQYi';
 const DEPLOY = 'deploy -c img/compose.yaml --healthy-for 0';
 const COSIGN = { 2: '/opt/belt-trixie/usr/bin/cosign', 3: '/opt/belt-cosign/bin/cosign' };
 
@@ -57,23 +53,10 @@ export function images(cluster) {
   };
 
   beforeAll(async () => {
-    cluster.write('htpasswd', HTPASSWD);
-    for (const host of ['127.0.0.1', cluster.gateway]) {
-      const auth = { htpasswd: { realm: 'test', path: 'htpasswd' } };
-      cluster.write(`${host}.yml`, {
-        version: '0.1',
-        storage: { filesystem: { rootdirectory: 'registry' } },
-        auth,
-        http: { addr: `${host}:${PORT}` },
-      });
-      servers.push(spawn('docker-registry', ['serve', `${host}.yml`], { cwd: cluster.folder, stdio: 'ignore' }));
-    }
-    // Engines use plain HTTP only for a loopback address.
-    const relay = `systemd-run --unit registry --socket-property=ListenStream=${REGISTRY} /lib/systemd/systemd-socket-proxyd ${cluster.gateway}:${PORT}`;
-    for (const { name } of await cluster.nodes())
-      await cluster.inside(name, `systemctl -q is-active registry.socket || ${relay}`);
+    servers.push(...startRegistry(cluster));
+    for (const { name } of await cluster.nodes()) await relayRegistry(cluster, name);
     cluster.write('client/config.json', {
-      auths: { [REGISTRY]: { auth: btoa('test:test') } },
+      auths: AUTHS,
       cliPluginsExtraDirs: ['/opt/belt-sid-buildx/usr/libexec/docker/cli-plugins'],
     });
     // cosign would ask Sigstore's servers for their keys.
