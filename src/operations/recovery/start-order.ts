@@ -87,7 +87,12 @@ async function awaitDependencies(
   const before = await observeStack(swarm, stack, new Set());
   for (const { Spec } of before.services) if (stoppedIn(Spec.Labels) !== null) needs.delete(shortName(Spec));
   if (needs.size === 0) return;
-  const watch = new DeploymentWatch(before, definitions, { healthyMs: 0, now: ws.ports.now(), changed: [] });
+  const watch = new DeploymentWatch(before, definitions, {
+    healthyMs: 0,
+    now: ws.ports.now(),
+    changed: [],
+    mayLabel: [...needs.keys()],
+  });
   const wait = { deadline: performance.now() + NEEDS_MS, title: name, needs };
   // Several services wait at once, and share the restore's progress line.
   const quiet = new Workspace(ws.ports, SILENT, ws.choice, ws.command, ws.consents);

@@ -59,7 +59,12 @@ export function restartService(
           await restoreMembers(ws);
         }
       const expected = new Map([[name, Spec.Labels[DEFINITION_LABEL]]]);
-      const watch = new DeploymentWatch(before, expected, { ...options, now: ws.ports.now(), changed: [name] });
+      const watch = new DeploymentWatch(before, expected, {
+        ...options,
+        now: ws.ports.now(),
+        changed: [name],
+        mayLabel: [],
+      });
       const { services, problems } = await awaitStack(ws, swarm, { id }, watch, {
         deadline: deadline.endBy,
         title: `restarting ${Spec.Name}`,

@@ -4,11 +4,10 @@ import * as v from 'valibot';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { mayFinish, ONE_TIME_LABEL } from '../../planning/docker/health.ts';
 import { isJob } from '../../planning/docker/objects.ts';
-import { type LiveService, type LiveTask, shortName } from '../../planning/stacks/live.ts';
+import type { LiveService, LiveTask } from '../../planning/stacks/live.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
 import { isIdle } from '../../planning/docker/jobs.ts';
 
 const DEFAULT_RETRIES = 3;
@@ -69,21 +68,10 @@ export function exitChecker(
   };
 }
 
-/** After a successful deployment, labels the `changed` services that have finished, so that they count as healthy. */
-export async function labelOneTime(
-  ws: Workspace,
-  swarm: Swarm,
-  finished: readonly LiveService[],
-  changed: readonly string[],
-): Promise<void> {
+/** After a successful deployment, labels the services that have finished, so that they count as healthy. */
+export async function labelOneTime(swarm: Swarm, finished: readonly LiveService[]): Promise<void> {
   for (const { ID, Spec } of finished) {
     if (isJob(Spec) || ONE_TIME_LABEL in Spec.Labels) continue;
-    if (changed.includes(shortName(Spec)))
-      await updateService(swarm, ID, (spec) => ({ ...spec, Labels: { ...spec.Labels, [ONE_TIME_LABEL]: 'true' } }));
-    else
-      ws.tell(
-        'stack_warning',
-        `Service ${Spec.Name} has exited and is not running. Restart it with belt service restart ${Spec.Name}, or give it the label ${ONE_TIME_LABEL}=true if it is meant to exit.`,
-      );
+    await updateService(swarm, ID, (spec) => ({ ...spec, Labels: { ...spec.Labels, [ONE_TIME_LABEL]: 'true' } }));
   }
 }

@@ -307,7 +307,7 @@ class ReleaseRun {
     return release;
   }
 
-  #watch(): DeploymentWatch {
+  #watch(release: Release | null): DeploymentWatch {
     const { request, plan, before, waves, rendered } = this.#planned;
     const definitions = Object.entries(request.file.services).flatMap(([name, service]) => {
       const spec =
@@ -322,6 +322,8 @@ class ReleaseRun {
       healthyMs: this.#options.healthyMs,
       now: this.#ws.ports.now(),
       changed: named(plan, 'create', 'update'),
+      // An interrupted run of this release may have changed the others.
+      mayLabel: [...named(plan, 'create', 'update'), ...Object.keys(release?.undo ?? {})],
     };
     return new DeploymentWatch(before, new Map(definitions), options);
   }
@@ -333,7 +335,11 @@ class ReleaseRun {
       this.#request,
       this.#planned,
     ];
-    const [watch, writer, { deadline }] = [this.#watch(), new ServiceWriter(ws, swarm, this.#planned), this.#options];
+    const [watch, writer, { deadline }] = [
+      this.#watch(release),
+      new ServiceWriter(ws, swarm, this.#planned),
+      this.#options,
+    ];
     const isResumed = releases.at(-1)?.status === 'deploying';
     const migrations = new Set(
       waves.flatMap(({ services }) => services).filter((name) => extensionOf(file.services[name]).role === 'migration'),
@@ -401,10 +407,7 @@ class ReleaseRun {
             ),
         ]);
         if (problems.length > 0) throw await this.#fail(release, problems, lacksCapacity);
-        await labelOneTime(ws, swarm, watch.finished, [
-          ...named(plan, 'create', 'update'),
-          ...Object.keys(release?.undo ?? {}),
-        ]);
+        await labelOneTime(swarm, watch.finished);
         this.#services = services;
       },
       prune: async ({ on }) => {

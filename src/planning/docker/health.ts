@@ -1,4 +1,6 @@
 /** The health rule of deployments, lists, status reports, the dashboard and metrics. Pure. */
+import * as v from 'valibot';
+
 import { type ApiService, type ApiSpec, type ApiTask, isJob, modeOf } from './objects.ts';
 
 /** The service label of a one-time task that is not declared as a job. A deployment sets it when it sees the task finish. */
@@ -17,11 +19,24 @@ export const isStranded = (task: ApiTask, down: ReadonlySet<string>): boolean =>
 export const isUpdating = ({ UpdateStatus }: ApiService): boolean =>
   UpdateStatus?.State === 'updating' || UpdateStatus?.State === 'rollback_started';
 
-/** Whether an exit with 0 can be intended. Swarm also reports one after it has stopped an unhealthy container. */
-export const mayFinish = (spec: ApiSpec): boolean =>
-  isJob(spec) ||
-  ((spec.TaskTemplate.RestartPolicy?.Condition ?? 'any') !== 'any' &&
-    spec.TaskTemplate.ContainerSpec?.['Healthcheck'] == null);
+/** Whether Swarm leaves a task stopped after an exit with 0. */
+export const staysExited = (spec: ApiSpec): boolean => (spec.TaskTemplate.RestartPolicy?.Condition ?? 'any') !== 'any';
+
+/** Swarm also reports an exit with 0 after it has stopped an unhealthy container. */
+export const hasHealthCheck = (spec: ApiSpec): boolean => spec.TaskTemplate.ContainerSpec?.['Healthcheck'] != null;
+
+const WithPorts = v.object({ Ports: v.pipe(v.array(v.unknown()), v.nonEmpty()) });
+
+/** Whether an exit with 0 can be intended. A service that publishes a port is a server, unless its label says otherwise. */
+export function mayFinish(spec: ApiSpec): boolean {
+  if (isJob(spec)) return true;
+  if (!staysExited(spec) || hasHealthCheck(spec)) return false;
+  const label = spec.Labels[ONE_TIME_LABEL];
+  return label === undefined ? !v.is(WithPorts, spec['EndpointSpec']) : label === 'true';
+}
+
+/** Whether the service is known to be a one-time task. */
+export const isOneTime = (spec: ApiSpec): boolean => spec.Labels[ONE_TIME_LABEL] === 'true' && mayFinish(spec);
 
 export type TaskCondition = 'running' | 'starting' | 'finished' | 'failed' | 'gone';
 

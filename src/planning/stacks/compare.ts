@@ -6,6 +6,7 @@ import { keptVolume, mountsOf } from './anonymous.ts';
 import { EXTENSION, escaped, type StackFile, type StackService } from './compose.ts';
 import { shortImage } from './diff.ts';
 import { canonical, DEFINITION_LABEL, EXTRAS_LABEL, type LiveSpec, referencesOf, shortName } from './live.ts';
+import { ONE_TIME_LABEL } from '../docker/health.ts';
 import { isCronjob } from '../docker/jobs.ts';
 import { validPolicy } from '../autoscaling/labels.ts';
 
@@ -28,7 +29,7 @@ const KEYS: Readonly<Record<string, string>> = {
 const keyOf = (field: string): string => KEYS[field] ?? field.replaceAll(/(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase();
 
 /** Labels that Docker and belt set by themselves. */
-const OWN_LABELS = [STACK_LABEL, 'com.docker.stack.image', DEFINITION_LABEL, EXTRAS_LABEL, 'belt.one-time'];
+const OWN_LABELS = [STACK_LABEL, 'com.docker.stack.image', DEFINITION_LABEL, EXTRAS_LABEL];
 /** What the engine reports for a field that was not set. */
 const DEFAULTS: Readonly<Record<string, unknown>> = {
   Isolation: 'default',
@@ -100,9 +101,13 @@ export const isSameImage = (live: string, wanted: string): boolean =>
   digestOf(wanted) === '' ? tagOf(live) === tagOf(wanted) : digestOf(live) === digestOf(wanted);
 
 export const changedFields = (live: Fields, wanted: Fields): string[] =>
-  [...new Set([...wanted.keys(), ...live.keys()])].filter((key) =>
-    key === 'image' ? !isSameImage(live.get(key) ?? '', wanted.get(key) ?? '') : live.get(key) !== wanted.get(key),
-  );
+  [...new Set([...wanted.keys(), ...live.keys()])].filter((key) => {
+    // belt sets this label by itself, so only a declared value can differ.
+    if (key === `deploy.labels.${ONE_TIME_LABEL}` && !wanted.has(key)) return false;
+    return key === 'image'
+      ? !isSameImage(live.get(key) ?? '', wanted.get(key) ?? '')
+      : live.get(key) !== wanted.get(key);
+  });
 
 /** Shows no value other than an image or a number of replicas. */
 export function describeField(key: string, live: Fields, wanted: Fields): string {

@@ -13,7 +13,7 @@ export interface Dependency {
 }
 
 const keepsRunning = ({ mode, labels }: Service): boolean =>
-  mode !== 'job' && !(ONE_TIME_LABEL in labels) && !isCronjob(labels);
+  mode !== 'job' && labels[ONE_TIME_LABEL] !== 'true' && !isCronjob(labels);
 
 /** The direct and indirect dependencies of each service that has any. A restore waits for no migration or job. */
 export function dependenciesOf(

@@ -2,13 +2,26 @@
 import { type Need, pick } from './compose.ts';
 import { canonical, DEFINITION_LABEL, type LiveService, type LiveTask, shortName } from './live.ts';
 import { isJob, modeOf } from '../docker/objects.ts';
-import { conditionOf, countedTasks, hasEnded, isUpdating, mayFinish, type TaskCondition } from '../docker/health.ts';
+import {
+  conditionOf,
+  countedTasks,
+  hasEnded,
+  hasHealthCheck,
+  isOneTime,
+  isUpdating,
+  mayFinish,
+  ONE_TIME_LABEL,
+  staysExited,
+  type TaskCondition,
+} from '../docker/health.ts';
 import { runsOnce } from '../docker/jobs.ts';
 
 /** Failed tasks of one service after which a deployment fails. A pull error is less likely to go away than a crash. */
 const FAILURES_MAX = { crashes: 3, rejections: 2 } as const;
 /** How long a service may be unable to start a task. */
 const BLOCKED_MS = 15_000;
+/** The shortest healthy period of a task that would stay exited. Swarm reports it as running for a while after its exit. */
+const EXIT_REPORT_MS = 5_000;
 
 export interface StackObservation {
   readonly services: readonly LiveService[];
@@ -44,6 +57,8 @@ interface Progress {
   readonly starting: readonly LiveTask[];
   /** Whether an up-to-date container has been started. */
   readonly hasStarted: boolean;
+  /** The newest task of a server that has exited with 0, and that Swarm does not restart. */
+  readonly exited: LiveTask | undefined;
 }
 
 /** The parts of a task's specification that Swarm changes only by replacing the task. */
@@ -60,6 +75,8 @@ export class DeploymentWatch {
   readonly #old: ReadonlySet<string>;
   /** Services whose update state is from an earlier deployment, because this one did not change them. */
   readonly #unchanged: ReadonlySet<string>;
+  /** Services that the caller labels as one-time tasks if they finish. */
+  readonly #mayLabel: ReadonlySet<string>;
   readonly #runningSince = new Map<string, number>();
   readonly #blockedSince = new Map<string, number>();
   /** Crashes that may have been caused by another service that was still starting. */
@@ -69,9 +86,15 @@ export class DeploymentWatch {
   constructor(
     before: StackObservation,
     expected: ReadonlyMap<string, string | undefined>,
-    options: { readonly healthyMs: number; readonly now: number; readonly changed: readonly string[] },
+    options: {
+      readonly healthyMs: number;
+      readonly now: number;
+      readonly changed: readonly string[];
+      readonly mayLabel?: readonly string[];
+    },
   ) {
     [this.#expected, this.#healthyMs] = [expected, options.healthyMs];
+    this.#mayLabel = new Set(options.mayLabel ?? options.changed);
     this.#old = new Set(before.tasks.filter(hasEnded).map(({ ID }) => ID));
     this.#unchanged = new Set([...expected.keys()].filter((name) => !options.changed.includes(name)));
     const unchanged = new Set(
@@ -157,7 +180,7 @@ export class DeploymentWatch {
         : taskTemplateOf(task.Spec) === template;
     const sorted = tasks.toSorted((a, b) => Date.parse(a.Status.Timestamp) - Date.parse(b.Status.Timestamp));
     const current = sorted.filter(isCurrent);
-    const mayExit = mayFinish(service.Spec);
+    const mayExit = this.#mayExit(service);
     const condition = (task: LiveTask): TaskCondition => conditionOf(task, mayExit, downNodes);
     const isUp = (task: LiveTask): boolean => ['starting', 'running'].includes(condition(task));
     const slots = countedTasks(current, mayExit, downNodes);
@@ -185,20 +208,27 @@ export class DeploymentWatch {
       failures: current.filter(hasFailed),
       lastFailure: sorted.findLast(hasFailed) ?? null,
       starting,
+      exited:
+        !mayExit && staysExited(service.Spec) && !hasHealthCheck(service.Spec)
+          ? current.findLast(({ Status }) => Status.State === 'complete')
+          : undefined,
       hasStarted: current.some(
         ({ ID, Status }) => !this.#old.has(ID) && /^(starting|running|complete|failed)$/.test(Status.State),
       ),
     };
   }
 
+  /** Lists and status take a service without the label for a server, so it may only exit if it then gets the label. */
+  #mayExit({ Spec }: LiveService): boolean {
+    return this.#mayLabel.has(shortName(Spec)) ? mayFinish(Spec) : isJob(Spec) || isOneTime(Spec);
+  }
+
   /** How much longer the service's tasks must keep running. */
-  #leftMs({ good }: Progress, now: number): number {
+  #leftMs({ service, good }: Progress, now: number): number {
+    const healthyMs = Math.max(this.#healthyMs, staysExited(service.Spec) ? EXIT_REPORT_MS : 0);
     const running = good.filter(({ Status }) => Status.State === 'running');
     for (const { ID } of running) if (!this.#runningSince.has(ID)) this.#runningSince.set(ID, now);
-    return running.reduce(
-      (most, { ID }) => Math.max(most, (this.#runningSince.get(ID) ?? now) + this.#healthyMs - now),
-      0,
-    );
+    return running.reduce((most, { ID }) => Math.max(most, (this.#runningSince.get(ID) ?? now) + healthyMs - now), 0);
   }
 
   #failureOf(progress: Progress, now: number): ServiceProblem | null {
@@ -208,6 +238,8 @@ export class DeploymentWatch {
       return { service: name, reason: 'was rolled back by Docker', task: progress.lastFailure };
     const last = failures.at(-1);
     if (last !== undefined && runsOnce(service.Spec)) return problemOf(progress, 'failed');
+    if (last !== undefined && last === progress.exited && !isReady && starting.length === 0 && !isUpdating(service))
+      return this.#exitProblem(service, last);
     if (service.UpdateStatus?.State === 'paused' && !(isReady && this.#unchanged.has(name)))
       return problemOf(progress, 'failed to update');
     const rejections = failures.filter(({ Status }) => Status.State === 'rejected').length;
@@ -223,9 +255,17 @@ export class DeploymentWatch {
     this.#blockedSince.set(name, this.#blockedSince.get(name) ?? now);
     if (now - (this.#blockedSince.get(name) ?? now) < BLOCKED_MS) return null;
     const task = starting.find(isStuck);
+    if (task === undefined && last === undefined && progress.exited) return this.#exitProblem(service, progress.exited);
     return task
       ? { service: name, reason: 'cannot be scheduled', task }
       : problemOf(progress, last ? 'failed and was not restarted' : 'has too few tasks, and Swarm starts no more');
+  }
+
+  #exitProblem({ Spec }: LiveService, task: LiveTask): ServiceProblem {
+    const service = shortName(Spec);
+    const restart = this.#unchanged.has(service) ? `run belt service restart ${Spec.Name}, or ` : '';
+    const advice = `${restart}add ${ONE_TIME_LABEL}=true to deploy.labels if it is meant to exit`;
+    return { service, reason: `has exited and is not running (${advice})`, task };
   }
 }
 

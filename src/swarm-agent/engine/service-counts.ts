@@ -6,8 +6,8 @@ import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
-import { ApiService, ApiTask, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
-import { countedTasks, desiredTasks, hasEnded, isStranded, ONE_TIME_LABEL } from '../../planning/docker/health.ts';
+import { ApiService, ApiTask, filtered, isJob, STACK_LABEL } from '../../planning/docker/objects.ts';
+import { countedTasks, desiredTasks, hasEnded, isOneTime, isStranded } from '../../planning/docker/health.ts';
 import { isCronjob, RUN_LABEL, SCHEDULE_LABEL } from '../../planning/docker/jobs.ts';
 
 /** Ids in one filter, and services whose tasks are fetched. */
@@ -81,9 +81,10 @@ export async function countServices(
   return counted.map(({ service, running, desired: all }) => {
     const { ID, Spec, Endpoint, UpdateStatus } = service;
     const tasks = details.get(ID) ?? [];
-    const finished = countedTasks(tasks, Spec.Labels[ONE_TIME_LABEL] === 'true', isDown).filter(hasEnded).length;
+    const finished = countedTasks(tasks, isOneTime(Spec), isDown).filter(hasEnded).length;
     const desired = Math.max(0, all - finished);
-    const failure = finished > 0 && running >= desired ? undefined : lastFailure(tasks, isDown);
+    const failure =
+      finished > 0 && running >= desired ? undefined : (lastFailure(tasks, isDown) ?? unintendedExit(service, tasks));
     const networks = [
       ...(Spec.TaskTemplate?.Networks ?? []).map(({ Target = '' }) => Target),
       ...(Endpoint?.VirtualIPs ?? []).map(({ NetworkID }) => NetworkID),
@@ -127,4 +128,11 @@ function lastFailure(tasks: readonly ApiTask[], down: ReadonlySet<string>): ApiT
     .filter(({ Status }) => Status.Err !== '')
     .toSorted((a, b) => Date.parse(a.Status.Timestamp) - Date.parse(b.Status.Timestamp))
     .at(-1);
+}
+
+/** The newest task of a server, if it has exited with 0. Docker reports no error for that. */
+function unintendedExit({ Spec }: ApiService, tasks: readonly ApiTask[]): ApiTask | undefined {
+  const last = tasks.toSorted((a, b) => Date.parse(a.Status.Timestamp) - Date.parse(b.Status.Timestamp)).at(-1);
+  if (last?.Status.State !== 'complete' || isJob(Spec) || isOneTime(Spec)) return undefined;
+  return { ...last, Status: { ...last.Status, Err: 'exited with 0' } };
 }

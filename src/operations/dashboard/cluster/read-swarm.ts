@@ -14,7 +14,7 @@ import { problemsOf } from '../../nodes/swarm-report.ts';
 import { engineBugsIn } from '../../upgrade/engine-warnings.ts';
 import type { GroupView, JournalView, ServiceView } from '../model.ts';
 import { ApiNode, isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
-import { hasCompleted, isUpdating, ONE_TIME_LABEL } from '../../../planning/docker/health.ts';
+import { hasCompleted, isOneTime, isUpdating } from '../../../planning/docker/health.ts';
 import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../../volumes/data-problems.ts';
 import { type BackupState, visibleBackups } from '../../../swarm/backups/record.ts';
 import { NamedNetwork, type ServiceSettings, serviceSettings } from '../view/service-settings.ts';
@@ -102,7 +102,7 @@ function toService(
   const stateOf = (): Service['state'] => {
     if (error === null && isUpdating(live)) return 'updating';
     if (unhealthy !== null) return running === 0 && error !== null ? 'failed' : 'degraded';
-    if (hasCompleted(live) || (desired === 0 && ONE_TIME_LABEL in Spec.Labels)) return 'completed';
+    if (hasCompleted(live) || (desired === 0 && isOneTime(Spec))) return 'completed';
     if (desired === 0) return 'stopped';
     return Date.now() - failedAt < RECOVERY_MS ? 'recovering' : 'healthy';
   };
