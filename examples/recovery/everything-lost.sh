@@ -5,8 +5,8 @@
 set -eu
 backup=$1 key=$2
 
-# Checks that the backup can be decrypted, and shows its cluster and age.
-belt swarm backup verify "$backup" --identity "$key"
+# Names the newest backup of any format, checks that it can be decrypted, and shows the steps.
+belt swarm restore "$backup" --identity "$key" --create --dry-run
 
 # Recreates the machines with their names and addresses, and restores the backup.
 belt swarm restore "$backup" --identity "$key" --create --yes

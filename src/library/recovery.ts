@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import type { BeltError, Outcome } from '../errors.ts';
 import * as rebuild from '../operations/recovery/rebuild-swarm.ts';
-import * as restore from '../operations/recovery/restore-swarm.ts';
+import { previewNewest, restoreNewest } from '../operations/recovery/restore-newest.ts';
 import { checkServices } from '../operations/services/check-services.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';
@@ -101,17 +101,20 @@ async function resolveManagers<Request extends { readonly managers?: Names | und
  */
 export function restoreSwarm(place: Workplace, request: RestoreRequest): Promise<RestoreResult> {
   return changing(place, async (ws) => {
-    const { restored, file } = await restore.restoreSwarm(ws, await resolveManagers(ws, readRequest(RESTORE, request)));
+    const { restored, file, failure } = await restoreNewest(
+      ws,
+      await resolveManagers(ws, readRequest(RESTORE, request)),
+    );
     const { services: dockerRestored, silent: unreachable, ...rest } = restored;
     const services = await checkServices(ws);
-    return { file, ...rest, dockerRestored, unreachable, services, failure: restore.restoreFailure(restored) };
+    return { file, ...rest, dockerRestored, unreachable, services, failure };
   });
 }
 
 /** The dry run of {@link restoreSwarm}. */
 export function previewRestore(place: Workplace, request: RestoreRequest): Promise<Preview> {
   return on(place, async (ws) =>
-    previewOf(ws, await restore.previewRestore(ws, await resolveManagers(ws, readRequest(RESTORE, request)))),
+    previewOf(ws, await previewNewest(ws, await resolveManagers(ws, readRequest(RESTORE, request)))),
   );
 }
 

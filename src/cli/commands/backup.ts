@@ -19,7 +19,8 @@ import {
   setBackupSchedule,
 } from '../../operations/backups/schedule.ts';
 import { BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
+import { backupFilesIn } from '../../operations/recovery/newest-backup.ts';
+import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
 import { counted } from '../../range/counted.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import type { Context } from '../command-context.ts';
@@ -76,7 +77,8 @@ export const ls = defineCommand({
   options: { ...BACKUP_FROM, ...LIST },
   examples: ['belt backup ls', 'belt backup ls --from s3://backups/shop --identity backup.key'],
   async run(ctx, args) {
-    await showList(ctx, args, await describeBackupsIn(ctx, await readDestination(ctx, args)), {
+    const choice = await readDestination(ctx, args);
+    await showList(ctx, args, await describeBackupsIn(ctx, choice), {
       name: ({ id }) => id,
       columns: {
         ID: ({ id }) => id,
@@ -88,6 +90,10 @@ export const ls = defineCommand({
       },
       wide: { IMAGES: { figure: ({ images }) => images.length }, PROBLEM: ({ problems }) => problems[0] ?? '' },
     });
+
+    // Files have no ID that the other backup commands accept, so scripts must not get them as rows.
+    const files = (await backupFilesIn(ctx, choice.location)).map(({ file }) => file);
+    if (files.length > 0) ctx.ui.note(`Also found, from belt swarm backup: ${listSome(files)}`);
   },
 });
 

@@ -3,13 +3,8 @@
  * become managers beside it. With `--create` the lost machines are made again.
  */
 import { BeltError, cmd } from '../../errors.ts';
-import {
-  previewRestore,
-  type Restored,
-  restoreFailure,
-  restoreFolder,
-  restoreSwarm,
-} from '../../operations/recovery/restore-swarm.ts';
+import { previewNewest, restoreNewest, restoreNewestFolder } from '../../operations/recovery/restore-newest.ts';
+import type { Restored } from '../../operations/recovery/restore-swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import { checkServices } from '../../operations/services/check-services.ts';
 import { defineCommand } from '../command.ts';
@@ -44,15 +39,14 @@ export const command = defineCommand({
         throw new BeltError('usage', '--folder-only cannot be combined with machines, --create or --dry-run', {
           hint: cmd`belt swarm restore --help`,
         });
-      const done = await restoreFolder(ctx, request);
+      const done = await restoreNewestFolder(ctx, request);
       const outcome = done.created ? 'recreated from the backup' : 'already exists';
       return ctx.ui.report(done, (ui) => ui.text(`${done.cluster}: cluster folder ${outcome}`));
     }
-    if (args['dry-run']) return showPreview(ctx, await previewRestore(ctx, request));
-    const { restored, file, takenAt } = await restoreSwarm(ctx, request);
+    if (args['dry-run']) return showPreview(ctx, await previewNewest(ctx, request));
+    const { restored, file, takenAt, failure } = await restoreNewest(ctx, request);
     report(ctx, restored, `${file} (${takenAt})`, await checkServices(ctx));
-    const error = restoreFailure(restored);
-    if (error !== null) throw error;
+    if (failure !== null) throw failure;
   },
 });
 

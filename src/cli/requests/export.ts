@@ -1,12 +1,13 @@
 /** Reads the arguments of `belt cluster export`. */
 import path from 'node:path';
 
-import { BeltError, cmd, isBeltError } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { quoted } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { newBackupFile, readBackup } from '../../operations/recovery/backup-files.ts';
+import { newerFile } from '../../operations/recovery/newest-backup.ts';
 import { recoveryScript } from '../../operations/recovery/recovery-script.ts';
 import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
 import { hasDestination } from '../../operations/backups/destination.ts';
@@ -53,8 +54,13 @@ export async function exportScript(ws: WorkspaceView, fileArg: string | undefine
   if (await hasDestination(ws)) {
     const {
       backup,
+      entry: { manifest },
       destination: { to, access },
     } = await readRestoreInputs(ws, { id: 'latest' });
+    const newer = await newerFile(ws, { file: 'latest', force: false }, manifest.takenAt).catch(failureIn);
+    if (typeof newer === 'string')
+      ws.tell('old_backup', `${newer} is newer than the backups that this script restores. Run belt backup create.`);
+
     const storeFlags =
       access === null
         ? []

@@ -4,7 +4,7 @@ import path from 'node:path';
 
 import { BeltError, failureIn } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
-import { hasClusterState } from '../../planning/backups/manifest.ts';
+import { type DataVersion, hasClusterState } from '../../planning/backups/manifest.ts';
 import type { BackupEntry } from '../../planning/backups/specification.ts';
 
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
@@ -26,9 +26,12 @@ import { WITHOUT_WAITING } from '../load-balancers/maintenance.ts';
 import { maintainBalancers } from '../load-balancers/reconcile.ts';
 import type { Preview } from '../preview.ts';
 import { clusterFromBackup } from '../recovery/cluster-from-backup.ts';
+import { newerArchive } from '../recovery/find-volumes.ts';
+import { checkLatest } from '../recovery/newest-backup.ts';
 import { prepareRestore, type RestoreTarget } from '../recovery/plan-restore.ts';
-import { restoreBackup, restoreFailure, withScratchFolder } from '../recovery/restore-swarm.ts';
+import { type Restored, restoreBackup, restoreFailure, withScratchFolder } from '../recovery/restore-swarm.ts';
 import { type VolumeOutcome, VolumeRestore } from '../recovery/restore-volumes.ts';
+import type { DataSource } from '../volumes/restore-copy.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
 import { awaitApplication } from './await-application.ts';
 import { type ClusterSetup, repeatGroupSetup, restoreRecords, savedGroups, hasSetup } from './cluster-setup.ts';
@@ -51,6 +54,8 @@ export interface ClusterRestoreRequest extends BackupChoice, RestoreTarget {
   readonly timeoutMs: number;
   /** Leave out Docker's Swarm state, which requires the former managers' addresses. */
   readonly withoutServices: boolean;
+  /** The caller has found no newer backup in any format. */
+  readonly isNewest?: boolean;
 }
 
 export interface RestoredCluster {
@@ -80,16 +85,40 @@ export async function restoreClusterFolder(ws: Workspace, choice: BackupChoice):
 /** The dry run. */
 export async function previewClusterRestore(ws: Workspace, request: ClusterRestoreRequest): Promise<Preview> {
   const inputs = await readRestoreInputs(ws, request);
+  if (!request.isNewest) await checkLatest(ws, request, inputs);
   return withScratchFolder(ws, async (on) => {
     await recreateFolder(on, inputs, request);
     const { steps } = await prepareRestore(readOnly(on), inputs.backup, targetOf(request, inputs));
+    ws.tell('backup_note', `Using backup ${inputs.entry.manifest.id} in ${inputs.destination.to}`);
     return { steps, warnings: await describeRestore(on, inputs) };
   });
 }
 
 /** Throws `refused` while a manager of the original cluster answers. Safe to rerun with the same backup. */
 export async function restoreCluster(ws: Workspace, request: ClusterRestoreRequest): Promise<RestoredCluster> {
+  const { nodes: _nodes, ...cluster } = await restoreClusterAndNodes(ws, request);
+  return cluster;
+}
+
+/** Unless the operator has chosen an ID or a destination, a newer archive of `belt volume backup` wins. */
+async function openData(
+  ws: Workspace,
+  { id, location, isNewest, identity, force = false }: ClusterRestoreRequest,
+  { backup, destination }: RestoreInputs,
+  version: DataVersion,
+): Promise<DataSource> {
+  const saved = sourceOf(destination, version);
+  if (!isNewest && (id !== 'latest' || location !== undefined)) return saved;
+  return (await newerArchive(ws, { backup, to: destination.to }, version, { identity, force })) ?? saved;
+}
+
+/** As {@link restoreCluster}, with the outcome for each node. */
+export async function restoreClusterAndNodes(
+  ws: Workspace,
+  request: ClusterRestoreRequest,
+): Promise<RestoredCluster & { readonly nodes: Restored }> {
   const inputs = await readRestoreInputs(ws, request);
+  if (!request.isNewest) await checkLatest(ws, request, inputs);
   const { destination, entry, backup, setup } = inputs;
 
   await recreateFolder(ws, inputs, request);
@@ -101,7 +130,7 @@ export async function restoreCluster(ws: Workspace, request: ClusterRestoreReque
     node,
     isRequired: true,
     mount: version?.mount,
-    open: version ? async () => sourceOf(destination, version) : null,
+    open: version ? () => openData(ws, request, inputs, version) : null,
   }));
   const volumes = new VolumeRestore(backup, sources, 0);
   const generation = Math.max(ws.ports.now(), ((await readOwner(destination.store))?.generation ?? 0) + 1);
@@ -160,8 +189,10 @@ export async function restoreCluster(ws: Workspace, request: ClusterRestoreReque
   const lost = restoreFailure({ ...restored, volumes: outcomes });
   const problems = [...(lost === null ? [] : [lost.message]), ...failures, ...health.problems];
   const unreachable = restored.silent.length === 0 ? [] : [`${compressNames(restored.silent)} did not respond`];
-  const hint = `Fix the cause, and rerun the command with the ID ${entry.manifest.id}. To use another backup of one volume, add --volume.`;
+  const again = request.isNewest ? 'run belt backup restore' : 'rerun the command';
+  const hint = `Fix the cause, and ${again} with the ID ${entry.manifest.id}. To use another backup of one volume, add --volume.`;
   return {
+    nodes: restored,
     backup: describeEntry(entry),
     volumes: outcomes,
     services: health.services,

@@ -79,7 +79,7 @@ export async function readBackup(ws: WorkspaceView, fileArg: string, options: Op
         text: 'Run belt swarm restore FILE --identity KEY_FILE --create.',
       },
     });
-  const newest = await find(ws, fileArg);
+  const newest = await findBackupFile(ws, fileArg);
   if (newest.older === undefined) return openFound(ws, newest, options);
   const damage: string[] = [];
   for (const found of [newest, ...newest.older.slice(0, OLDER_MAX)]) {
@@ -150,9 +150,10 @@ export async function verifyBackup(ws: WorkspaceView, fileArg: string, options: 
   return open;
 }
 
-const backupsFolder = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
+export const backupsFolder = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
 
-async function find(ws: WorkspaceView, fileArg: string): Promise<FoundBackup> {
+/** The named file, or the newest in a location. Throws `usage` if a location has none. */
+export async function findBackupFile(ws: WorkspaceView, fileArg: string): Promise<FoundBackup> {
   if (fileArg === 'latest') return latestBackup(ws);
   if (fileArg === '-') return { file: 'stdin', scheduled: false, read: async () => readStdin() };
   if (fileArg.startsWith('s3://')) return storedBackup(ws, fileArg);

@@ -29,7 +29,8 @@ interface Candidate extends FoundBackup {
 }
 
 const NAME = /(\d{4}-\d\d-\d\dT[\d-]+Z)\.age$/;
-const nameIn = (file: string): string => NAME.exec(file)?.[1] ?? '';
+/** The timestamp in a file's name, which sorts as text. Empty if it has none. */
+export const stampIn = (file: string): string => NAME.exec(file)?.[1] ?? '';
 
 /** The newest backup in any location. Warns about locations that cannot be read. Throws `usage` if there is none. */
 export async function latestBackup(ws: WorkspaceView): Promise<FoundBackup> {
@@ -61,7 +62,7 @@ function inFolder(ws: WorkspaceView, folder: string): Candidate[] {
   return entries.map(({ name: entry }) => {
     const file = path.join(folder, entry);
     const shown = path.relative(ws.ports.cwd, file) || file;
-    return { name: nameIn(entry), file: shown, scheduled: false, read: async () => readBackupBytes(file, shown) };
+    return { name: stampIn(entry), file: shown, scheduled: false, read: async () => readBackupBytes(file, shown) };
   });
 }
 
@@ -70,7 +71,7 @@ async function inStore(store: FileStore): Promise<Candidate[]> {
 }
 
 const storedFile = (store: FileStore, name: string): Candidate => ({
-  name: nameIn(name),
+  name: stampIn(name),
   file: `${store.location}/${name}`,
   scheduled: true,
   read: () => readWhole(store, name, BACKUP_BYTES_MAX),

@@ -2,19 +2,24 @@
 import path from 'node:path';
 
 import { failureIn } from '../../errors.ts';
-import { newestBackup } from '../../planning/volumes/backups.ts';
+import { type DataVersion, dataVersions } from '../../planning/backups/manifest.ts';
+import { newestBackup, stampOf } from '../../planning/volumes/backups.ts';
 import { isPinned, isVolumeName } from '../../planning/volumes/locate.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { sourceOf } from '../backups/data-source.ts';
 import { knownDestinations, type StoredBackup, storedVolumes } from '../volumes/backup-storage.ts';
-import { archiveSource, findBackups } from '../volumes/restore-copy.ts';
+import { archiveSource, type DataSource, findBackups } from '../volumes/restore-copy.ts';
 import type { OpenOptions } from './backup-files.ts';
+import type { CatalogBackup } from './newest-backup.ts';
 import type { VolumeSource } from './restore-volumes.ts';
 
 export interface VolumeSourceOptions extends OpenOptions {
   /** The cluster backup as the operator named it, and the one that was found. */
   readonly file: string;
   readonly found: string;
+  /** Backups of `belt backup`, which may have newer data than the archives. */
+  readonly saved?: CatalogBackup | undefined;
 }
 
 const ANONYMOUS = /^[0-9a-f]{64}$/;
@@ -72,13 +77,46 @@ export async function findVolumeSources(
           'volume_backup',
           `The backup of volume ${volume} that belongs to this file was deleted. Using ${newest.file} instead.`,
         );
-      const open = newest === undefined ? null : () => archiveSource(ws, newest, options, volume, true);
+      const archive = newest === undefined ? null : () => archiveSource(ws, newest, options, volume, true);
+      const open = newerSavedData(options.saved, { ...copy, isOnly: own.length === 1 }, newest?.stamp) ?? archive;
       // A backup that should exist, or may exist, is not mistaken for one that was never taken.
       if (open !== null || pinned.length > 0 || stamp !== null || unreadable.size > 0)
         sources.push({ ...copy, open, isRequired: stamp !== null || (open !== null && known.length > 0) });
     }
   }
   return sources;
+}
+
+/** Opens the copy's data from `saved`, if that is newer than `stamp`. The only copy may have moved since. */
+function newerSavedData(
+  saved: CatalogBackup | undefined,
+  { volume, node, isOnly }: { readonly volume: string; readonly node: string; readonly isOnly: boolean },
+  stamp = '',
+): VolumeSource['open'] {
+  if (saved === undefined) return null;
+  const versions = dataVersions(saved.catalog.entries).filter(({ name }) => name === volume);
+  const wasOnly = (one: DataVersion): boolean => versions.every((other) => other === one || other.id !== one.id);
+  const version = versions.find((one) => one.isIntact && (one.node === node || (isOnly && wasOnly(one))));
+  if (version === undefined || stampOf(version.takenAt) <= stamp) return null;
+  return async () => sourceOf(saved.destination, version);
+}
+
+/** The newest archive of the same copy that was written after `version`, which is stored in the destination `to`. */
+export async function newerArchive(
+  ws: WorkspaceView,
+  { backup, to }: { readonly backup: FullBackup; readonly to: string },
+  { name, node, takenAt }: DataVersion,
+  options: OpenOptions,
+): Promise<DataSource | undefined> {
+  if (!isVolumeName(name)) return undefined;
+  const destinations = [null, to, ...(backup.folder?.volumeDestinations ?? []), ...knownDestinations(ws)];
+  const found = await findBackups(ws, name, destinations);
+  const newest = newestBackup(
+    found.filter(({ stamp }) => stamp > stampOf(takenAt)),
+    node,
+    false,
+  );
+  return newest && archiveSource(ws, newest, options, name, true);
 }
 
 /** Where volume backups may be: where the cluster and this folder have written any, and next to the cluster backup. */

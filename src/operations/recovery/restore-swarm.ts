@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 import { monotonicMs } from '../../concurrency/clock.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import { forget } from '../../state/machine-records.ts';
@@ -48,6 +48,7 @@ export interface RestoreRequest extends OpenOptions, RestoreTarget {
   readonly file: string;
   /** Restore only nodes, labels and certificates. */
   readonly withoutServices: boolean;
+  readonly saved?: VolumeSourceOptions['saved'];
 }
 
 /** The dry run. A lost cluster folder is recreated in a temporary directory, so that the project does not change. */
@@ -56,6 +57,7 @@ export async function previewRestore(ws: Workspace, request: RestoreRequest): Pr
     const { backup, file } = await openBackup(on, request);
     const volumes = await findVolumes(on, backup, { ...request, found: file });
     const { steps } = await prepareRestore(readOnly(on), backup, request);
+    ws.tell('backup_note', `Using ${file} (${backup.agents.takenAt})`);
     return { steps, warnings: [...volumeLines(volumes), ...restoreWarnings(backup, volumes)] };
   };
   return withScratchFolder(ws, preview);
@@ -103,12 +105,6 @@ export async function restoreFolder(
 
 /** Reads the backup, and recreates the cluster folder from it if that is lost. */
 async function openBackup(ws: Workspace, request: RestoreRequest): Promise<OpenBackup> {
-  if ((request.create === false) === (request.managers.length === 0))
-    throw new BeltError(
-      'usage',
-      'Specify either the machines that become managers, or --create to recreate the lost ones',
-      { hint: cmd`belt swarm restore latest --create` },
-    );
   const open = await readBackup(ws, request.file, request);
   await clusterFromBackup(ws, open, request.identity);
   return request.withoutServices ? { ...open, backup: { ...open.backup, docker: null } } : open;

@@ -63,8 +63,13 @@ export function restoreSavedData(ws: Workspace, request: DataRequest & BackupCho
   const { node, id } = request;
   const volume = cleanPath(request.volume);
   if (!isBindPath(volume)) requireVolumeName(volume);
-  return restoreFrom(ws, { ...request, volume }, async (leased, _access, view) => {
+  return restoreFrom(ws, { ...request, volume }, async (leased, access, view) => {
     const source = await findDataSource(leased, request, volume, node, view);
+    if (id === 'latest' && request.location === undefined && !isBindPath(volume)) {
+      const { newest } = await newestArchive(leased, access, { ...request, backup: id }, view);
+      if (newest !== undefined && newest.stamp > stampOf(source?.takenAt ?? 0))
+        return archiveSource(leased, newest, request, volume, true);
+    }
     if (source !== undefined) return source;
     throw new BeltError(
       'failed',
@@ -106,10 +111,9 @@ function restoreFrom(
   );
 }
 
-async function chooseBackup(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
+/** The copy's newest archive of `belt volume backup`, its node, and its last backup according to the data record. */
+async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
   const { volume, backup } = request;
-  if (backup.endsWith(ARCHIVE_SUFFIX))
-    return archiveSource(ws, { file: resolveLocation(ws, backup), to: null }, request, volume, false);
   const { schedule, last } = await readVolumeBackups(swarm);
   const known = [null, ...knownDestinations(ws), schedule?.to ?? null, ...last.map(({ to }) => to)];
   const found = await findBackups(ws, volume, backup === 'latest' ? known : [resolveLocation(ws, backup)]);
@@ -121,8 +125,17 @@ async function chooseBackup(ws: Workspace, { swarm }: VolumeAccess, request: Vol
   const newest = anyNode
     ? newestBackup(backupsOfHome(found, entry), homeOf(entry)?.node ?? node, true)
     : newestBackup(found, node, false);
-  // The copy's last backup may be one of `belt backup`.
   const recorded = (anyNode ? homeOf(entry) : entry?.copies.find((copy) => copy.node === node))?.backup;
+  return { newest, node, recorded };
+}
+
+async function chooseBackup(ws: Workspace, access: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
+  const { volume, backup } = request;
+  if (backup.endsWith(ARCHIVE_SUFFIX))
+    return archiveSource(ws, { file: resolveLocation(ws, backup), to: null }, request, volume, false);
+
+  const { newest, node, recorded } = await newestArchive(ws, access, request, view);
+  // The copy's last backup may be one of `belt backup`.
   if (backup === 'latest' && recorded?.to != null && stampOf(recorded.at) > (newest?.stamp ?? '')) {
     const choice = { ...request, id: 'latest', location: recorded.to };
     const saved = await findDataSource(ws, choice, volume, node ?? undefined, view).catch((error: unknown) =>

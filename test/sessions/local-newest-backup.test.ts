@@ -1,0 +1,61 @@
+/** belt's advice leads to the newest backup, whether `swarm backup` or `backup create` wrote it. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+
+import { CrashSite } from '../crash/crash.ts';
+
+const LIMIT = { timeout: 300_000 };
+const site = new CrashSite();
+const empty = new CrashSite(site);
+
+const label = async () => JSON.parse(await site.done('swarm nodes --json'))[0].labels.since;
+const suggested = ({ stderr }) => /^next: belt (.*)$/m.exec(stderr)[1];
+
+beforeAll(async () => {
+  for (const command of ['create 512mb mg0', 'swarm init mg0', 'swarm backup']) await site.done(command);
+}, LIMIT.timeout);
+afterAll(async () => {
+  await site.end();
+  empty.remove();
+});
+
+test('the hint of swarm status restores a backup that is newer than the file', LIMIT, async () => {
+  await site.done('swarm label mg0 since=backup');
+  const { id } = JSON.parse(await site.done('backup create --json'));
+  await site.done('rm mg0 --force --yes');
+  const namesBackup = { code: 0, stderr: expect.stringContaining(`Using backup ${id}`) };
+
+  const listed = await site.quick('backup ls');
+  expect([listed.stdout, listed.stderr]).toEqual([expect.stringContaining(id), expect.stringContaining('Z.age')]);
+
+  // The example scripts pass a directory, and have no cluster folder.
+  const folder = `${site.folder}/.belt/default`;
+  const scripted = `swarm restore ${folder}/backups --identity ${folder}/backup.key`;
+  expect(await empty.quick(`${scripted} --create --dry-run`)).toMatchObject(namesBackup);
+  expect(JSON.parse(await empty.done(`${scripted} --folder-only --json`))).toEqual({
+    cluster: 'default',
+    created: true,
+  });
+
+  const hint = suggested(await site.quick('swarm status'));
+  expect(await site.quick(hint)).toMatchObject(namesBackup);
+  const restored = JSON.parse(await site.done(hint.replace('--dry-run', '--yes --json')));
+  expect(restored).toMatchObject({ manager: 'mg0', already: false, rejoined: [], silent: [] });
+  expect(await label()).toBe('backup');
+});
+
+test('backup restore names a newer file, and its hint restores that file', LIMIT, async () => {
+  await site.done('swarm label mg0 since=file');
+  await site.done('swarm backup');
+  await site.done('rm mg0 --force --yes');
+  const stderr = expect.stringContaining('Z.age has newer');
+
+  expect((await site.quick('backup script')).stderr).toContain('Z.age is newer');
+
+  const chosen = await site.quick('backup restore latest --from .belt/default/backups --create --dry-run');
+  expect(chosen).toMatchObject({ code: 0, stderr });
+
+  const refused = await site.quick('backup restore latest --create --yes');
+  expect(refused).toMatchObject({ code: 5, stderr });
+  await site.done(suggested(refused).replace('--dry-run', '--yes'));
+  expect(await label()).toBe('file');
+});
