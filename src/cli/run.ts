@@ -113,6 +113,23 @@ async function runParsed(command: Command, parsed: ParsedLine, line: Line): Prom
       runParsed(command, { ...parsed, flags: { ...parsed.flags, ...choice } }, { ...line, ports: inner }),
     );
   }
+
+  const { findInOtherProjects, withOtherClusters } = await import('./other-projects.ts');
+  const other = findInOtherProjects(context);
+  if (other !== null) return runParsed(command, { ...parsed, flags: { ...parsed.flags, ...other } }, line);
+
+  try {
+    return await runInContext(command, parsed, context);
+  } catch (error) {
+    throw withOtherClusters(context, error);
+  } finally {
+    if (!flags.dryRun) (await import('../state/known-projects.ts')).rememberProject(ports.cwd, ports.env);
+  }
+}
+
+async function runInContext(command: Command, parsed: ParsedLine, context: Context): Promise<number> {
+  const { Context } = await import('./command-context.ts');
+  const { ports, ui, flags, choice, command: path } = context;
   const need = inventoryNeedOf(path);
   if (need !== 'cached') await (await import('../workspace/inventory/refresh.ts')).refreshBeforeCommand(context, need);
   const args = await selected(context, parsed.args);
@@ -120,7 +137,7 @@ async function runParsed(command: Command, parsed: ParsedLine, line: Line): Prom
   const selecting =
     args === parsed.args
       ? context
-      : new Context(ports, ui, { ...flags, ...args, unsaved: context.unsaved }, path, argv);
+      : new Context(ports, ui, { ...flags, ...args, unsaved: context.unsaved }, path, choice.typed);
   const { withCommandJournal } = await import('../workspace/command-journal.ts');
   const showPlan = async (error: unknown): Promise<void> => {
     if (isBeltError(error) && error.reason === NO_SWARM)
@@ -131,7 +148,7 @@ async function runParsed(command: Command, parsed: ParsedLine, line: Line): Prom
   };
   const status = (await withCommandJournal(selecting, () => command.run(selecting, args)).catch(showPlan)) ?? EXIT.done;
   if (PRECEDES_SWARM.test(path)) await (await noticeSwarm()).warnOfUnmanagedSwarm(selecting);
-  if (!flags.dryRun && MOVES_CONTEXT.test(path))
+  if (!choice.dryRun && MOVES_CONTEXT.test(path))
     await (await import('../operations/docker/docker-context.ts')).refreshContext(selecting);
   // All was done but what the user wants to happen afterwards.
   return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;

@@ -63,6 +63,7 @@ export const EVENTS = {
   revocation_unheard: 'warning',
   left_behind: 'warning',
   no_cluster: 'note',
+  other_project: 'note',
   snapshots_stay: 'warning',
   backups_kept: 'note',
   backup_note: 'note',

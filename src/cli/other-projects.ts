@@ -1,0 +1,92 @@
+/** Lets `--cluster` name a cluster whose folder is in another of the user's projects. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+
+import { BeltError, cmd, isBeltError } from '../errors.ts';
+import { DESTRUCTIVE } from '../hint.ts';
+import { clusterFiles } from '../state/cluster.ts';
+import { DEFAULT_CLUSTER, type Home } from '../state/home.ts';
+import { type KnownCluster, knownClusters } from '../state/known-projects.ts';
+import type { Workspace } from '../workspace/workspace.ts';
+
+const LISTED_MAX = 10;
+
+/** These create or remove a cluster in this project, or apply this project's cluster file. */
+const OWN_PROJECT =
+  /^(init|plan|apply|use|group (scale|rollback|rm)|driver .*|cluster (new|ls|use|import|rm|detach)|(swarm|backup) (adopt|restore|drill))$/;
+
+const requestedCluster = ({ choice, ports }: Workspace): string => choice.cluster ?? ports.env['BELT_CLUSTER'] ?? '';
+
+const describe = (clusters: readonly KnownCluster[]): string =>
+  clusters
+    .slice(0, LISTED_MAX)
+    .map(({ name, folder }) => `\n  ${name}  ${folder}`)
+    .join('');
+
+/**
+ * Returns the project and name of the requested cluster, if only another project has it. Throws `usage` if several
+ * clusters have that name.
+ */
+export function findInOtherProjects(ws: Workspace): { readonly home: Home; readonly cluster: string } | null {
+  const requested = requestedCluster(ws);
+  const isCreated = ws.command === 'create' && requested === DEFAULT_CLUSTER;
+  if (requested === '' || ws.choice.home !== undefined || isCreated || OWN_PROJECT.test(ws.command)) return null;
+  if (existsSync(path.join(ws.home.folder, requested))) return null;
+
+  const asPath = requested.includes('/') ? path.resolve(ws.ports.cwd, requested) : null;
+  const found = knownClusters(ws.ports.env).filter(({ name, folder }) => name === requested || folder === asPath);
+  // Several folders of one cluster differ only in their credentials.
+  const chosen = found.find(({ home, name }) => existsSync(clusterFiles(home, name).sshKey)) ?? found[0];
+  if (chosen === undefined) return null;
+  if (found.some(({ id }) => id !== chosen.id))
+    throw new BeltError('usage', `Several of your clusters are named ${requested}:${describe(found)}`, {
+      hint: { commands: [cmd`belt --cluster ${chosen.folder} ls`], text: 'Pass one of these folders to --cluster.' },
+    });
+
+  reportProject(ws, chosen);
+  return { home: chosen.home, cluster: chosen.name };
+}
+
+function reportProject(ws: Workspace, { name, home }: KnownCluster): void {
+  if (home.folder === ws.home.folder) return;
+  const project = path.dirname(home.folder);
+  ws.tell('other_project', `Using cluster ${name} of ${project}`);
+
+  for (const file of [ws.home.projectFile, path.join(ws.home.folder, 'hooks')])
+    if (file !== null && file !== home.projectFile && existsSync(file))
+      ws.tell('file_ignored', `${file} is ignored, because the settings and hooks of ${project} apply`);
+}
+
+/** Adds the ways to reach a cluster to an `unknown_cluster` error. Returns any other error unchanged. */
+export function withOtherClusters(ws: Workspace, error: unknown): unknown {
+  if (!isBeltError(error, 'unknown_cluster')) return error;
+  if (ws.ports.env['BELT_TOKEN'])
+    return new BeltError(
+      error.code,
+      `A deploy token cannot run belt ${ws.command}, which requires a cluster's folder`,
+      {
+        cause: error,
+        hint: cmd`belt stack token --help`,
+      },
+    );
+
+  const others = knownClusters(ws.ports.env).filter(({ home }) => home.folder !== ws.home.folder);
+  const [first] = others;
+  if (first === undefined || error.slip !== undefined) return error;
+
+  const message = `${error.message}\nYour other projects have these clusters:${describe(others)}`;
+  if (OWN_PROJECT.test(ws.command))
+    return new BeltError(error.code, message, { cause: error, hint: "Run this command in the cluster's project." });
+
+  const isOnly = others.every(({ id }) => id === first.id);
+  const isRepeatable = isOnly && requestedCluster(ws) === '' && !DESTRUCTIVE.has(ws.command);
+  const command = isRepeatable ? (ws.choice.typed ?? []) : ['ls'];
+  return new BeltError(error.code, message, {
+    cause: error,
+    hint: {
+      commands: [cmd`belt --cluster ${isOnly ? first.name : first.folder} ${command}`],
+      text: 'Select one with --cluster, by its name or folder.',
+      verbatim: true,
+    },
+  });
+}
