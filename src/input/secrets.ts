@@ -6,6 +6,7 @@ const CREDENTIALS = new RegExp(
   [
     /AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{8,}/,
     /(?:SWMTKN|BELT)-\d-[0-9a-z]{20,}-[\w-]*/,
+    /belt1_[\w-]{20,}/,
     /SWMKEY-1-[\w+/=]{8,}/,
     /do[opr]_v1_[0-9a-f]{8,}/,
     /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/,

@@ -120,6 +120,7 @@ const FLOORS = (
         'src/planning/facts/fact.ts',
         'src/planning/images/reference.ts',
         'src/planning/images/registry-login.ts',
+        'src/planning/stacks/compose.ts',
         'src/planning/tokens/',
         'src/planning/volumes/',
         'src/swarm-agent/ports.ts',

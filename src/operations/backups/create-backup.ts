@@ -33,7 +33,7 @@ import { captureSwarm, missingCaKey } from '../recovery/back-up-swarm.ts';
 import { type BackupRun, withBackupRun } from './backup-run.ts';
 import { captureSetup } from './cluster-setup.ts';
 import { rememberLocation, shareKey } from './destination.ts';
-import { saveImages } from './image-layers.ts';
+import { lostImages, saveImages } from './image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from './save-data.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { openForWriting, shareDestination, type WriteChoice } from './write-destination.ts';
@@ -146,6 +146,14 @@ function noteMissing({ draft }: SaveRun, part: MissingPart['part'], why: string)
   draft.missing.push({ part, name: null, node: null, why: why.slice(0, 1000) });
 }
 
+async function noteLostImages(run: SaveRun): Promise<void> {
+  try {
+    run.draft.missing.push(...(await lostImages(run.nodes.swarm)));
+  } catch (error) {
+    noteMissing(run, 'images', `Failed to list the services' images: ${partFailure(run.ws, error).message}`);
+  }
+}
+
 /** The state comes before the images, so that the images include those of every service in it. */
 async function saveCluster(
   run: SaveRun,
@@ -161,6 +169,7 @@ async function saveCluster(
   const { files } = ws.cluster();
   try {
     run.report("saving the cluster's state");
+    if (view !== null) await noteLostImages(run);
     const { backup, failure } = await captureSwarm(ws, swarm, { cold, action: 'backup' });
     const { agents, docker } = backup;
     if (view !== null) dropMovedData(draft, view.record, new Map(backup.data?.map((entry) => [entry.name, entry])));

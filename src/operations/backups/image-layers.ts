@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { decrypt, Checksum } from '../../swarm/volumes/backup-archive.ts';
 import { BeltError } from '../../errors.ts';
-import type { BackupManifest, StoredFile } from '../../planning/backups/manifest.ts';
+import type { BackupManifest, MissingPart, StoredFile } from '../../planning/backups/manifest.ts';
 import { blobsOf, IMAGE_LIMITS, type StoredImage } from '../../swarm-agent/protocol/images.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
 import { readChecked, writeEncrypted } from '../../swarm/backups/stored-files.ts';
@@ -15,6 +15,8 @@ import type { OpenDestination } from './destination.ts';
 import { partFailure, type SaveRun } from './save-data.ts';
 import type { Layers } from '../recovery/early-transfers.ts';
 import { warnOfStoredKeys } from '../keys/stored-images.ts';
+import { storedDigest } from '../../planning/images/reference.ts';
+import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 
 type Layer = BackupManifest['layers'][number];
 
@@ -63,6 +65,21 @@ export async function saveImages(run: SaveRun): Promise<SavedImages> {
       });
   }
   return { images, layers: [...layers.values()] };
+}
+
+/** The images that services take from the cluster's store, although the store no longer has them. */
+export async function lostImages(swarm: Swarm): Promise<MissingPart[]> {
+  // An image is stored before a service uses it, so the services are read first.
+  const services = await readLiveServices(swarm, null);
+  const stored = new Set((await readCatalog(swarm)).map(({ digest }) => digest));
+
+  return services.flatMap(({ Spec }): MissingPart | [] => {
+    const name = Spec.TaskTemplate.ContainerSpec.Image;
+    const digest = storedDigest(name);
+    if (digest === null || stored.has(digest)) return [];
+    const why = `The cluster no longer stores the image of service ${Spec.Name}. Deploy its stack again to upload it.`;
+    return { part: 'images', name, node: null, why };
+  });
 }
 
 async function saveLayer(

@@ -10,7 +10,8 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { holdersOf, imageStores, readCatalog, storeStatuses, updateCatalog } from '../../swarm/images/catalog.ts';
 import { removeUnlessInUse } from '../../swarm/stacks/objects.ts';
 import { readList, readLiveServices } from '../../swarm/stacks/read-stack.ts';
-import { imagesOf, readReleases } from '../../swarm/stacks/releases.ts';
+import { readReleases } from '../../swarm/stacks/releases.ts';
+import { requiredImages } from '../../swarm-agent/protocol/releases.ts';
 import type { StoredImage } from '../../swarm-agent/protocol/images.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -28,14 +29,13 @@ const NODE_CONCURRENCY = 50;
 async function neededImages(swarm: Swarm): Promise<{ readonly all: string[]; readonly users: Map<string, string[]> }> {
   const [services, releases] = await Promise.all([readLiveServices(swarm, null), readReleases(swarm, null)]);
   const current = services.map(({ Spec }) => [Spec.TaskTemplate.ContainerSpec.Image, Spec.Name] as const);
-  const earlier = services.flatMap(({ PreviousSpec }) => PreviousSpec?.TaskTemplate.ContainerSpec?.Image ?? []);
   const users = new Map(
     [...Map.groupBy(current, ([image]) => storedDigest(image) ?? image)].map(([image, uses]) => [
       image,
       uses.map(([, name]) => name),
     ]),
   );
-  return { all: [...new Set([...current.map(([image]) => image), ...earlier, ...imagesOf(releases)])], users };
+  return { all: requiredImages(services, releases), users };
 }
 
 export interface ImageRow extends Pick<StoredImage, 'name' | 'digest' | 'bytes'> {

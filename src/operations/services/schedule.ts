@@ -9,12 +9,15 @@ import type { ApiTask } from '../../planning/docker/objects.ts';
 const LATE_MS = 3_600_000;
 /** How long a run may wait for a node, ms. */
 const PENDING_MS = 600_000;
+/** A deploy token can set the label, and the controller parses it at every check. */
+const LENGTH_MAX = 512;
 
 /** Returns the first due time after a time, both in ms since 1970. */
 export type Schedule = (after: number) => number;
 
 /** Parses `[CRON_TZ=ZONE] EXPRESSION`. Returns a phrase that says what is wrong with an invalid one. */
 export function parseSchedule(text: string): Schedule | string {
+  if (text.length > LENGTH_MAX) return `expected at most ${LENGTH_MAX} characters`;
   const [, timezone = 'UTC', pattern = ''] = /^\s*(?:(?:CRON_)?TZ=(\S+)\s+)?(.*?)\s*$/s.exec(text) ?? [];
   if (!/^(@[a-z]+|[^\s:]+(\s+[^\s:]+){4})$/.test(pattern))
     return 'expected five fields, such as "CRON_TZ=Europe/Berlin 30 3 * * *"';

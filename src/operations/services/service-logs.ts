@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { runAll } from '../../concurrency/run-all.ts';
-import { asBeltError, type Outcome } from '../../errors.ts';
+import { isBeltError, asBeltError, type Outcome } from '../../errors.ts';
 import type { LiveTask } from '../../planning/stacks/live.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { demultiplex, engineFailure, type OutputStream, openEngineStream } from '../../swarm/services/engine-stream.ts';
@@ -108,9 +108,17 @@ async function follow(
     }
     await sleep(RESCAN_MS, undefined, { signal: ws.signal });
     // Running streams continue while the managers do not answer.
-    containers = (await findContainers(swarm, target).catch(() => null))?.containers ?? containers;
+    containers = (await findContainers(swarm, target).catch(() => requireAccess(swarm)))?.containers ?? containers;
     for (const path of next.keys()) if (!containers.some((one) => one.path === path)) next.delete(path);
   }
+}
+
+/** Throws `certificate` if the managers reject this caller, for example because its deploy token was revoked. */
+async function requireAccess(swarm: Swarm): Promise<null> {
+  await swarm.recount().catch((error: unknown) => {
+    if (isBeltError(error, 'certificate')) throw error;
+  });
+  return null;
 }
 
 /** Passes on each line of one container's log. */

@@ -10,7 +10,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
 import { observeStack, readNodeNames, type Scope } from '../../swarm/stacks/read-stack.ts';
-import type { Release } from '../../swarm/stacks/releases.ts';
+import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { hasCompleted } from '../../planning/docker/health.ts';

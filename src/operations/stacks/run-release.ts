@@ -14,13 +14,8 @@ import type { Actions } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { createObjects, pruneReleases } from '../../swarm/stacks/objects.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
-import {
-  createRelease,
-  type DeployedServices,
-  finishRelease,
-  type Release,
-  readReleases,
-} from '../../swarm/stacks/releases.ts';
+import { createRelease, finishRelease, readReleases } from '../../swarm/stacks/releases.ts';
+import type { DeployedServices, Release } from '../../swarm-agent/protocol/releases.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -71,6 +66,8 @@ export interface Deployment extends StackPlan {
   }[];
 }
 
+const tokenChecks = () => import('../tokens/check-release.ts');
+
 /** Why a release gives up the lease for a while. */
 type Pause = JobsRunning | CapacityNeeded;
 const isPause = (error: unknown): error is Pause => error instanceof JobsRunning || error instanceof CapacityNeeded;
@@ -92,11 +89,13 @@ export async function runRelease(
     withSwarm(ws, ws.cluster(), async (swarm) => {
       request ??= await prepare(ws, swarm);
       const planned = await planRelease(ws, swarm, request, dryRun, resumed);
-      for (const grant of [ws.choice.grant, request.grant])
-        if (grant !== undefined)
-          await (await import('../tokens/check-release.ts')).checkRelease(ws, swarm, planned, grant);
+      // Only an operator can confirm what exceeds the token that wrote the release.
+      for (const grant of ws.choice.grant === undefined ? [] : [ws.choice.grant, request.grant])
+        if (grant !== undefined) await (await tokenChecks()).checkRelease(ws, swarm, planned, grant);
       if (shown === undefined) {
         options.onPlan(planned.plan);
+        if (request.grant !== undefined && ws.choice.grant === undefined)
+          await (await tokenChecks()).confirmTokenRelease(ws, swarm, planned, { grant: request.grant, dryRun });
         await confirmReplacement(ws, planned, dryRun);
         if (!request.isRollback) await ensureScheduler(ws, request.file, dryRun);
       }
@@ -302,6 +301,7 @@ class ReleaseRun {
       description: description ?? (changes.join(', ') || `resume release ${last?.number ?? 0}`),
       file: { ...file, services },
       undo,
+      grant: this.#request.grant,
     });
     if (last?.status === 'deploying') await finishRelease(swarm, last, 'interrupted');
     return release;

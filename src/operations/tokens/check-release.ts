@@ -6,10 +6,12 @@ import * as v from 'valibot';
 import { BeltError, cmd } from '../../errors.ts';
 import { STACK_LABEL } from '../../planning/docker/objects.ts';
 import { extensionOf } from '../../planning/stacks/compose.ts';
-import { referencesOf } from '../../planning/stacks/live.ts';
+import { type LiveSpec, referencesOf } from '../../planning/stacks/live.ts';
 import { withContainer } from '../../planning/stacks/specification.ts';
 import type { Grant } from '../../planning/tokens/grant.ts';
 import {
+  type Denial,
+  type PolicyView,
   type SwarmObject,
   resolveObject,
   objectDenials,
@@ -19,21 +21,58 @@ import {
 } from '../../planning/tokens/policy.ts';
 import { stringifyExact } from '../../swarm/client/exact-json.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import type { Release } from '../../swarm/stacks/releases.ts';
+import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { PlannedRelease } from '../stacks/plan-release.ts';
 import { policyViewOf } from './manage-tokens.ts';
+import { reservedLabels } from '../../planning/tokens/labels.ts';
 
-/** Throws `forbidden` with everything in the release that `grant` does not cover. */
-export async function checkRelease(
+/** Throws `forbidden` with everything in the release that the command's token does not allow. */
+export async function checkRelease(ws: Workspace, swarm: Swarm, planned: PlannedRelease, grant: Grant): Promise<void> {
+  const denials = await denialsOf(ws, swarm, planned, { grant, approved: [] });
+  if (denials.length === 0) return;
+  const message = `The deploy token does not allow this: ${describeDenials(denials)}. No service was changed.`;
+  throw new BeltError('forbidden', message, { hint: cmd`belt stack token --help` });
+}
+
+/**
+ * A token's release also contains the services that it left unchanged, and could contain forged ones. Asks before a
+ * rollback gives a container access that exceeds the token's `grant`, unless that container has already had it.
+ */
+export async function confirmTokenRelease(
+  ws: Workspace,
+  swarm: Swarm,
+  planned: PlannedRelease,
+  { grant, dryRun }: { readonly grant: Grant; readonly dryRun: boolean },
+): Promise<void> {
+  const approved = [
+    ...planned.before.services.map(({ Spec }) => Spec),
+    ...planned.releases.flatMap((release) => (release.grant === undefined ? Object.values(release.undo) : [])),
+  ].filter((spec) => spec !== null);
+  const denials = await denialsOf(ws, swarm, planned, { grant, approved });
+  if (denials.length === 0) return;
+
+  const message = `A deploy token wrote this release, which exceeds its permissions: ${describeDenials(denials)}.`;
+  if (dryRun) ws.tell('stack_warning', message);
+  else await ws.ask({ code: 'file_effects', message: `${message} Roll back to it?`, default: false });
+}
+
+function programOf({ Name, TaskTemplate: { ContainerSpec: container } }: LiveSpec): string {
+  const { Test } = (container['Healthcheck'] ?? {}) as { readonly Test?: unknown };
+  return JSON.stringify([Name, container.Image, container['Command'], container['Args'], container['Env'], Test]);
+}
+
+/** Leaves out the permissions that an `approved` specification with the same program uses. */
+async function denialsOf(
   ws: Workspace,
   swarm: Swarm,
   { request, rendered }: PlannedRelease,
-  grant: Grant,
-): Promise<void> {
-  if (rendered.services.size === 0) return;
+  { grant, approved }: { readonly grant: Grant; readonly approved: readonly LiveSpec[] },
+): Promise<Denial[]> {
+  if (rendered.services.size === 0) return [];
   const live = await policyViewOf(ws, swarm);
-  const specs = [...rendered.services.values()].map(({ spec }) => spec);
+  const wanted = [...rendered.services.values()].map(({ spec }) => spec);
+  const specs = [...wanted, ...approved];
   const networks = rendered.networks.filter(({ Name }) => !live.network.some(({ name }) => name === Name));
   // References have no IDs yet. An object that is neither listed nor about to be created is someone else's.
   const byName = (
@@ -63,29 +102,35 @@ export async function checkRelease(
       networks.map(({ Name }) => Name),
     ),
   };
-  const denials = [
+
+  const inService = (spec: LiveSpec): Denial[] => {
+    const had = approved.filter((one) => programOf(one) === programOf(spec)).flatMap((one) => judge(grant, one, view));
+    return judge(grant, spec, view)
+      .filter(({ permission }) => permission === undefined || !had.some((one) => one.permission === permission))
+      .map((one) => ({ ...one, what: `${spec.Name}: ${one.what}` }));
+  };
+  return [
     ...networks.flatMap((network) => objectDenials(grant, 'network', network, undefined, view)),
-    ...specs.flatMap((spec) => {
-      const named = (field: string): unknown =>
-        (spec.TaskTemplate.ContainerSpec[`${field}s`] as Record<string, unknown>[] | undefined)?.map((use) => ({
-          ...use,
-          [`${field}ID`]: use[`${field}Name`],
-        }));
-      const body: unknown = JSON.parse(
-        stringifyExact(withContainer(spec, { Secrets: named('Secret'), Configs: named('Config') })),
-      );
-      const current = live.services.find(({ Spec }) => Spec.Name === spec.Name);
-      return serviceDenials(grant, body, current && v.parse(ApiObject, current), view).map((one) => ({
-        ...one,
-        what: `${spec.Name}: ${one.what}`,
-      }));
-    }),
+    ...request.objects.flatMap(({ kind, name, labels }) =>
+      reservedLabels(kind, labels).map((key) => ({ what: `${kind} ${name}: the label ${key}` })),
+    ),
+    ...wanted.flatMap(inService),
   ];
-  if (denials.length === 0) return;
-  const who = grant === ws.choice.grant ? 'The deploy token' : 'The deploy token that wrote this release';
-  throw new BeltError('forbidden', `${who} does not allow this: ${describeDenials(denials)}. No service was changed.`, {
-    hint: cmd`belt stack token --help`,
-  });
+}
+
+/** Judges a specification by the names of its secrets and configs, which `view` has as their IDs. */
+function judge(grant: Grant, spec: LiveSpec, view: PolicyView): Denial[] {
+  const named = (field: string): unknown =>
+    (spec.TaskTemplate.ContainerSpec[`${field}s`] as Record<string, unknown>[] | undefined)?.map((use) => ({
+      ...use,
+      [`${field}ID`]: use[`${field}Name`],
+    }));
+  const body: unknown = JSON.parse(
+    stringifyExact(withContainer(spec, { Secrets: named('Secret'), Configs: named('Config') })),
+  );
+
+  const current = view.services.find(({ Spec }) => Spec.Name === spec.Name);
+  return serviceDenials(grant, body, current && v.parse(ApiObject, current), view);
 }
 
 /** Throws `forbidden` if Docker's client would put this computer's variables or files into a token's release. */

@@ -60,6 +60,9 @@ export type LabelMap = Readonly<Record<string, string>> | null | undefined;
 /** The labels by which Docker and belt assign an object to a stack. */
 export const OWNER_LABELS = [STACK_LABEL, 'belt.stack', 'belt.release.stack'];
 
+export const isReleaseName = (name: string, stack: string | null | undefined): boolean =>
+  stack != null && /^belt-release-(.+)-\d{1,15}$/.exec(name)?.[1] === stack;
+
 /** The stack that an object belongs to. Null if it has none, or if its labels disagree. */
 export function stackOfLabels(labels: LabelMap): string | null {
   const [stack = null, other] = new Set(OWNER_LABELS.flatMap((key) => labels?.[key] ?? []));

@@ -3,6 +3,7 @@ import * as v from 'valibot';
 import { ApiService, STACK_LABEL, ApiSpec } from '../docker/objects.ts';
 import type { DataScan } from '../volumes/model.ts';
 import {
+  isReleaseName,
   type LabelMap,
   type Grant,
   allows,
@@ -13,6 +14,7 @@ import {
   stackOfLabels,
 } from './grant.ts';
 import { type TokenMount, TokenService, TokenNetwork, TokenFile } from './schemas.ts';
+import { reservedLabels } from './labels.ts';
 
 /** A service, network, secret or config. */
 export interface SwarmObject {
@@ -83,10 +85,41 @@ function labelDenials(stack: string, given: LabelMap): Denial[] {
     .map(([key]) => ({ what: `the label ${key}` }));
 }
 
+const reserved = (...keys: readonly string[]): Denial[] => keys.map((key) => ({ what: `the label ${key}` }));
+
+/** Labels that an operator has set, such as a hold, survive the token's updates and their rollbacks. */
+function reservedInService(spec: TokenService, current: SwarmObject | undefined, view: PolicyView): Denial[] {
+  const live = current && view.services.find(({ ID }) => ID === current.id);
+  const earlier = [live?.Spec, live?.PreviousSpec].filter((one) => v.is(ApiSpec, one));
+  const containers = earlier.map(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Labels);
+  const { Labels, Mounts } = spec.TaskTemplate.ContainerSpec;
+  return reserved(
+    ...reservedLabels('service', spec.Labels, [current?.labels, ...earlier.map((one) => one.Labels)]),
+    ...reservedLabels('service', Labels, containers),
+    ...(Mounts ?? []).flatMap(({ VolumeOptions }) => reservedLabels('volume', VolumeOptions?.Labels)),
+  );
+}
+
+/** A volume per replica, such as `shop_data{{.Task.Slot}}`, is the stack's if each name that it can have is. */
+function isOwnPerSlot(grant: Grant, template: string, view: Pick<PolicyView, 'services' | 'volumes'>): boolean {
+  const [, prefix] = /^([\w.-]+)\{\{ ?\.Task\.Slot ?\}\}$/.exec(template) ?? [];
+  if (prefix === undefined || !isInNamespace(grant, prefix, stacksIn(view))) return false;
+
+  const foreign = view.services
+    .filter(({ Spec }) => !owns(grant, Spec.Labels))
+    .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? []);
+  if (foreign.some(({ Source }) => Source?.startsWith(prefix))) return false;
+
+  const existing = [...view.volumes.values()]
+    .flatMap((scan) => scan?.items.map(({ name }) => name) ?? [])
+    .filter((name) => name.startsWith(prefix) && /^\d*$/.test(name.slice(prefix.length)));
+  return [...new Set([`${prefix}1`, ...existing])].every((name) => volumeDenials(grant, name, view).length === 0);
+}
+
 /** A volume exists only on its nodes, so its owner is judged by their reports and by the services that mount it. */
 export function volumeDenials(grant: Grant, name: string, view: Pick<PolicyView, 'services' | 'volumes'>): Denial[] {
   const deny = (why: string): Denial[] => requires(grant, `volume=${name}`, `volume ${name} ${why}`);
-  if (!/^[a-zA-Z0-9][\w.-]*$/.test(name)) return deny('has no plain name');
+  if (!/^[a-zA-Z0-9][\w.-]*$/.test(name)) return isOwnPerSlot(grant, name, view) ? [] : deny('has no plain name');
   const mounts = view.services.flatMap(({ Spec }) =>
     (Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
       .filter(({ Source }) => Source === name)
@@ -185,7 +218,9 @@ function logDenials(grant: Grant, { LogDriver }: TokenService['TaskTemplate']): 
   const name = LogDriver?.Name || 'default';
   const isLocal =
     name === 'default'
-      ? Object.keys(LogDriver?.Options ?? {}).every((key) => /^max-(size|file)$/.test(key))
+      ? Object.keys(LogDriver?.Options ?? {}).every((key) =>
+          /^(max-(size|file|buffer-size)|compress|mode|tag|(labels|env)(-regex)?)$/.test(key),
+        )
       : LOCAL_LOGS.includes(name);
   return isLocal ? [] : requires(grant, `log-driver=${name}`, `the log driver ${name}`);
 }
@@ -205,7 +240,7 @@ function identityDenials(
     return current.name === Name && stackOfLabels(current.labels) === stack
       ? []
       : [{ what: `${kind} ${current.name} must keep its name and stack` }];
-  const isRelease = kind === 'config' && Name.replace(/-\d+$/, '') === `belt-release-${stack}` && /-\d+$/.test(Name);
+  const isRelease = kind === 'config' && isReleaseName(Name, stack);
   return isRelease || isInNamespace(grant, Name, stacksIn(view))
     ? []
     : requires(grant, `${kind}=${Name}`, `the name ${Name} is outside the stack`);
@@ -234,6 +269,7 @@ export function serviceDenials(
   return [
     ...identityDenials(grant, 'service', spec, current, view),
     ...labelDenials(stack, container.Labels),
+    ...reservedInService(spec, current, view),
     ...(container.Mounts ?? []).flatMap((mount) => mountDenials(grant, stack, mount, view)),
     ...(container.Secrets ?? []).flatMap(({ SecretID }) => file('secret', SecretID)),
     ...(container.Configs ?? []).flatMap(({ ConfigID }) => file('config', ConfigID)),
@@ -260,5 +296,15 @@ export function objectDenials(
   view: Pick<PolicyView, 'services'>,
 ): Denial[] {
   const parsed = v.safeParse(kind === 'network' ? TokenNetwork : TokenFile, body);
-  return parsed.success ? identityDenials(grant, kind, parsed.output, current, view) : unknownFields(parsed.issues);
+  if (!parsed.success) return unknownFields(parsed.issues);
+
+  const { Name, Labels } = parsed.output;
+  const denials = identityDenials(grant, kind, parsed.output, current, view);
+  if (denials.length > 0) return denials;
+
+  if (kind !== 'config' || !isReleaseName(Name, stackOfLabels(Labels)))
+    return reserved(...reservedLabels(kind, Labels, [current?.labels]));
+  // Without its label, the config would invisibly take the name of an operator's next release.
+  if (Labels?.['belt.release.stack'] === undefined) return [{ what: `the name ${Name} is reserved for a release` }];
+  return reserved(...reservedLabels('release', Labels, [current?.labels]));
 }

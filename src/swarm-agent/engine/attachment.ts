@@ -39,6 +39,7 @@ export interface AttachmentOptions {
   readonly mesh?: MeshLink | undefined;
   readonly reportMesh: MeshFollowerOptions['report'];
   readonly volumes: () => VolumeReports;
+  readonly isProtected: () => boolean;
   /** Port for operators; 0 lets the system choose. Default {@link ENGINE_PORT}. */
   readonly port?: number;
 }
@@ -144,6 +145,7 @@ export class EngineAttachment {
         credentials: identity.credentials(),
         identify: identity.identify,
         volumes: this.#options.volumes,
+        isProtected: this.#options.isProtected,
         refused: (address, error) => refused(address, error, `${port}: `),
       });
     } catch (error) {

@@ -26,6 +26,8 @@ export interface EngineProxyOptions {
   readonly refused?: (address: string, error: BeltError) => void;
   /** The nodes' volumes, by which a deploy token's mounts are judged. Without this, tokens are turned away. */
   readonly volumes?: () => VolumeReports;
+  /** Whether the cluster has `protected: true`. Without this, it counts as protected. */
+  readonly isProtected?: () => boolean;
   /** Overrides of {@link ADMISSION}, for tests. */
   readonly limits?: Partial<AdmissionLimits>;
 }
@@ -135,7 +137,8 @@ function accept(socket: TLSSocket, options: EngineProxyOptions, admission: Admis
   socket.once('close', () => engine.destroy());
 }
 
-async function acceptToken(socket: TLSSocket, { socketPath, volumes, refused }: EngineProxyOptions): Promise<void> {
+async function acceptToken(socket: TLSSocket, options: EngineProxyOptions): Promise<void> {
+  const { socketPath, volumes, refused, isProtected = () => true } = options;
   if (volumes === undefined) return answer(socket, '403 Forbidden', 'This agent does not accept deploy tokens');
   const [grant, from] = [grantOn(socket), socket.remoteAddress ?? '?'];
   const [{ serveToken }, { decodeGrant }] = await Promise.all([
@@ -143,7 +146,13 @@ async function acceptToken(socket: TLSSocket, { socketPath, volumes, refused }: 
     import('../../planning/tokens/grant.ts'),
   ]);
   if (!socket.destroyed)
-    serveToken(socket, { socketPath, volumes, grant: decodeGrant(grant), denied: (error) => refused?.(from, error) });
+    serveToken(socket, {
+      socketPath,
+      volumes,
+      isProtected,
+      grant: decodeGrant(grant),
+      denied: (error) => refused?.(from, error),
+    });
 }
 
 /** The longest a Node timer can wait, ms. */

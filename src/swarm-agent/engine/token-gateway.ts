@@ -6,7 +6,7 @@ import * as v from 'valibot';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { ApiTask, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { loginForUpdate } from '../../planning/images/registry-login.ts';
-import { allows, type Grant, owns, TOKEN_LABEL, encodeGrant } from '../../planning/tokens/grant.ts';
+import { stackOfLabels, allows, type Grant, owns, TOKEN_LABEL, encodeGrant } from '../../planning/tokens/grant.ts';
 import {
   type VolumeReports,
   ApiObject,
@@ -18,13 +18,15 @@ import {
 } from '../../planning/tokens/policy.ts';
 import { matchRoute, type TokenRoute, type ObjectType } from '../../planning/tokens/routes.ts';
 import { TokenService } from '../../planning/tokens/schemas.ts';
-import { listObjects, listServices, readPolicyView } from '../protocol/token-view.ts';
+import { listReleases, listObjects, listServices, readPolicyView } from '../protocol/token-view.ts';
 import { askEngine, type EngineApiError } from './call.ts';
+import { isRemovedByDeployment } from './protected-objects.ts';
 
 export interface GatewayOptions {
   readonly socketPath: string;
   readonly grant: Grant;
   readonly volumes: () => VolumeReports;
+  readonly isProtected: () => boolean;
   /** Called with each refusal, for the log. */
   readonly denied: (error: BeltError) => void;
 }
@@ -108,9 +110,16 @@ class Exchange {
         const found = v.parse(ApiObject, await this.#get(`/${type}s/${id}`));
         if (!(rule === 'inspect' ? this.#sees(type, found) : owns(grant, found.labels)))
           throw forbidden(`${type} ${id} belongs to another stack`);
+        if (this.#request.method === 'DELETE') await this.#refuseProtected(type, found);
         return rule === 'update' ? this.#write(route, found) : this.#forward(url(found.id));
       }
     }
+  }
+
+  async #refuseProtected(type: ObjectType, object: SwarmObject): Promise<void> {
+    if (!this.#options.isProtected()) return;
+    if (isRemovedByDeployment(type, object, await listReleases(this.#get, stackOfLabels(object.labels)))) return;
+    throw forbidden(`removing ${type} ${object.name}, because the cluster is protected`);
   }
 
   async #list(url: string): Promise<unknown[]> {

@@ -28,6 +28,7 @@ import { listen, type AgentListener } from '../transport/listener.ts';
 import { describeRoleFailure } from './role-failure.ts';
 import { ImageService } from './image-service.ts';
 import { MetricsService } from './metrics-service.ts';
+import { mayBeProtected } from './visible-facts.ts';
 
 /** The role being played. */
 type Playing =
@@ -98,6 +99,7 @@ export class Agent implements AgentHandle {
       log,
       mesh: ports.mesh,
       volumes: () => this.#data.volumeReports(),
+      isProtected: () => mayBeProtected(this.manager?.group.state),
       report: (report) => this.#tellLeader('engine.report', report),
       reportMesh: (report) => this.#tellLeader('mesh.report', report),
       refused: (...refusal) => this.#callers.refusals.add(...refusal),

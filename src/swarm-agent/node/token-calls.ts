@@ -9,13 +9,14 @@ import type { DataScan } from '../../planning/volumes/model.ts';
 import { askEngine } from '../engine/call.ts';
 import type { CallName, CALLS, CheckedParams, CallResult } from '../protocol/calls.ts';
 import { TOKEN_IMAGES, IMAGE_RECORD, tokenCatalogName, ImageCatalog, TokenCatalogs } from '../protocol/images.ts';
-import { listServices } from '../protocol/token-view.ts';
+import { type Get, listServices } from '../protocol/token-view.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import type { HandlerOf, CallContext } from '../rpc/dispatch.ts';
 import { parseRecord } from '../store/operator-records.ts';
 import { ROLLOUT_RECORD, TokenRollout } from '../protocol/token-rollout.ts';
 import { FACTS_RECORD } from '../protocol/facts.ts';
 import { visibleFacts } from './visible-facts.ts';
+import { type CatalogSources, withImagesInUse, withRequiredImages } from './token-catalog.ts';
 
 /** The calls whose row in the table lists `deployer`. One without a guard below does not compile. */
 type TokenCall = { [N in CallName]: 'deployer' extends (typeof CALLS)[N]['roles'][number] ? N : never }[CallName];
@@ -60,9 +61,23 @@ const ownItems = <S extends DataScan>(grant: Grant, scan: S): S => ({
 const entryId = (name: string, id: string): string =>
   createHash('sha256').update(`${name} ${id}`).digest('hex').slice(0, 32);
 
-async function servicesOf({ ports }: AgentHandle): ReturnType<typeof listServices> {
-  const socketPath = ports.engine.socketPath ?? deny('a manager without Docker');
-  return listServices((path) => askEngine(socketPath, { method: 'GET', path }, AbortSignal.timeout(10_000)));
+function engineOf({ ports }: AgentHandle): Get {
+  return (path) => {
+    const socketPath = ports.engine.socketPath ?? deny('a manager without Docker');
+    return askEngine(socketPath, { method: 'GET', path }, AbortSignal.timeout(10_000));
+  };
+}
+
+const catalogSources = ({ agent, call }: Session): CatalogSources => ({
+  get: engineOf(agent),
+  read: async (name) => (await call('notes.read', { name })).text ?? '',
+});
+
+async function readCatalog(session: Session): Promise<CallResult<'notes.read'>> {
+  const note = await session.call('notes.read', { name: tokenCatalogName(session.grant.stacks) });
+  const own = parseRecord(note.text ?? '', ImageCatalog)?.images ?? [];
+  const images = await withImagesInUse(own, session.grant, catalogSources(session));
+  return images.length === own.length ? note : { ...note, text: JSON.stringify({ version: 1, images }) };
 }
 
 const READABLE = ['lease', 'data', 'load-balancers'];
@@ -76,10 +91,11 @@ const REDACTED = new Map<string, { readonly kept: readonly string[]; readonly bl
 /** A deployment reads these but works without them, so they look empty. */
 const HIDDEN = [TOKEN_IMAGES, 'volume-backups'];
 
-const readNote: Guards<TokenCall>['notes.read'] = async ({ name }, { grant, call, volumes }) => {
+const readNote: Guards<TokenCall>['notes.read'] = async ({ name }, session) => {
+  const { grant, call, volumes } = session;
   if (READABLE.includes(name)) return call('notes.read', { name });
   if (HIDDEN.includes(name)) return { text: null, revision: 0 };
-  if (name === IMAGE_RECORD) return call('notes.read', { name: tokenCatalogName(grant.stacks) });
+  if (name === IMAGE_RECORD) return readCatalog(session);
   if (name === FACTS_RECORD) {
     const note = await call('notes.read', { name });
     return { ...note, text: visibleFacts(note.text) };
@@ -125,9 +141,17 @@ const writeLease: Guards<TokenCall>['notes.write'] = async (params, { name, call
 };
 
 /** A token's images have their own catalog, so it can neither remove nor impersonate anyone else's. */
-const writeCatalog: Guards<TokenCall>['notes.write'] = async ({ text, revision }, { grant, call }) => {
-  const catalog = parsed(ImageCatalog, text) ?? deny('an invalid image catalog');
+const writeCatalog: Guards<TokenCall>['notes.write'] = async ({ text, revision }, session) => {
+  const { grant, call } = session;
+  const requested = parsed(ImageCatalog, text) ?? deny('an invalid image catalog');
   const name = tokenCatalogName(grant.stacks);
+  const stored = await call('notes.read', { name });
+  if (revision > stored.revision) deny('a revision of the image catalog that does not exist');
+
+  const before = parseRecord(stored.text ?? '', ImageCatalog)?.images ?? [];
+  const catalog = { version: 1, images: await withRequiredImages(before, requested.images, catalogSources(session)) };
+  if (!v.is(ImageCatalog, catalog)) deny('replacing images that services or releases require');
+
   const index = await call('notes.read', { name: TOKEN_IMAGES });
   const records = parsed(TokenCatalogs, index.text)?.records ?? [];
   if (!records.includes(name)) {
@@ -146,7 +170,9 @@ const requestRollout: Guards<TokenCall>['notes.write'] = async (params, { agent,
   const request = parsed(TokenRollout, params.text) ?? deny('an invalid request to the controller');
   const { text, now = 0 } = await call('notes.read', { name: 'lease' });
   if (!holdsLease(name, text, now)) deny('a request to the controller without the cluster lease');
-  const stack = stackOfLabels((await servicesOf(agent)).find(({ ID }) => ID === request.service)?.Spec.Labels);
+  const stack = stackOfLabels(
+    (await listServices(engineOf(agent))).find(({ ID }) => ID === request.service)?.Spec.Labels,
+  );
   if (stack === null || !grant.stacks.includes(stack)) deny(`service ${request.service} belongs to another stack`);
   return call('notes.write', { ...params, text: JSON.stringify({ ...request, stack, takenBy: null, result: null }) });
 };
@@ -184,7 +210,7 @@ const GUARDS: Guards<TokenCall> = {
   },
   'journal.end': (params, { name, call }) => call('journal.end', { ...params, id: entryId(name, params.id) }),
   'volumes.pin': async (params, { agent, grant, volumes, call }) => {
-    const view = { services: await servicesOf(agent), volumes: volumes() };
+    const view = { services: await listServices(engineOf(agent)), volumes: volumes() };
     const denials = params.volumes.flatMap((volume) =>
       allows(grant, `bind=${volume}`) ? [] : volumeDenials(grant, volume, view),
     );

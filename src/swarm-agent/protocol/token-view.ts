@@ -8,14 +8,22 @@ import {
   type VolumeReports,
 } from '../../planning/tokens/policy.ts';
 import type { ObjectType } from '../../planning/tokens/routes.ts';
+import { LABEL, parseReleases, type Release, StoredConfig } from './releases.ts';
+import { filtered } from '../../planning/docker/objects.ts';
 
-type Get = (path: string) => Promise<unknown>;
+export type Get = (path: string) => Promise<unknown>;
 
 export const listServices = async (get: Get): Promise<PolicyView['services']> =>
   v.parse(v.array(PolicyService), await get('/services'));
 
 export const listObjects = async (get: Get, type: ObjectType): Promise<SwarmObject[]> =>
   v.parse(v.array(ApiObject), await get(`/${type}s`));
+
+/** The releases of a stack, or of all stacks for null. */
+export async function listReleases(get: Get, stack: string | null): Promise<Release[]> {
+  const label = stack === null ? LABEL.stack : `${LABEL.stack}=${stack}`;
+  return parseReleases(v.parse(v.array(StoredConfig), await get(filtered('/configs', { label: [label] }))));
+}
 
 export async function readPolicyView(get: Get, volumes: VolumeReports): Promise<PolicyView> {
   const [services, network, secret, config, host] = await Promise.all([

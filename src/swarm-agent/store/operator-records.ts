@@ -5,7 +5,7 @@ import * as v from 'valibot';
 import type { ReplicatedState } from './state.ts';
 
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
-const Index = v.object({ pages: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(256)) });
+export const PageIndex = v.object({ pages: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(256)) });
 
 /** Reads the part of an operator's record that `schema` describes. Null if it is missing or invalid. */
 export function readRecord<T>(
@@ -33,7 +33,7 @@ export function readPagedRecord<T>(
   name: string,
   entry: v.GenericSchema<unknown, T>,
 ): T[] | null {
-  const index = readRecord(state, name, Index);
+  const index = readRecord(state, name, PageIndex);
   if (index === null) return null;
   const pages = Array.from({ length: index.pages }, (_, at) => `${name}-${at}`)
     .filter((page) => state.tables.settings.has(`note/${page}`))

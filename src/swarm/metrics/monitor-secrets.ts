@@ -29,7 +29,9 @@ export interface MonitorSecret {
 /** Oldest first. */
 export async function listMonitorSecrets(swarm: EngineApi): Promise<MonitorSecret[]> {
   const listed = await readList(swarm, filtered('/secrets', { label: [ROLE_LABEL] }), Listed);
+  // Any stack can set the label, but a deploy token cannot use the name.
   return listed
+    .filter(({ Spec }) => Spec.Name.startsWith(`belt-monitor-${Spec.Labels[ROLE_LABEL]}-`))
     .toSorted((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt))
     .map(({ ID, Spec: { Name, Labels } }) => ({ id: ID, name: Name, role: Labels[ROLE_LABEL] ?? '', facts: Labels }));
 }

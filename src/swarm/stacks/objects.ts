@@ -5,7 +5,7 @@ import * as v from 'valibot';
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { ObjectKind, StackObject } from '../../planning/stacks/convert.ts';
 import { type EngineApi, readList } from './read-stack.ts';
-import { isRestorable, type Release, StoredConfig } from './releases.ts';
+import { keptReleases, isRestorable, type Release, StoredConfig } from '../../swarm-agent/protocol/releases.ts';
 import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { canonical, type LiveSpec, referencesOf } from '../../planning/stacks/live.ts';
 import { withContainer } from '../../planning/stacks/specification.ts';
@@ -16,7 +16,6 @@ const OWNER_LABEL = 'belt.stack';
 const KEY_CONFIG = 'belt-secret-naming-key';
 const KINDS = ['config', 'secret'] as const;
 const NAMES_PER_REQUEST = 50;
-const KEPT = { deployed: 10, others: 5 } as const;
 
 /** The key for the names of secrets. It is a config, so that it is shared and restored. Without `create`, a missing key is random. */
 export async function secretNamingKey(swarm: EngineApi, create: boolean): Promise<Buffer> {
@@ -113,12 +112,7 @@ export async function pruneReleases(
   releases: readonly Release[],
   all = false,
 ): Promise<void> {
-  const kept = all
-    ? []
-    : [
-        ...releases.filter(isRestorable).slice(-KEPT.deployed),
-        ...releases.filter((one) => !isRestorable(one)).slice(-KEPT.others),
-      ];
+  const kept = all ? [] : keptReleases(releases);
   for (const { id } of releases.filter((release) => !kept.includes(release)))
     await removeUnlessInUse(swarm, `/configs/${id}`);
   for (const kind of KINDS) {

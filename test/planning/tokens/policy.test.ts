@@ -52,6 +52,9 @@ describe('a service', () => {
       'its secret, config and network',
       { Secrets: [{ SecretID: 'own1' }], Configs: [{ ConfigID: 'own1' }], task: { Networks: [{ Target: 'custom' }] } },
     ],
+    ['a volume for each replica', volume('shop_data{{.Task.Slot}}')],
+    ['a log tag', { task: { LogDriver: { Options: { tag: '{{.Name}}' } } } }],
+    ['the labels of the manual', { Labels: { 'belt.data': 'disposable', 'belt.backup.dump': 'true' } }],
     ['a port that the stack publishes', port(80)],
     ['the port of its previous version', port(81)],
     ['tmpfs and dropped capabilities', { Mounts: [{ Type: 'tmpfs', Target: '/t' }], CapabilityDrop: ['ALL'] }],
@@ -67,10 +70,16 @@ describe('a service', () => {
     ['volume-driver=ext4', driver({ type: 'ext4', device: '/dev/sda1' })],
     ['volume-driver=overlay', driver({ type: 'overlay', o: 'lowerdir=/etc:/root', device: 'overlay' })],
     ['volume-driver=local-persist', driver({ mountpoint: '/' }, 'local-persist')],
-    ...['shop_foreign', 'shop_manual', 'shop_mounted', 'shop_eu_new', 'blog_new', 'shop_{{.Task.Slot}}'].map((name) => [
-      `volume=${name}`,
-      volume(name, { Labels: of('shop') }),
-    ]),
+    ...[
+      'shop_foreign',
+      'shop_manual',
+      'shop_mounted',
+      'shop_eu_new',
+      'blog_new',
+      'shop_{{.Task.Slot}}',
+      'shop_manual{{.Task.Slot}}',
+      'blog_new{{.Task.Slot}}',
+    ].map((name) => [`volume=${name}`, volume(name, { Labels: of('shop') })]),
     ['secret=shop_foreign', { Secrets: [{ SecretID: 'other1', SecretName: 'custom' }] }],
     ['config=shop_foreign', { Configs: [{ ConfigID: 'other1', ConfigName: 'custom' }] }],
     ['network=shop_foreign', { top: { Networks: [{ Target: 'other1' }] } }],
@@ -193,4 +202,24 @@ describe('the lease', () => {
       TOKEN_LEASE.holdMs + TOKEN_LEASE.pauseMs - 1_000,
     );
   });
+});
+
+test.each(['belt.monitor', 'belt.serial', 'belt.run', 'belt.stopped', 'belt.hold', 'belt.release.stack', 'belt.token'])(
+  'a token sets the label %s nowhere',
+  (key) => {
+    const Labels = { ...of('shop'), [key]: 'shop' };
+    const denial = [{ what: `the label ${key}` }];
+    for (const change of [{ Labels }, { top: { Labels } }, volume('shop_data', { Labels })])
+      expect(evaluate(change)).toEqual(denial);
+    for (const kind of ['secret', 'config'])
+      expect(objectDenials(grant(), kind, { Name: 'shop_x', Labels }, undefined, VIEW)).toEqual(denial);
+  },
+);
+
+test("a token keeps an operator's label, but does not change it", () => {
+  const current = { id: 'web1', name: 'shop_web', labels: { ...of('shop'), 'belt.hold': 'a' } };
+  const update = (value) =>
+    serviceDenials(grant(), spec({ top: { Labels: { ...of('shop'), 'belt.hold': value } } }), current, VIEW);
+  expect(update('a')).toEqual([]);
+  expect(update('b')).toEqual([{ what: 'the label belt.hold' }]);
 });
