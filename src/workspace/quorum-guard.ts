@@ -5,6 +5,8 @@ import { BeltError, cmd } from '../errors.ts';
 import { judgeLoss, type LossAct } from '../planning/topology/quorum.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
 import { agentCache, withSwarm } from './swarm-session.ts';
+import { judgeDockerLoss } from '../planning/topology/docker-quorum.ts';
+import { readDockerMembers } from '../swarm/nodes/docker-managers.ts';
 
 /** What is about to happen to machines. */
 export type GuardedAction = 'start' | 'stop' | 'kill' | 'pause' | 'resize' | 'rm';
@@ -43,8 +45,18 @@ export async function guardQuorum(
     Object.keys(cluster.state.hostKeys).length === 0
   )
     return;
-  const { voters, reachable } = await withSwarm(ctx, cluster, (swarm) => swarm.census());
-  const verdict = judgeLoss({ act, voters: voters.map(({ name }) => name), reachable, losing: names });
+  const verdict = await withSwarm(ctx, cluster, async (swarm) => {
+    const { voters, reachable, leader } = await swarm.census();
+    const question = { act, voters: voters.map(({ name }) => name), reachable, losing: names };
+    const own = judgeLoss(question);
+    // A manager that is already down cannot cost Docker its quorum.
+    if (!own.allowed || leader === null || !reachable.some((name) => names.includes(name))) return own;
+
+    const members = await readDockerMembers(swarm, ctx.signal);
+    if (members !== null) return judgeDockerLoss(question, members);
+    ctx.tell('agent_problem', "Docker did not list its managers, so only belt's quorum was checked");
+    return own;
+  });
   if (!verdict.allowed)
     throw new BeltError('refused', verdict.reason, {
       hint: { commands: [cmd`belt swarm status`], text: 'Use --allow-quorum-loss or --force to continue anyway.' },

@@ -1,11 +1,14 @@
 /** Docker promotes a node some time after belt does. Until then, the swarm lacks the fault tolerance of its topology. */
-import { realPace } from '../../concurrency/clock.ts';
+import * as v from 'valibot';
+
+import { realPace, within } from '../../concurrency/clock.ts';
 import { lookFor, type Looks } from '../../concurrency/poll.ts';
-import { BeltError, cmd, failureIn, type Outcome } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError, type Outcome } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { dockerManagers } from '../recovery/backup-source.ts';
+import { ApiManagers, dockerManagers } from '../recovery/backup-source.ts';
+import type { DockerMembers } from '../../planning/topology/docker-quorum.ts';
 
 export interface ManagerWait {
   readonly swarm: Pick<Swarm, 'cluster' | 'engine' | 'forgetSurvey'>;
@@ -50,6 +53,31 @@ async function awaitManagers(wait: ManagerWait, names: readonly string[] | null)
   await lookFor(check, looks, signal);
   if (missing === null) throw failure;
   return missing;
+}
+
+/** An engine without quorum takes 20 s to report that, ms. */
+const MEMBERS_MS = 5_000;
+
+/** Docker's nodes, or none if no manager has an engine. Null if Docker does not list them. */
+export async function readDockerMembers(
+  swarm: Pick<Swarm, 'cluster' | 'engine'>,
+  signal: AbortSignal,
+): Promise<DockerMembers | null> {
+  try {
+    const { nodes } = await swarm.cluster('cluster.nodes', {});
+    const names = new Map(
+      nodes.flatMap(({ dockerId, name }) => (dockerId === null ? [] : [[dockerId, name] as const])),
+    );
+    if (names.size === 0) return { nodes: [], names };
+
+    // A filter by role would miss a demoted node that is still a Raft member.
+    const deadline = within(MEMBERS_MS + nodes.length * PER_NODE_MS, signal);
+    const listed = v.safeParse(ApiManagers, await swarm.engine({ method: 'GET', path: '/nodes' }, deadline));
+    return listed.success ? { nodes: listed.output, names } : null;
+  } catch (error) {
+    if (signal.aborted || !isBeltError(error)) throw error;
+    return null;
+  }
 }
 
 const notPromoted = (names: readonly string[]): BeltError =>

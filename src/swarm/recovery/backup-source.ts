@@ -15,7 +15,7 @@ export interface DockerManager {
   readonly reachable: boolean;
 }
 
-const ApiManagers = v.array(v.pick(ApiNode, ['ID', 'ManagerStatus']));
+export const ApiManagers = v.array(v.pick(ApiNode, ['ID', 'ManagerStatus']));
 
 /** Parses the managers in `GET /nodes`. `machines` maps Docker IDs to names. Throws if the list is invalid. */
 export function dockerManagers(list: unknown, machines: ReadonlyMap<string, string>): DockerManager[] {
