@@ -86,6 +86,11 @@ export const readChangeOptions = (args: {
   ...(args['move-volumes'] === true ? { moveVolumes: {} } : {}),
 });
 
+/** For restores and rebuilds. */
+export const ALLOW_SPLIT_BRAIN = {
+  'allow-split-brain': flag('Continue even if a node reports a running leader, and take its workers'),
+} as const;
+
 /** For commands that decrypt a backup. */
 export const IDENTITY = {
   identity: text("File with the age secret key that decrypts the backup (default: the cluster's key)"),

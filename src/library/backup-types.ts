@@ -93,6 +93,8 @@ export interface RestoreBackupRequest extends BackupSelector {
   readonly managers?: Names;
   /** Restore everything but Docker's Swarm state, on any machines. */
   readonly withoutServices?: boolean;
+  /** Continue even if a node reports that the swarm is still running. */
+  readonly allowSplitBrain?: boolean;
   /** How long the application may take to become healthy. Default: `10m`. */
   readonly timeout?: string;
 }

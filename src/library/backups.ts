@@ -162,6 +162,7 @@ async function readRestore(ws: Workspace, request: RestoreBackupRequest): Promis
     create: v.optional(v.union([v.boolean(), TEXT]), false),
     workers: OPTIONAL,
     withoutServices: FLAG,
+    allowSplitBrain: FLAG,
     managers: v.optional(NAMES),
     timeout: TIMEOUT,
   };

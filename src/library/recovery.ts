@@ -26,6 +26,8 @@ export interface RestoreRequest extends BackupSource {
   readonly workers?: string;
   /** Restore only nodes, labels and certificates. */
   readonly withoutServices?: boolean;
+  /** Continue even if a node reports that the swarm is still running. */
+  readonly allowSplitBrain?: boolean;
 }
 
 export interface RestoreResult {
@@ -63,6 +65,8 @@ export interface RebuildRequest {
   readonly create?: boolean | string;
   /** Rebuild even though the managers have a quorum. */
   readonly force?: boolean;
+  /** Continue even if a node reports that the swarm is still running. */
+  readonly allowSplitBrain?: boolean;
 }
 
 export interface RebuildResult {
@@ -84,8 +88,14 @@ export interface RebuildResult {
 }
 
 const MACHINES = { managers: v.optional(NAMES), create: v.optional(v.union([v.boolean(), TEXT]), false) };
-const RESTORE = { ...BACKUP_SOURCE, ...MACHINES, workers: v.optional(TEXT), withoutServices: FLAG };
-const REBUILD = { ...MACHINES, from: v.optional(TEXT), force: FLAG };
+const RESTORE = {
+  ...BACKUP_SOURCE,
+  ...MACHINES,
+  workers: v.optional(TEXT),
+  withoutServices: FLAG,
+  allowSplitBrain: FLAG,
+};
+const REBUILD = { ...MACHINES, from: v.optional(TEXT), force: FLAG, allowSplitBrain: FLAG };
 
 /** Expands the ranges and selectors in `managers`. */
 async function resolveManagers<Request extends { readonly managers?: Names | undefined }>(

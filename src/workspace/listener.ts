@@ -30,6 +30,7 @@ export const EVENTS = {
   swarm_unknown: 'warning',
   other_backup_key: 'warning',
   old_backup: 'warning',
+  recovery_unverified: 'warning',
   cluster_unreadable: 'warning',
   context_stale: 'warning',
   context_taken: 'warning',

@@ -1,5 +1,5 @@
 /** `belt backup restore` and `belt backup drill`. */
-import { DRY_RUN, flag, text, textOr } from '../options.ts';
+import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, text, textOr } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { drillFullBackup } from '../../operations/backups/drill-backup.ts';
@@ -36,6 +36,7 @@ export const restore = defineCommand({
     volume: text('Restore only this volume or bind mount, into the running cluster'),
     node: text("With --volume: node to restore on (default: the volume's node)"),
     overwrite: flag('With --volume: replace existing data, and keep it under another name'),
+    ...ALLOW_SPLIT_BRAIN,
     ...BACKUP_FORCE,
     timeout: textOr('10m', 'Longest wait for services to stop, or to become healthy'),
   },
@@ -78,6 +79,7 @@ export const restore = defineCommand({
     const request = {
       ...choice,
       withoutServices: args['without-services'],
+      allowSplitBrain: args['allow-split-brain'],
       managers,
       workers,
       create: args.size ?? args.create,

@@ -17,7 +17,7 @@ import { outcomeDocument } from '../views/outcomes.ts';
 import { showServices } from '../views/services.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { showPreview } from '../views/steps.ts';
-import { DRY_RUN, flag, text } from '../options.ts';
+import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, text } from '../options.ts';
 import { parseRebuild } from '../requests/recovery.ts';
 
 export const command = defineCommand({
@@ -30,6 +30,7 @@ export const command = defineCommand({
       requiresArg: false,
       describe: 'Recreate the lost managers, as they were or with this SIZE',
     },
+    ...ALLOW_SPLIT_BRAIN,
     force: flag('Rebuild even with quorum (with --from, or if no leader can be elected)'),
   },
   examples: ['belt swarm rebuild --create', "belt swarm rebuild --managers 'mg[5:7]'", 'belt swarm rebuild --from mg3'],

@@ -4,7 +4,10 @@ import type { RestoreRequest } from '../../operations/recovery/restore-swarm.ts'
 import { readRanges } from '../../workspace/ranges.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
-type Flags<Name extends string> = { readonly [flag in Name]?: string | undefined } & { readonly force: boolean };
+type Flags<Name extends string> = { readonly [flag in Name]?: string | undefined } & {
+  readonly force: boolean;
+  readonly 'allow-split-brain': boolean;
+};
 
 interface RestoreArguments extends Flags<'create' | 'workers' | 'identity'> {
   readonly file: string;
@@ -18,10 +21,25 @@ const parseCreate = (flag: string | undefined): boolean | string => flag === '' 
 export function parseRestore(ws: WorkspaceView, args: RestoreArguments): RestoreRequest {
   const { file, identity, force, workers, 'without-services': withoutServices } = args;
   const managers = readRanges(ws, args.ranges);
-  return { file, identity, force, managers, create: parseCreate(args.create), workers, withoutServices };
+  return {
+    file,
+    identity,
+    force,
+    managers,
+    create: parseCreate(args.create),
+    workers,
+    withoutServices,
+    allowSplitBrain: args['allow-split-brain'],
+  };
 }
 
 export function parseRebuild(ws: WorkspaceView, args: Flags<'from' | 'managers' | 'create'>): RebuildRequest {
   const managers = args.managers === undefined ? [] : readRanges(ws, [args.managers]);
-  return { from: args.from, managers, create: parseCreate(args.create), force: args.force };
+  return {
+    from: args.from,
+    managers,
+    create: parseCreate(args.create),
+    force: args.force,
+    allowSplitBrain: args['allow-split-brain'],
+  };
 }

@@ -87,6 +87,13 @@ async function defaultDestination(ws: WorkspaceView): Promise<SharedDestination 
   return shared;
 }
 
+/** The default destination as this folder last knew it. Leaves out a colleague's directory, which requires consent. */
+export function cachedDestination(ws: WorkspaceView): DestinationChoice {
+  const shared = sharedDestination(ws);
+  if (shared !== undefined && isStoreUrl(shared.to)) return { location: shared.to, shared };
+  return { location: rememberedLocation(ws) ?? ownDirectory(ws) };
+}
+
 /** Whether the cluster has a destination of `belt backup`. */
 export const hasDestination = async (ws: WorkspaceView): Promise<boolean> =>
   rememberedLocation(ws) !== null ||

@@ -88,9 +88,9 @@ export async function previewClusterRestore(ws: Workspace, request: ClusterResto
   if (!request.isNewest) await checkLatest(ws, request, inputs);
   return withScratchFolder(ws, async (on) => {
     await recreateFolder(on, inputs, request);
-    const { steps } = await prepareRestore(readOnly(on), inputs.backup, targetOf(request, inputs));
+    const { steps, verdict } = await prepareRestore(readOnly(on), inputs.backup, targetOf(request, inputs));
     ws.tell('backup_note', `Using backup ${inputs.entry.manifest.id} in ${inputs.destination.to}`);
-    return { steps, warnings: await describeRestore(on, inputs) };
+    return { steps, warnings: [...verdict.warnings, ...(await describeRestore(on, inputs))] };
   });
 }
 
@@ -219,12 +219,14 @@ function failureOf(problems: readonly string[], advice: string, lockedOut: BeltE
 }
 
 /** Without `--create` or machines, the former managers' machines are used. */
-function targetOf(request: RestoreTarget, { backup }: RestoreInputs): RestoreTarget {
+function targetOf(request: RestoreTarget, { backup, catalog }: RestoreInputs): RestoreTarget {
   if (request.create !== false && request.managers.length > 0)
     throw new BeltError('usage', '--create cannot be used with --managers');
+
+  const target = { ...request, newestBackupAt: catalog.entries[0]?.manifest.takenAt };
   return request.create !== false || request.managers.length > 0
-    ? request
-    : { ...request, managers: formerManagers(backup.agents.nodes).map(({ name }) => name) };
+    ? target
+    : { ...target, managers: formerManagers(backup.agents.nodes).map(({ name }) => name) };
 }
 
 /** The CA and the SSH key come from the newest backup, so that an older one does not bring back retired keys. */

@@ -18,11 +18,17 @@ import { ANSWER_MS, isStillValid, type Probe, probeMachines } from './probe-mach
 import { BeltError } from '../../errors.ts';
 import { quorumOf } from '../../planning/topology/quorum.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import type { RecoveryScope, RecoveryVerdict } from '../../planning/recovery/witnesses.ts';
+import { askWitnesses } from './ask-witnesses.ts';
 
 /** The machines to restore onto. Specify either `managers` or `create`. */
 export interface RestoreTarget extends RecreateOptions {
   /** Existing machines that become the managers. */
   readonly managers: readonly string[];
+  /** Continue even if a node reports that the swarm is still running. */
+  readonly allowSplitBrain?: boolean;
+  /** When the destination's newest backup was taken, ms since 1970, if the caller has read it. */
+  readonly newestBackupAt?: number | undefined;
 }
 
 export interface PlannedRestore extends RestorePlan {
@@ -32,6 +38,8 @@ export interface PlannedRestore extends RestorePlan {
   readonly recreation: Recreation | null;
   /** Workers whose machines are new. */
   readonly bare: readonly string[];
+  readonly scope: RecoveryScope;
+  readonly verdict: RecoveryVerdict;
 }
 
 interface Place {
@@ -39,7 +47,7 @@ interface Place {
   readonly address: string | null;
 }
 
-/** Throws `unknown_machine`, and `refused` if a manager still answers or the machines cannot take the backup. */
+/** Throws `unknown_machine`, and `refused` if the swarm is still running or the machines cannot take the backup. */
 export async function prepareRestore(
   ws: Workspace,
   saved: FullBackup,
@@ -60,12 +68,7 @@ export async function prepareRestore(
     const { agents, docker } = backup;
     const isCreating = recreation !== null;
     const [first = '', ...others] = orderManagers({ docker, managers: inMesh(backup, places), isCreating });
-    const { machines: recorded, cluster } = store.state;
-    // Nothing was recorded in a dry run, or if the cloud was slow. Any listed machine may be a manager.
-    const listed = fleet?.strangers ?? recreation?.existing ?? [];
-    const unrecorded = listed.filter(({ name }) => recorded[name] === undefined);
-    if (unrecorded.length > 0) swarm.meet(unrecorded);
-    const machines = { ...recorded, ...Object.fromEntries(unrecorded.map((one) => [one.name, one])) };
+    const { machines, cluster } = store.state;
     const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
       const early = await probing;
       return early !== null && isStillValid(early, machines, monotonicMs()) ? early : probeMachines(swarm, machines);
@@ -74,24 +77,40 @@ export async function prepareRestore(
     const plan = planRestore({ backup: agents, clusterId: cluster.id, managers, answers, survey });
     // Only a leader can confirm which backup it was restored from.
     if (answers.some(({ health }) => health?.raft != null)) await needSameRestore(swarm, plan.leader ?? first, backup);
+
+    const former = [...formerManagers(agents.nodes), ...survey.voters];
+    const scope = {
+      // Any manager that has passed the checks above is from an earlier run of this restore.
+      managerIds: new Set(answers.flatMap(({ health }) => health?.raft?.members.map(({ id }) => id) ?? [])),
+      spares: names.filter((name) => !former.some((one) => one.name === name)),
+      allowSplitBrain: target.allowSplitBrain === true,
+    };
+    const observed = { answers, fleet: recreation?.fleet ?? fleet, newestBackupAt: target.newestBackupAt };
+    const verdict = await askWitnesses(ws, swarm, observed, scope);
+
     // An interrupted restore may have added nodes since the backup.
     const { nodes } = survey.leader === null ? agents : await swarm.cluster('cluster.nodes', {});
     const known = new Map(nodes.map(({ name, id }) => [name, id]));
     const bare = recreation === null ? [] : bareWorkers(backup, recreation, plan);
     const steps = restoreSteps(plan, { known, services: docker !== null, recreated: namesIn(recreation), bare });
-    return { ...plan, steps, backup, recreation, bare };
+    return { ...plan, steps, backup, recreation, bare, scope, verdict };
   });
 }
 
-/** Creating machines takes minutes. Throws `refused` if one of the backup's managers has returned meanwhile. */
+/** Creating machines takes minutes. Throws `refused` if the former swarm has returned meanwhile. */
 export async function requireManagersStillLost(
+  ws: Workspace,
   swarm: Swarm,
-  { backup, recreation, epoch }: PlannedRestore,
+  { backup, recreation, epoch, workers, scope }: PlannedRestore,
 ): Promise<void> {
   if (recreation === null || namesIn(recreation).length === 0) return;
   const surviving = new Set([...recreation.existing.map(({ name }) => name), ...recreation.skipped]);
   const names = formerManagers(backup.agents.nodes).flatMap(({ name }) => (surviving.has(name) ? name : []));
-  refuseReturnedManagers(await swarm.healths(names, ANSWER_MS), epoch);
+  const answers = await swarm.healths([...new Set([...names, ...workers.map(({ name }) => name)])], ANSWER_MS);
+  refuseReturnedManagers(answers, epoch);
+
+  const newestBackupAt = Date.parse(backup.agents.takenAt);
+  await askWitnesses(ws, swarm, { answers, fleet: recreation.fleet, newestBackupAt }, scope);
 }
 
 /** In a mesh, an address belongs to a name and not to a machine. */

@@ -11,7 +11,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 
 /** How long a machine may take to answer, and how long a probe stays valid, ms. */
 export const ANSWER_MS = 2_000;
-const VALID_MS = 5_000;
+export const VALID_MS = 5_000;
 
 type Machines = Readonly<Record<string, Machine>>;
 
@@ -46,12 +46,14 @@ export function isStillValid(probe: Probe, machines: Machines, now: number): boo
   );
 }
 
-/** Whether a manager answers after a prompt that took `waitedMs`. A short wait leaves the last probe valid. */
+/** Whether a manager answers, or a worker reports one, after a prompt that took `waitedMs`. */
 export async function findsManagerAfter(
   waitedMs: number,
   swarm: Pick<Swarm, 'healths'>,
   machines: Machines,
 ): Promise<boolean> {
   if (waitedMs <= VALID_MS) return false;
-  return (await swarm.healths(Object.keys(machines), ANSWER_MS)).some(({ health }) => health?.raft != null);
+  return (await swarm.healths(Object.keys(machines), ANSWER_MS)).some(
+    ({ health }) => (health?.raft ?? health?.session) != null,
+  );
 }

@@ -17,7 +17,7 @@ import {
 } from '../../swarm/records/lost-managers.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { RebuildWork, type Rebuilt } from '../../swarm/recovery/rebuild.ts';
-import { planRebuild, type RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
+import { planRebuild, type RebuildPlan, rebuildWitnesses } from '../../planning/recovery/rebuild-plan.ts';
 import { rebuildSteps } from '../../planning/recovery/steps.ts';
 import { isElecting, nameMembers, noSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -36,6 +36,11 @@ import {
 } from './recreate-machines.ts';
 import { localBackups } from './backup-age.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import type { RecoveryVerdict } from '../../planning/recovery/witnesses.ts';
+import type { MachineFleet } from '../../planning/machines/fleet.ts';
+import { monotonicMs } from '../../concurrency/clock.ts';
+import { askWitnesses, confirmRecovery } from './ask-witnesses.ts';
+import { VALID_MS } from './probe-machines.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
 const POLL = { everyMs: 500, maxAttempts: 6 } as const;
@@ -51,20 +56,24 @@ export interface RebuildRequest {
   readonly create: boolean | string;
   /** Rebuild even if the managers have a quorum. */
   readonly force: boolean;
+  /** Continue even if a node reports that the swarm is still running. */
+  readonly allowSplitBrain?: boolean;
 }
 
 interface PlannedRebuild {
   readonly plan: RebuildPlan;
   readonly steps: readonly Step[];
+  /** Null if the managers have a leader and keep it. */
+  readonly verdict: RecoveryVerdict | null;
 }
 
 /** Throws `unknown_machine`, `no_swarm`, `refused`, `no_survivor`. */
 export async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<Preview> {
   const replacements = await planReplacements(ws, request);
   return withSwarmAccess(ws, async (access, { store }) => {
-    const { plan, steps } = await prepareRebuild(ws, access, store, request, replacements);
+    const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
     reportSurvivors(ws, plan);
-    return { steps };
+    return { steps, warnings: verdict?.warnings ?? [] };
   });
 }
 
@@ -80,10 +89,17 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
     recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
   return withSwarmAccess(ws, async (access, open) => {
     const { store } = open;
-    const { plan, steps } = await prepareRebuild(ws, access, store, request, replacements);
+    const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
     if (plan.reform || request.managers.length === 0) reportSurvivors(ws, plan);
     const question = questionFor(plan, recreationText);
-    if (question !== '') await ws.ask({ code: 'rebuild', message: `${question}?`, default: false });
+    const askedAt = monotonicMs();
+    if (question !== '') await confirmRecovery(ws, 'rebuild', `${question}?`, verdict?.warnings ?? []);
+    if (plan.reform && monotonicMs() - askedAt > VALID_MS) {
+      // The managers may have returned during the prompt. With `from`, the planner refuses if they have a quorum.
+      access.swarm.forgetSurvey();
+      await prepareRebuild(ws, access, store, { ...request, from: plan.survivor.machine }, replacements);
+    }
+
     if (recreation !== null)
       await store.change((state) => {
         for (const name of recreation.gone) forget(state, name);
@@ -91,7 +107,7 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
     const joining = steps.flatMap(({ do: action, on }) => (action === 'rejoin' || action === 'join' ? on : []));
     return ws.during('rebuild', 'rebuilding the swarm', joining.length || null, async (report) => {
       await using recovery = startRecovery(ws, { access, open, report, managers: replacements.names }, recreation);
-      const { context } = recovery;
+      const context = { ...recovery.context, takesWorkers: request.allowSplitBrain === true };
       const job = new RebuildWork(plan);
       const actions: Actions = {
         open: async ({ on }) => void (await openRecoveryPaths(ws, store, { managers: on })),
@@ -138,12 +154,12 @@ async function prepareRebuild(
   ws: WorkspaceView,
   { swarm }: SwarmAccess,
   { state }: StateStore,
-  { from, managers, force }: Omit<RebuildRequest, 'create'>,
-  { names: replaced, recreation }: Replacements,
+  { from, managers, force, allowSplitBrain = false }: Omit<RebuildRequest, 'create'>,
+  { names: replaced, recreation, fleet }: Replacements,
 ): Promise<PlannedRebuild> {
   const machines = await requireMachines(ws, ws.cluster({ state }), managers);
   const names = Object.keys(state.machines).filter((name) => recreation?.gone.includes(name) !== true);
-  const { plan, survey, present } = await ws.during('look', 'checking the managers', null, async () => {
+  const { plan, survey, present, answers } = await ws.during('look', 'checking the managers', null, async () => {
     // Read before any agent is asked, so that an answer cannot influence who is trusted.
     const { managers: remembered, epoch } = swarm.cache;
     const answers = nameMembers(await swarm.healths(names, RESPONSE_TIMEOUT_MS), remembered);
@@ -164,8 +180,14 @@ async function prepareRebuild(
       plan: planRebuild({ answers, survey: latestSurvey, machines: bootstrapped, known, epoch, ...options }),
       survey: latestSurvey,
       present: bootstrapped,
+      answers,
     };
   });
+
+  const { managerIds, ...heard } = rebuildWitnesses(plan, { answers, survey, from: from ?? null });
+  const scope = { managerIds, spares: [...managers, ...replaced], allowSplitBrain };
+  const verdict = plan.reform ? await askWitnesses(ws, swarm, { ...heard, fleet }, scope) : null;
+
   const recorded = await recordedManagers(swarm, plan.survivor.machine);
   // Managers whose machines were destroyed would count as pending forever. A recreated machine without an agent is as
   // unreachable as a stopped manager, so the node id tells them apart.
@@ -177,7 +199,7 @@ async function prepareRebuild(
   const recreated = namesIn(recreation);
   const chosen = (await chooseSuccessors(swarm, plan, machines, recorded)).map(({ name }) => name);
   const successors = [...chosen, ...replaced.filter((name) => !recreated.includes(name))];
-  return { plan: fullPlan, steps: rebuildSteps(fullPlan, { successors, recreated }, survey) };
+  return { plan: fullPlan, verdict, steps: rebuildSteps(fullPlan, { successors, recreated }, survey) };
 }
 
 function reportSurvivors(ws: WorkspaceView, { survivors }: RebuildPlan): void {
@@ -210,25 +232,27 @@ const toPlacement = ({ name, datacenter }: LostManager) => ({ name, datacenter: 
 interface Replacements {
   readonly names: readonly string[];
   readonly recreation: Recreation | null;
+  /** The clouds' lists, or null if they did not answer. */
+  readonly fleet: MachineFleet | null;
 }
 
-const NO_REPLACEMENTS: Replacements = { names: [], recreation: null };
 /** How long a new machine may be missing from a cloud's listing, ms. */
 const LIST_LAG_MS = 120_000;
 
 /** Plans `--create` from the survivor's records of the former managers. */
 async function planReplacements(ws: Workspace, request: RebuildRequest): Promise<Replacements> {
   // A colleague may have replaced the lost managers already.
-  await refreshInventory(ws, 'verified');
+  const { fleet } = await refreshInventory(ws, 'verified');
+  const none = { names: [], recreation: null, fleet };
   const { create } = request;
-  if (create === false) return NO_REPLACEMENTS;
+  if (create === false) return none;
   const { machines } = ws.cluster().state;
   if (request.managers.length > 0)
     throw new BeltError('usage', '--managers and --create cannot be combined', {
       hint: cmd`belt swarm rebuild --create`,
     });
   const { lost, gone, recorded } = await withSwarmAccess(ws, async (access, { store }) => {
-    const { plan } = await prepareRebuild(ws, access, store, request, NO_REPLACEMENTS);
+    const { plan } = await prepareRebuild(ws, access, store, request, none);
     const { lost: storedLost } = await readLostManagers(access.swarm);
     return { lost: storedLost, gone: plan.gone, recorded: await recordedManagers(access.swarm, plan.survivor.machine) };
   });
@@ -241,6 +265,7 @@ async function planReplacements(ws: Workspace, request: RebuildRequest): Promise
   // Include the machines that an interrupted run or the operator has already recreated.
   const missing = new Set([...namesIn(recreation), ...gone, ...lost.map(({ name }) => name)]);
   return {
+    fleet: recreation.fleet,
     names: [...missing].filter((name) => !recreation.skipped.includes(name)),
     recreation: { ...recreation, gone: recreation.gone.filter((name) => missing.has(name)) },
   };

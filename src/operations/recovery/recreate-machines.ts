@@ -10,7 +10,7 @@ import type { StepSight } from '../../swarm/recovery/rebuild.ts';
 import { type Batch, type FormerMachines, planRecreate } from '../../planning/recovery/recreate-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { hasHooks, withHooks } from '../../workspace/hooks.ts';
-import { currentFleet } from '../../workspace/inventory/clouds.ts';
+import { listClouds } from '../../workspace/inventory/clouds.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from '../machines/create-request.ts';
@@ -18,12 +18,13 @@ import { createMachinesLocked } from '../machines/create-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { ACTIVE_MS, RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
-import { type Down, isDown, nameOfDown } from '../../planning/machines/fleet.ts';
+import { type Down, isDown, type MachineFleet, mergeFleet, nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Amounts, addAmounts, formatAmounts } from '../../planning/groups/prices.ts';
 import { currencyOf } from '../../../drivers/registry.ts';
 import type { StateStore } from '../../state/store.ts';
 import { openPaths, type PlannedRoles } from '../../workspace/network/network-plan.ts';
 import { isSameMachine } from '../../machines/identity.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface RecreateOptions {
   /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
@@ -40,6 +41,7 @@ export interface Recreation {
   readonly gone: readonly string[];
   /** Nodes that the recovery leaves out, because their provider is unavailable. */
   readonly skipped: readonly string[];
+  readonly fleet: MachineFleet;
 }
 
 /** The nodes on unavailable providers. Warns if there are any. */
@@ -51,6 +53,14 @@ function skippedNodes(ws: Workspace, { agents: { nodes } }: FormerMachines, down
   return names;
 }
 
+/** Creating machines requires the clouds, so this list may succeed after the inventory has given up on them. */
+async function requireFleet(ws: Workspace): Promise<MachineFleet> {
+  const cluster = ws.cluster();
+  const sweeps = cluster.exists ? await listClouds(ws, cluster, ws.signal) : [];
+  const { fleet } = await refreshInventory(ws, 'verified', { sweeps, managersAreDown: true });
+  return fleet ?? mergeFleet(cluster.state, sweeps);
+}
+
 /** Asks the clouds which machines are left. Throws `refused` for nodes that cannot be recreated. */
 export async function planRecreation(
   ws: Workspace,
@@ -60,7 +70,8 @@ export async function planRecreation(
   // An interrupted run may have left machines booting, and the next batch depends on their addresses.
   await awaitMachinesUp(ws, Object.keys(ws.cluster().state.machines));
   const drivers = [...new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []))];
-  const { machines, missing, down } = await currentFleet(drivers.length > 1 ? ws.with({ drivers }) : ws, ws.cluster());
+  const fleet = await requireFleet(drivers.length > 1 ? ws.with({ drivers }) : ws);
+  const { machines, missing, down } = fleet;
   const skipped = drivers.length > 1 ? skippedNodes(ws, backup, down) : [];
   const takenAt = Date.parse(backup.agents.takenAt);
   // Only a machine that was just created may be missing from a cloud's listing.
@@ -83,7 +94,7 @@ export async function planRecreation(
     workers: options.workers ?? null,
     givesAddress: (driver) => addressDrivers.has(driver),
   });
-  return { batches, existing, gone, skipped };
+  return { batches, existing, gone, skipped, fleet };
 }
 
 /** Opens the firewalls. One unavailable provider of several only causes a warning, because it may be the disaster. */

@@ -37,6 +37,7 @@ import { findsManagerAfter, probeEarly } from './probe-machines.ts';
 import { checkSshAccess } from './ssh-access.ts';
 import { formatHint } from '../../hint.ts';
 import { cacheFacts } from '../../workspace/facts/learn.ts';
+import { confirmRecovery } from './ask-witnesses.ts';
 
 export interface Restored extends RestoredSwarm {
   readonly volumes: readonly VolumeOutcome[];
@@ -56,9 +57,9 @@ export async function previewRestore(ws: Workspace, request: RestoreRequest): Pr
   const preview = async (on: Workspace): Promise<Preview> => {
     const { backup, file } = await openBackup(on, request);
     const volumes = await findVolumes(on, backup, { ...request, found: file });
-    const { steps } = await prepareRestore(readOnly(on), backup, request);
+    const { steps, verdict } = await prepareRestore(readOnly(on), backup, request);
     ws.tell('backup_note', `Using ${file} (${backup.agents.takenAt})`);
-    return { steps, warnings: [...volumeLines(volumes), ...restoreWarnings(backup, volumes)] };
+    return { steps, warnings: [...verdict.warnings, ...volumeLines(volumes), ...restoreWarnings(backup, volumes)] };
   };
   return withScratchFolder(ws, preview);
 }
@@ -191,7 +192,7 @@ export async function restoreBackup(
 
 async function confirm(
   ws: Workspace,
-  { backup, target, recreation }: PlannedRestore,
+  { backup, target, recreation, verdict }: PlannedRestore,
   notes: readonly string[],
 ): Promise<void> {
   const { takenAt } = backup.agents;
@@ -199,7 +200,7 @@ async function confirm(
   const first = recreatesMachines ? `First ${await describeRecreation(ws, recreation)}, then restore` : 'Restore';
   const lost = 'Changes since the backup will be lost, and the join tokens will change.';
   const message = `${first} the backup of ${takenAt} on ${target.name}? ${[lost, ...notes].join(' ')}`;
-  await ws.ask({ code: 'restore', message, default: false });
+  await confirmRecovery(ws, 'restore', message, verdict.warnings);
 }
 
 function volumeLines(volumes: VolumeRestore | undefined): string[] {
@@ -218,7 +219,7 @@ function execute(
     ws.during('restore', 'restoring the swarm', 1, async (report) => {
       const managers = [plan.target, ...plan.others].map(({ name }) => name);
       await using recovery = startRecovery(ws, { access, open, report, managers }, recreation);
-      const { context } = recovery;
+      const context = { ...recovery.context, takesWorkers: plan.verdict.isOverridden };
       const job = new RestoreWork(plan, backup, bare);
       const jobActions = job.actions(context);
       await using early = new EarlyTransfers((name, stop) =>
@@ -232,7 +233,7 @@ function execute(
         },
         ...jobActions,
         restore: async (step, reportFailure) => {
-          await requireManagersStillLost(access.swarm, plan);
+          await requireManagersStillLost(ws, access.swarm, plan);
           if (backup.docker !== null) {
             early.sendLayers(plan.target.name, extensions?.layers ?? layersOf(backup.images));
             if (extensions?.defersData !== true)

@@ -4,7 +4,6 @@ import { compressNames } from '../../range/compress.ts';
 import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
 import { noQuorum } from '../topology/quorum.ts';
 import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../swarm/survey.ts';
-import { refuseManagersOfOtherCa } from './other-authority.ts';
 
 /** A surviving manager and its Raft state. */
 export interface Survivor {
@@ -60,8 +59,6 @@ export function planRebuild(input: RebuildInput): RebuildPlan {
   const best = bestOf(survivors, input);
   if (!force) refuseReform(input);
   const reform = !hasLeader(survey) || (from !== null && force);
-  // A voter with another CA has missed a rotation. `quorumError` refuses if such voters would complete a quorum.
-  if (reform) refuseManagersOfOtherCa(answers.filter((one) => !survey.voters.some(({ name }) => name === one.machine)));
   const survivor = reform ? best : (survivors.find(({ machine }) => machine === survey.leader) ?? best);
   const epoch = reform ? Infinity : survey.epoch;
   const members = new Set(survivor.raft.members.filter(({ voter }) => voter).map(({ name }) => name));
@@ -83,6 +80,24 @@ export function planRebuild(input: RebuildInput): RebuildPlan {
     absent,
     epoch: nextEpoch(answers, Math.max(survivor.raft.epoch, input.epoch)),
     gone: known.filter((name) => !machines.has(name)),
+  };
+}
+
+/** The answers that can object to a rebuild, and the managers that take part in it. */
+export function rebuildWitnesses(
+  { survivor, survivors, force }: RebuildPlan,
+  { answers, survey, from }: Pick<RebuildInput, 'answers' | 'survey' | 'from'>,
+): { readonly answers: readonly Answer[]; readonly managerIds: ReadonlySet<string> } {
+  const names = new Set([...survivors.map(({ machine }) => machine), ...survey.reachable]);
+  const managerIds = new Set(answers.flatMap(({ machine, health }) => (names.has(machine) && health?.nodeId) || []));
+  // These flags ask to replace the survivor's own leader.
+  if (force && from !== null) for (const { id } of survivor.raft.members) managerIds.add(id);
+
+  // A voter with another CA has missed a rotation. `quorumError` refuses if such voters would complete a quorum.
+  const voters = new Set(survey.voters.map(({ name }) => name));
+  return {
+    answers: answers.map((one) => (voters.has(one.machine) ? { machine: one.machine, health: one.health } : one)),
+    managerIds,
   };
 }
 

@@ -5,7 +5,6 @@ import { compressNames } from '../../range/compress.ts';
 import type { Backup } from '../../swarm-agent/protocol/backup.ts';
 import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
 import type { Answer, Survey } from '../swarm/survey.ts';
-import { refuseManagersOfOtherCa } from './other-authority.ts';
 
 type Named = Pick<Machine, 'name'>;
 
@@ -46,7 +45,6 @@ const EPOCH_STEP = 1000;
 /** Plans a restore. Throws `refused` with all problems at once. Pure. */
 export function planRestore(input: RestoreInput): RestorePlan {
   const { backup, managers, answers } = input;
-  refuseManagersOfOtherCa(answers);
   const answered = new Map(
     answers.flatMap(({ machine, health }) => (health === null ? [] : [[machine, health] as const])),
   );

@@ -9,6 +9,7 @@ import { askToJoin } from '../identity/joining.ts';
 import type { CallResult, CheckedParams } from '../protocol/calls.ts';
 import type { JoinReply } from '../protocol/shapes.ts';
 import type { CallContext } from '../rpc/dispatch.ts';
+import { requireLeaderLost } from '../recovery/running-leader.ts';
 
 /** Joins the cluster through these managers, in the role that the token specifies. */
 export async function join(
@@ -92,7 +93,7 @@ function wasRemoved({ identity, session, manager }: AgentHandle, listed: string 
 /** Rejoins these managers as the same node. A manager discards its Raft state; a worker only adds their addresses. */
 export async function handleRejoin(
   agent: AgentHandle,
-  { managers, engine }: CheckedParams<'node.rejoin'>,
+  { managers, engine, force }: CheckedParams<'node.rejoin'>,
   { deadline }: CallContext,
 ): Promise<CallResult<'node.rejoin'>> {
   const { identity, peers } = agent;
@@ -103,6 +104,14 @@ export async function handleRejoin(
     });
   // Asks only the specified managers. Any other may be gone or have stale state.
   const membership = await peers.any(agent.hint(managers), 'member.membership', {}, { timeoutMs: 5000 });
+  try {
+    if (!force) await requireLeaderLost(agent, membership.managers);
+  } catch (error) {
+    // Otherwise the worker would turn to those managers at the next failover.
+    agent.hint([]);
+    throw error;
+  }
+
   const own = agent.manager?.group;
   const isNewer = membership.epoch > (identity.node?.membership.epoch ?? 0);
   agent.learn(membership);

@@ -22,6 +22,7 @@ import type { StatedFacts, Health, LastKnown } from '../protocol/shapes.ts';
 import { isoTime } from '../../concurrency/clock.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
 import { hasUnboundedLogs } from '../engine/log-limit.ts';
+import { requireLeaderLost } from '../recovery/running-leader.ts';
 
 /** The calls that no other manager answers, and `member.enter`, which tells of epochs before it is routed. */
 type NodeCall = Exclude<CallName, LeaderCall | keyof typeof DATA_CALLS | MetricsCall | 'forward'> | 'member.enter';
@@ -58,7 +59,10 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
     },
     'node.join': (params, context) => join(agent, params, context),
     'node.rejoin': (params, context) => handleRejoin(agent, params, context),
-    'node.leave': ({ certificate }) => agent.exclusively(() => leave(agent, certificate)),
+    'node.leave': async ({ certificate, ifLeaderLost }) => {
+      if (ifLeaderLost) await requireLeaderLost(agent);
+      return agent.exclusively(() => leave(agent, certificate));
+    },
     'node.reform': (params, context) => reform(agent, params, context),
     'node.backup': () => backUp(agent),
     'node.restorable': async ({ backup }, { deadline }) => {

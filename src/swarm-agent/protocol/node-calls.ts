@@ -119,6 +119,8 @@ export const NODE_CALLS = {
       managers: v.pipe(v.array(Address), v.minLength(1), v.maxLength(64)),
       /** The address of the only remaining Swarm manager, to which a worker's engine is redirected. */
       engine: v.optional(v.pipe(v.string(), v.ipv4())),
+      /** Makes a worker leave a leader that is still running. */
+      force: v.optional(v.boolean(), false),
     }),
     result: v.object({ id: Id, role: NodeRole }),
     does: 'rejoin a rebuilt cluster with the same identity',
@@ -128,8 +130,12 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: false,
-    /** The machine's new certificate. Default: the certificate from bootstrap, even if that one is revoked. */
-    params: v.object({ certificate: v.optional(v.pipe(v.string(), v.maxLength(16_384))) }),
+    params: v.object({
+      /** The machine's new certificate. Default: the certificate from bootstrap, even if that one is revoked. */
+      certificate: v.optional(v.pipe(v.string(), v.maxLength(16_384))),
+      /** Makes a worker refuse while its leader is running. */
+      ifLeaderLost: v.optional(v.boolean(), false),
+    }),
     result: changedReply,
     does: 'delete the cluster membership',
   },

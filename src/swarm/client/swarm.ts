@@ -180,14 +180,14 @@ export class Swarm {
   /** Tells a machine to forget the swarm. `certify`: another certificate for the one shown, where its key is pinned. */
   async forget(
     name: string,
-    options: AgentCallOptions = {},
+    { ifLeaderLost = false, ...options }: AgentCallOptions & { readonly ifLeaderLost?: boolean } = {},
     certify?: (shown: X509Certificate) => string | undefined,
   ): Promise<{ changed: boolean }> {
     // Whatever is asked shows who answers.
     if (certify !== undefined) await this.former(name, 'node.health', {}, options);
     const shown = this.shownBy(name);
     const certificate = shown && keyDigest(shown) === this.cache.keyOf(name) ? certify?.(shown) : undefined;
-    const said = await this.former(name, 'node.leave', { certificate }, options);
+    const said = await this.former(name, 'node.leave', { certificate, ifLeaderLost }, options);
     this.#nodeIds.delete(name);
     return said;
   }

@@ -27,7 +27,7 @@ export async function lostSwarmMachines(swarm: Swarm): Promise<string[]> {
 export async function wipeLostSwarm(swarm: Swarm, machines: readonly string[]): Promise<string[]> {
   const unreachable: string[] = [];
   for (const name of machines)
-    await swarm.forget(name).catch((error: unknown) => {
+    await swarm.forget(name, { ifLeaderLost: true }).catch((error: unknown) => {
       if (!isBeltError(error, 'unreachable')) throw error;
       unreachable.push(name);
     });

@@ -52,6 +52,8 @@ export interface StepSight {
   readonly access: SwarmAccess;
   readonly machines: ReadonlyMap<string, Machine>;
   readonly report: Report;
+  /** Whether workers must leave a leader that is still running. */
+  readonly takesWorkers?: boolean;
 }
 
 /** Carries out the steps between nodes and managers, and keeps what came of them. */
@@ -67,7 +69,8 @@ export class RebuildWork {
     this.#epoch = plan.survivor.raft.epoch;
   }
 
-  actions({ access, machines, report }: StepSight): Actions {
+  actions(sight: StepSight): Actions {
+    const { access, machines, report } = sight;
     const { swarm } = access;
     const { machine: survivor } = this.#plan.survivor;
     const machine = machines.get(survivor);
@@ -83,7 +86,7 @@ export class RebuildWork {
       },
       rejoin: async ({ on }, miss) => {
         report({ note: 'reconnecting nodes' });
-        const rejoined = await rejoinNodes(access, on, { address, engine: await engineOf(swarm, survivor) }, report);
+        const rejoined = await rejoinNodes(sight, on, { address, engine: await engineOf(swarm, survivor) });
         this.#rejoined.push(...rejoined);
         miss(outcomeError(rejoined, 'reconnected')?.message ?? '');
       },
@@ -211,10 +214,9 @@ async function engineOf(swarm: Swarm, name: string): Promise<string | null> {
 
 /** Managers one after another, as Raft takes them; workers many at once. */
 export async function rejoinNodes(
-  access: SwarmAccess,
+  { access, report, takesWorkers = false }: StepSight,
   names: readonly string[],
   { address, engine }: GoesOn,
-  report: Report,
 ): Promise<Outcome<string>[]> {
   const { swarm, signal, limit } = access;
   const led = engine === null ? {} : { engine };
@@ -225,7 +227,7 @@ export async function rejoinNodes(
         await swarm.node(
           name,
           'node.rejoin',
-          { managers: swarm.addressesFor([address])(name), ...led },
+          { managers: swarm.addressesFor([address])(name), force: takesWorkers, ...led },
           { timeoutMs: REJOIN_MS },
         )
       ).role,

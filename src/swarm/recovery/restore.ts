@@ -187,12 +187,9 @@ async function seat(
 }
 
 /** An agent of 0.2.0 takes a manager at a lost one's address for an impostor: it is made a newer one first. */
-async function rejoinAll(
-  { access, machines, report }: StepSight,
-  names: readonly string[],
-  manager: GoesOn,
-): Promise<Outcome<string>[]> {
-  const first = await rejoinNodes(access, names, manager, report);
+async function rejoinAll(sight: StepSight, names: readonly string[], manager: GoesOn): Promise<Outcome<string>[]> {
+  const { access, machines, report } = sight;
+  const first = await rejoinNodes(sight, names, manager);
   const wary = first.flatMap(({ name, ...one }) => (!one.ok && one.error.code === 'certificate' ? [name] : []));
   if (wary.length === 0) return first;
   await bootstrapAll(
@@ -201,13 +198,13 @@ async function rejoinAll(
     {},
     report,
   );
-  const second = new Map((await rejoinNodes(access, wary, manager, report)).map((one) => [one.name, one]));
+  const second = new Map((await rejoinNodes(sight, wary, manager)).map((one) => [one.name, one]));
   return first.map((one) => second.get(one.name) ?? one);
 }
 
 /** `strangers`, nodes that the backup does not know or knows as other machines, leave first. */
 async function joinAnew(
-  { access, machines, report }: StepSight,
+  { access, machines, report, takesWorkers }: StepSight,
   names: readonly string[],
   strangers: readonly string[],
   address: string,
@@ -218,7 +215,7 @@ async function joinAnew(
     names,
     async (name) => {
       if (nodes.some((node) => node.name === name)) await swarm.cluster('nodes.remove', { node: name, force: true });
-      if (strangers.includes(name)) await swarm.forget(name);
+      if (strangers.includes(name)) await swarm.forget(name, { ifLeaderLost: takesWorkers !== true });
     },
     { limit, signal, nameOf: (name) => name },
   );

@@ -22,7 +22,7 @@ export async function clusterDrivers(ws: WorkspaceView, cluster: ClusterView): P
 }
 
 /** Warns about each unreachable driver or region. */
-async function list(
+export async function listClouds(
   ws: WorkspaceView,
   cluster: ClusterView,
   signal: AbortSignal,
@@ -42,7 +42,7 @@ async function list(
 
 /** The live status of the inventory's machines, beside those that only a cloud knows. Changes no record. */
 export async function currentFleet(ws: WorkspaceView, cluster: ClusterView): Promise<MachineFleet> {
-  return mergeFleet(cluster.state, cluster.exists ? await list(ws, cluster, ws.signal) : []);
+  return mergeFleet(cluster.state, cluster.exists ? await listClouds(ws, cluster, ws.signal) : []);
 }
 
 /** Returns the lists, or null if credentials are missing or a cloud does not answer within `timeoutMs`. */
@@ -55,7 +55,7 @@ export async function askClouds(
 
   const deadline = within(timeoutMs, ws.signal);
   try {
-    return await list(ws, cluster, deadline, drivers);
+    return await listClouds(ws, cluster, deadline, drivers);
   } catch (error) {
     if (ws.signal.aborted || !(isBeltError(error) || deadline.aborted)) throw error;
     if (deadline.aborted)

@@ -1,5 +1,5 @@
 /** How current a command's list of machines must be, and how long each source may take. */
-import type { MachineFleet } from '../../planning/machines/fleet.ts';
+import type { MachineFleet, Sweep } from '../../planning/machines/fleet.ts';
 import type { Reconciliation } from '../../planning/machines/inventory.ts';
 import type { ClusterState } from '../../state/state.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -19,6 +19,8 @@ export interface InventoryOptions {
   readonly swarm?: Pick<Swarm, 'cluster'> | undefined;
   /** Whether the caller has just found the known managers unreachable. */
   readonly managersAreDown?: boolean;
+  /** The clouds' lists, if the caller has just requested them. */
+  readonly sweeps?: readonly Sweep[];
 }
 
 export interface Inventory {

@@ -135,7 +135,7 @@ class Refresh {
     const before = this.#ws.cluster();
     const timeoutMs = cloudWaitMs(this.#need, Object.keys(before.state.machines).length);
     const drivers = this.#result?.undecided.map(({ driver }) => driver) ?? [];
-    this.#clouds = (await askClouds(this.#ws, before, { timeoutMs, drivers })) ?? 'no answer';
+    this.#clouds = this.#options.sweeps ?? (await askClouds(this.#ws, before, { timeoutMs, drivers })) ?? 'no answer';
     await this.#merge(before, options);
   }
 

@@ -20,6 +20,7 @@ test.each([
 test.each([
   [60_000, { raft: {} }, true],
   [60_000, { raft: null }, false],
+  [60_000, { raft: null, session: {} }, true],
   [60_000, null, false],
   [0, { raft: {} }, false],
 ])('after a prompt of %i ms, the answer %j counts as a returned manager: %s', async (waitedMs, health, expected) => {

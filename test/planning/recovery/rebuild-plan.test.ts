@@ -2,10 +2,11 @@
 import { describe, expect, test } from 'vitest';
 
 import { BeltError, MANAGER_OF_OTHER_CA } from '../../../src/errors.ts';
-import { planRebuild } from '../../../src/planning/recovery/rebuild-plan.ts';
+import { planRebuild, rebuildWitnesses } from '../../../src/planning/recovery/rebuild-plan.ts';
 import { judgeSurvey, type Answer } from '../../../src/planning/swarm/survey.ts';
 import { answer, id, members, NAMES, unreachable, view } from '../../swarm/client/manager-answers.ts';
 import { thrownText } from '../../thrown.ts';
+import { judgeWitnesses } from '../../../src/planning/recovery/witnesses.ts';
 
 describe('rebuild', () => {
   const lost = [
@@ -51,10 +52,14 @@ describe('rebuild', () => {
   });
   test('refuses while an unknown manager runs with another CA, but not for a voter that missed a rotation', () => {
     const wrong = new BeltError('certificate', 'Unknown CA', { reason: MANAGER_OF_OTHER_CA });
-    expect(() => plan([...lost, { ...unreachable('new0'), wrong }])).toThrow(
+    const judge = (answers) => {
+      const heard = rebuildWitnesses(plan(answers), { answers, survey: judgeSurvey(answers, []), from: null });
+      return judgeWitnesses({ ...heard, fleet: null, backupAgeMs: null }, { ...heard, spares: [] });
+    };
+    expect(() => judge([...lost, { ...unreachable('new0'), wrong }])).toThrow(
       'new0 answered as a manager with another CA',
     );
-    expect(plan([{ ...unreachable('mg0'), wrong }, ...lost.slice(1)]).reform).toBe(true);
+    expect(judge([{ ...unreachable('mg0'), wrong }, ...lost.slice(1, 5)]).isVerified).toBe(false);
   });
   test('starts from the specified manager', () => {
     expect(plan(lost, { from: 'mg3' }).survivor.machine).toBe('mg3');

@@ -71,6 +71,21 @@ test('when all managers are gone one machine goes on: workers keep identity and 
   );
 });
 
+test('a worker stays with its running leader, unless it is forced', async () => {
+  const { managers, workers } = await harness.cluster(1, 1);
+  const mg9 = await harness.machine('mg9');
+  const { id } = await restore(mg9, await backUp(managers[0]));
+  const call = (name, params) => harness.client.call(workers[0].endpoint, name, params);
+  const refusal = { code: 'refused', message: expect.stringContaining('whose leader is mg0') };
+
+  await expect(call('node.rejoin', { managers: [mg9.endpoint.address] })).rejects.toMatchObject(refusal);
+  await expect(call('node.leave', { ifLeaderLost: true })).rejects.toMatchObject(refusal);
+  expect(workers[0].agent.managers().map(({ name }) => name)).toEqual(['mg0']);
+
+  await call('node.rejoin', { managers: [mg9.endpoint.address], force: true });
+  await until(() => workers[0].agent.session.current()?.manager === id, 'a session with mg9');
+});
+
 test('who was shut out after the backup stays out, and a worker removed since does not come back', async () => {
   const { managers, workers } = await harness.cluster(1, 2);
   const [mg0, node0] = [managers[0]!, workers[0]!];
