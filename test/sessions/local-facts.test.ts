@@ -1,7 +1,7 @@
 /** The cluster's settings apply from an outdated folder, an import and a token, with real agents. */
 import { generateKeyPairSync } from 'node:crypto';
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { CLASSES } from '../../src/config/classes.ts';
 import { describeCluster } from '../../src/operations/groups/describe-cluster.ts';
@@ -153,6 +153,20 @@ describe('facts', { timeout: 300_000 }, () => {
     expect((await run(site, 'swarm status --json')).stdout).not.toContain('backup key');
   });
 
+  test("latest finds the backups of a colleague's swarm backup schedule", async () => {
+    await run(site, 'swarm backup --every 1h --to node:mg0');
+    const verify = `swarm backup verify latest --identity ${site.folder}/.belt/default/backup.key --json`;
+    expect((await run(bob, verify)).stdout).toContain('mg0:');
+    await run(site, 'swarm backup --every off');
+    await run(site, 'backup create');
+  });
+
+  test('an old export undoes nothing', async () => {
+    await run(bob, 'cluster update protected=true');
+    await run(bob, 'cluster import export.age');
+    expect(await bob.quick('rm mg0 --yes --force')).toMatchObject(REFUSED);
+  });
+
   test('every file that these commands have written has a class', () => {
     const names = [site, stale, bob].flatMap(({ folder }) => readdirSync(`${folder}/.belt/default`));
     expect(names.filter((name) => !(name in CLASSES.files))).toEqual([]);
@@ -169,4 +183,20 @@ describe('facts', { timeout: 300_000 }, () => {
     expect(await storedFacts(untouched)).toEqual({ ...before, members_from: 'anywhere' });
     expect(await keysFor(workspaceIn(untouched))).toEqual([key]);
   });
+});
+
+test('without quorum, a surviving manager supplies the protection', { timeout: 300_000 }, async () => {
+  const site = new CrashSite();
+  onTestFinished(async () => {
+    await site.quick('cluster rm default --yes --force', { BELT_PROTECTED: 'false' });
+    site.remove();
+  });
+  for (const command of ['create 512mb mg[0:1]', 'swarm init mg0', 'swarm join mg0 mg1', 'swarm promote mg1'])
+    await run(site, command);
+  const stale = copyOf(site);
+  onTestFinished(() => stale.remove());
+
+  await run(site, 'cluster update protected=true');
+  await run(site, 'stop mg1 --yes --force');
+  expect(await stale.quick('cluster rm default --yes --force')).toMatchObject(REFUSED);
 });

@@ -48,6 +48,22 @@ async function readPointer({ store, keys }: OpenDestination): Promise<v.InferOut
   return readDocument(keys, POINTER, String(await readWhole(store, POINTER, POINTER_BYTES_MAX)), Pointer);
 }
 
+/** The destinations that the schedule has moved to, in order. Another endpoint requires consent. */
+export async function* laterDestinations(
+  ws: WorkspaceView,
+  first: OpenDestination,
+  { identity, key }: DestinationChoice,
+): AsyncGenerator<OpenDestination> {
+  let destination = first;
+  for (let moves = 0; moves < MOVES_MAX; moves += 1) {
+    const shared = await readPointer(destination);
+    if (shared === null) return;
+    const endpoint = shared.isSameEndpoint ? destination.access?.endpoint : undefined;
+    destination = await openDestination(ws, { identity, key, location: shared.to, endpoint, shared });
+    yield destination;
+  }
+}
+
 /** Like `chooseEntry`, but `latest` also considers the destinations that the schedule has moved to. */
 export async function chooseAcrossMoves(
   ws: WorkspaceView,
@@ -55,25 +71,17 @@ export async function chooseAcrossMoves(
   isUsable: (entry: CatalogEntry) => boolean,
 ): Promise<ChosenBackup> {
   const first = await chooseEntry(ws, choice, isUsable);
-  let newest = first;
-  let { destination } = first;
+  if (choice.id !== 'latest') return first;
 
+  let newest = first;
   try {
-    for (let moves = 0; choice.id === 'latest' && moves < MOVES_MAX; moves += 1) {
-      const shared = await readPointer(destination);
-      if (shared === null) break;
-      const endpoint = shared.isSameEndpoint ? destination.access?.endpoint : undefined;
-      const next = await chooseEntry(
-        ws,
-        { ...choice, location: shared.to, endpoint, region: undefined, shared },
-        isUsable,
-      );
+    for await (const { to, access } of laterDestinations(ws, first.destination, choice)) {
+      const next = await chooseEntry(ws, { ...choice, ...access, location: to }, isUsable);
       if (isUsable(next.entry) && next.entry.manifest.takenAt > newest.entry.manifest.takenAt) newest = next;
-      destination = next.destination;
     }
   } catch (error) {
     const { code, message } = failureIn(error);
-    throw new BeltError(code, `The backup schedule has moved away from ${destination.to}. ${message}`, {
+    throw new BeltError(code, `The backup schedule has moved away from ${first.destination.to}. ${message}`, {
       cause: error,
       hint: `Specify the new destination with --from. To restore the last backup in ${first.destination.to}, pass its ID ${first.entry.manifest.id}.`,
     });

@@ -13,9 +13,12 @@ import { instanceKey } from '../../files/instance-key.ts';
 import { cmd } from '../../hint.ts';
 import { type BackupEntry, STORE_SETTINGS } from '../../planning/backups/specification.ts';
 import { clusterFiles, type ClusterFiles } from '../../state/cluster.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import type { BackupPlace } from '../../swarm-agent/protocol/backup-calls.ts';
 import { requireApproval } from '../../workspace/consent.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { noteFacts, publishFacts } from '../../workspace/facts/publish.ts';
 
 export interface StoreAccess {
   /** Null for Amazon S3. */
@@ -52,7 +55,7 @@ export async function storeAccess(ws: WorkspaceView, url: string, choice: StoreC
   const { bucket } = parseStoreUrl(url);
   const own = storeEnvironment(ws);
   const known =
-    choice.shared ?? placesOf(files).find(({ to }) => isStoreUrl(to) && parseStoreUrl(to).bucket === bucket);
+    choice.shared ?? knownPlaces(ws).find(({ to }) => isStoreUrl(to) && parseStoreUrl(to).bucket === bucket);
   const chosen = choice.endpoint === undefined ? own.endpoint : choice.endpoint;
   if (chosen === undefined && known?.endpoint != null) await requireApproval(ws, [claimOf(files, known.endpoint)]);
   const endpoint = chosen === undefined ? (known?.endpoint ?? null) : chosen;
@@ -127,7 +130,7 @@ const Places = v.array(
 );
 const placesFile = ({ folder }: ClusterFiles): string => path.join(folder, 'backups.json');
 
-export function placesOf(files: ClusterFiles): readonly StoreLocation[] {
+function placesOf(files: ClusterFiles): readonly StoreLocation[] {
   const file = placesFile(files);
   if (!existsSync(file)) return [];
   const text = readFileSync(file, 'utf8');
@@ -137,6 +140,34 @@ export function placesOf(files: ClusterFiles): readonly StoreLocation[] {
   } catch (error) {
     throw new BeltError('state_damaged', `${file} is corrupt`, { cause: error, hint: cmd`rm ${file}` });
   }
+}
+
+/** The fact with the current and former destinations of `belt swarm backup --every`. */
+const PLACES_FACT = 'backup-places';
+const SHARED_PLACES_MAX = 20;
+
+function sharedPlaces(ws: WorkspaceView): StoreLocation[] {
+  const value = readFactsCache(ws).facts[PLACES_FACT]?.value;
+  return v.is(Places, value) ? value.slice(0, SHARED_PLACES_MAX) : [];
+}
+
+const withOthers = (first: readonly StoreLocation[], others: readonly StoreLocation[]): StoreLocation[] =>
+  [...first, ...others.filter(({ to }) => !first.some((place) => place.to === to))].map(
+    ({ to, nodes, endpoint, region }) => ({ to, nodes, endpoint, region }),
+  );
+
+/** The destinations that this folder has used, and those that any operator has scheduled. */
+export const knownPlaces = (ws: WorkspaceView): StoreLocation[] =>
+  withOthers(placesOf(clusterFiles(ws.home, ws.clusterName)), sharedPlaces(ws));
+
+/** Lets every folder find these destinations once the managers are lost. */
+export async function sharePlaces(
+  ws: WorkspaceView,
+  swarm: RecordClient,
+  places: readonly StoreLocation[],
+): Promise<void> {
+  noteFacts(ws, { [PLACES_FACT]: withOthers(places, sharedPlaces(ws)).slice(0, SHARED_PLACES_MAX) });
+  await publishFacts(ws, swarm);
 }
 
 /** The custom endpoints that would receive the operator's credentials. The folder may come from someone else. */
@@ -156,8 +187,7 @@ export function rememberPlaces(
   files: ClusterFiles,
   places: readonly StoreLocation[],
 ): void {
-  const known = placesOf(files).filter(({ to }) => !places.some((place) => place.to === to));
-  const all = [...places, ...known].map(({ to, nodes, endpoint, region }) => ({ to, nodes, endpoint, region }));
+  const all = withOthers(places, placesOf(files));
   replaceFileSync(placesFile(files), `${JSON.stringify(all, null, 1)}\n`);
   consents.add(placeClaims(files, places));
 }

@@ -23,7 +23,7 @@ import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
-import { placeClaims } from '../backups/store-access.ts';
+import { placeClaims, knownPlaces } from '../backups/store-access.ts';
 import { followUpCommand } from './config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { protectProject } from '../keys/ignore-files.ts';
@@ -214,7 +214,11 @@ export async function configurationOf(
   if (trust) {
     const programs = [...hookClaims(ws.home), ...pluginClaims(ws.home, ws.ports.env), ...setups];
     const { destinationClaims } = await import('../backups/destination.ts');
-    await trustAll(ws, settings, [...programs, ...destinationClaims(ws), ...placeClaims(ws.cluster().files)]);
+    await trustAll(ws, settings, [
+      ...programs,
+      ...destinationClaims(ws),
+      ...placeClaims(ws.cluster().files, knownPlaces(ws)),
+    ]);
   }
   const { driver, driverSource, top } = settings;
   const driverRows = Object.entries(await ws.driverOptions(driver, settings)).map(([key, value]) => {

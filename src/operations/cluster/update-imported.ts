@@ -12,6 +12,8 @@ import { configData } from '../../config/config-file.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { replaceOperator } from '../../workspace/cluster-credentials.ts';
 import { Workspace } from '../../workspace/workspace.ts';
+import { hasFactsCache } from '../../workspace/facts/place.ts';
+import { updateFactsCache } from '../../workspace/facts/cache.ts';
 
 type Members = ReadonlyMap<string, string>;
 const textIn = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
@@ -50,6 +52,8 @@ export async function updateImported(from: Workspace, exported: ClusterState, me
     if (!splitPem(members.get('ca.crt') ?? '').every((root) => roots.includes(root)))
       await ws.ask({ code: 'file_effects', message: `The export has a new CA for ${name}. Trust it?`, default: false });
     const config = mergedConfig(textIn(files.config), members.get('config.yml') ?? '');
+    // The exported values are not edits, and may be older than the cluster's.
+    if (hasFactsCache(ws)) updateFactsCache(ws, () => ({ bases: {} }));
     const saved = path.join(files.folder, 'before-import');
     mkdirSync(saved, { recursive: true, mode: 0o700 });
     for (const [member, text] of new Map([...members, ['config.yml', config]])) {

@@ -11,7 +11,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readBackupBytes } from './backup-input.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
-import { filesAt, isStoreUrl, placesOf, type StoreLocation } from '../backups/store-access.ts';
+import { filesAt, isStoreUrl, knownPlaces, type StoreLocation } from '../backups/store-access.ts';
 
 export interface FoundBackup {
   /** The display name. */
@@ -36,7 +36,7 @@ export const stampIn = (file: string): string => NAME.exec(file)?.[1] ?? '';
 export async function latestBackup(ws: WorkspaceView): Promise<FoundBackup> {
   const { files } = ws.cluster();
   const found = inFolder(ws, path.join(files.folder, 'backups'));
-  for (const location of placesOf(files)) {
+  for (const location of knownPlaces(ws)) {
     try {
       const store = isStoreUrl(location.to) ? await filesAt(ws, location.to) : null;
       found.push(

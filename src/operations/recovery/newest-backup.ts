@@ -12,9 +12,10 @@ import { type BackupCatalog, readBackupCatalog } from '../../swarm/backups/catal
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type OpenDestination, openDestination } from '../backups/destination.ts';
 import type { BackupChoice, ChosenBackup } from '../backups/inspect-backups.ts';
-import { isStoreUrl, placesOf } from '../backups/store-access.ts';
+import { isStoreUrl, knownPlaces } from '../backups/store-access.ts';
 import { backupsFolder, findBackupFile, type OpenOptions, readBackup } from './backup-files.ts';
 import { type FoundBackup, stampIn } from './backup-locations.ts';
+import { laterDestinations } from '../backups/moved-schedule.ts';
 
 /** A destination of `belt backup`, and its newest backup of the cluster's state. */
 export interface CatalogBackup {
@@ -36,7 +37,7 @@ function locationsFor(ws: WorkspaceView, { file, identity }: FileChoice): (strin
   if (!hasFolder && (file === 'latest' || identity === undefined)) return [];
 
   if (file === 'latest') {
-    const stores = placesOf(ws.cluster().files).map(({ to }) => to);
+    const stores = knownPlaces(ws).map(({ to }) => to);
     return [undefined, backupsFolder(ws), ...stores.filter(isStoreUrl)];
   }
   if (!isStoreUrl(file)) return isFolder(path.resolve(ws.ports.cwd, file)) ? [file] : [];
@@ -66,6 +67,10 @@ export async function newestCatalogBackup(ws: WorkspaceView, choice: FileChoice)
       if (found.some((one) => one.destination.to === destination.to)) continue;
       const newest = await newestAt(destination);
       if (newest !== undefined) found.push(newest);
+      for await (const later of laterDestinations(ws, destination, choice)) {
+        const moved = await newestAt(later);
+        if (moved !== undefined) found.push(moved);
+      }
     } catch (error) {
       if (!isNotFound(error)) failures.add(failureIn(error).message);
     }

@@ -14,7 +14,7 @@ import { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { rememberPlaces } from '../backups/store-access.ts';
+import { rememberPlaces, sharePlaces } from '../backups/store-access.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { splitPem } from '../../certs/identity.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
@@ -93,6 +93,7 @@ export async function storeSwarmSchedule(
   schedule: SwarmSchedule,
   key: StoreKey | null,
 ): Promise<void> {
+  await sharePlaces(ws, swarm, schedule.places);
   const folder = await currentFolder(ws, swarm);
   await setSchedule(swarm, { ...schedule, left: await operatorData(ws.cluster(), folder, schedule.recipients) }, key);
   await ENCRYPTED_INPUTS.update(swarm, () => digestsOf(ws, folder));

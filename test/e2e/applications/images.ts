@@ -130,6 +130,7 @@ export function images(cluster) {
 
   test('platforms: an Arm image is refused before its upload, or is rebuilt if the project builds it', async () => {
     await must(cluster, `rm -f .belt.yml; docker buildx build -q --platform linux/arm64 -t ${CPU} img`);
+    await cluster.belt('cluster update trust=');
     write({ image: CPU });
     const output = await exits(cluster, 2, DEPLOY);
     expect(output).toMatch(/is for linux\/arm64, but its nodes are linux\/amd64.*platform:/s);
