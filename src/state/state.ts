@@ -5,6 +5,7 @@
 import * as v from 'valibot';
 
 import { nameProblem } from '../range/names.ts';
+import { compareNames } from '../range/compare-names.ts';
 
 const text = v.string();
 /** Who logs in, as it may stand in lines to type: a state file may have come with another user's project. */
@@ -74,7 +75,10 @@ export const StateBody = v.object({
     v.record(text, MachineRecord),
     v.transform((machines) =>
       Object.fromEntries(
-        Object.entries(machines).filter(([key, { name }]) => key === name && nameProblem(name) === null),
+        Object.entries(machines)
+          .filter(([key, { name }]) => key === name && nameProblem(name) === null)
+          // Folders learn the same machines in different orders.
+          .sort(([a], [b]) => compareNames(a, b)),
       ),
     ),
   ),

@@ -93,7 +93,7 @@ export function compareFolders({ driver, settings = '', env = {}, deploy }) {
   test.each(cases)('%s', async (template, row) => {
     const line = template.replace('BACKUPS', backups).replace('CLUSTER', CLUSTER);
     const current = await resultIn('current', line, row);
-    expect(current.result.code, current.stderr).toBe(row.exit);
+    expect(current.result.code, current.stderr).toBe((deploy && row.exitWithEngine) ?? row.exit);
 
     for (const folder of ['outdated', 'imported']) {
       const { result, stderr } = await resultIn(folder, line, row);

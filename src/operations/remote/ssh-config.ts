@@ -12,7 +12,6 @@ import { requireMachines } from '../../workspace/machines.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
-import { compareNames } from '../../range/compare-names.ts';
 
 /** Returns a machine's host alias. It includes the cluster, because two clusters may use the same machine name. */
 export const hostAlias = (cluster: string, machine: string): string => `${machine}.${cluster}`;
@@ -86,7 +85,7 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
   await refreshInventory(ws, 'listed');
   const cluster = ws.cluster();
   const { files, state } = cluster;
-  const all = await requireMachines(ws, cluster, names ?? Object.keys(state.machines).sort(compareNames));
+  const all = await requireMachines(ws, cluster, names ?? Object.keys(state.machines));
   const machines = all.filter((machine) => operatorAddress(machine) !== null);
   if (files.folder.includes('${'))
     throw new BeltError('failed', `Cannot use the directory ${files.folder}, because OpenSSH expands \${…} in paths`, {

@@ -19,8 +19,10 @@ export function readSharedRecords(ws: WorkspaceView, client?: RecordClient): Pro
   if (client !== undefined) return read(ws, client);
 
   const cluster = ws.cluster();
-  // If every known manager is gone, the machines that were recorded last are the most likely to exist.
-  const candidates = Object.keys(cluster.state.machines).reverse();
+  // If every known manager is gone, the newest machines are the most likely to exist.
+  const candidates = Object.values(cluster.state.machines)
+    .sort((a, b) => (Date.parse(b.createdAt ?? '') || 0) - (Date.parse(a.createdAt ?? '') || 0))
+    .map(({ name }) => name);
   return withRecordedSwarm(ws, cluster, candidates, (swarm) => {
     swarm.followManagers();
     return read(ws, swarm);

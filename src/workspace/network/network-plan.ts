@@ -21,7 +21,6 @@ import { networkSettings } from './network-settings.ts';
 import { agentCache, engineOf, engineSpec, networkKind } from '../swarm-session.ts';
 import { requireConfiguredPort } from './data-path-port.ts';
 import { isProviderError, queryProvider, spansProviders } from '../provider-outage.ts';
-import { compareNames } from '../../range/compare-names.ts';
 
 /** The roles that the cluster will have after the operation. */
 export interface PlannedRoles {
@@ -74,9 +73,7 @@ export async function planCluster(
   const network = networkSettings(settings);
   const { rules, peerings } = network;
   const engine = await engineSpec(ctx);
-  // Folders record the same machines in different orders.
-  const recorded = Object.values(state.machines).sort((a, b) => compareNames(a.name, b.name));
-  const machines: Machine[] = [...recorded, ...(roles.plannedMachines ?? [])];
+  const machines: Machine[] = [...Object.values(state.machines), ...(roles.plannedMachines ?? [])];
   const leaving = new Set(roles.leaving);
   const { files } = ctx.cluster();
   const cache = agentCache(files);
