@@ -57,6 +57,7 @@ export function composeFile(edits) {
 
 export const clusterFile = ({
   managers,
+  driver = 'docker',
   workers = 3,
   size = '1gb',
   managerSize = '1gb',
@@ -64,9 +65,9 @@ export const clusterFile = ({
   autoscale,
   names = 9,
   limit,
-}) => `cluster: life${managers}
-driver: docker
-image: debian-13-docker
+}) => `cluster: life${managers}${driver === 'docker' ? '' : driver}
+driver: ${driver}
+image: ${driver === 'azure' ? 'Debian:debian-13:13-gen2:latest' : 'debian-13-docker'}
 groups:
   managers: { role: manager, topology: ${managers}/1, regions: [a], size: ${managerSize}, names: 'mg[0:9]' }
   workers:

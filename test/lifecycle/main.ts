@@ -11,6 +11,7 @@ import { generateUnattended } from './unattended-year.ts';
 import { autoscalingStories } from './autoscaling-stories.ts';
 import { generateWeek } from './autoscaling-week.ts';
 import { generateOutages } from './provider-outages.ts';
+import { generateRecoveries } from './recoveries.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -25,6 +26,7 @@ const { values: options } = parseArgs({
     year: { type: 'string' },
     traffic: { type: 'string' },
     autoscaling: { type: 'boolean' },
+    recoveries: { type: 'boolean' },
     planted: { type: 'boolean' },
     plant: { type: 'string' },
     verbose: { type: 'boolean' },
@@ -32,6 +34,7 @@ const { values: options } = parseArgs({
   },
 });
 
+options.recoveries ??= PLANTED[options.plant]?.recoveries;
 options.seeds ??= options.planted || options.plant ? '1000' : '1';
 
 function count(name) {
@@ -45,6 +48,7 @@ function* histories() {
   if (options.autoscaling) return yield* autoscalingStories();
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
+    else if (options.recoveries) yield [`seed ${seed}`, generateRecoveries(seed, count('steps'))];
     else if (options.outages) yield [`seed ${seed}`, generateOutages(seed, count('outages'))];
     else yield [`seed ${seed}`, options.year ? generateYear(seed, count('year')) : generate(seed, count('steps'))];
 }

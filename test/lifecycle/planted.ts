@@ -1,4 +1,7 @@
-/** Faults that the simulator must find. Each one reverts a fix while the source loads, and breaks `rule`. */
+/**
+ * Faults that the simulator must find. Each one reverts a fix while the source loads, and breaks `rule`.
+ * The tests start at `firstSeed` to save time.
+ */
 export const PLANTED = {
   /** A returning node's copy counts as current. */
   'outdated-copy': {
@@ -18,6 +21,27 @@ export const PLANTED = {
         to: "names.length === 0 || optsOut(service) || (mode !== 'global' && /node.labels.(?!belt)/.test(placement?.constraints))",
       },
     ],
+  },
+  /** A recovery ignores the workers' sessions. */
+  'ignored-session': {
+    firstSeed: 9,
+    rule: 'two-swarms',
+    recoveries: true,
+    patches: [{ file: 'planning/recovery/witnesses.ts', from: 'session?.manager ?? null', to: 'null' }],
+  },
+  /** A machine with a reused ID counts as its predecessor. */
+  'reused-id': {
+    firstSeed: 53,
+    rule: 'wrong-machine',
+    recoveries: true,
+    patches: [{ file: 'machines/identity.ts', from: "driver === 'azure'", to: 'false' }],
+  },
+  /** SSH accepts whichever machine has the address now. */
+  'reused-address': {
+    firstSeed: 35,
+    rule: 'wrong-machine',
+    recoveries: true,
+    patches: [{ file: 'swarm/client/machine-connections.ts', from: '{ pinned: known.keys }', to: "'first-sight'" }],
   },
   /** An anonymous volume stays anonymous, so each new task gets an empty one. */
   'anonymous-volume': {

@@ -20,6 +20,8 @@ import { UNATTENDED_EVENTS } from './unattended-year.ts';
 import { AUTOSCALING_EVENTS } from './autoscaling.ts';
 import { WEEK_EVENTS } from './autoscaling-week.ts';
 import { OUTAGE_EVENTS, PROVIDERS, providersFile } from './provider-outages.ts';
+import { checkTarget } from './machine-rules.ts';
+import { RECOVERY_EVENTS } from './recoveries.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -37,6 +39,7 @@ const EVENTS = {
   ...ADOPTION_EVENTS,
   ...TOKEN_EVENTS,
   ...OUTAGE_EVENTS,
+  ...RECOVERY_EVENTS,
   write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
@@ -80,14 +83,14 @@ class Simulation {
   #consents = [];
   #lastCommand;
 
-  constructor(managers, start) {
+  constructor(shape, start) {
     clock.reset(start.now);
     files.clear();
     for (const [file, entry] of start.files) files.set(file, entry);
     const random = new Random(0, 'world');
     Math.random = new Random(0, 'belt').next;
     this.world = this.ledger.world = new World(structuredClone(start.state), random, this.ledger);
-    this.writeClusterFile({ managers });
+    this.writeClusterFile(shape);
   }
 
   writeClusterFile(set) {
@@ -213,7 +216,9 @@ class Simulation {
       now: Date.now,
       signal: process.stop.signal,
       drivers: {
-        ...Object.fromEntries(['docker', ...PROVIDERS].map((name) => [name, simulatedDriver(world, process.io, name)])),
+        ...Object.fromEntries(
+          ['docker', 'azure', ...PROVIDERS].map((name) => [name, simulatedDriver(world, process.io, name)]),
+        ),
         generic: simulatedHosts(world, process.io),
       },
     };
@@ -236,13 +241,14 @@ class Simulation {
       !concurrent && !interrupted && (world.disturbedAt + LAG_MS.down + 1_000 < startedAt || name === 'rm');
     const untrue = exit === 0 && isCalm && CLAIMS[name]?.(process, ledger);
     if (untrue) ledger.fail('untrue', `belt ${name} exited with 0, but ${untrue}`);
+    checkTarget(world, process, exit);
     await concurrent;
   }
 }
 
 /** Creates the cluster with `belt apply`, and gives the second operator a copy of the folder. */
-async function createCluster(managers) {
-  const simulation = new Simulation(managers, { now: EPOCH, files: [], state: emptyState() });
+async function createCluster(shape) {
+  const simulation = new Simulation(shape, { now: EPOCH, files: [], state: emptyState() });
   // The first backup creates the backup key.
   for (const belt of ['apply', 'volume backup']) await clock.run(simulation.step({ belt }, 3_600_000));
   const { trace, ledger, world } = simulation;
@@ -257,11 +263,13 @@ async function createCluster(managers) {
 const clusters = new Map();
 
 /** Resolves with the first violation or null, the trace, and the number of acknowledged writes. */
-export async function simulate({ managers = 1, steps, pauseMs }) {
-  if (!clusters.has(managers)) clusters.set(managers, await createCluster(managers));
-  const simulation = new Simulation(managers, clusters.get(managers));
-  const { ledger, trace } = simulation;
-  for (const step of steps) if (ledger.violation === null) await clock.run(simulation.step(step, pauseMs));
+export async function simulate({ managers = 1, driver = 'docker', steps, pauseMs }) {
+  const key = `${managers} ${driver}`;
+  if (!clusters.has(key)) clusters.set(key, await createCluster({ managers, driver }));
+  const simulation = new Simulation({ managers, driver }, clusters.get(key));
+  const { ledger, trace, world } = simulation;
+  for (const step of steps)
+    if (ledger.violation === null && !world.isSplit) await clock.run(simulation.step(step, pauseMs));
   // A task that is waiting for its restart delay may still start on the wrong data.
   await clock.run(clock.sleep(2 * LAG_MS.down));
   return { violation: ledger.violation, trace, writes: ledger.writes };

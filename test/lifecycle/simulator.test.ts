@@ -43,7 +43,14 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(summary.commands.apply).toEqual({ 0: 8, 5: 8 });
   });
 
-  test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule }) => {
-    expect((await launch('--plant', name)).failures).toMatchObject([{ rule }]);
+  test('outdated folders start no second swarm, and act on no wrong machine', async () => {
+    const summary = await launch('--recoveries', '--seeds', '20');
+    expect(reportsOf(summary)).toBe('');
+    for (const command of ['backup restore', 'swarm rebuild'])
+      expect(Object.keys(summary.commands[command])).toEqual(expect.arrayContaining(['0', '5']));
+  });
+
+  test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule, firstSeed = 1 }) => {
+    expect((await launch('--plant', name, '--seed', String(firstSeed))).failures).toMatchObject([{ rule }]);
   });
 });

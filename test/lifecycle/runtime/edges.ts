@@ -56,7 +56,7 @@ const EMPTY_LOG = Object.assign([], { socket: { setKeepAlive: () => {} } });
 const EDGES = {
   'swarm/client/agent-client.ts': { createAgentClient: io('agentClient') },
   'swarm/client/engine-call.ts': { callEngine: io('engine'), openAgentPort: io('stream') },
-  'swarm/client/machine-connections.ts': { openMachine: io('ssh') },
+  'ssh/wait.ts': { waitForSsh: io('ssh') },
   'swarm/client/install-authority.ts': { handOverAuthority: constant(Promise.resolve()) },
   'bootstrap/bootstrap-machines.ts': { executeBootstrap: io('bootstrap') },
   'operations/adoption/host-shells.ts': { ownLogin: io('ownLogin'), machineShell: io('machineShell') },

@@ -147,6 +147,7 @@ const readNote = ({ belt }, { name }) => ({ text: null, revision: 0, ...belt.not
 export const AGENT_CALLS = {
   'node.health': (world, _, machine) => {
     const [[node], { leader }] = [attached(world, [nodeOn(world, machine)]), world];
+    const followed = leader ?? (clock.now < world.lastLeader?.until ? world.lastLeader : undefined);
     const state = node === leader ? 'leader' : 'follower';
     return {
       machine: machine.name,
@@ -164,7 +165,7 @@ export const AGENT_CALLS = {
               members: attached(world, world.managers).map(member),
             }
           : null,
-      session: node?.role === 'worker' && leader ? { manager: leader.id, sinceMs: 0 } : null,
+      session: node?.role === 'worker' && followed ? { manager: followed.id, sinceMs: 0 } : null,
       epoch: (node && world.belt.epoch) ?? 0,
       certificateExpires: EXPIRES,
       state: null,
@@ -215,9 +216,22 @@ export const AGENT_CALLS = {
       }),
     };
   },
-  'node.restorable': () => ({}),
+  'node.restorable': ({ belt }, { backup }, { name }) => {
+    if (belt.restoredFrom === JSON.parse(backup).takenAt) return {};
+    throw new BeltError('refused', `${name} was not restored from this backup`);
+  },
+  'node.reform': (world, { epoch }, machine) => {
+    for (const node of world.managers) if (!world.hostOf(node)) node.missedRebuild = true;
+    Object.assign(world.belt, { epoch, leader: machine.nodeId });
+    return { changed: true, raft: AGENT_CALLS['node.health'](world, {}, machine).raft };
+  },
   'node.rejoin': (world, _, machine) => ({ id: machine.nodeId, role: nodeOn(world, machine).role }),
-  'node.restore': (world, { epoch }, machine) => {
+  'node.restore': (world, { epoch, backup }, machine) => {
+    if (!nodeOn(world, machine)) {
+      const { nodes: saved, takenAt } = JSON.parse(backup);
+      const nodes = world.belt.nodes.filter(({ id, role }) => role === 'worker' && saved.some((one) => one.id === id));
+      Object.assign(world.belt, { nodes, notes: {}, journal: [], restoredFrom: takenAt });
+    }
     world.belt.epoch = epoch;
     return join(world, machine, 'manager');
   },

@@ -71,7 +71,7 @@ export const BACKUP_EDGES = {
   openBucket: (io, { signal }) => simulatedBucket(io, signal),
   runRestic: (_io, ...args) => simulatedRestic(...args),
   copySwarm: async ({ world }) => ({ folder: Buffer.from(JSON.stringify(world.docker)), frozenMs: 1, locked: false }),
-  /** Only the loss of every machine is simulated, so no node and no task is left. */
+  /** Services are only restored after the loss of every machine, so no node and no task is left. */
   putSwarm: async ({ world }, _connection, _machine, { folder }) => {
     if (world.belt.nodes.length === 0)
       Object.assign(world.docker, JSON.parse(Buffer.from(folder)), { nodes: [], tasks: [] });

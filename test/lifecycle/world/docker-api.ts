@@ -140,6 +140,7 @@ export function dockerApi(world, machine, request) {
   }
   if (request.method !== 'GET') return undefined;
   if (kind === 'version') return { Version: ENGINE_VERSION, ApiVersion: '1.52', MinAPIVersion: '1.44' };
+  if (kind === 'info') return { Swarm: { LocalNodeState: machine.dockerId ? 'active' : 'inactive' } };
   if (kind === 'distribution') fail(403, 'requested access to the resource is denied');
   if (kind === 'images')
     return id === 'json' ? [] : (imageJson(parts.slice(1, -1).join('/')) ?? fail(404, 'No such image'));

@@ -2,8 +2,11 @@
 import { HOST_PATH } from '../application.ts';
 import { clock } from '../runtime/clock.ts';
 import { BeltError } from '../../../src/errors.ts';
+import { checkCloudAction } from '../machine-rules.ts';
 
 const BOOT_MS = 3_000;
+/** A slow list exceeds the time limit of ordinary commands, and one that stalls also that of a recovery. */
+const LIST_SECONDS = { slow: 8, stalls: 45 };
 const SIZES = [1, 2].map((gb) => ({
   name: `${gb}gb`,
   memoryMb: gb * 1024,
@@ -16,11 +19,20 @@ function listed({ listed: machine, isOn, bootMs = BOOT_MS }) {
   return { ...machine, status: !isOn ? 'off' : clock.now < Date.parse(machine.createdAt) + bootMs ? 'new' : 'active' };
 }
 
+/** The address that was released last comes first, so a name rarely gets its former address back. */
+function releasedAddress({ state, machines }) {
+  if (!state.reusesAddresses) return undefined;
+  return state.released?.findLast((ip) => !machines.some((one) => one.listed.privateIpv4 === ip));
+}
+
 function create(world, driver, order, { name, region, privateIpv4 }) {
   const serial = (world.state.addresses = (world.state.addresses ?? 0) + 1);
-  const ip = privateIpv4 ?? `198.18.${serial >> 8}.${serial & 255}`;
+  const ip = privateIpv4 ?? releasedAddress(world) ?? `198.18.${serial >> 8}.${serial & 255}`;
+  const uid = world.id(12);
   const machine = {
     name,
+    uid,
+    wasCreatedWithQuorum: world.leader !== undefined && !world.hostOf(world.leader).isCutOff,
     isOn: true,
     isFull: false,
     bootMs: world.state.bootMs,
@@ -34,7 +46,7 @@ function create(world, driver, order, { name, region, privateIpv4 }) {
     listed: {
       name,
       driver,
-      id: world.id(12),
+      id: driver === 'azure' ? `vm/${name}` : uid,
       publicIpv4: ip,
       privateIpv4: ip,
       network: 'bridge',
@@ -65,7 +77,10 @@ export function simulatedDriver(world, io, name = 'docker') {
   const each = async (ids, signal, act) => {
     await io.call({ changes: true, signal });
     await reach();
-    for (const machine of own().filter((one) => ids.includes(one.listed.id))) act(machine);
+    for (const machine of own().filter((one) => ids.includes(one.listed.id))) {
+      checkCloudAction(world, io.process, machine);
+      act(machine);
+    }
     return ids.map((name) => ({ name, ok: true, value: undefined }));
   };
   return {
@@ -82,12 +97,15 @@ export function simulatedDriver(world, io, name = 'docker') {
       for (const one of order.machines) {
         const existing = own().find((machine) => machine.name === one.name);
         if (existing) yield listed(existing);
+        else if (one.privateIpv4 && world.machines.some((other) => other.listed.privateIpv4 === one.privateIpv4))
+          yield { failed: one.name, error: new BeltError('driver', `${one.privateIpv4} is in use`) };
         else if (order.type !== world.state.soldOut) yield create(world, name, order, one);
         else yield { failed: one.name, error: new BeltError('driver_capacity', `${order.type} is sold out`) };
       }
     },
     list: async (_cluster, signal) => {
       await io.call({ signal });
+      for (let second = 0; second < (LIST_SECONDS[outage()] ?? 0); second += 1) await io.call({ signal, ms: 1_000 });
       if (world.state.isTokenExpired) throw new BeltError('driver_auth', 'The token has expired');
       await reach();
       return own().map(listed);

@@ -4,7 +4,7 @@ import { PassThrough, Readable } from 'node:stream';
 import * as v from 'valibot';
 
 import { interruption } from '../../../src/concurrency/clock.ts';
-import { BeltError } from '../../../src/errors.ts';
+import { BeltError, UNVERIFIED_PEER } from '../../../src/errors.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
@@ -17,6 +17,7 @@ import { answerToken } from '../../../src/swarm-agent/node/token-calls.ts';
 import { decodeToken } from '../../../src/operations/tokens/token-value.ts';
 import { PIPELINE } from '../tokens.ts';
 import { runHostScript } from './hosts.ts';
+import { checkLogin, checkNewSwarm } from '../machine-rules.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
 const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'read_data', 'prepare_pass']);
@@ -44,13 +45,18 @@ export class ProcessIo {
 
   #at(address) {
     const [ip] = address.split(':');
-    return this.world.machines.find(({ listed, isOn }) => isOn && listed.privateIpv4 === ip);
+    return this.world.machines.find(({ listed, isOn, isCutOff }) => isOn && !isCutOff && listed.privateIpv4 === ip);
   }
 
   /** Calls `act` with the machine at `address`, or rejects with `unreachable`. */
-  async #on({ machine: name, address }, options, act) {
+  async #on({ machine: name, address, anyMachine }, options, act) {
     await this.call(options);
     const machine = this.#at(address);
+    if (machine?.hasAgent && !options.isSsh && !anyMachine && machine.name !== name)
+      throw new BeltError('certificate', `The certificate at the address of ${name} is for another machine`, {
+        machine: name,
+        reason: UNVERIFIED_PEER,
+      });
     if (machine && (machine.hasAgent || options.isSsh)) return act(machine);
     await clock.sleep(LATENCY_MS.unreachable);
     throw unreachable(name);
@@ -66,6 +72,7 @@ export class ProcessIo {
           });
         if (CALLS[name].plane === 'cluster' && !world.leader)
           throw new BeltError('no_quorum', 'The swarm has no leader');
+        if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
         const isToken = this.process.operator === PIPELINE;
         if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
           throw new BeltError('forbidden', `${name} is not allowed`);
@@ -86,9 +93,8 @@ export class ProcessIo {
         throw new BeltError('no_quorum', `None of the ${managers.length} known managers is reachable`);
       },
       identityOf: ({ address }) => {
-        const node =
-          !this.#at(address)?.isDetached &&
-          world.belt.nodes.find(({ nodeAddress }) => address.startsWith(`${nodeAddress}:`));
+        const machine = world.machines.find(({ listed }) => address.startsWith(`${listed.privateIpv4}:`));
+        const node = machine && !machine.isDetached && nodeOn(world, machine);
         return node ? { role: node.role, name: node.id } : null;
       },
       certificateOf: () => undefined,
@@ -139,33 +145,44 @@ export class ProcessIo {
     throw unreachable(machine);
   }
 
-  bootstrap({ machines, cluster, signal }) {
+  bootstrap({ machines, cluster, signal, connect }) {
     const install = (machine) => {
       Object.assign(machine, { hasAgent: true, clusterId: cluster.id });
       return {
         planned: [],
         found: null,
         notes: [],
-        agentKey: machine.listed.id.padEnd(64, '0'),
+        agentKey: machine.uid.padEnd(64, '0'),
         certificateExpires: null,
         signed: null,
       };
     };
+    const run = async (machine) => {
+      await connect(machine, signal);
+      const options = { signal, changes: true, isSsh: true, ms: LATENCY_MS.bootstrap };
+      return this.#on({ machine: machine.name, address: machine.privateIpv4 }, options, install);
+    };
     return Promise.all(
-      machines.map(({ name, privateIpv4: address }) =>
-        this.#on(
-          { machine: name, address },
-          { signal, changes: true, isSsh: true, ms: LATENCY_MS.bootstrap },
-          install,
-        ).then(
-          (value) => ({ name, ok: true, value }),
-          (error) => ({ name, ok: false, error }),
+      machines.map((machine) =>
+        run(machine).then(
+          (value) => ({ name: machine.name, ok: true, value }),
+          (error) => ({ name: machine.name, ok: false, error }),
         ),
       ),
     );
   }
 
-  ssh({ name, privateIpv4: address }, { signal }) {
+  #logIn(name, { pinned }, machine) {
+    const openssh = `ssh-ed25519 ${machine.uid}`;
+    if (pinned?.includes(openssh) === false) {
+      this.process.sawOtherHostKey = true;
+      throw new BeltError('host_key_changed', `The host key of ${name} has changed`, { machine: name });
+    }
+    checkLogin(this.world, name, machine);
+    return { type: 'ssh-ed25519', openssh, fingerprint: machine.uid };
+  }
+
+  ssh({ machine: name, host: address, hostKey, signal }) {
     const target = { machine: name, address };
     const stream = (script, options) => {
       const line = script.slice(script.lastIndexOf('\n') + 1);
@@ -175,8 +192,8 @@ export class ProcessIo {
       return this.#on(target, call, (machine) => this.#shell(machine, words));
     };
     const close = async () => undefined;
-    return this.#on(target, { signal, isSsh: true }, ({ listed }) => ({
-      hostKey: { type: 'ssh-ed25519', openssh: `ssh-ed25519 ${listed.id}`, fingerprint: listed.id },
+    return this.#on(target, { signal, isSsh: true }, (machine) => ({
+      hostKey: this.#logIn(name, hostKey, machine),
       exec: (script) => this.unsupported(`the script ${script}`),
       stream,
       close,

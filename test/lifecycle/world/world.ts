@@ -4,8 +4,8 @@ import { sendReports, syncNodes } from './agents.ts';
 import { orchestrate } from './scheduler.ts';
 
 const TICK_MS = 400;
-/** How long the managers take to notice that a node is down, and the interval of an agent's data reports. */
-export const LAG_MS = { down: 15_000, report: 10_000 };
+/** How long the managers take to notice that a node is down, the interval of data reports, and a dead session's life. */
+export const LAG_MS = { down: 15_000, report: 10_000, session: 9_200 };
 
 export const emptyState = () => ({
   serial: 0,
@@ -51,7 +51,7 @@ export class World {
   }
 
   get managers() {
-    return this.belt.nodes.filter(({ role }) => role === 'manager');
+    return this.belt.nodes.filter(({ role, missedRebuild }) => role === 'manager' && !missedRebuild);
   }
 
   /** Undefined without quorum. */
@@ -73,17 +73,20 @@ export class World {
 
   setPower(machine, isOn) {
     if (machine.isOn === isOn) return;
+    if (!isOn && this.leader) this.lastLeader = { id: this.leader.id, until: clock.now + LAG_MS.session };
     machine.isOn = isOn;
     machine.changedAt = this.disturbedAt = clock.now;
     for (const container of machine.containers) container.state = 'exited';
     const node = this.belt.nodes.find(({ id }) => id === machine.nodeId);
     if (node !== undefined) node.seenAt = clock.now;
+    if (isOn) delete node?.missedRebuild;
     this.wake();
     this.wakeIn(LAG_MS.down);
   }
 
   destroy(machine) {
     this.setPower(machine, false);
+    this.state.released = [...(this.state.released ?? []), machine.listed.privateIpv4];
     this.state.machines = this.machines.filter((other) => other !== machine);
   }
 
