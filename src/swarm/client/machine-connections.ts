@@ -77,7 +77,7 @@ export interface MachineLogin {
  * The one way to a machine by SSH: what is believed of its host key, and how long it is waited for. Throws
  * `unreachable`, `ssh_auth`, `host_key_changed`, `refused`, `interrupted`.
  */
-export async function openMachine(machine: Machine, login: MachineLogin): Promise<SshConnection> {
+async function openMachine(machine: Machine, login: MachineLogin): Promise<SshConnection> {
   const { key, keyFile, known, via, signal, budgetMs, nowMs, onRetry } = login;
   const { name } = machine;
   const host = operatorAddress(machine);
