@@ -390,7 +390,6 @@ export const BOUNDED: Readonly<Record<string, string>> = {
   'src/concurrency/fan-out.ts': 'the sliding window itself',
   'src/concurrency/run-all.ts': 'the sliding window itself',
   'drivers/registry.ts': 'the drivers there are',
-  'src/workspace/inventory/version.ts': 'the managers of a swarm',
   'src/swarm-agent/control/route.ts': 'the managers of a swarm',
   'src/swarm-agent/recovery/rejoin.ts': 'the managers of a swarm',
   'src/swarm-agent/engine/change-nodes.ts': 'a slice of fixed size',

@@ -75,9 +75,8 @@ class Refresh {
 
     if (this.#requiresClouds() || (searches && isBlank(this.#ws.cluster().state))) {
       await this.#askClouds({ adopts: true });
-      // The new machines may be the managers, and the cluster may have their keys.
-      const hasNews = this.#result?.changes.length !== 0 && typeof this.#managers === 'string';
-      if (hasNews && this.#knowsManagers()) await this.#askManagers({ probes: false });
+      if (typeof this.#managers === 'string' && this.#knowsManagers() && this.#cloudsHaveNews())
+        await this.#askManagers({ probes: false });
     }
 
     if (searches && (await this.#findManagers())) await this.#askManagers({ probes: false });
@@ -87,6 +86,11 @@ class Refresh {
 
   #knowsManagers(): boolean {
     return agentCacheIn(this.#ws.cluster().files.folder).managers.length > 0;
+  }
+
+  /** New machines may be the managers, and the cluster may have their keys. */
+  #cloudsHaveNews(): boolean {
+    return this.#result?.changes.length !== 0;
   }
 
   #requiresClouds(): boolean {

@@ -3,14 +3,19 @@ import { crc32 } from 'node:zlib';
 
 import { factsOf } from '../../certs/identity.ts';
 import { realPace } from '../../concurrency/clock.ts';
-import { type BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { machineUid } from '../../machines/identity.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { agentCacheIn, type KnownManager } from '../../swarm/client/agent-cache.ts';
-import { type AgentEndpoint, createAgentClient } from '../../swarm/client/agent-client.ts';
+import {
+  type AgentCallOptions,
+  type AgentClient,
+  type AgentEndpoint,
+  createAgentClient,
+} from '../../swarm/client/agent-client.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { agentRoute, bastionRoute } from '../access/bastion-route.ts';
 import { readCredentials } from '../cluster-credentials.ts';
@@ -43,7 +48,7 @@ export function mergedVersion(
 }
 
 /**
- * Returns the version from the first known manager that answers, or else every manager's failure. No quorum has
+ * Returns the version from the first known manager that answers, or else the failures. No quorum has
  * confirmed that manager, so the answer only decides whether the records are read.
  */
 export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): Promise<string | BeltError[]> {
@@ -60,29 +65,47 @@ export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): 
     signal,
   });
 
-  const failures: BeltError[] = [];
   const ask = async (manager: KnownManager): Promise<string> => {
     if (manager.name !== cache.leader) await realPace.sleep(HEAD_START_MS, signal);
     const agent = { ...endpointOf(manager, state), pinnedKey: cache.keyOf(manager.name) };
-    const version = await readSharedVersion({
-      cluster: (call, params) => client.cluster([agent], call, params, { timeoutMs: wait.answerMs, signal }),
-    }).catch(failureIn);
-    if (!isBeltError(version)) return version;
-
-    failures.push(isBeltError(version.cause) ? version.cause : version);
-    throw version;
+    return versionAt(client, agent, { timeoutMs: wait.answerMs, signal });
   };
 
   try {
-    return await Promise.any(cache.managers.map(ask));
-  } catch {
-    ws.signal.throwIfAborted();
-    return failures;
+    return await firstAnswer(cache.managers.map(ask));
   } finally {
     client.close();
     answered.abort();
     route?.bastion.close();
   }
+}
+
+/** A manager without a leader would hold the read until the time limit, so its health is requested too. */
+async function versionAt(client: AgentClient, agent: AgentEndpoint, options: AgentCallOptions): Promise<string> {
+  const requireLeader = async (): Promise<void> => {
+    const { raft } = await client.call(agent, 'node.health', {}, options);
+    if (raft?.leader == null) throw new BeltError('no_quorum', `${agent.machine} knows no leader`);
+  };
+  const [, version] = await Promise.all([
+    requireLeader(),
+    readSharedVersion({ cluster: (call, params) => client.cluster([agent], call, params, options) }),
+  ]);
+  return version;
+}
+
+/** The first version, or the failures as soon as they show that these managers have no quorum. */
+function firstAnswer(answers: readonly Promise<string>[]): Promise<string | BeltError[]> {
+  return new Promise((resolve, reject) => {
+    const failures: BeltError[] = [];
+    const fail = (thrown: unknown): void => {
+      const error = failureIn(thrown);
+      // The client reports an unreachable manager as a lack of quorum.
+      const failure = isBeltError(error.cause, 'unreachable') ? error.cause : error;
+      failures.push(failure);
+      if (failure.code === 'no_quorum' || failures.length * 2 > answers.length) resolve([...failures]);
+    };
+    for (const answer of answers) answer.then(resolve, fail).catch(reject);
+  });
 }
 
 function endpointOf({ name, id, address }: KnownManager, { machines }: Readonly<ClusterState>): AgentEndpoint {
