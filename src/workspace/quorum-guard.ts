@@ -5,8 +5,11 @@ import { BeltError, cmd } from '../errors.ts';
 import { judgeLoss, type LossAct } from '../planning/topology/quorum.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
 import { agentCache, withSwarm } from './swarm-session.ts';
-import { judgeDockerLoss } from '../planning/topology/docker-quorum.ts';
+import { leftoverMembers, judgeDockerLoss } from '../planning/topology/docker-quorum.ts';
 import { readDockerMembers } from '../swarm/nodes/docker-managers.ts';
+import type { SwarmAccess } from '../swarm/client/access.ts';
+import type { Step } from '../planning/steps/step.ts';
+import { checkWithLeftovers, type ManagersBefore } from '../planning/steps/check.ts';
 
 /** What is about to happen to machines. */
 export type GuardedAction = 'start' | 'stop' | 'kill' | 'pause' | 'resize' | 'rm';
@@ -61,4 +64,21 @@ export async function guardQuorum(
     throw new BeltError('refused', verdict.reason, {
       hint: { commands: [cmd`belt swarm status`], text: 'Use --allow-quorum-loss or --force to continue anyway.' },
     });
+}
+
+/** Throws `refused` if a rolling plan keeps belt's quorum but loses Docker's, which has leftover members. */
+export async function guardDockerQuorum(
+  { swarm, signal }: Pick<SwarmAccess, 'swarm' | 'signal'>,
+  { steps, managers }: { readonly steps: readonly Step[]; readonly managers: ManagersBefore },
+): Promise<void> {
+  if (!steps.some(({ on }) => on.some((name) => managers.reachable.includes(name)))) return;
+  const members = await readDockerMembers(swarm, signal);
+  const leftovers = members === null ? [] : leftoverMembers(members, managers.managers);
+  if (leftovers.length === 0) return;
+
+  const [problem] = checkWithLeftovers(managers, steps, leftovers);
+  if (problem === undefined) return;
+  throw new BeltError('refused', `Docker Swarm still counts ${leftovers.join(', ')} as a manager, so ${problem}`, {
+    hint: { commands: [cmd`belt swarm status`], text: 'Remove that member first, or pass --force.' },
+  });
 }

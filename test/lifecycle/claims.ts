@@ -51,12 +51,7 @@ export const CLAIMS = {
   'stack rm': (_, { world }) => world.docker.services.length > 0 && 'services are left',
   'swarm drain': ({ words }, { world }) =>
     world.running().some(({ machine }) => machine.name === words[2]) && 'the node still runs tasks',
-  rm: ({ words, stdout, stderr }, { world }) => {
-    // Without the cloud and the managers, a folder cannot know of a colleague's new machine, and only warns.
-    const isIsolated = world.state.outage && (!world.leader || world.hostOf(world.leader).isCutOff);
-    if (isIsolated && stdout.includes('already gone') && stderr.includes('is unreachable')) return false;
-    return world.named(words[1]) && 'the machine still exists';
-  },
+  rm: ({ words }, { world }) => world.named(words[1]) && 'the machine still exists',
   'volume move': ({ words: [, , volume, node] }, ledger) => {
     const current = ledger
       .copies()

@@ -1,10 +1,10 @@
 /** Destroys machines, or forgets those that belt did not create, and removes their nodes from the swarm. */
-import { BeltError, type Outcome, isBeltError } from '../../errors.ts';
+import { cmd, BeltError, type Outcome, isBeltError } from '../../errors.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import { done } from '../../machines/outcome.ts';
+import { failed, done } from '../../machines/outcome.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -36,6 +36,7 @@ import { type Inspection, inspectMachines, mayHoldData } from '../volumes/inspec
 import { releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
+import { type Down, nameOfDown } from '../../planning/machines/fleet.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */
 export async function previewRemove(
@@ -115,20 +116,25 @@ export async function removeMachines(
   const action = () => withLease(ws, (leased) => remove(leased, present, options), { allowWithoutQuorum: true });
   const gone = exists ? await withHooks(ws, { rm: present }, action, (all) => outcomeError(all, 'removed')) : [];
   const outcomes = new Map(gone.map((one) => [one.name, one]));
-  const orphaned = await orphanedNodes(
-    ws,
-    names.filter((name) => !outcomes.has(name)),
-  );
+
+  const absent = names.filter((name) => !outcomes.has(name));
+  const outage = await outageHiding(ws, absent);
+  // An interrupted run may have destroyed these machines and left their nodes.
+  const orphaned = outage === undefined && ws.cluster().exists ? rememberedNodes(ws.cluster(), absent) : [];
   if (orphaned.length > 0) await withLease(ws, (leased) => forgetNodes(leased, orphaned), { allowWithoutQuorum: true });
   if (orphaned.length > 0) forgetLocally(ws, orphaned);
-  return names.map((name) => outcomes.get(name) ?? done(name, 'already gone'));
+  return names.map((name) => outcomes.get(name) ?? absentOutcome(name, outage));
 }
 
-/** Nodes whose machines an interrupted run destroyed. Empty while a cloud is unreachable, as they may still exist. */
-async function orphanedNodes(ws: WorkspaceView, absent: readonly string[]): Promise<string[]> {
-  const cluster = ws.cluster();
-  const nodes = cluster.exists ? rememberedNodes(cluster, absent) : [];
-  return nodes.length === 0 || (await currentFleet(ws, cluster)).down.length > 0 ? [] : nodes;
+/** An unreachable cloud, in which machines that this folder does not know may still exist. */
+async function outageHiding(ws: WorkspaceView, absent: readonly string[]): Promise<Down | undefined> {
+  return absent.length === 0 ? undefined : (await currentFleet(ws, ws.cluster())).down[0];
+}
+
+function absentOutcome(name: string, outage: Down | undefined): Outcome {
+  if (outage === undefined) return done(name, 'already gone');
+  const message = `Cannot confirm that the machine is gone, because ${nameOfDown(outage)} is unreachable`;
+  return failed(name, new BeltError('driver_unavailable', message, { machine: name, hint: cmd`belt ls` }));
 }
 
 /** Confirms the removal of the existing machines. Returns only names, to avoid holding thousands of records. */

@@ -42,6 +42,7 @@ import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { withOwnPins } from '../../swarm/volumes/read-data.ts';
+import { guardDockerQuorum } from '../../workspace/quorum-guard.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -160,6 +161,7 @@ function planAndRun(
       force: force || allowQuorumLoss || pausesQuorum,
     };
     checkPlan(plan);
+    if (!plan.force) await guardDockerQuorum(access, plan);
     const evacuation = moveVolumes && view.workload ? await planEvacuation(ws, access, steps, moveVolumes) : null;
     const verdict = await guard.judge(isDataChecked ? [] : steps, evacuation);
     const refusal = dataRefusal(verdict);

@@ -98,9 +98,9 @@ function refusalOf(answers: readonly Answer[], { managerIds }: RecoveryScope): B
 /** What no witness could confirm. Any machine may have been promoted since the managers were last seen. */
 function doubtsOf({ answers, fleet }: Witnesses, { spares }: RecoveryScope): string[] {
   const clouds = fleet === null ? ['the cloud'] : fleet.down.map(nameOfDown);
-  // The generic driver lists only the hosts that this computer has claimed.
+  // The generic driver lists only the hosts that this computer has claimed, and any unreachable one as off.
   const gone = fleet?.missing.filter(({ driver }) => driver !== 'generic') ?? [];
-  const off = fleet?.machines.filter(({ status }) => status === 'off') ?? [];
+  const off = fleet?.machines.filter(({ status, driver }) => status === 'off' && driver !== 'generic') ?? [];
   const settled = new Set([...spares, ...[...gone, ...off].map(({ name }) => name)]);
   const unreachable = answers.flatMap(({ machine, health }) =>
     health !== null || settled.has(machine) ? [] : machine,

@@ -51,6 +51,21 @@ export function checkSteps(before: ManagersBefore, steps: readonly Step[], force
   });
 }
 
+/** The problems of a plan in Docker's Raft group, which has the unreachable members `leftovers` in addition. */
+export function checkWithLeftovers(
+  before: ManagersBefore,
+  steps: readonly Step[],
+  leftovers: readonly string[],
+): string[] {
+  const voters = new Set([...before.managers, ...leftovers]);
+  const model: Model = { voters, alive: new Set(before.reachable), leader: null, wanted: 0 };
+  return steps.flatMap((step) => {
+    const problems = availabilityProblems(model, step, []);
+    applyStep(model, step);
+    return problems.map((problem) => `${step.do} ${step.on.join(' ')} ${problem}`);
+  });
+}
+
 const majority = (voters: number): number => Math.trunc(voters / 2 + 1);
 
 function quorumMismatches({ voters, alive }: Model, { before }: Step): string[] {

@@ -26,3 +26,11 @@ export function judgeDockerLoss(question: LossQuestion, { nodes, names }: Docker
   const verdict = judgeLoss({ ...question, voters: members.map(nameOf), reachable });
   return verdict.allowed ? verdict : { allowed: false, reason: `Docker Swarm: ${verdict.reason}` };
 }
+
+/** The unreachable Raft members that are none of belt's managers. Each raises the quorum that Docker requires. */
+export function leftoverMembers({ nodes, names }: DockerMembers, managers: readonly string[]): string[] {
+  return nodes
+    .filter(({ ManagerStatus }) => ManagerStatus != null && ManagerStatus.Reachability !== 'reachable')
+    .map(({ ID }) => names.get(ID) ?? ID)
+    .filter((name) => !managers.includes(name));
+}

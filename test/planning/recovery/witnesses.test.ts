@@ -25,6 +25,7 @@ test.each([
 
 test.each([
   ['the manager is off', true, { fleet: fleet({ machines: [{ name: 'mg0', status: 'off' }] }) }],
+  ['an own host looks off', false, { fleet: fleet({ machines: [{ name: 'mg0', status: 'off', driver: 'generic' }] }) }],
   ['the manager is gone', true, { fleet: fleet({ missing: [{ name: 'mg0', driver: 'ec2' }] }) }],
   ['a worker follows this recovery', true, { answers: [workerOf('own')] }],
   ['a learner remembers a leader', true, { answers: [answer('a', view({ state: 'learner', leader: id('mg0') }))] }],
