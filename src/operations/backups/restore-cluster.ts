@@ -48,6 +48,7 @@ import {
 import { resumeSchedules, scheduleCredentials } from './resume-schedules.ts';
 import { gapsOf, readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { shareDestination } from './write-destination.ts';
+import { protectProject } from '../keys/ignore-files.ts';
 
 export interface ClusterRestoreRequest extends BackupChoice, RestoreTarget {
   /** How long the services and balancers may take to become healthy, ms. */
@@ -252,6 +253,7 @@ async function recreateFolder(ws: Workspace, inputs: RestoreInputs, { force }: B
     sshKey: current.setup.sshKey ?? setup.sshKey,
     backupKey: `${destination.identities.keys.join('\n')}\n`,
   });
+  if (ws.choice.home === undefined) protectProject(ws, [path.resolve(ws.ports.cwd, destination.identities.file)]);
 }
 
 async function describeRestore(ws: Workspace, inputs: RestoreInputs): Promise<string[]> {

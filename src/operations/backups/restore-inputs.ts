@@ -16,6 +16,7 @@ import {
 } from './inspect-backups.ts';
 import { chooseAcrossMoves } from './moved-schedule.ts';
 import { spanOf } from '../../range/counted.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
@@ -38,6 +39,12 @@ export async function readRestoreInputs(
     });
   const state = await openState(ws, chosen, choice.force);
   if (choice.id === 'latest') warnIfOld(ws, entry, state);
+  // Only a schedule leaves a pointer to its next destination.
+  if (choice.id === 'latest' && choice.location === undefined && readFactsCache(ws).facts['backup']?.value == null)
+    ws.tell(
+      'old_backup',
+      `Only ${chosen.destination.to} was searched. If a colleague has backed up elsewhere since, pass --from.`,
+    );
   const at = catalog.entries.indexOf(entry);
   const record = new Map(state.backup.data?.map((one) => [one.name, one]));
   // Backups that failed to save the state may still have newer data.

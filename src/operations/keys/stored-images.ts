@@ -28,7 +28,10 @@ const REMEDIES: Readonly<Record<KeyKind, { readonly what: string; readonly next:
   ssh: { what: 'the SSH key', next: 'belt ssh-key rotate' },
   ca: { what: 'the CA key', next: 'belt certs rotate' },
   operator: { what: "an operator's key", next: 'belt certs rotate' },
-  backup: { what: 'the backup key', next: 'belt backup ls # start a new destination with a new backup key' },
+  backup: {
+    what: 'the backup key',
+    next: 'belt backup create --help # rename backup.key to backup.key.old, then use --new-key with a new destination',
+  },
   settings: { what: 'cluster settings', next: 'belt cluster config # replace any credentials that config.yml has' },
 };
 
@@ -141,6 +144,8 @@ export async function findExposedKeys(ws: WorkspaceView, swarm: Swarm): Promise<
     const sentences = [`Stored image ${name} contains ${what}: ${listPaths(files)}.`];
     if (older.length > 0) sentences.push(`The same applies to ${counted(older.length, 'older image')}.`);
     if (others.size > 0) sentences.push(`Replace that key in cluster ${[...others].join(', ')} too.`);
+    if (kind !== 'backup' && exposed.some((file) => file.kind === 'backup'))
+      sentences.push('Replace the backup key before this one, or the next backup exposes its successor.');
     return { name, message: `${sentences.join(' ')} Deploy a rebuilt image first.`, next };
   });
 }

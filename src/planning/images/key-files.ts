@@ -52,6 +52,8 @@ export function findKeyFiles(files: readonly FileFacts[], own: OwnKeys): KeyFile
   return files.flatMap(({ path, keys }): KeyFile[] => {
     const known = keys.flatMap((digest) => own.get(digest) ?? []);
     if (known.length > 0) return known.map((key) => ({ ...key, path }));
+    // A backup key is often kept outside its folder, and still opens old backups after it was replaced.
+    if (keys.length > 0 && /backup\.key[^/]*$/.test(path)) return [{ path, kind: 'backup', cluster: null }];
     const kind = kindOfName(path);
     return kind !== null && isInClusterFolder(path) ? [{ path, kind, cluster: null }] : [];
   });

@@ -121,3 +121,9 @@ test('names each leaked key until it is rotated', async () => {
   // A directory without the keys cannot know of the rotation.
   expect(due(new Map())).toEqual(['ssh', 'ca', 'operator']);
 });
+
+test('a backup key is recognized outside its folder, also after it was replaced', () => {
+  const file = (path, keys) => ({ path, keys, isEncrypted: false });
+  const files = [file('/www/old-backup.key', ['digest']), file('/docs/backup.key.md', [])];
+  expect(findKeyFiles(files, new Map())).toEqual([{ path: '/www/old-backup.key', kind: 'backup', cluster: null }]);
+});
