@@ -102,3 +102,12 @@ const isoMinute = (ms: number): string => `${new Date(ms).toISOString().slice(0,
 function refuse(why: string, hint?: HintInput): BeltError {
   return new BeltError('certificate', why, { hint });
 }
+
+/** When the first certificate in a PEM text became valid, ms since 1970. 0 if there is none. */
+export function issuedAt(pem: string): number {
+  try {
+    return Date.parse(new X509Certificate(pem).validFrom);
+  } catch {
+    return 0;
+  }
+}

@@ -6,11 +6,11 @@ const EXCEPTIONS: readonly (readonly [InventoryNeed, RegExp])[] = [
   ['cached', /^(completion|topology|sizes|use|driver .*|stack (init|config)|cluster (new|ls|use|import))$/],
   ['cached', /^(controller policy|swarm drill)$/],
   // These refresh the inventory themselves, after they have selected a cluster or with the clouds' lists.
-  ['cached', /^(plan|apply|keep|group .*|lb ls|ip|ssh-config|inventory|swarm (restore|rebuild))$/],
-  // Operators use these to find out why the managers are down, or to correct the settings that lead to them.
-  ['quick', /^(ls|status|ssh|exec|logs|cp|active|cluster (update|config))$/],
+  ['cached', /^(plan|apply|keep|group .*|lb ls|ip|ssh-config|inventory|swarm (restore|rebuild)|cluster (rm|detach))$/],
+  // Operators use these to find out why the managers are down.
+  ['quick', /^(ls|status|ssh|exec|logs|cp|active)$/],
   // These run before a swarm exists, and treat unrecorded machines in their own way.
-  ['shared', /^(create|bootstrap|doctor|init|snapshot.*|backup .*|cluster (rm|detach)|swarm (adopt|init|form))$/],
+  ['shared', /^(create|bootstrap|doctor|init|snapshot.*|backup .*|cluster (update|config)|swarm (adopt|init|form))$/],
 ];
 
 export function inventoryNeedOf(path: string): InventoryNeed {

@@ -1,5 +1,5 @@
 /** Lets `--cluster` name a cluster whose folder is in another of the user's projects. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { BeltError, cmd, isBeltError } from '../errors.ts';
@@ -27,7 +27,9 @@ const describe = (clusters: readonly KnownCluster[]): string =>
  * Returns the project and name of the requested cluster, if only another project has it. Throws `usage` if several
  * clusters have that name.
  */
-export function findInOtherProjects(ws: Workspace): { readonly home: Home; readonly cluster: string } | null {
+export async function findInOtherProjects(
+  ws: Workspace,
+): Promise<{ readonly home: Home; readonly cluster: string } | null> {
   const requested = requestedCluster(ws);
   const isCreated = ws.command === 'create' && requested === DEFAULT_CLUSTER;
   if (requested === '' || ws.choice.home !== undefined || isCreated || OWN_PROJECT.test(ws.command)) return null;
@@ -35,8 +37,7 @@ export function findInOtherProjects(ws: Workspace): { readonly home: Home; reado
 
   const asPath = requested.includes('/') ? path.resolve(ws.ports.cwd, requested) : null;
   const found = knownClusters(ws.ports.env).filter(({ name, folder }) => name === requested || folder === asPath);
-  // Several folders of one cluster differ only in their credentials.
-  const chosen = found.find(({ home, name }) => existsSync(clusterFiles(home, name).sshKey)) ?? found[0];
+  const chosen = found.length > 1 ? await withBestCredentials(found) : found[0];
   if (chosen === undefined) return null;
   if (found.some(({ id }) => id !== chosen.id))
     throw new BeltError('usage', `Several of your clusters are named ${requested}:${describe(found)}`, {
@@ -45,6 +46,17 @@ export function findInOtherProjects(ws: Workspace): { readonly home: Home; reado
 
   reportProject(ws, chosen);
   return { home: chosen.home, cluster: chosen.name };
+}
+
+/** Folders of one cluster differ only in their credentials. One from before a CA rotation no longer works. */
+async function withBestCredentials(folders: readonly KnownCluster[]): Promise<KnownCluster | undefined> {
+  const { issuedAt } = await import('../certs/identity.ts');
+  const ranked = folders.map((cluster) => {
+    const { caCertificate, sshKey } = clusterFiles(cluster.home, cluster.name);
+    const caAt = existsSync(caCertificate) ? issuedAt(readFileSync(caCertificate, 'utf8')) : 0;
+    return { cluster, caAt, keys: Number(existsSync(sshKey)) };
+  });
+  return ranked.sort((a, b) => b.caAt - a.caAt || b.keys - a.keys)[0]?.cluster;
 }
 
 function reportProject(ws: Workspace, { name, home }: KnownCluster): void {
@@ -58,7 +70,7 @@ function reportProject(ws: Workspace, { name, home }: KnownCluster): void {
 }
 
 /** Adds the ways to reach a cluster to an `unknown_cluster` error. Returns any other error unchanged. */
-export function withOtherClusters(ws: Workspace, error: unknown): unknown {
+export function withOtherClusters<Thrown>(ws: Workspace, error: Thrown): Thrown | BeltError {
   if (!isBeltError(error, 'unknown_cluster')) return error;
   if (ws.ports.env['BELT_TOKEN'])
     return new BeltError(

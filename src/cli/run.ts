@@ -115,7 +115,7 @@ async function runParsed(command: Command, parsed: ParsedLine, line: Line): Prom
   }
 
   const { findInOtherProjects, withOtherClusters } = await import('./other-projects.ts');
-  const other = findInOtherProjects(context);
+  const other = await findInOtherProjects(context);
   if (other !== null) return runParsed(command, { ...parsed, flags: { ...parsed.flags, ...other } }, line);
 
   try {

@@ -7,6 +7,7 @@ import { defineCommand } from '../command.ts';
 import { LIST } from '../views/list.ts';
 import { showMachines } from '../views/machines.ts';
 import { listFleet } from '../../workspace/machines.ts';
+import { withOtherClusters } from '../other-projects.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },
@@ -23,7 +24,7 @@ export const command = defineCommand({
     if (names !== null) unknownMachines(cluster, names, machines);
     const shown = names === null ? machines : machines.filter(({ name }) => names.includes(name));
     await showMachines(ctx, shown, args);
-    if (!cluster.exists) ctx.ui.note(noCluster(cluster).message);
+    if (!cluster.exists) ctx.ui.note(withOtherClusters(ctx, noCluster(cluster)).message);
     if (missing.length > 0)
       ctx.ui.warn(`The cloud does not list ${counted(missing.length, 'machine')} (status unknown). Run: belt doctor`);
     if (doubles.length > 0)

@@ -6,6 +6,7 @@ import { parseDuration } from '../../workspace/duration.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
 import { defineCommand } from '../command.ts';
 import { text, textOr } from '../options.ts';
+import { withOtherClusters } from '../other-projects.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },
@@ -33,7 +34,7 @@ export const command = defineCommand({
         NAMES: ({ names }) => compressNames(names),
       }),
     );
-    if (!ctx.cluster().exists) ctx.ui.note(noCluster(ctx.cluster()).message);
+    if (!ctx.cluster().exists) ctx.ui.note(withOtherClusters(ctx, noCluster(ctx.cluster())).message);
     if (!arrived)
       throw new BeltError('timeout', `Timed out after ${timeout} waiting for ${wait}`, {
         hint: { commands: [cmd`belt ls`], text: 'Rerun the command to keep waiting.' },

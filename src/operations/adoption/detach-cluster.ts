@@ -43,6 +43,7 @@ import { uninstallController } from '../controller/install-controller.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { inspectAll, onHosts, machineShell } from './host-shells.ts';
 import { removeAdoptedFile } from './record-hosts.ts';
+import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 
 export interface DetachChoice {
   /** Continue although machines are unreachable, the managers cannot be asked, or an operation is unfinished. */
@@ -262,6 +263,7 @@ async function withdrawKey(ws: Workspace, machines: readonly Machine[]): Promise
 /** Detaches the cluster after confirmation. Null if it does not exist. Throws `refused`, `protected` or `partly`. */
 export async function detachCluster(ws: Workspace, choice: DetachChoice): Promise<Detached | null> {
   if (!clusterExists(ws.home, ws.clusterName)) return reportMissingCluster(ws, ws.clusterName);
+  await refreshBeforeCommand(ws, 'shared');
   await refuseProtected(ws, "belt's state is");
   const { files, state, name, tag } = ws.cluster();
   if (Object.values(state.machines).some(({ driver }) => driver === 'local'))

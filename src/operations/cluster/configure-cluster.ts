@@ -30,6 +30,8 @@ import { protectProject } from '../keys/ignore-files.ts';
 import { classOfKey } from '../../config/classes.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { requestKeys } from '../../workspace/facts/publish.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { authorOf } from '../../planning/facts/fact.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
 export async function createCluster(
@@ -228,11 +230,20 @@ export async function configurationOf(
   const common = Object.entries(top).flatMap(([key, sourced]) =>
     key === 'driver' || sourced === undefined ? [] : [{ key, value: sourced.value as unknown, source: sourced.source }],
   );
-  const rows = [...common, ...driverRows.filter(({ value }) => value !== undefined)];
+  const rows = [...common, ...driverRows.filter(({ value }) => value !== undefined), ...keylessFacts(ws)];
   return [
     { key: 'driver', value: driver, source: driverSource },
     ...rows.map((row) => ({ ...row, value: withoutSecrets(row.key, row.value, '(set)') })),
   ];
+}
+
+/** The cluster's facts that a cluster file or a backup command sets. */
+function keylessFacts(ws: WorkspaceView): SettingRow[] {
+  const { facts } = readFactsCache(ws);
+  return ['limits', 'backup-destination'].flatMap((key) => {
+    const fact = facts[key];
+    return fact?.value == null ? [] : { key, value: fact.value, source: `set by ${authorOf(fact)}` };
+  });
 }
 
 function readOrEmpty(file: string): string {

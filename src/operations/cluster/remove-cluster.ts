@@ -35,6 +35,7 @@ import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { type DissolveChoice, guardForeignSwarm } from './foreign-swarm.ts';
 import { isSameMachine } from '../../machines/identity.ts';
+import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
   /** Continue even if a cloud is unreachable, or may still be creating machines. */
@@ -58,7 +59,8 @@ interface ClusterResources {
  * Removes the cluster after confirmation, and returns its machines' names (null if it does not exist). Throws `refused`
  * if something would be orphaned, `protected` if declined, and `partly` if something remains.
  */
-export function removeCluster(ws: Workspace, options: RemoveClusterOptions): Promise<string[] | null> {
+export async function removeCluster(ws: Workspace, options: RemoveClusterOptions): Promise<string[] | null> {
+  await refreshBeforeCommand(ws, 'shared');
   return withLease(ws, (leased) => remove(leased, options), { allowWithoutQuorum: true });
 }
 

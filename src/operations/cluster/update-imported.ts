@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { readPem } from '../../certs/authority.ts';
-import { factsOf, splitPem } from '../../certs/identity.ts';
+import { issuedAt, factsOf, splitPem } from '../../certs/identity.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { editYaml, valueAt } from '../../input/yaml-edit.ts';
@@ -18,11 +18,14 @@ import { updateFactsCache } from '../../workspace/facts/cache.ts';
 type Members = ReadonlyMap<string, string>;
 const textIn = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
 
-/** An export may update a folder that an earlier export created. It never replaces the folder of the CA's holder. */
+const hasNewerCa = (files: ClusterFiles, members: Members): boolean =>
+  issuedAt(members.get('ca.crt') ?? '') > issuedAt(textIn(files.caCertificate));
+
+/** An export may update a folder that an earlier export created, and that of the CA's holder only after a rotation. */
 export function isUpdateOf(files: ClusterFiles, members: Members): boolean {
   const [own, offered] = [textIn(files.operatorCertificate), members.get('operator.crt')];
   if (offered === undefined || !members.has('operator.key')) return false;
-  if (!existsSync(files.caKey)) return true;
+  if (!existsSync(files.caKey) || (members.has('ca.key') && hasNewerCa(files, members))) return true;
   return own !== '' && factsOf(readPem(own)).name === factsOf(readPem(offered)).name;
 }
 
@@ -44,7 +47,7 @@ export async function updateImported(from: Workspace, exported: ClusterState, me
     const [certificate = '', key = ''] = [members.get('operator.crt'), members.get('operator.key')];
     const exportedAt = readPem(certificate).validFromDate;
     const own = textIn(files.operatorCertificate);
-    if (own !== '' && readPem(own).validFromDate > exportedAt)
+    if (own !== '' && readPem(own).validFromDate > exportedAt && !hasNewerCa(files, members))
       throw new BeltError('usage', `The export is older than cluster ${name} in this folder. Nothing was changed.`, {
         hint: cmd`belt cluster ls`,
       });

@@ -9,7 +9,7 @@ import type { ConfigValue } from '../../config/config-file.ts';
 import { configError } from '../../config/config-problem.ts';
 import { IMPLIED } from '../../config/settings.ts';
 import { ProblemCollector } from '../../workspace/hints/problems.ts';
-import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
+import { agentCache, hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { GroupState, everDeclared } from './group-state.ts';
 import { readDeclared, type Declared, type Edit, withGroupDrivers } from './declared.ts';
@@ -114,7 +114,9 @@ async function readGroupState(ws: Workspace): Promise<GroupState> {
   if (!clusterExists(ws.home, ws.clusterName)) return new GroupState();
   // A cluster file can select another cluster than the one that the command started with.
   if (ws.choice.leased !== true) await refreshInventory(ws);
+  const knewManagers = agentCache(ws.cluster().files).managers.length > 0;
   if (!(await hasSwarm(ws))) return new GroupState();
+  if (!knewManagers) await refreshInventory(ws);
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const state = await GroupState.read(swarm);
     await learnFacts(ws, swarm);

@@ -1,10 +1,12 @@
 /** Keeps an old cluster file from undoing the changes that were made since it was written. */
+import * as v from 'valibot';
+
 import type { ConfigChange } from '../../config/cluster-file.ts';
 import { dottedKey } from '../../config/settings.ts';
 import { requireUsablePatterns } from '../../config/trust-patterns.ts';
 import { authorOf, type FactValues, isSameValue, valueDigest } from '../../planning/facts/fact.ts';
 import { isOutdated } from '../../planning/facts/merge.ts';
-import type { Limits } from '../../planning/groups/specification.ts';
+import { Limits } from '../../planning/groups/specification.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { updateCommand } from '../../workspace/facts/learn.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -64,9 +66,12 @@ export async function currentDeclaration(declared: Declared, stored: Limits): Pr
     warnOfKept(ws, key, `To use the file's value, pass --revert, or run: ${updateCommand(key, values[key])}`);
 
   const limits = unlessOutdated(declared, 'limits');
+  // An earlier release applies an old file's limits to the groups, but leaves the fact.
+  const shared = readFactsCache(ws).facts['limits']?.value;
+  const kept = declared.limits !== undefined && v.is(Limits, shared) ? shared : stored;
   return {
     config: declared.config.filter((entry) => !outdated.includes(dottedKey(entry))),
-    limits: limits ?? stored,
+    limits: limits ?? kept,
     backup: unlessOutdated(declared, 'backup'),
     facts: { 'cluster-file': digest, ...(limits && { limits }) },
   };

@@ -55,6 +55,8 @@ export async function previewRemove(
     if (!isBeltError(error, 'refused')) throw error;
     warnings.push(refusedWarning(error));
   });
+  if (machines.length > 0 && (await ws.settings()).top.protected?.value === true)
+    warnings.push(`Cluster ${ws.clusterName} is protected, so this removal would be refused`);
   return { steps: await planFor(ws, machines, options), warnings, refused: refusal !== null };
 }
 

@@ -113,7 +113,7 @@ function verifyCertificate(
       const problem = `the agent's certificate was not issued by this cluster's CA (${verdict})`;
       if (!claimsToManage(certificate, clusterId, identify)) throw refuse(problem);
       const advice = 'If a colleague has rotated the CA, import a new export.';
-      throw refusal(agent, `${problem}. ${advice}`, { reason: MANAGER_OF_OTHER_CA });
+      throw refusal(agent, `${problem}. ${advice}`, { reason: MANAGER_OF_OTHER_CA, hint: cmd`belt cluster import` });
     }
     if (keyDigest(certificate) !== agent.pinnedKey)
       throw refuse(

@@ -8,7 +8,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
  * - `cached`: the folder alone.
  * - `quick`: also the managers, if one answers at once. For commands that operators use while the managers are down.
  * - `shared`: the managers, or else the clouds.
- * - `current`: the same, and a folder that knows no manager searches for one.
+ * - `current`: the same, and a folder that has never contacted a machine takes those that the clouds list.
  * - `listed`: the managers and the clouds.
  * - `verified`: the same, with a longer wait for the clouds.
  */
@@ -17,6 +17,8 @@ export type InventoryNeed = 'cached' | 'quick' | 'shared' | 'current' | 'listed'
 export interface InventoryOptions {
   /** An open connection to managers that have a quorum. */
   readonly swarm?: Pick<Swarm, 'cluster'> | undefined;
+  /** Set at the start of a command. A folder that knows no manager then asks its machines for one. */
+  readonly isFirst?: boolean;
   /** Whether the caller has just found the known managers unreachable. */
   readonly managersAreDown?: boolean;
   /** The clouds' lists, if the caller has just requested them. */

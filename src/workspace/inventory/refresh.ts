@@ -17,7 +17,6 @@ type ManagersAnswer = SharedRecords | 'unchanged' | 'withheld' | 'no answer';
 
 // Most commands find that nothing has changed, and do without these modules.
 const version = () => import('./version.ts');
-const session = () => import('../open-swarm.ts');
 
 /**
  * Brings the machines of `ws.cluster()` up to date. Never fails because a source is unavailable. The result reports
@@ -41,7 +40,7 @@ export async function refreshInventory(
 
 /** Ignores an unusable folder. The command reports that itself, after its usage errors, unless it needs no folder. */
 export async function refreshBeforeCommand(ws: Workspace, need: InventoryNeed): Promise<void> {
-  await refreshInventory(ws, need).catch(failureIn);
+  await refreshInventory(ws, need, { isFirst: true }).catch(failureIn);
 }
 
 /** Whether this folder has never created or contacted a machine, so its lack of known managers proves nothing. */
@@ -70,16 +69,16 @@ class Refresh {
   }
 
   async run(): Promise<Inventory> {
-    const searches = this.#need === 'current' && !this.#knowsManagers();
+    const isUnaware = this.#need === 'current' && !this.#knowsManagers() && isBlank(this.#ws.cluster().state);
     if (this.#knowsManagers() && this.#options.managersAreDown !== true) await this.#askManagers({ probes: true });
 
-    if (this.#requiresClouds() || (searches && isBlank(this.#ws.cluster().state))) {
+    if (this.#requiresClouds() || isUnaware) {
       await this.#askClouds({ adopts: true });
       if (typeof this.#managers === 'string' && this.#knowsManagers() && this.#cloudsHaveNews())
         await this.#askManagers({ probes: false });
     }
 
-    if (searches && (await this.#findManagers())) await this.#askManagers({ probes: false });
+    if (await this.#findManagers({ isUnaware })) await this.#askManagers({ probes: false });
     if ((this.#result?.undecided.length ?? 0) > 0) await this.#askClouds({ adopts: false });
     return this.#finish();
   }
@@ -99,14 +98,14 @@ class Refresh {
   }
 
   /** Asks the machines whether another operator has formed a swarm of them. */
-  async #findManagers(): Promise<boolean> {
-    const cluster = this.#ws.cluster();
-    const names = Object.keys(cluster.state.machines);
-    const mayHaveAgents = isBlank(cluster.state) || agentCacheIn(cluster.files.folder).bootstrapped.length > 0;
-    if (names.length === 0 || !mayHaveAgents) return false;
+  async #findManagers({ isUnaware }: { readonly isUnaware: boolean }): Promise<boolean> {
+    const ws = this.#ws;
+    const names = Object.keys(ws.cluster().state.machines);
+    const samples = this.#options.isFirst === true && this.#need !== 'quick';
+    if (names.length === 0 || !(samples || isUnaware) || this.#knowsManagers()) return false;
 
-    const { withRecordedSwarm } = await session();
-    return (await withRecordedSwarm(this.#ws, cluster, names, (swarm) => swarm.formed()).catch(failureIn)) === true;
+    const { findManagers, sampleMachines } = await import('./search.ts');
+    return findManagers(ws, samples ? await sampleMachines(ws) : names);
   }
 
   async #askManagers({ probes }: { readonly probes: boolean }): Promise<void> {
