@@ -13,6 +13,7 @@ import { encodeState } from './state-file.ts';
 import { type ClusterState, emptyState } from './state.ts';
 import { readState, StateStore } from './store.ts';
 import { quoteWord } from '../quote.ts';
+import { writerNotingRemovals } from './inventory-file.ts';
 
 /** The files of a cluster (docs/reference/files.md). */
 export interface ClusterFiles {
@@ -105,7 +106,8 @@ export function openCluster(home: Home, name: string, command: string, nowMs: nu
     // Beside the folder too: a `cluster import` that was killed leaves keys there.
     for (const folder of [home.folder, files.folder]) clearTemporaries(folder, nowMs);
     // Views stay as they were.
-    const store = new StateStore(files.state, structuredClone(viewCluster(home, name)));
+    const state = structuredClone(viewCluster(home, name));
+    const store = new StateStore(files.state, state, writerNotingRemovals(files.folder, state));
     return { files, store, close: () => lock.release() };
   } catch (error) {
     lock.release();

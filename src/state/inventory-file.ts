@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import * as v from 'valibot';
 
-import { isUnwritable, replaceFileSync } from '../files/atomic-file.ts';
+import { replaceFile, isUnwritable, replaceFileSync } from '../files/atomic-file.ts';
 import { refuseNewerJson } from '../files/format-version.ts';
 import { machineUid } from '../machines/identity.ts';
 import type { ClusterState } from './state.ts';
@@ -45,7 +45,7 @@ export function updateInventoryFile(folder: string, change: Partial<InventoryFil
 }
 
 /** Remembers the machines whose names a change has dropped, and forgets those that it has recorded again. */
-export function noteRemovals(folder: string, before: ClusterState['machines'], after: ClusterState['machines']): void {
+function noteRemovals(folder: string, before: ClusterState['machines'], after: ClusterState['machines']): void {
   const onlyIn = (these: typeof before, others: typeof before): string[] =>
     Object.values(these).flatMap((machine) => (others[machine.name] === undefined ? machineUid(machine) : []));
   const dropped = onlyIn(before, after);
@@ -56,4 +56,22 @@ export function noteRemovals(folder: string, before: ClusterState['machines'], a
   const kept = removed.filter((uid) => !added.has(uid));
   if (dropped.length > 0 || kept.length < removed.length)
     updateInventoryFile(folder, { removed: [...new Set([...kept, ...dropped])].slice(-REMOVED_MAX) });
+}
+
+/**
+ * Returns a function that writes `state.json`. It notes removals first, or a crash would let the cluster's records
+ * bring those machines back. Throws `state_newer` at once.
+ */
+export function writerNotingRemovals(
+  folder: string,
+  state: ClusterState,
+): (file: string, text: string) => Promise<void> {
+  readInventoryFile(folder);
+  let written = { ...state.machines };
+
+  return (file, text) => {
+    noteRemovals(folder, written, state.machines);
+    written = { ...state.machines };
+    return replaceFile(file, text);
+  };
 }

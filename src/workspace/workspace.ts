@@ -41,7 +41,6 @@ import type { Step } from '../planning/steps/step.ts';
 import { DryRun } from './propose.ts';
 import type { Grant } from '../planning/tokens/grant.ts';
 import { UnsavedChanges } from './inventory/unsaved.ts';
-import { readInventoryFile, noteRemovals } from '../state/inventory-file.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports {
@@ -235,11 +234,8 @@ export class Workspace {
     const name = this.clusterName;
     const { exists, files } = this.cluster();
     if (!exists) throw noCluster({ name, files });
-    // A newer format is refused before any change.
-    readInventoryFile(files.folder);
     const lock = (): Promise<OpenCluster> => openWithWait(this.home, name, this.command, this.ports);
     const open = await (this.choice.sharedLock?.acquire(lock) ?? lock());
-    const before = { ...open.store.state.machines };
     try {
       this.#tellOrigin(name, open.files);
       const result = await act({ ...open, tag: { cluster: name, clusterId: open.store.state.cluster.id } });
@@ -249,7 +245,6 @@ export class Workspace {
     } finally {
       // Written while the lock is ours. A failure to write must not hide the error that led here.
       await open.store.flush().catch(() => undefined);
-      noteRemovals(files.folder, before, open.store.state.machines);
       open.close();
     }
   }
