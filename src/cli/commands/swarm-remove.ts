@@ -1,9 +1,10 @@
 /** `belt swarm remove RANGE` and `belt swarm replace OLD [NEW]` retire nodes without losing tasks or quorum. */
-import { removeNodes, replaceNode } from '../../operations/nodes/remove-nodes.ts';
+import { removeNodes } from '../../operations/nodes/remove-nodes.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
 import { readChangeOptions, DATA_FORCE, DRAINING, DRY_RUN, flag, KEEP_AGENT, MOVE_VOLUMES, text } from '../options.ts';
 import { showChanged } from '../views/steps.ts';
+import { replaceOrRecreate } from '../../operations/groups/replace-manager.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -33,6 +34,6 @@ export const replace = defineCommand({
   async run(ctx, args) {
     const singleName = (text: string): string => readName(ctx, text, 'only one node can be replaced at a time');
     const request = { old: singleName(args.old), next: args.new === undefined ? null : singleName(args.new) };
-    return showChanged(ctx, await replaceNode(ctx, request, readChangeOptions(args)));
+    return showChanged(ctx, await replaceOrRecreate(ctx, request, readChangeOptions(args)));
   },
 });

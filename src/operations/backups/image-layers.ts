@@ -13,7 +13,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { publishImages, uploadBlobs } from '../images/push-images.ts';
 import type { OpenDestination } from './destination.ts';
 import { partFailure, type SaveRun } from './save-data.ts';
-import type { Layers } from '../recovery/early-transfers.ts';
+import type { Layers } from '../images/push-images.ts';
 import { warnOfStoredKeys } from '../keys/stored-images.ts';
 import { storedDigest } from '../../planning/images/reference.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';

@@ -8,9 +8,7 @@ import { replaceFileSync, temporaryName } from '../../files/atomic-file.ts';
 import { userFolder } from '../../files/user-folders.ts';
 import { requireOwnFolder } from '../../files/own-folder.ts';
 import { clusterExists, clusterFiles, viewCluster } from '../../state/cluster.ts';
-import { withoutSecrets } from '../../config/config-problem.ts';
 import { clusterFolder, ensureHome, readCurrent, writeCurrent } from '../../state/home.ts';
-import type { Settings } from '../../config/settings.ts';
 import { decodeState } from '../../state/state-file.ts';
 import {
   type Identities,
@@ -26,6 +24,7 @@ import { readKeyFile, readNamed } from '../recovery/backup-files.ts';
 import { issueForOperator } from '../certs/operators.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
+import { configText } from '../../config/config-text.ts';
 
 /** The files of a cluster folder that an export may contain. */
 const MEMBERS: ReadonlySet<string> = new Set([
@@ -88,31 +87,6 @@ export async function exportCluster(ws: Workspace, request: ExportRequest): Prom
   );
   const machines = Object.keys(state.machines).length;
   return { encrypted: await encrypt(archive, request.recipients), operator: name, serial, notAfter, machines, leftOut };
-}
-
-/** Merges the project and cluster configuration, because the recipient's `.belt.yml` may be missing or different. */
-export async function configText(
-  { driver, top, blocks }: Settings,
-  withSecrets: boolean,
-): Promise<{ readonly text: string; readonly leftOut: readonly string[] }> {
-  const leftOut: string[] = [];
-  const fileSettings = (from: Settings['blocks'][string], block: string): Record<string, unknown> =>
-    Object.fromEntries(
-      Object.entries(from).flatMap(([key, { value, fromFile }]) => {
-        if (fromFile !== true) return [];
-        const kept = withSecrets ? value : withoutSecrets(key, value);
-        if (JSON.stringify(kept) !== JSON.stringify(value)) leftOut.push(`${block}${key}`);
-        return kept === undefined ? [] : [[key, kept]];
-      }),
-    );
-  const driverBlocks = Object.entries(blocks).map(([name, keys]) => [name, fileSettings(keys, `${name}.`)] as const);
-  const config = {
-    ...fileSettings(top, ''),
-    driver,
-    ...Object.fromEntries(driverBlocks.filter(([, keys]) => Object.keys(keys).length > 0)),
-  };
-  const { stringify } = await import('yaml');
-  return { text: stringify(config), leftOut };
 }
 
 export interface Imported {

@@ -5,16 +5,10 @@ import path from 'node:path';
 
 import { cacheFolder } from '../../files/user-folders.ts';
 import { requireOwnFolder } from '../../files/own-folder.ts';
+import { isNewer } from '../../input/release-version.ts';
 
 /** The interval between checks, in ms. */
 const CHECK_INTERVAL_MS = 86_400_000;
-
-/** Whether release `latest` is newer than `current`. False unless both versions consist of three numbers. */
-export function isNewer(latest: string, current: string): boolean {
-  const [a, b] = [latest, current].map((text) => /^(\d{1,5})\.(\d{1,5})\.(\d{1,5})$/.exec(text)?.slice(1).map(Number));
-  const at = a?.findIndex((part, index) => part !== b?.[index]) ?? -1;
-  return a !== undefined && b !== undefined && at >= 0 && (a[at] ?? 0) > (b[at] ?? 0);
-}
 
 /** The notice of a release newer than `current`, or null (always for scripts). Checks daily, with npm's own settings. */
 export function updateNotice(current: string, env: NodeJS.ProcessEnv, now: number): string | null {

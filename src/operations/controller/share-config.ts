@@ -11,7 +11,7 @@ const OPERATOR_KEYS: readonly string[] = ['notify', 'trust', 'backup'];
 
 /** The configuration as YAML, without secrets. */
 export async function controllerConfig(ws: WorkspaceView): Promise<string> {
-  const { configText } = await import('../cluster/share-cluster.ts');
+  const { configText } = await import('../../config/config-text.ts');
   const { operatorComment } = await import('../../config/portable-config.ts');
   const settings = await ws.settings();
   const top = Object.fromEntries(Object.entries(settings.top).filter(([key]) => !OPERATOR_KEYS.includes(key)));

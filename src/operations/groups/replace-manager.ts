@@ -15,6 +15,7 @@ import { readGroupsIfAny } from './undeclared.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';
+import { awaitPromoted, type NodeReplacementRequest, replaceNode } from '../nodes/remove-nodes.ts';
 
 const ACTION = 'swarm replace';
 /** Marks the journal entries of this operation among those of other replacements. */
@@ -23,7 +24,7 @@ const RECREATED = { recreated: true } as const;
 const TIMEOUT_MS = 3_600_000;
 
 /** Recreates the manager `name`. Resolves with null if it is not a dead manager of a declared group. */
-export async function replaceDeclaredManager(
+async function replaceDeclaredManager(
   ws: Workspace,
   name: string,
   options: ChangeOptions,
@@ -81,4 +82,14 @@ async function recreate(ws: Workspace, name: string, options: ChangeOptions): Pr
     ),
   );
   return { steps, warnings, done: true };
+}
+
+/** `belt swarm replace`. Without a named replacement, the group of a declared manager creates one. */
+export async function replaceOrRecreate(
+  ws: Workspace,
+  request: NodeReplacementRequest,
+  options: ChangeOptions,
+): Promise<ChangeResult> {
+  const recreated = request.next === null ? await replaceDeclaredManager(ws, request.old, options) : null;
+  return recreated === null ? replaceNode(ws, request, options) : awaitPromoted(ws, recreated);
 }

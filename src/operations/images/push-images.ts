@@ -194,3 +194,5 @@ export async function publishImages(
     });
   });
 }
+
+export type Layers = Parameters<typeof uploadBlobs>[1];

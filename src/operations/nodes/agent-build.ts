@@ -1,5 +1,5 @@
 /** Compares the build that an agent reports with the build of this belt. */
-import { isNewer } from '../cluster/update-notice.ts';
+import { isNewer } from '../../input/release-version.ts';
 
 export interface AgentBuild {
   readonly agentVersion: string;

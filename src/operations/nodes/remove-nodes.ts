@@ -54,7 +54,7 @@ export async function removeNodes(
   return awaitPromoted(ws, changed);
 }
 
-async function awaitPromoted(ws: Workspace, changed: ChangeResult): Promise<ChangeResult> {
+export async function awaitPromoted(ws: Workspace, changed: ChangeResult): Promise<ChangeResult> {
   const promoted = changed.steps.flatMap((step) => (step.do === 'promote' ? step.on : []));
   if (changed.done) await awaitDockerManagers(ws, promoted);
   return changed;
@@ -146,14 +146,7 @@ export async function replaceNode(
   options: ChangeOptions,
 ): Promise<ChangeResult> {
   if (request.next !== null) await awaitMachinesUp(ws, [request.next]);
-  const recreated =
-    request.next === null
-      ? await (await import('../groups/replace-manager.ts')).replaceDeclaredManager(ws, request.old, options)
-      : null;
-  return awaitPromoted(
-    ws,
-    recreated ?? (await changeNodes(ws, (context) => prepareReplacement(ws, request, context), options)),
-  );
+  return awaitPromoted(ws, await changeNodes(ws, (context) => prepareReplacement(ws, request, context), options));
 }
 
 async function prepareReplacement(

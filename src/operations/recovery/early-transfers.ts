@@ -9,11 +9,10 @@ import { renderShell } from '../../files/template.ts';
 import { isBindPath } from '../../planning/volumes/copies.ts';
 import { holdsData } from '../../swarm/backups/node-data.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
-import type { uploadBlobs } from '../images/push-images.ts';
 import type { DataSource } from '../volumes/restore-copy.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
+import type { Layers } from '../images/push-images.ts';
 
-export type Layers = Parameters<typeof uploadBlobs>[1];
 type Source = VolumeCopy & { readonly open: (() => Promise<DataSource>) | null };
 type OpenNode = (name: string, signal: AbortSignal) => Promise<NodeVolumes>;
 

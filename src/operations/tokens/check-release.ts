@@ -24,7 +24,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { PlannedRelease } from '../stacks/plan-release.ts';
-import { policyViewOf } from './manage-tokens.ts';
+import { policyViewOf } from '../stacks/policy-view.ts';
 import { reservedLabels } from '../../planning/tokens/labels.ts';
 
 /** Throws `forbidden` with everything in the release that the command's token does not allow. */

@@ -15,13 +15,11 @@ import {
   decodeGrant,
   owns,
 } from '../../planning/tokens/grant.ts';
-import { type PolicyView, serviceDenials, describeDenials } from '../../planning/tokens/policy.ts';
+import { serviceDenials, describeDenials } from '../../planning/tokens/policy.ts';
 import { compressNames } from '../../range/compress.ts';
-import { readPolicyView } from '../../swarm-agent/protocol/token-view.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { PagedRecord } from '../../swarm/records/paged-record.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
-import { readReportedData } from '../../swarm/volumes/read-data.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
@@ -30,6 +28,7 @@ import { requireEngines } from '../services/require-engines.ts';
 import { checkStackName } from '../stacks/read-compose.ts';
 import { encodeToken } from './token-value.ts';
 import { publishFacts } from '../../workspace/facts/publish.ts';
+import { policyViewOf } from '../stacks/policy-view.ts';
 
 export interface TokenRequest extends Grant {
   readonly name: string;
@@ -113,16 +112,6 @@ async function requireNewAgents(ws: WorkspaceView, swarm: Swarm): Promise<void> 
     throw new BeltError('refused', `The agent on ${old} is too old for deploy tokens`, {
       hint: { commands: [cmd`belt swarm upgrade --agent ${old}`], verbatim: true },
     });
-}
-
-/** What the agents judge a token's requests by, read as an operator. */
-export async function policyViewOf(ws: WorkspaceView, swarm: Swarm): Promise<PolicyView> {
-  const names = (await swarm.cluster('cluster.nodes', {})).nodes.map(({ name }) => name);
-  const reports = [...(await readReportedData(swarm, names, ws.signal))];
-  return readPolicyView(
-    (path) => swarm.engine({ method: 'GET', path }),
-    new Map(reports.map(([name, data]) => [name, 'items' in data ? data : null])),
-  );
 }
 
 /** Warns now about what would fail in the pipeline later. */

@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { Backup } from '../../swarm-agent/protocol/backup.ts';
+import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
 import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
 import type { Answer, Survey } from '../swarm/survey.ts';
 

@@ -1,29 +1,9 @@
 /** The backup format that operators and agents share: a tar archive, signed by its creator and encrypted with age. */
 import { createHash, createPrivateKey, sign } from 'node:crypto';
 import { createGunzip } from 'node:zlib';
-import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { noteSpent } from '../../files/spent-buffers.ts';
-
-const Name = v.pipe(v.string(), v.maxLength(256));
-const Amount = v.pipe(v.number(), v.integer(), v.minValue(0));
-
-/** The manager that Docker's Swarm state was copied from. The other nodes know that manager by its address. */
-export const DockerFacts = v.object({
-  machine: Name,
-  /** The manager's id in Docker's swarm. */
-  nodeId: Name,
-  /** The address that it advertised, without a port. */
-  address: v.pipe(v.string(), v.ip()),
-  /** Whether Docker's autolock was enabled. If so, the directory is unusable without the unlock key. */
-  locked: v.boolean(),
-  /** How long its engine was frozen, ms. */
-  frozenMs: Amount,
-  /** The swarm's object counts. Null if the managers could not list the objects. */
-  holds: v.nullable(v.object({ services: Amount, networks: Amount, configs: Amount, secrets: Amount })),
-});
-export type DockerFacts = v.InferOutput<typeof DockerFacts>;
 
 /**
  * The archive's files. An operator writes `contents`. Agents add their own `packed` and `docker` to the encrypted part

@@ -4,33 +4,14 @@
 import * as v from 'valibot';
 
 import { changedReply, type CallSpec } from './call-spec.ts';
-import { Count, Id, ShortText, Time } from './shapes.ts';
-
-/** A message, or caller-defined JSON that an operation stores for the run that resumes it. */
-const JournalText = v.pipe(v.string(), v.maxLength(4096));
+import { Count, Id, ShortText } from './shapes.ts';
+import { JournalEntry, JournalText } from './journal-entry.ts';
 
 /** The name of a note: a setting that the CLI stores for later runs by any operator. */
 const NoteName = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9-]{0,40}$/, 'must be a lower-case name'));
 /** The maximum length of a note, in characters. */
 export const NOTE_MAX = 60_000;
 const NoteText = v.pipe(v.string(), v.maxLength(NOTE_MAX));
-
-export const JournalEntry = v.object({
-  id: ShortText,
-  action: ShortText,
-  /** A node's name, or another subject that the action defines. */
-  subject: v.pipe(v.string(), v.maxLength(1024)),
-  state: v.picklist(['intended', 'done', 'failed']),
-  /** Who started the operation according to the certificate, such as `operator alice`. Null if not recorded. */
-  by: v.optional(v.nullable(ShortText), null),
-  why: v.optional(JournalText, ''),
-  /** The operation's result. */
-  says: v.optional(JournalText, ''),
-  keeps: v.optional(JournalText, ''),
-  intendedAt: Time,
-  endedAt: v.nullable(Time),
-});
-export type JournalEntry = v.InferOutput<typeof JournalEntry>;
 
 export const JOURNAL_CALLS = {
   'cluster.journal': {

@@ -1,5 +1,5 @@
 /** From the state to a backup, and from a backup to the writes that make a new group know what it holds. Pure. */
-import type { Backup, BackupNode } from '../protocol/backup.ts';
+import type { Backup, BackupNode } from '../protocol/backup-state.ts';
 import { type Revoked, revokedNode } from '../protocol/revoked.ts';
 import { subnetInUse } from './mesh.ts';
 import { chosenPools, leaveBehind, removeEngine } from './engine-settings.ts';

@@ -5,7 +5,8 @@
 import * as v from 'valibot';
 
 import { isBeltError } from '../../errors.ts';
-import { BackupNode, unpackBackup } from '../../swarm-agent/protocol/backup.ts';
+import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
+import { BackupNode } from '../../swarm-agent/protocol/backup-state.ts';
 import type { Candidate } from '../../planning/topology/placement.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ClusterRecord, type RecordClient } from './cluster-record.ts';

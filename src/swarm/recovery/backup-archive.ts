@@ -11,15 +11,16 @@ import { splitPem, verifyCertificate, factsOf } from '../../certs/identity.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { type Format, unwrap, wrap } from '../../state/envelope.ts';
 import { HostKeyRecord, MachineRecord } from '../../state/state.ts';
-import { type Backup, unpackBackup } from '../../swarm-agent/protocol/backup.ts';
+import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
+import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
 import {
   type BackupSigner,
   damagedBackup,
   digestOfMembers,
-  DockerFacts,
   MEMBER,
   packMembers,
 } from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { DockerFacts } from '../../swarm-agent/protocol/backup-state.ts';
 import { IncludedVolumes } from '../../planning/volumes/backups.ts';
 import { Excluded } from '../../planning/volumes/excluded.ts';
 import { BACKUP_WORDS, decodeBackup, encodeBackup } from './backup-file.ts';

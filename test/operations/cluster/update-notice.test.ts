@@ -4,7 +4,8 @@ import path from 'node:path';
 
 import { afterAll, expect, test, vi } from 'vitest';
 
-import { isNewer, updateNotice } from '../../../src/operations/cluster/update-notice.ts';
+import { updateNotice } from '../../../src/operations/cluster/update-notice.ts';
+import { isNewer } from '../../../src/input/release-version.ts';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-notice-'));
 afterAll(() => {
