@@ -56,7 +56,7 @@ async function run(signal: AbortSignal): Promise<number> {
     await (await import('../operations/controller/verify-access.ts')).verifyAccess(ws);
     return EXIT.done;
   }
-  const { ControllerService } = await import('../operations/controller/controller-service.ts');
+  const { ControllerService } = await import('../operations/control-loop/controller-service.ts');
   return (await new ControllerService(ws, own, root).run()) === 'uninstalled' ? UNINSTALLED : EXIT.done;
 }
 

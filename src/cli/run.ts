@@ -154,7 +154,7 @@ async function runInContext(command: Command, parsed: ParsedLine, context: Conte
   return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;
 }
 
-const noticeSwarm = () => import('../operations/adoption/notice-swarm.ts');
+const noticeSwarm = () => import('../operations/hosts/notice-swarm.ts');
 /** These succeed without a swarm, and would lead the user on to forming one. */
 const PRECEDES_SWARM = /^(create|bootstrap|doctor|plan)$/;
 

@@ -1,9 +1,9 @@
 /** `belt plan` and `belt apply`. */
 import * as v from 'valibot';
 
-import { applyGroups } from '../operations/groups/apply-groups.ts';
-import { planGroups } from '../operations/groups/plan-groups.ts';
-import { checkServices } from '../operations/services/check-services.ts';
+import { applyGroups } from '../operations/apply/apply-groups.ts';
+import { planGroups } from '../operations/apply/plan-groups.ts';
+import { checkServices } from '../operations/tasks/check-services.ts';
 import type { Step } from '../planning/steps/step.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { parseDuration } from '../workspace/duration.ts';

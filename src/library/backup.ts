@@ -2,9 +2,9 @@
 import * as v from 'valibot';
 
 import type { BeltError } from '../errors.ts';
-import { backUpSwarm, incompleteBackup } from '../operations/recovery/back-up-swarm.ts';
+import { backUpSwarm, incompleteBackup } from '../operations/backups/back-up-swarm.ts';
 import { backupDocument, excludedLines } from '../operations/recovery/backup-contents.ts';
-import { newBackupFile, verifyBackup as verify, writeBackup } from '../operations/recovery/backup-files.ts';
+import { newBackupFile, verifyBackup as verify, writeBackup } from '../operations/backup-store/backup-files.ts';
 import { validateRecipients } from '../swarm/recovery/backup-keys.ts';
 import { on } from './call.ts';
 import { BACKUP_FILE, BACKUP_SOURCE, FLAG, readRequest, TEXT } from './request.ts';

@@ -20,8 +20,8 @@ import type {
 import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
 import type { BeltError } from '../errors.ts';
 import { takeFullBackup } from '../operations/backups/create-backup.ts';
-import type { DestinationChoice } from '../operations/backups/destination.ts';
-import { drillFullBackup } from '../operations/backups/drill-backup.ts';
+import type { DestinationChoice } from '../operations/backup-store/destination.ts';
+import { drillFullBackup } from '../operations/drills/drill-backup.ts';
 import {
   chooseEntry,
   describeBackupsIn,
@@ -34,9 +34,9 @@ import {
   type ClusterRestoreRequest,
   previewClusterRestore,
   restoreCluster,
-} from '../operations/backups/restore-cluster.ts';
+} from '../operations/recovery/restore-cluster.ts';
 import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backups/schedule.ts';
-import { restoreSavedData } from '../operations/volumes/restore-volume.ts';
+import { restoreSavedData } from '../operations/recovery/restore-volume.ts';
 import { BackupEntry, KeepPolicy } from '../planning/backups/specification.ts';
 import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import type { ChangeResult } from '../operations/nodes/change-nodes.ts';
 import { activate, drain, planToDrain } from '../operations/tasks/drain.ts';
-import { checkServices } from '../operations/services/check-services.ts';
+import { checkServices } from '../operations/tasks/check-services.ts';
 import { readUpgrade } from '../operations/upgrade/upgrade-request.ts';
 import { upgradeNodes as upgrade } from '../operations/upgrade/upgrade-nodes.ts';
 import type { Step } from '../planning/steps/step.ts';

@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import type { BeltError, Outcome } from '../errors.ts';
 import * as rebuild from '../operations/recovery/rebuild-swarm.ts';
 import { previewNewest, restoreNewest } from '../operations/recovery/restore-newest.ts';
-import { checkServices } from '../operations/services/check-services.ts';
+import { checkServices } from '../operations/tasks/check-services.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import { readOnly } from '../workspace/read-only.ts';

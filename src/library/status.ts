@@ -1,7 +1,7 @@
 /** `belt swarm status` and `belt swarm nodes`. */
 import type { BeltError } from '../errors.ts';
 import { reportNodes } from '../operations/nodes/node-report.ts';
-import { reportSwarm } from '../operations/nodes/swarm-report.ts';
+import { reportSwarm } from '../operations/status/swarm-report.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { on } from './call.ts';
 import type { Workplace } from './workplace.ts';

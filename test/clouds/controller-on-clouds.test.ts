@@ -6,7 +6,7 @@ import { createQuotaReader } from '../../drivers/openstack/quota.ts';
 import { createDriver } from '../../drivers/openstack/driver.ts';
 import { createFirewalls } from '../../drivers/openstack/firewalls.ts';
 import { OpenStackOptions } from '../../drivers/openstack/options.ts';
-import { controllerPolicy } from '../../src/operations/groups/controller-policy.ts';
+import { controllerPolicy } from '../../src/operations/controller/controller-policy.ts';
 import { azureFixture, signal } from '../drivers/azure-fixture.ts';
 import { scaledPace } from '../drivers/scaled-pace.ts';
 import { startOpenStack } from '../fakes/openstack/service.ts';

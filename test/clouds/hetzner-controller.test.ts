@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { takeRestMs } from '../../drivers/hetzner/budget.ts';
-import { checkIntervalMs } from '../../src/operations/groups/check-interval.ts';
+import { checkIntervalMs } from '../../src/operations/control-loop/check-interval.ts';
 import { SILENT } from '../../src/workspace/listener.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { cloudFixture } from '../cli/cloud-fixture.ts';

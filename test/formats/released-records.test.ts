@@ -5,8 +5,8 @@ import path from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, test } from 'vitest';
 
-import { GroupState } from '../../src/operations/groups/group-state.ts';
-import { rememberPlaces } from '../../src/operations/backups/store-access.ts';
+import { GroupState } from '../../src/operations/declaration/group-state.ts';
+import { rememberPlaces } from '../../src/operations/backup-store/store-access.ts';
 import { decodeToken } from '../../src/operations/tokens/token-value.ts';
 import { decodeGrant } from '../../src/planning/tokens/grant.ts';
 import { readBackupState } from '../../src/swarm/backups/record.ts';

@@ -27,9 +27,9 @@ import { readIdentities, recipientsOf, encrypt } from '../../src/swarm/recovery/
 import { CrashSite } from '../crash/crash.ts';
 import { releasedData } from './released.ts';
 import { Claims } from '../../drivers/generic/claims.ts';
-import { placeClaims } from '../../src/operations/backups/store-access.ts';
+import { placeClaims } from '../../src/operations/backup-store/store-access.ts';
 import { decryptSecrets, encryptSecrets } from '../../src/swarm/controller/secrets.ts';
-import { rememberDestination } from '../../src/operations/volumes/backup-storage.ts';
+import { rememberDestination } from '../../src/operations/backup-store/volume-storage.ts';
 
 const NEWER = '{ "anything": [], "version": 99 }';
 const newer = expect.objectContaining({ code: 'state_newer' });

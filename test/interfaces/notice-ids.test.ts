@@ -2,15 +2,15 @@
 import { expect, test, vi } from 'vitest';
 
 import { BeltError } from '../../src/errors.ts';
-import { reportSwarm } from '../../src/operations/nodes/swarm-report.ts';
+import { reportSwarm } from '../../src/operations/status/swarm-report.ts';
 import { openChannel } from '../../src/operations/notify/channel.ts';
-import { observeProblems } from '../../src/operations/notify/observe-problems.ts';
+import { observeProblems } from '../../src/operations/control-loop/observe-problems.ts';
 import { QuorumWatch } from '../../src/operations/notify/quorum-watch.ts';
 import { readScaling } from '../../src/swarm/autoscaling/record.ts';
 import { releasedData, releasedRecords } from '../formats/released.ts';
 import { recorded } from './surface.ts';
 
-vi.mock('../../src/operations/nodes/swarm-report.ts');
+vi.mock('../../src/operations/status/swarm-report.ts');
 vi.mock('../../src/operations/notify/channel.ts');
 vi.mock('../../src/swarm/autoscaling/record.ts');
 

@@ -2,9 +2,9 @@
 import { expect, test, vi } from 'vitest';
 
 import { BeltError } from '../../src/errors.ts';
-import { ActiveController } from '../../src/operations/controller/active-controller.ts';
+import { ActiveController } from '../../src/operations/control-loop/active-controller.ts';
 import { verifyAccess } from '../../src/operations/controller/verify-access.ts';
-import { keepGroups } from '../../src/operations/groups/keep-groups.ts';
+import { keepGroups } from '../../src/operations/control-loop/keep-groups.ts';
 import { onManager } from '../../src/swarm/controller/manager-files.ts';
 import { activityRecord, installationRecord } from '../../src/swarm/controller/record.ts';
 import { withSwarmAccess } from '../../src/workspace/swarm-session.ts';
@@ -13,10 +13,10 @@ vi.mock('../../src/operations/controller/controller-secret.ts', () => ({
   ownSetup: () => null,
   hiddenValues: () => [],
 }));
-vi.mock('../../src/operations/controller/duty-workspace.ts');
-vi.mock('../../src/operations/controller/run-duties.ts');
+vi.mock('../../src/operations/control-loop/duty-workspace.ts');
+vi.mock('../../src/operations/control-loop/run-duties.ts');
 vi.mock('../../src/operations/controller/verify-access.ts');
-vi.mock('../../src/operations/groups/keep-groups.ts', () => ({ keepGroups: vi.fn() }));
+vi.mock('../../src/operations/control-loop/keep-groups.ts', () => ({ keepGroups: vi.fn() }));
 vi.mock('../../src/swarm/controller/manager-files.ts');
 vi.mock('../../src/workspace/inventory/refresh.ts');
 vi.mock('../../src/workspace/swarm-session.ts');

@@ -12,7 +12,7 @@ vi.mock(import('../../src/operations/certs/rotate-authority.ts'), async (origina
 }));
 vi.mock('../../src/operations/metrics/exporter-certificate.ts', () => ({ tryRenewingExporter: async () => null }));
 vi.mock('../../src/operations/controller/install-controller.ts', () => ({ tryUpdatingController: async () => null }));
-vi.mock('../../src/operations/recovery/schedule-backups.ts', () => ({ reencryptSchedule: async () => null }));
+vi.mock('../../src/operations/backups/schedule-backups.ts', () => ({ reencryptSchedule: async () => null }));
 vi.mock('../../src/operations/tokens/manage-tokens.ts', () => ({ warnOfEndingTokens: async () => undefined }));
 
 test.each([

@@ -1,13 +1,13 @@
 /** `belt apply` reconciles the cluster with its file. The group commands here edit the file first. */
 import { scaled, withoutGroups } from '../../config/cluster-file.ts';
-import { applyGroups } from '../../operations/groups/apply-groups.ts';
-import type { Edit } from '../../operations/groups/declared.ts';
+import { applyGroups } from '../../operations/apply/apply-groups.ts';
+import type { Edit } from '../../operations/declaration/declared.ts';
 import { readSizes } from '../requests/group-sizes.ts';
 import { rollBackGroup } from '../../operations/groups/manage-groups.ts';
-import { hasChanges } from '../../operations/groups/plan-groups.ts';
+import { hasChanges } from '../../operations/apply/plan-groups.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
-import { checkServices } from '../../operations/services/check-services.ts';
+import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { DRY_RUN, CLUSTER_FILE_OPTIONS, textOr } from '../options.ts';

@@ -2,14 +2,14 @@
 import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, text, textOr } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
-import { drillFullBackup } from '../../operations/backups/drill-backup.ts';
+import { drillFullBackup } from '../../operations/drills/drill-backup.ts';
 import {
   previewClusterRestore,
   restoreCluster,
   restoreClusterFolder,
   type RestoredCluster,
-} from '../../operations/backups/restore-cluster.ts';
-import { restoreSavedData } from '../../operations/volumes/restore-volume.ts';
+} from '../../operations/recovery/restore-cluster.ts';
+import { restoreSavedData } from '../../operations/recovery/restore-volume.ts';
 import { describeSchedule } from '../../planning/backups/specification.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../../range/counted.ts';

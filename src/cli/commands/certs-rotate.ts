@@ -8,7 +8,7 @@ import { defineCommand } from '../command.ts';
 import { DRY_RUN, textOr } from '../options.ts';
 import { showPreview } from '../views/steps.ts';
 import { tryUpdatingController } from '../../operations/controller/install-controller.ts';
-import { reencryptSchedule } from '../../operations/recovery/schedule-backups.ts';
+import { reencryptSchedule } from '../../operations/backups/schedule-backups.ts';
 import { warnOfEndingTokens } from '../../operations/tokens/manage-tokens.ts';
 
 export const command = defineCommand({

@@ -1,5 +1,5 @@
 /** `belt cluster export|import` shares a cluster with a colleague, in a file encrypted for them. */
-import { writeBackup } from '../../operations/recovery/backup-files.ts';
+import { writeBackup } from '../../operations/backup-store/backup-files.ts';
 import { exportScript, readExport } from '../requests/export.ts';
 import { exportCluster, importCluster, ownRecipient } from '../../operations/cluster/share-cluster.ts';
 import { counted, minuteOf } from '../output/document.ts';

@@ -1,6 +1,6 @@
 /** `belt context` adds the cluster as a context of the Docker CLI. */
 import { removeContext, writeContext } from '../../operations/docker/docker-context.ts';
-import { warnOfClient } from '../../operations/upgrade/engine-warnings.ts';
+import { warnOfClient } from '../../operations/engines/engine-warnings.ts';
 import { defineCommand } from '../command.ts';
 import { flag } from '../options.ts';
 

@@ -1,6 +1,6 @@
 /** `belt controller install`, `uninstall`, `status`, `logs` and `policy`. */
 import { EXIT } from '../../errors.ts';
-import { onDeclared } from '../../operations/groups/declared.ts';
+import { onDeclared } from '../../operations/declaration/declared.ts';
 import { checkController } from '../../operations/controller/check-controller.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN } from '../options.ts';

@@ -14,7 +14,7 @@ import { showJournal } from '../views/journal.ts';
 import { LIST, showList } from '../views/list.ts';
 import { controllerWarnings } from '../../swarm/controller/status.ts';
 import { controllerLine } from '../views/controller.ts';
-import { NO_AUTOSCALER } from '../../operations/autoscaling/group-sizes.ts';
+import { NO_AUTOSCALER } from '../../operations/groups/group-sizes.ts';
 
 export const ls = defineCommand({
   options: LIST,

@@ -1,7 +1,7 @@
 /** `belt keep`: runs the controller on this computer. Its hidden flags are old names of `belt controller` commands. */
 import { BeltError, cmd } from '../../errors.ts';
 import { DEFAULT_SETUP } from '../../operations/controller/setup.ts';
-import { keepGroups } from '../../operations/groups/keep-groups.ts';
+import { keepGroups } from '../../operations/control-loop/keep-groups.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, flag } from '../options.ts';
 import {

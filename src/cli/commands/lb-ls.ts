@@ -1,6 +1,6 @@
 /** `belt lb ls`: the load balancers, their addresses and the health of their members. */
 import { type BalancerRow, listBalancers } from '../../operations/load-balancers/find-balancers.ts';
-import { onDeclared } from '../../operations/groups/declared.ts';
+import { onDeclared } from '../../operations/declaration/declared.ts';
 import { compressNames } from '../../range/compress.ts';
 import { defineCommand } from '../command.ts';
 import { LIST, showList } from '../views/list.ts';

@@ -1,8 +1,8 @@
 /** `belt network` shows the addresses and firewall rules between machines. `--check` tests them, `apply` sets them. */
 import { EXIT } from '../../errors.ts';
 import { applyNetwork } from '../../operations/network/apply-network.ts';
-import { migrateNetwork } from '../../operations/network/migrate-network.ts';
-import { rotateKeys } from '../../operations/network/rotate-keys.ts';
+import { migrateNetwork } from '../../operations/upgrade/migrate-network.ts';
+import { rotateKeys } from '../../operations/upgrade/rotate-keys.ts';
 import { checkFlows } from '../../operations/network/check-flows.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';

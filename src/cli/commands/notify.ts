@@ -1,5 +1,5 @@
 /** `belt notify`: notifications from the managers. */
-import { onDeclared } from '../../operations/groups/declared.ts';
+import { onDeclared } from '../../operations/declaration/declared.ts';
 import { disableNotices, enableNotices, listProblems, testNotices } from '../../operations/notify/manage-notices.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN } from '../options.ts';

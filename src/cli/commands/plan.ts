@@ -1,6 +1,6 @@
 /** `belt plan` shows the changes that applying the cluster file would make. */
 import { showDeclared } from '../../operations/groups/describe-cluster.ts';
-import { planGroups } from '../../operations/groups/plan-groups.ts';
+import { planGroups } from '../../operations/apply/plan-groups.ts';
 import { defineCommand } from '../command.ts';
 import { showGroupsPlan } from '../views/groups.ts';
 import { CLUSTER_FILE_OPTIONS, flag } from '../options.ts';

@@ -3,7 +3,7 @@ import { LOG_LINES_MAX } from '../../input/limits.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { execInService } from '../../operations/services/exec-service.ts';
-import { withEngines } from '../../operations/services/require-engines.ts';
+import { withEngines } from '../../operations/engines/require-engines.ts';
 import { type LogLine, readServiceLogs } from '../../operations/services/service-logs.ts';
 import { shortImage } from '../../planning/stacks/diff.ts';
 import { parseDuration } from '../../workspace/duration.ts';

@@ -1,5 +1,5 @@
 /** `belt ssh-key rotate`. */
-import { rotateSshKey } from '../../operations/certs/rotate-ssh-key.ts';
+import { rotateSshKey } from '../../operations/cluster/rotate-ssh-key.ts';
 import { counted } from '../../range/counted.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN } from '../options.ts';

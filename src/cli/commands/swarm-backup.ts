@@ -2,9 +2,14 @@
 import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { backUpSwarm, incompleteBackup } from '../../operations/recovery/back-up-swarm.ts';
+import { backUpSwarm, incompleteBackup } from '../../operations/backups/back-up-swarm.ts';
 import { backupDocument, contentsLine, excludedLines } from '../../operations/recovery/backup-contents.ts';
-import { newBackupFile, type OpenOptions, verifyBackup, writeBackup } from '../../operations/recovery/backup-files.ts';
+import {
+  newBackupFile,
+  type OpenOptions,
+  verifyBackup,
+  writeBackup,
+} from '../../operations/backup-store/backup-files.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';

@@ -9,7 +9,7 @@ import {
 } from '../../operations/recovery/rebuild-swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Rebuilt } from '../../swarm/recovery/rebuild.ts';
-import { checkServices } from '../../operations/services/check-services.ts';
+import { checkServices } from '../../operations/tasks/check-services.ts';
 import { readOnly } from '../../workspace/read-only.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';

@@ -6,7 +6,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { previewNewest, restoreNewest, restoreNewestFolder } from '../../operations/recovery/restore-newest.ts';
 import type { Restored } from '../../operations/recovery/restore-swarm.ts';
 import { compressNames } from '../../range/compress.ts';
-import { checkServices } from '../../operations/services/check-services.ts';
+import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { outcomeDocument } from '../views/outcomes.ts';

@@ -1,8 +1,8 @@
 /** `belt swarm status`: who leads, what Raft knows, what may be lost. */
 import { cmd } from '../../errors.ts';
-import { bytesText, msText, statusLines } from '../../operations/nodes/status-lines.ts';
-import { reportSwarm, type SwarmReport, watchSwarm } from '../../operations/nodes/swarm-report.ts';
-import { volumeBackupDocument, volumeBackupLines } from '../../operations/volumes/backup-status.ts';
+import { bytesText, msText, statusLines } from '../../operations/status/status-lines.ts';
+import { reportSwarm, type SwarmReport, watchSwarm } from '../../operations/status/swarm-report.ts';
+import { volumeBackupDocument, volumeBackupLines } from '../../operations/backups/volume-status.ts';
 import { fieldsOf } from '../output/document.ts';
 import type { Ui } from '../output/ui.ts';
 import { defineCommand } from '../command.ts';

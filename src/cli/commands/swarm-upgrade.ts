@@ -2,7 +2,7 @@
 import { BeltError } from '../../errors.ts';
 import { readUpgrade } from '../../operations/upgrade/upgrade-request.ts';
 import { upgradeNodes } from '../../operations/upgrade/upgrade-nodes.ts';
-import { checkServices } from '../../operations/services/check-services.ts';
+import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';
 import { showChanged } from '../views/steps.ts';
 import { DATA_LOSS, readChangeOptions, flag, ROLLING, text, textOr, QUORUM_LOSS } from '../options.ts';

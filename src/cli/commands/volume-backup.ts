@@ -1,9 +1,9 @@
 /** `belt volume backup` and `belt volume restore`. */
 import { BeltError } from '../../errors.ts';
-import { backUpVolumes, type VolumeBackupResult } from '../../operations/volumes/back-up-volumes.ts';
-import { endVolumeSchedule, scheduleVolumeBackups } from '../../operations/volumes/backup-schedule.ts';
-import { resolveLocation } from '../../operations/volumes/backup-storage.ts';
-import { restoreVolume } from '../../operations/volumes/restore-volume.ts';
+import { backUpVolumes, type VolumeBackupResult } from '../../operations/backups/back-up-volumes.ts';
+import { endVolumeSchedule, scheduleVolumeBackups } from '../../operations/backups/volume-schedule.ts';
+import { resolveLocation } from '../../operations/backup-store/volume-storage.ts';
+import { restoreVolume } from '../../operations/recovery/restore-volume.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { EVERY_MS } from '../../swarm-agent/protocol/backup-calls.ts';

@@ -1,7 +1,7 @@
 /** The options that the `belt backup` commands share. */
 import { flag, IDENTITY, text } from '../options.ts';
 import { BeltError } from '../../errors.ts';
-import type { DestinationChoice } from '../../operations/backups/destination.ts';
+import type { DestinationChoice } from '../../operations/backup-store/destination.ts';
 import { parseBackupOption } from '../../operations/backups/schedule.ts';
 import { KeepPolicy } from '../../planning/backups/specification.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';

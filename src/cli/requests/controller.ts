@@ -1,5 +1,5 @@
-import { policyInUse } from '../../operations/groups/controller-policy.ts';
-import { onDeclared } from '../../operations/groups/declared.ts';
+import { policyInUse } from '../../operations/controller/controller-policy.ts';
+import { onDeclared } from '../../operations/declaration/declared.ts';
 import { notifySecrets } from '../../operations/notify/notify-settings.ts';
 import { compressNames } from '../../range/compress.ts';
 import { parseDuration } from '../../workspace/duration.ts';

@@ -6,12 +6,12 @@ import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { quoted } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { newBackupFile, readBackup } from '../../operations/recovery/backup-files.ts';
+import { newBackupFile, readBackup } from '../../operations/backup-store/backup-files.ts';
 import { newerFile } from '../../operations/recovery/newest-backup.ts';
 import { recoveryScript } from '../../operations/recovery/recovery-script.ts';
 import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
-import { hasDestination } from '../../operations/backups/destination.ts';
-import { readRestoreInputs } from '../../operations/backups/restore-inputs.ts';
+import { hasDestination } from '../../operations/backup-store/destination.ts';
+import { readRestoreInputs } from '../../operations/recovery/restore-inputs.ts';
 
 interface ExportArgs {
   /** `-` for stdout. */

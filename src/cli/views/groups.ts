@@ -1,6 +1,6 @@
 /** Prints the plan of a cluster file, for `plan` and `apply`. */
 import { formatMinDuration } from '../../operations/machines/create-cost.ts';
-import { type GroupsPlan, hasChanges } from '../../operations/groups/plan-groups.ts';
+import { type GroupsPlan, hasChanges } from '../../operations/apply/plan-groups.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Context } from '../command-context.ts';
 import { formatAmounts } from '../../planning/groups/prices.ts';

@@ -25,7 +25,7 @@ import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-se
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type SkippedNode, type Discovery, type FoundHost, discoverSwarm } from './discover.ts';
-import { onHosts } from './host-shells.ts';
+import { onHosts } from '../hosts/host-shells.ts';
 import { reloaded, recordHosts, prepareCluster, writeAdoptedFile } from './record-hosts.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 

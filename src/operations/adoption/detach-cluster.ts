@@ -41,7 +41,7 @@ import { describeBackups, keepSshKey, keepBackups } from '../cluster/keep-backup
 import { reportMissingCluster, forgetCluster } from '../cluster/remove-cluster.ts';
 import { uninstallController } from '../controller/install-controller.ts';
 import { removeContext } from '../docker/docker-context.ts';
-import { inspectAll, onHosts, machineShell } from './host-shells.ts';
+import { inspectAll, onHosts, machineShell } from '../hosts/host-shells.ts';
 import { removeAdoptedFile } from './record-hosts.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 

@@ -20,7 +20,7 @@ import { type InspectedHost, type HostShell, inspectHost } from '../../swarm/ado
 import { workloadOf } from '../../swarm/tasks/read-workload.ts';
 import { hopsTo } from '../../workspace/access/proxy-jumps.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type OwnLogin, ownLogin, machineShell, onHosts } from './host-shells.ts';
+import { type OwnLogin, ownLogin, machineShell, onHosts } from '../hosts/host-shells.ts';
 
 /** A host that answered over SSH. It has a `machine`, a `login`, or both. */
 interface Contact {

@@ -21,7 +21,7 @@ import { describeCluster } from '../groups/describe-cluster.ts';
 import { createMachines } from '../machines/create-machines.ts';
 import { resolveCreateRequest } from '../machines/create-request.ts';
 import type { FoundHost, Discovery } from './discover.ts';
-import { type OwnLogin, onHosts } from './host-shells.ts';
+import { type OwnLogin, onHosts } from '../hosts/host-shells.ts';
 
 /** A workspace that reads the configuration again. */
 export const reloaded = (ws: Workspace, driver = ws.choice.driver): Workspace =>

@@ -19,7 +19,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type ClusterWorkload, readClusterWorkload } from '../volumes/inspect.ts';
-import { announce, announceResizes } from './group-sizes.ts';
+import { announce, announceResizes } from '../groups/group-sizes.ts';
 import { type ObservedGroups, scalingInput } from './input.ts';
 import { moveTasks } from './move-tasks.ts';
 import { decideSparingData } from './spare-data.ts';

@@ -7,7 +7,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
 import { standaloneContainers } from '../../swarm/tasks/standalone-containers.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { findAnonymous } from '../stacks/anonymous-data.ts';
+import { findAnonymous } from '../volumes/anonymous-data.ts';
 import { type ClusterWorkload, inspectHosts } from '../volumes/inspect.ts';
 
 /** After this many decisions, all nodes of a shrinking group are inspected together. */

@@ -10,8 +10,8 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
-import type { OpenDestination } from './destination.ts';
-import { filesAt } from './store-access.ts';
+import type { OpenDestination } from '../backup-store/destination.ts';
+import { filesAt } from '../backup-store/store-access.ts';
 
 export interface BackupRun {
   /** Aborted if the claim or the destination is lost. */

@@ -11,7 +11,7 @@ import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { cacheScheduled, KEY_FACT, learnBackupState, sharedKey, STORE_SECRET } from './backup-facts.ts';
+import { cacheScheduled, KEY_FACT, learnBackupState, sharedKey, STORE_SECRET } from '../backup-store/backup-facts.ts';
 import type { WriterTarget } from './backup-run.ts';
 import { readSwarmSchedule } from '../../swarm/recovery/swarm-schedule.ts';
 

@@ -22,7 +22,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { readControllerSetup } from '../controller/ensure-controller.ts';
 import { openAppliedContext } from '../groups/context.ts';
-import { GroupState, type StoredGroups } from '../groups/group-state.ts';
+import { GroupState, type StoredGroups } from '../declaration/group-state.ts';
 import { observe } from '../groups/observe.ts';
 import { readSwarmSchedule } from '../../swarm/recovery/swarm-schedule.ts';
 import { setupOf } from '../../planning/groups/setup-specification.ts';

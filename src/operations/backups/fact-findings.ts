@@ -8,7 +8,7 @@ import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { learnFacts } from '../../workspace/facts/learn.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { learnBackupState, sharedDestination, sharedKey } from './backup-facts.ts';
+import { learnBackupState, sharedDestination, sharedKey } from '../backup-store/backup-facts.ts';
 
 /** How long the deliberate end of a schedule is reported, and therefore notified, ms. */
 const ENDED_MS = 86_400_000;

@@ -11,7 +11,7 @@ import { imageStores, readCatalog } from '../../swarm/images/catalog.ts';
 import type { ImageStore } from '../../swarm/images/store-client.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { publishImages, uploadBlobs } from '../images/push-images.ts';
-import type { OpenDestination } from './destination.ts';
+import type { OpenDestination } from '../backup-store/destination.ts';
 import { partFailure, type SaveRun } from './save-data.ts';
 import type { Layers } from '../images/push-images.ts';
 import { warnOfStoredKeys } from '../keys/stored-images.ts';

@@ -27,10 +27,15 @@ import {
 } from '../../swarm/backups/stored-files.ts';
 import { readArchive } from '../../swarm/recovery/backup-archive.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import type { OpenBackup } from '../recovery/backup-files.ts';
-import { rotatedAt, signatureTrust } from '../recovery/backup-trust.ts';
+import type { OpenBackup } from '../backup-store/backup-files.ts';
+import { rotatedAt, signatureTrust } from '../backup-store/backup-trust.ts';
 import { type ClusterSetup, setupOfBackup } from './cluster-setup.ts';
-import { type DestinationChoice, noBackups, openDestination, type OpenDestination } from './destination.ts';
+import {
+  type DestinationChoice,
+  noBackups,
+  openDestination,
+  type OpenDestination,
+} from '../backup-store/destination.ts';
 import { resultsOf, updateBackupState, visibleBackups } from '../../swarm/backups/record.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 

@@ -6,8 +6,8 @@ import { readWhole } from '../../files/file-store.ts';
 import type { CatalogEntry } from '../../planning/backups/manifest.ts';
 import { readDocument, signDocument } from '../../swarm/backups/keys.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { SharedDestination } from './backup-facts.ts';
-import { type DestinationChoice, type OpenDestination, openDestination } from './destination.ts';
+import { SharedDestination } from '../backup-store/backup-facts.ts';
+import { type DestinationChoice, type OpenDestination, openDestination } from '../backup-store/destination.ts';
 import { type BackupChoice, chooseEntry, type ChosenBackup } from './inspect-backups.ts';
 
 const POINTER = 'moved.json';

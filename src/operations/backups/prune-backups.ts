@@ -30,7 +30,7 @@ import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type BackupRun, withBackupRun } from './backup-run.ts';
-import { type DestinationChoice, openDestination } from './destination.ts';
+import { type DestinationChoice, openDestination } from '../backup-store/destination.ts';
 import { requireBackupId } from './inspect-backups.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 

@@ -13,7 +13,7 @@ import { type BackupRun, isRunning, withBackupRun, type WriterTarget } from './b
 import { writeFullBackup } from './create-backup.ts';
 import { describeEntry, whyNotComplete } from './inspect-backups.ts';
 import { pruneIn } from './prune-backups.ts';
-import { recordSchedule, STORE_SECRET } from './backup-facts.ts';
+import { recordSchedule, STORE_SECRET } from '../backup-store/backup-facts.ts';
 
 /** The first wait after a failure, which doubles up to the interval, ms. */
 const RETRY_MS = 120_000;

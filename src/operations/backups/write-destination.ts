@@ -9,10 +9,15 @@ import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { identitiesFor } from '../recovery/backup-files.ts';
-import { DESTINATION_FACT, KEY_FACT, learnBackupState, sharedKey } from './backup-facts.ts';
+import { identitiesFor } from '../backup-store/backup-files.ts';
+import { DESTINATION_FACT, KEY_FACT, learnBackupState, sharedKey } from '../backup-store/backup-facts.ts';
 import { claimKey, clusterIdentity, otherKeyError, readClusterKey, warnOfOtherKey } from './cluster-key.ts';
-import { type DestinationChoice, type OpenDestination, openDestination, ownDirectory } from './destination.ts';
+import {
+  type DestinationChoice,
+  type OpenDestination,
+  openDestination,
+  ownDirectory,
+} from '../backup-store/destination.ts';
 
 export interface WriteChoice extends DestinationChoice {
   /** Consent to replace the cluster's backup key. */

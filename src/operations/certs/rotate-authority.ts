@@ -26,7 +26,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { CA_PASSPHRASE, issueOperator } from '../../workspace/new-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { addRetired } from '../recovery/backup-trust.ts';
+import { addRetired } from '../backup-store/backup-trust.ts';
 
 type Status = CallResult<'ca.status'>;
 const LOOK_MS = 300;

@@ -23,8 +23,8 @@ import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
-import { placeClaims, knownPlaces } from '../backups/store-access.ts';
-import { followUpCommand } from './config-follow-up.ts';
+import { placeClaims, knownPlaces } from '../backup-store/store-access.ts';
+import { followUpCommand } from '../declaration/config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { classOfKey } from '../../config/classes.ts';
@@ -215,7 +215,7 @@ export async function configurationOf(
   const settings = await ws.settings();
   if (trust) {
     const programs = [...hookClaims(ws.home), ...pluginClaims(ws.home, ws.ports.env), ...setups];
-    const { destinationClaims } = await import('../backups/destination.ts');
+    const { destinationClaims } = await import('../backup-store/destination.ts');
     await trustAll(ws, settings, [
       ...programs,
       ...destinationClaims(ws),

@@ -23,7 +23,7 @@ import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { clearExistingHosts } from '../nodes/uninstall-hosts.ts';
+import { clearExistingHosts } from '../hosts/uninstall-hosts.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { removeUnusedParts } from '../doctor/doctor.ts';
 import { describeBackups, keepBackups } from './keep-backups.ts';
@@ -33,7 +33,7 @@ import { describeBalancer, type FoundBalancer } from '../load-balancers/balancer
 import { findBalancers } from '../load-balancers/find-balancers.ts';
 import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { type DissolveChoice, guardForeignSwarm } from './foreign-swarm.ts';
+import { type DissolveChoice, guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 

@@ -20,7 +20,7 @@ import {
   decrypt,
 } from '../../swarm/recovery/backup-keys.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { readKeyFile, readNamed } from '../recovery/backup-files.ts';
+import { readKeyFile, readNamed } from '../backup-store/backup-files.ts';
 import { issueForOperator } from '../certs/operators.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';

@@ -1,7 +1,7 @@
 /** Reports the state of the installed controller. */
 import { BeltError, cmd } from '../../errors.ts';
 import { type ControllerStatus, controllerWarnings, requestControllerStatus } from '../../swarm/controller/status.ts';
-import { GroupState } from '../groups/group-state.ts';
+import { GroupState } from '../declaration/group-state.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 

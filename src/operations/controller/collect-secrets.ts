@@ -17,8 +17,8 @@ import { requireApproval } from '../../workspace/consent.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { DRIVERS_FILE, OWN_FOLDER } from './manager-workspace.ts';
-import { storeAccess } from '../backups/store-access.ts';
-import { readRetired } from '../recovery/backup-trust.ts';
+import { storeAccess } from '../backup-store/store-access.ts';
+import { readRetired } from '../backup-store/backup-trust.ts';
 import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 

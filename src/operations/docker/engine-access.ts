@@ -11,7 +11,7 @@ import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { activeMachine } from '../machines/active-machine.ts';
 import { requireOwnEngine } from './docker-machines.ts';
-import { warnOfClient } from '../upgrade/engine-warnings.ts';
+import { warnOfClient } from '../engines/engine-warnings.ts';
 
 /** Environment variables for the Docker CLI. Null means that the variable must be unset. */
 export interface EngineVariables extends Readonly<Record<string, string | null>> {

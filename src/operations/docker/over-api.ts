@@ -1,13 +1,13 @@
 /** `belt docker` for an operator without the cluster's SSH key: this computer's client uses the Docker API. */
 import { existsSync } from 'node:fs';
-import { engineSocket, runDockerOn } from '../stacks/docker-stack.ts';
+import { engineSocket, runDockerOn } from '../engines/docker-stack.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Outcome } from '../../errors.ts';
 import type { ExitStatus } from '../../ssh/channel.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OnOutput } from '../remote/run-on-machines.ts';
-import { runDocker } from './run-docker.ts';
+import { runDocker } from '../engines/run-docker.ts';
 import { runAttached } from '../../concurrency/subprocess.ts';
 
 export const hasSshKey = (ws: WorkspaceView): boolean => existsSync(ws.cluster().files.sshKey);

@@ -13,9 +13,9 @@ import { describeService, type ServiceHealth, type UnhealthyService } from '../.
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { localBackups } from '../recovery/backup-age.ts';
-import { readBackup } from '../recovery/backup-files.ts';
-import { servicesOf } from '../services/check-services.ts';
+import { localBackups } from '../backup-store/backup-age.ts';
+import { readBackup } from '../backup-store/backup-files.ts';
+import { servicesOf } from '../tasks/check-services.ts';
 import { readDataProblems } from '../volumes/data-problems.ts';
 import { visibleBackups } from '../../swarm/backups/record.ts';
 import { upkeepFindings } from './upkeep.ts';

@@ -10,7 +10,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { compareLists, type NodeMismatch } from '../../swarm/nodes/node-mismatches.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
-import { warnOfEngines } from '../upgrade/engine-warnings.ts';
+import { warnOfEngines } from '../engines/engine-warnings.ts';
 
 /** The number of machines queried concurrently, and the timeout for each in ms. */
 const PROBE_LIMITS = { concurrency: 50, ms: 1_500 } as const;

@@ -7,7 +7,7 @@ import type { Driver } from '../../provision/driver.ts';
 import { reportOptionEffects, requireFactConsent } from '../../workspace/consent.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { onDeclared } from '../groups/declared.ts';
+import { onDeclared } from '../declaration/declared.ts';
 import { unknownPrice } from '../machines/create-cost.ts';
 import { type ResolvedRequest, resolveCreateRequest } from '../machines/create-request.ts';
 import { abilitiesOf } from './list-drivers.ts';

@@ -11,8 +11,8 @@ import { IMPLIED } from '../../config/settings.ts';
 import { ProblemCollector } from '../../workspace/hints/problems.ts';
 import { agentCache, hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { GroupState, everDeclared } from './group-state.ts';
-import { readDeclared, type Declared, type Edit, withGroupDrivers } from './declared.ts';
+import { GroupState, everDeclared } from '../declaration/group-state.ts';
+import { readDeclared, type Declared, type Edit, withGroupDrivers } from '../declaration/declared.ts';
 import { warnOfWithdrawn, toleranceOf } from './withdrawn.ts';
 import type { DeclaredBalancers } from '../../planning/load-balancers/model.ts';
 import { requireBalancers, resolveEntries } from '../load-balancers/declared.ts';
@@ -33,7 +33,7 @@ import { suppliedContext, withDefaults } from './resolve-group.ts';
 import type { FactValues } from '../../planning/facts/fact.ts';
 import { UnknownRegion } from '../machines/create-request.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
-import { currentDeclaration } from './declared-facts.ts';
+import { currentDeclaration } from '../declaration/declared-facts.ts';
 import { learnFacts } from '../../workspace/facts/learn.ts';
 
 export interface GroupContext {

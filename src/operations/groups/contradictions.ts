@@ -20,7 +20,7 @@ import { distinctRegions } from '../../planning/groups/regions.ts';
 import { countOf, type GroupEntry } from '../../planning/groups/specification.ts';
 import { clusterFiles } from '../../state/cluster.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
-import type { Declared } from './declared.ts';
+import type { Declared } from '../declaration/declared.ts';
 import { orderable, type Supply } from './offers.ts';
 
 /** The path of a key, and what is wrong with it. */

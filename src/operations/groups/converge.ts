@@ -11,7 +11,7 @@ import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { folderId } from '../../workspace/with-lease.ts';
-import type { StoredGroups } from './group-state.ts';
+import type { StoredGroups } from '../declaration/group-state.ts';
 import { runRound, type RoundOptions } from './run-round.ts';
 import { journalPauses, withCost } from './decisions.ts';
 import { destroyDuplicates, checkDuplicates, withDuplicatesPending } from './duplicates.ts';
@@ -21,7 +21,7 @@ import type { GroupContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';
 import { followGroups } from './round-balancers.ts';
 import { WaitProgress } from './wait-progress.ts';
-import { withSizes } from '../autoscaling/group-sizes.ts';
+import { withSizes } from './group-sizes.ts';
 import { catchUpFirewalls } from './provider-state.ts';
 
 /** Consecutive rounds that may fail because the cluster changed after they were planned. */

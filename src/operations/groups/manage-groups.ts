@@ -15,15 +15,15 @@ import { integerFlag } from '../../workspace/parse-number.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { JournalEntry } from '../nodes/journal.ts';
-import { GroupState, everDeclared, type StoredGroups } from './group-state.ts';
-import { type Edit, onDeclared } from './declared.ts';
+import { GroupState, everDeclared, type StoredGroups } from '../declaration/group-state.ts';
+import { type Edit, onDeclared } from '../declaration/declared.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext } from './context.ts';
 import { SETUP_KEYS } from '../../planning/groups/setup-specification.ts';
 import { isPlain, plainHealth } from '../../planning/groups/setup-state.ts';
 import { type ControllerStatus, readControllerStatus } from '../../swarm/controller/status.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { withSizes } from '../autoscaling/group-sizes.ts';
+import { withSizes } from './group-sizes.ts';
 import { readScaling } from '../../swarm/autoscaling/record.ts';
 
 export interface GroupRow {

@@ -11,7 +11,7 @@ import { DRAIN_MS } from '../../swarm/tasks/drain.ts';
 import type { ChangeResult, ChangeOptions } from '../nodes/change-nodes.ts';
 import { converge } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
-import { readGroupsIfAny } from './undeclared.ts';
+import { readGroupsIfAny } from '../declaration/undeclared.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';

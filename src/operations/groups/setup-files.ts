@@ -13,7 +13,7 @@ import { type SetupEntry, setupIdentity, setupOf } from '../../planning/groups/s
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { counted } from '../../range/counted.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { type Declared, findUpward, readDeclared } from './declared.ts';
+import { type Declared, findUpward, readDeclared } from '../declaration/declared.ts';
 import { containsKey, readOwnKeys } from '../keys/own-keys.ts';
 import type { OwnKeys } from '../../planning/images/key-files.ts';
 

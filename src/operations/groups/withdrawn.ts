@@ -3,7 +3,7 @@ import type { Group } from '../../planning/groups/group.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import type { Listener } from '../../workspace/listener.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import type { StoredGroups } from './group-state.ts';
+import type { StoredGroups } from '../declaration/group-state.ts';
 import { groupDrivers, imageOn, regionsOn, sizesOn } from '../../planning/groups/providers.ts';
 import type { Tolerance } from './offers.ts';
 

@@ -6,7 +6,7 @@ import type { ImageStore } from '../../swarm/images/store-client.ts';
 import type { BackupImages } from '../../swarm/recovery/backup-archive.ts';
 import { blobsOf, IMAGE_LIMITS } from '../../swarm-agent/protocol/images.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { memoryBlob } from './local-image.ts';
+import { memoryBlob } from '../engines/local-image.ts';
 import { publishImages, uploadBlobs } from './push-images.ts';
 import { warnOfStoredKeys } from '../keys/stored-images.ts';
 

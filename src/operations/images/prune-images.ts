@@ -15,7 +15,7 @@ import { requiredImages } from '../../swarm-agent/protocol/releases.ts';
 import type { StoredImage } from '../../swarm-agent/protocol/images.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { requireEngines, withEngines } from '../services/require-engines.ts';
+import { requireEngines, withEngines } from '../engines/require-engines.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { removeTokenImages } from '../../swarm/images/token-images.ts';
 

@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { type FileFacts, findKeyFiles, listPaths } from '../../planning/images/key-files.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type Blob, type LocalImage, saveLocalImage } from '../images/local-image.ts';
+import { type Blob, type LocalImage, saveLocalImage } from '../engines/local-image.ts';
 import { readOwnKeys } from './own-keys.ts';
 import { scanBlob } from './scan-blob.ts';
 import { scanOnce } from './scan-cache.ts';

@@ -27,7 +27,7 @@ import { noCluster } from '../../workspace/no-cluster.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { mistypedFor } from '../../workspace/unknown-machines.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { clearHosts } from '../nodes/uninstall-hosts.ts';
+import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { forgetNodes, rememberedNodes } from '../nodes/forget-nodes.ts';
 import { stepsAround, type EvacuationOptions, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
@@ -35,7 +35,7 @@ import type { Preview } from '../preview.ts';
 import { type Inspection, inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
-import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
+import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { type Down, nameOfDown } from '../../planning/machines/fleet.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */

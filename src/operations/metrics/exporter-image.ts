@@ -7,7 +7,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { holdersOf, imageStores, readCatalog, storeStatuses } from '../../swarm/images/catalog.ts';
 import { buildVersion, bundled, packageRoot } from '../../swarm-agent/bundle.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { type Blob, manifestBlob, memoryBlob } from '../images/local-image.ts';
+import { type Blob, manifestBlob, memoryBlob } from '../engines/local-image.ts';
 import { publishImages, uploadBlobs } from '../images/push-images.ts';
 
 const NAME = 'belt-exporter';

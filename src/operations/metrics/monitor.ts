@@ -19,7 +19,7 @@ import {
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { requireEngines } from '../services/require-engines.ts';
+import { requireEngines } from '../engines/require-engines.ts';
 import { type DeployOptions, deployStack } from '../stacks/deploy-stack.ts';
 import { removeStack } from '../stacks/manage-stacks.ts';
 import type { Deployment } from '../stacks/run-release.ts';

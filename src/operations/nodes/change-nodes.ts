@@ -30,7 +30,7 @@ import { withoutPinConstraints } from '../../planning/volumes/evacuate.ts';
 import { dataRefusal, refusedWarning } from '../../planning/volumes/guard.ts';
 import { checkPlan, runPlan } from '../../workspace/run-plan.ts';
 import { type HookTargets, withHooks } from '../../workspace/hooks.ts';
-import { clearHosts } from './uninstall-hosts.ts';
+import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts';
 import { PlanGuard } from '../volumes/plan-guard.ts';

@@ -26,9 +26,9 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { confirmReset, discardLostSwarm, planReset } from './reset-swarm.ts';
 import { drainManagersAction, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
-import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
+import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
-import { guardFirstManagers } from '../adoption/notice-swarm.ts';
+import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 
 export interface FormRequest {

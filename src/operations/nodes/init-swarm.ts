@@ -10,9 +10,9 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { confirmReset, discardLostSwarm, planReset } from './reset-swarm.ts';
-import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
+import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
-import { guardFirstManagers } from '../adoption/notice-swarm.ts';
+import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 
 /**

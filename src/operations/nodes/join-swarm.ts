@@ -25,9 +25,9 @@ import { corrected } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { drainManagersAction, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
-import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
+import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
-import { guardJoiners } from '../adoption/foreign-joiners.ts';
+import { guardJoiners } from '../hosts/foreign-joiners.ts';
 import { compressNames } from '../../range/compress.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 

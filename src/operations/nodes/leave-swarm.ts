@@ -13,14 +13,14 @@ import { readOnly } from '../../workspace/read-only.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { clearHosts } from './uninstall-hosts.ts';
+import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { stepsAround, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
-import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
+import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 
 /** Throws `unknown_machine` if a name is neither a machine nor a node. */
 export function previewLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Preview> {

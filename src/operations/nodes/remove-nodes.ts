@@ -17,7 +17,7 @@ import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { clearExistingHosts } from './uninstall-hosts.ts';
+import { clearExistingHosts } from '../hosts/uninstall-hosts.ts';
 import {
   changeNodes,
   type ChangeResult,

@@ -13,7 +13,7 @@ import type { Answer } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
-import { cachedDestination, openDestination } from '../backups/destination.ts';
+import { cachedDestination, openDestination } from '../backup-store/destination.ts';
 import { ANSWER_MS } from './probe-machines.ts';
 
 /** The destination can only cause a warning, so it must not hold up a recovery for long, ms. */

@@ -11,8 +11,8 @@ import { ensureHome, readCurrent, writeCurrent } from '../../state/home.ts';
 import { portableConfig } from '../../config/portable-config.ts';
 import { CA_PASSPHRASE, newCluster } from '../../workspace/new-cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import type { OpenBackup } from './backup-files.ts';
-import { addRetired } from './backup-trust.ts';
+import type { OpenBackup } from '../backup-store/backup-files.ts';
+import { addRetired } from '../backup-store/backup-trust.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { cacheFacts } from '../../workspace/facts/learn.ts';
 

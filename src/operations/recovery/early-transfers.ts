@@ -9,7 +9,7 @@ import { renderShell } from '../../files/template.ts';
 import { isBindPath } from '../../planning/volumes/copies.ts';
 import { holdsData } from '../../swarm/backups/node-data.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
-import type { DataSource } from '../volumes/restore-copy.ts';
+import type { DataSource } from './restore-copy.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import type { Layers } from '../images/push-images.ts';
 

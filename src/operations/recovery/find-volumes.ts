@@ -7,10 +7,10 @@ import { newestBackup, stampOf } from '../../planning/volumes/backups.ts';
 import { isPinned, isVolumeName } from '../../planning/volumes/locate.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { sourceOf } from '../backups/data-source.ts';
-import { knownDestinations, type StoredBackup, storedVolumes } from '../volumes/backup-storage.ts';
-import { archiveSource, type DataSource, findBackups } from '../volumes/restore-copy.ts';
-import type { OpenOptions } from './backup-files.ts';
+import { sourceOf } from './data-source.ts';
+import { knownDestinations, type StoredBackup, storedVolumes } from '../backup-store/volume-storage.ts';
+import { archiveSource, type DataSource, findBackups } from './restore-copy.ts';
+import type { OpenOptions } from '../backup-store/backup-files.ts';
 import type { CatalogBackup } from './newest-backup.ts';
 import type { VolumeSource } from './restore-volumes.ts';
 

@@ -10,11 +10,11 @@ import { clusterExists } from '../../state/cluster.ts';
 import { isFolder } from '../../state/find-home.ts';
 import { type BackupCatalog, readBackupCatalog } from '../../swarm/backups/catalog.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type OpenDestination, openDestination } from '../backups/destination.ts';
+import { type OpenDestination, openDestination } from '../backup-store/destination.ts';
 import type { BackupChoice, ChosenBackup } from '../backups/inspect-backups.ts';
-import { isStoreUrl, knownPlaces } from '../backups/store-access.ts';
-import { backupsFolder, findBackupFile, type OpenOptions, readBackup } from './backup-files.ts';
-import { type FoundBackup, stampIn } from './backup-locations.ts';
+import { isStoreUrl, knownPlaces } from '../backup-store/store-access.ts';
+import { backupsFolder, findBackupFile, type OpenOptions, readBackup } from '../backup-store/backup-files.ts';
+import { type FoundBackup, stampIn } from '../backup-store/backup-locations.ts';
 import { laterDestinations } from '../backups/moved-schedule.ts';
 
 /** A destination of `belt backup`, and its newest backup of the cluster's state. */

@@ -12,7 +12,7 @@ import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { planRecreation, namesIn, type Recreation, type RecreateOptions } from './recreate-machines.ts';
+import { planRecreation, namesIn, type Recreation, type RecreateOptions } from '../machines/recreate-machines.ts';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { ANSWER_MS, isStillValid, type Probe, probeMachines } from './probe-machines.ts';
 import { BeltError } from '../../errors.ts';

@@ -33,8 +33,8 @@ import {
   startRecovery,
   type Recreation,
   describeRecreation,
-} from './recreate-machines.ts';
-import { localBackups } from './backup-age.ts';
+} from '../machines/recreate-machines.ts';
+import { localBackups } from '../backup-store/backup-age.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import type { RecoveryVerdict } from '../../planning/recovery/witnesses.ts';
 import type { MachineFleet } from '../../planning/machines/fleet.ts';

@@ -8,7 +8,7 @@ import {
   previewClusterRestore,
   restoreClusterAndNodes,
   restoreClusterFolder,
-} from '../backups/restore-cluster.ts';
+} from './restore-cluster.ts';
 import type { Preview } from '../preview.ts';
 import { newerFile, newestCatalogBackup } from './newest-backup.ts';
 import {

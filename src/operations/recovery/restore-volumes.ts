@@ -14,7 +14,7 @@ import { readWorkload } from '../../swarm/tasks/read-workload.ts';
 import { readData } from '../../swarm/volumes/read-data.ts';
 import { awaitStarted, setHome, startService, stopService, attachVolume } from '../../swarm/volumes/volume-services.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { noVolumeBackup, type DataSource } from '../volumes/restore-copy.ts';
+import { noVolumeBackup, type DataSource } from './restore-copy.ts';
 import type { VolumeAccess } from '../volumes/volume-access.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
 import { eachOf } from '../../concurrency/fan-out.ts';

@@ -11,8 +11,8 @@ import type { EngineRequest } from '../../swarm/client/engine-call.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { demultiplex, engineFailure, engineRejection } from '../../swarm/services/engine-stream.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { requireRunning, type ServiceContainer } from './find-service.ts';
-import { withEngines } from './require-engines.ts';
+import { requireRunning, type ServiceContainer } from '../engines/find-service.ts';
+import { withEngines } from '../engines/require-engines.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 

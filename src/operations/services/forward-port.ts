@@ -11,8 +11,8 @@ import { quoteCommand } from '../../quote.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { requireRunning } from './find-service.ts';
-import { withEngines } from './require-engines.ts';
+import { requireRunning } from '../engines/find-service.ts';
+import { withEngines } from '../engines/require-engines.ts';
 
 /** Each connection has a process on the node. */
 const CONNECTIONS_MAX = 32;

@@ -12,12 +12,12 @@ import { toService } from '../../swarm/tasks/read-workload.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { findAnonymous } from '../stacks/anonymous-data.ts';
+import { findAnonymous } from '../volumes/anonymous-data.ts';
 import { awaitStack } from '../stacks/await-stack.ts';
 import { planRollouts, restoreMembers, rollOut } from '../stacks/balanced-rollout.ts';
 import { withinTimeout } from '../stacks/deadline.ts';
-import { findContainers } from './find-service.ts';
-import { requireEngines } from './require-engines.ts';
+import { findContainers } from '../engines/find-service.ts';
+import { requireEngines } from '../engines/require-engines.ts';
 import { unpinnedData } from './service-data.ts';
 
 /** Replaces every task, and resolves with the service's name once they are healthy. Throws `refused` and `failed`. */

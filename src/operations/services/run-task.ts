@@ -21,12 +21,12 @@ import { observeStack, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { findAnonymous } from '../stacks/anonymous-data.ts';
+import { findAnonymous } from '../volumes/anonymous-data.ts';
 import { optionalLogin } from '../stacks/render-stack.ts';
 import { tryUndo } from '../volumes/volume-access.ts';
 import { type ExecRequest, execInContainer } from './exec-service.ts';
-import { findContainers, runningContainer, type ServiceContainer } from './find-service.ts';
-import { withEngines } from './require-engines.ts';
+import { findContainers, runningContainer, type ServiceContainer } from '../engines/find-service.ts';
+import { withEngines } from '../engines/require-engines.ts';
 import { unpinnedData } from './service-data.ts';
 
 const POLL_MS = 200;

@@ -74,7 +74,7 @@ export class ScheduledJob {
 
   /** Returns the error of the job's last run, or null. */
   async advance(ws: Workspace): Promise<string | null> {
-    const { parseSchedule, whenIdle } = await import('./schedule.ts');
+    const { parseSchedule, whenIdle } = await import('../stacks/job-schedule.ts');
     const [{ Spec }, now] = [this.#job, ws.ports.now()];
     const schedule = parseSchedule(Spec.Labels[SCHEDULE_LABEL] ?? '');
     if (typeof schedule === 'string') throw new BeltError('config', `invalid ${SCHEDULE_LABEL}: ${schedule}`);
@@ -120,7 +120,7 @@ export class ScheduledJob {
 
   /** Records the result of the current run. False if it continues. */
   async #finish(now: number): Promise<boolean> {
-    const { whenRunning } = await import('./schedule.ts');
+    const { whenRunning } = await import('../stacks/job-schedule.ts');
     const [swarm, state] = [this.#swarm, this.#state ?? { after: now }];
     const copy = this.#runs.find(({ Spec }) => Spec.Labels[DUE_LABEL] === String(state.after));
     const run = state.isInPlace || copy === undefined ? this.#job : copy;

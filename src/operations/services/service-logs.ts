@@ -7,8 +7,8 @@ import type { LiveTask } from '../../planning/stacks/live.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { demultiplex, engineFailure, type OutputStream, openEngineStream } from '../../swarm/services/engine-stream.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { findContainers, type ServiceContainer } from './find-service.ts';
-import { withEngines } from './require-engines.ts';
+import { findContainers, type ServiceContainer } from '../engines/find-service.ts';
+import { withEngines } from '../engines/require-engines.ts';
 
 export interface LogRequest {
   /** `SERVICE` or `SERVICE.SLOT`. */

@@ -28,7 +28,7 @@ import { BalancerSet, describeBalancer, type FoundBalancer } from '../load-balan
 import { readStored } from '../load-balancers/declared.ts';
 import { tryUndo } from '../volumes/volume-access.ts';
 import type { Deadline } from './deadline.ts';
-import { whyNoDelegate, delegateRollout } from '../tokens/delegate.ts';
+import { whyNoDelegate, delegateRollout } from './delegate.ts';
 
 const POLL_MS = 250;
 /** How long Docker may take to create the new tasks, and to act on an update of a node. */

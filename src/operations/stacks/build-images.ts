@@ -6,14 +6,14 @@ import { extensionOf, type StackFile } from '../../planning/stacks/compose.ts';
 import { eligiblePlatforms, isRunnable, platformOf, platformsOf } from '../../planning/stacks/platforms.ts';
 import type { DockerNode } from '../../planning/tasks/workload.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { runDocker } from '../docker/run-docker.ts';
+import { runDocker } from '../engines/run-docker.ts';
 import {
   findVariants,
   inspectLocalImage,
   type LocalImage,
   variantRepository,
   variantTag,
-} from '../images/local-image.ts';
+} from '../engines/local-image.ts';
 import { type LoadedProject, messagesIn, runCompose, withOverride } from './read-compose.ts';
 import { trustedKeys } from './signed-images.ts';
 

@@ -8,7 +8,7 @@ import { readReleases } from '../../swarm/stacks/releases.ts';
 import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { requireEngines } from '../services/require-engines.ts';
+import { requireEngines } from '../engines/require-engines.ts';
 import { closedPortWarnings } from './closed-ports.ts';
 import { type ComposeRequest, checkStackName, composeFiles, readCompose, allServices } from './read-compose.ts';
 import { type Deployment, type ReleaseOptions, runRelease } from './run-release.ts';
@@ -130,7 +130,7 @@ export function rollBackStack(
       runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
         const target = rollbackTarget(stack, await readReleases(swarm, stack), number);
         const { grant } = target;
-        if (grant !== undefined) (await import('../tokens/check-release.ts')).checkStoredFile(target);
+        if (grant !== undefined) (await import('./check-release.ts')).checkStoredFile(target);
         // The digest that Docker resolved then, because a tag may have moved since.
         const services = mapValues(target.file.services, (service, name) => {
           const { reference = service.image, platforms = [] } = extensionOf(service).resolved ?? {};

@@ -12,7 +12,7 @@ import { refuseProtected } from '../../workspace/protection.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { requireEngines, withEngines } from '../services/require-engines.ts';
+import { requireEngines, withEngines } from '../engines/require-engines.ts';
 import { rescueAnonymous } from './release-data.ts';
 import { requireGranted } from './require-granted.ts';
 import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
@@ -22,7 +22,7 @@ import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { lookFor, pollUntil } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { LiveService } from '../../planning/stacks/live.ts';
-import { requireService } from '../services/find-service.ts';
+import { requireService } from '../engines/find-service.ts';
 
 export interface StackRow {
   readonly name: string;

@@ -36,7 +36,7 @@ export async function awaitCapacity(
   deadline: Deadline,
   healthyMs: number,
 ): Promise<boolean> {
-  const { addCapacity } = await import('../autoscaling/add-capacity.ts');
+  const { addCapacity } = await import('./add-capacity.ts');
   const timeoutMs = deadline.allowance(START_MS, deadline.verdictBy - healthyMs - VERDICT_MS);
   return deadline.excluding(() => addCapacity(ws, stack, timeoutMs));
 }

@@ -14,7 +14,7 @@ import {
   type LocalFiles,
 } from '../../planning/stacks/convert.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type DockerRun, type DockerRunOptions, OUTPUT_MAX, runDocker } from '../docker/run-docker.ts';
+import { type DockerRun, type DockerRunOptions, OUTPUT_MAX, runDocker } from '../engines/run-docker.ts';
 import { screenLocalFiles } from '../keys/stack-files.ts';
 
 export interface ComposeRequest {

@@ -26,7 +26,7 @@ import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { syncData } from '../volumes/sync-data.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
-import { type Carry, carryData, findAnonymous, imageVolumesOn } from './anonymous-data.ts';
+import { type Carry, carryData, findAnonymous, imageVolumesOn } from '../volumes/anonymous-data.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';

@@ -17,7 +17,7 @@ import { loginIn } from '../../planning/images/registry-login.ts';
 import { EXTENSION, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { runDockerAt } from './docker-stack.ts';
+import { runDockerAt } from '../engines/docker-stack.ts';
 import { messagesIn } from './read-compose.ts';
 
 export interface RenderedService {

@@ -24,7 +24,7 @@ import { awaitStack, undoRelease } from './await-stack.ts';
 import { isDefinedBy, named, type PlannedRelease, planRelease, type StackPlan } from './plan-release.ts';
 import { shortDigest } from './stack-file.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
-import { carryData } from './anonymous-data.ts';
+import { carryData } from '../volumes/anonymous-data.ts';
 import { pinVolumes, withData } from './release-data.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { labelOneTime } from './exited-tasks.ts';
@@ -66,7 +66,7 @@ export interface Deployment extends StackPlan {
   }[];
 }
 
-const tokenChecks = () => import('../tokens/check-release.ts');
+const tokenChecks = () => import('./check-release.ts');
 
 /** Why a release gives up the lease for a while. */
 type Pause = JobsRunning | CapacityNeeded;

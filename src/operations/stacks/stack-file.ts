@@ -46,9 +46,7 @@ export async function buildStack(
   refusals.push(...engines.refusals);
   for (const [name, service] of Object.entries(file.services)) {
     if (extensionOf(service).role !== 'scheduled') continue;
-    const schedule = (await import('../services/schedule.ts')).parseSchedule(
-      service.deploy.labels[SCHEDULE_LABEL] ?? '',
-    );
+    const schedule = (await import('./job-schedule.ts')).parseSchedule(service.deploy.labels[SCHEDULE_LABEL] ?? '');
     if (typeof schedule === 'string') refusals.push(`Service ${name} has an invalid ${SCHEDULE_LABEL}: ${schedule}`);
   }
   if (refusals.length > 0) {

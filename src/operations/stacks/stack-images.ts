@@ -16,7 +16,7 @@ import { readCatalog } from '../../swarm/images/catalog.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { Digest, type StoredImage } from '../../swarm-agent/protocol/images.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { identityOf } from '../images/local-image.ts';
+import { identityOf } from '../engines/local-image.ts';
 import { storedPlatforms, uploadImages } from '../images/push-images.ts';
 import type { StackImage } from './build-images.ts';
 import { registryLogins } from './render-stack.ts';

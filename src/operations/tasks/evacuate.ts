@@ -8,7 +8,7 @@ import type { Workload } from '../../planning/tasks/workload.ts';
 import type { Around } from '../../planning/swarm/leave-steps.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { hostsToClear } from '../nodes/uninstall-hosts.ts';
+import { hostsToClear } from '../hosts/uninstall-hosts.ts';
 import { drain } from './drain.ts';
 import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
 import { holdServices } from '../volumes/restart-holds.ts';

@@ -24,7 +24,7 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
 import { revokeOperator } from '../certs/operators.ts';
-import { requireEngines } from '../services/require-engines.ts';
+import { requireEngines } from '../engines/require-engines.ts';
 import { checkStackName } from '../stacks/read-compose.ts';
 import { encodeToken } from './token-value.ts';
 import { publishFacts } from '../../workspace/facts/publish.ts';

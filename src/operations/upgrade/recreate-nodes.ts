@@ -16,7 +16,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { createMachinesLocked } from '../machines/create-machines.ts';
 import { IMAGE_TAG, imageHash } from './image-tag.ts';
-import { createRequestFor } from '../recovery/recreate-machines.ts';
+import { createRequestFor } from '../machines/recreate-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { isSameMachine } from '../../machines/identity.ts';

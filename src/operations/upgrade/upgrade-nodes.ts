@@ -32,8 +32,8 @@ import {
   type NodeChangeContext,
 } from '../nodes/change-nodes.ts';
 import { describeSourceChange } from './engine-changes.ts';
-import { engineUpgradeWarnings } from './engine-warnings.ts';
-import { requireUndeclared } from '../groups/undeclared.ts';
+import { engineUpgradeWarnings } from '../engines/engine-warnings.ts';
+import { requireUndeclared } from '../declaration/undeclared.ts';
 import { absentNodes, requireImage, recreateActions, recreatePrompt, trialsFor, withTrials } from './recreate-nodes.ts';
 import { healthBaseline, previouslyDrained, rollActions } from './upgrade-actions.ts';
 import { type PendingChanges, requireSupported, type UpgradeOptions, pendingChanges } from './pending-changes.ts';

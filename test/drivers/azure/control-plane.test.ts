@@ -1,7 +1,7 @@
 /** Paged lists, asynchronous operations, and the keys and security types that Azure accepts. */
 import { describe, expect, test } from 'vitest';
 
-import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
+import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 import { azureFixture, CLUSTER, GROUP, KEY, signal } from '../azure-fixture.ts';
 
 const WEB1 = [`${GROUP}/web1`];

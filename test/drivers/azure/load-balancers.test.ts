@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 
 import { createLoadBalancers } from '../../../drivers/azure/load-balancers.ts';
 import { createParts } from '../../../drivers/azure/parts.ts';
-import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
+import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 import { balancerCalls, checkBalancers, killedWhileDraining } from '../../conformance/load-balancers.ts';
 import { allows } from '../../fakes/azure/load-balancers.ts';
 import { azureFixture, CLUSTER, signal } from '../azure-fixture.ts';

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { DigitalOceanApi } from '../../../drivers/digitalocean/api.ts';
 import { createDriver } from '../../../drivers/digitalocean/driver.ts';
 import { DigitalOceanOptions } from '../../../drivers/digitalocean/options.ts';
-import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
+import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 import { startDigitalOcean } from '../../fakes/digitalocean/service.ts';
 import { CLUSTER, never, order } from '../order.ts';
 import { virtualPace } from '../virtual-pace.ts';

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { createDriver } from '../../../drivers/ec2/driver.ts';
 import { compareRules, ruleTexts } from '../../../drivers/ec2/rules.ts';
-import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
+import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 import { fakeEc2Options } from '../../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../../fakes/ec2/service.ts';
 import { CLUSTER, never, order } from '../order.ts';

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { createLoadBalancers } from '../../../drivers/openstack/load-balancers.ts';
 import { createParts } from '../../../drivers/openstack/cluster-resources.ts';
-import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
+import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 import { balancerCalls, checkBalancers, killedWhileDraining, SETTINGS } from '../../conformance/load-balancers.ts';
 import { CLUSTER, resourceCounts, openStackFixture, signal } from '../openstack-fixture.ts';
 

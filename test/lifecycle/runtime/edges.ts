@@ -59,7 +59,7 @@ const EDGES = {
   'ssh/wait.ts': { waitForSsh: io('ssh') },
   'swarm/client/install-authority.ts': { handOverAuthority: constant(Promise.resolve()) },
   'bootstrap/bootstrap-machines.ts': { executeBootstrap: io('bootstrap') },
-  'operations/adoption/host-shells.ts': { ownLogin: io('ownLogin'), machineShell: io('machineShell') },
+  'operations/hosts/host-shells.ts': { ownLogin: io('ownLogin'), machineShell: io('machineShell') },
   'operations/adoption/discover.ts': {
     probePort: constant(Promise.resolve('open')),
     routeTo: () => (_ws, target) => [
@@ -69,11 +69,11 @@ const EDGES = {
   'swarm/adoption/inspect-host.ts': { uninstallAgent: () => (shell) => shell('uninstall') },
   'swarm-agent/engine/call.ts': { askEngine: io('ownEngine') },
   'bootstrap/login.ts': { asRoot: () => (_machine, script) => script },
-  'operations/docker/run-docker.ts': { runDocker: io('docker') },
+  'operations/engines/run-docker.ts': { runDocker: io('docker') },
   'swarm/services/engine-stream.ts': { openEngineStream: constant(Promise.resolve(EMPTY_LOG)) },
   'operations/stacks/render-stack.ts': { renderFiles: io('renderFiles') },
-  'operations/stacks/docker-stack.ts': { engineSocket: constant({ path: '', [Symbol.asyncDispose]: async () => {} }) },
-  'operations/backups/store-access.ts': backupEdges('openBucket'),
+  'operations/engines/docker-stack.ts': { engineSocket: constant({ path: '', [Symbol.asyncDispose]: async () => {} }) },
+  'operations/backup-store/store-access.ts': backupEdges('openBucket'),
   'swarm/backups/relay.ts': backupEdges('runRestic'),
   'swarm/recovery/swarm-folder.ts': backupEdges('copySwarm', 'putSwarm'),
   'operations/controller/ensure-controller.ts': backupEdges(

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { followUpCommand } from '../../../src/operations/cluster/config-follow-up.ts';
+import { followUpCommand } from '../../../src/operations/declaration/config-follow-up.ts';
 
 test.each([
   ['ec2.open', 2, [], 'belt network apply'],

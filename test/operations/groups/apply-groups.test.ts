@@ -4,7 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 
 import { scaled } from '../../../src/config/cluster-file.ts';
-import { applyGroups } from '../../../src/operations/groups/apply-groups.ts';
+import { applyGroups } from '../../../src/operations/apply/apply-groups.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
 import { memoryDriver, MemoryCloud } from '../../provision/memory-driver.ts';

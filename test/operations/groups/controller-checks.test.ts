@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 
-import { checkController } from '../../../src/operations/groups/controller-checks.ts';
+import { checkController } from '../../../src/operations/control-loop/controller-checks.ts';
 
 const NOW = Date.UTC(2027, 0);
 const daysAgo = (days: number): string => new Date(NOW - days * 86_400_000).toISOString();

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { ControllerHook } from '../../../src/operations/groups/controller-hook.ts';
+import { ControllerHook } from '../../../src/operations/control-loop/controller-hook.ts';
 
 test('delivers missed events once after the hook recovers', async () => {
   const received: string[] = [];

@@ -2,8 +2,8 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
-import { staleBackup } from '../../../src/operations/groups/controller-checks.ts';
-import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
+import { staleBackup } from '../../../src/operations/control-loop/controller-checks.ts';
+import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 
 /** What AWS also checks when it receives a call. */
 const DEPENDENT_ACTIONS = {

@@ -5,7 +5,7 @@ import { BeltError } from '../../../src/errors.ts';
 import { recordRoundEnd } from '../../../src/planning/groups/history.ts';
 import { GroupEntry, namesOf } from '../../../src/planning/groups/specification.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
-import { GroupState, everDeclared } from '../../../src/operations/groups/group-state.ts';
+import { GroupState, everDeclared } from '../../../src/operations/declaration/group-state.ts';
 import { expandRanges } from '../../../src/range/expand.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 

@@ -9,9 +9,9 @@ import {
   type ObservedNode,
   type ObservedState,
 } from '../../../src/planning/groups/observed-state.ts';
-import { GroupState } from '../../../src/operations/groups/group-state.ts';
-import { keepGroups } from '../../../src/operations/groups/keep-groups.ts';
-import { ControllerHook } from '../../../src/operations/groups/controller-hook.ts';
+import { GroupState } from '../../../src/operations/declaration/group-state.ts';
+import { keepGroups } from '../../../src/operations/control-loop/keep-groups.ts';
+import { ControllerHook } from '../../../src/operations/control-loop/controller-hook.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
 import { EMPTY_STATE, RULES, desiredStateOf } from '../../planning/groups/states.ts';
@@ -47,7 +47,7 @@ vi.mock('../../../src/operations/groups/observe.ts', () => ({
   observe: () => ({ observed, listed: new Set(), surplus: [] }),
 }));
 vi.mock('../../../src/operations/load-balancers/reconcile.ts', () => ({ maintainBalancers: () => undefined }));
-vi.mock('../../../src/operations/groups/controller-checks.ts', () => ({ checkController: () => [] }));
+vi.mock('../../../src/operations/control-loop/controller-checks.ts', () => ({ checkController: () => [] }));
 vi.mock('../../../src/operations/machines/create-machines.ts', () => ({
   createMachines: (_ws: unknown, { names: [name] }: { names: string[] }) => {
     if (name === 'db1') throw new BeltError('driver', 'the cloud is down');

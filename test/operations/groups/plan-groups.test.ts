@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import type { Group } from '../../../src/planning/groups/group.ts';
 import { observe } from '../../../src/operations/groups/observe.ts';
-import { planObserved } from '../../../src/operations/groups/plan-groups.ts';
+import { planObserved } from '../../../src/operations/apply/plan-groups.ts';
 import { openContext } from '../../../src/operations/groups/context.ts';
 import { newCluster } from '../../../src/workspace/new-cluster.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';

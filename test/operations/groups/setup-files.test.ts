@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
-import { readDeclared } from '../../../src/operations/groups/declared.ts';
+import { readDeclared } from '../../../src/operations/declaration/declared.ts';
 import { withInlineSetup } from '../../../src/operations/groups/setup-files.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';

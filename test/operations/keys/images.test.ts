@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { packTar } from 'modern-tar';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 
-import { manifestBlob, memoryBlob } from '../../../src/operations/images/local-image.ts';
+import { manifestBlob, memoryBlob } from '../../../src/operations/engines/local-image.ts';
 import { refuseImageWithKeys } from '../../../src/operations/keys/local-images.ts';
 import { readOwnKeys } from '../../../src/operations/keys/own-keys.ts';
 import { scanBlob } from '../../../src/operations/keys/scan-blob.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { withEngines } from '../../../src/operations/network/migrate-network.ts';
+import { withEngines } from '../../../src/operations/upgrade/migrate-network.ts';
 
 test('resumes a node whose engine had left the swarm when the migration was killed', () => {
   const rows = [

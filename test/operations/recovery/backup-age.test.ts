@@ -4,7 +4,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { createAuthority } from '../../../src/certs/authority.ts';
-import { outdatedBackupWarnings } from '../../../src/operations/recovery/backup-age.ts';
+import { outdatedBackupWarnings } from '../../../src/operations/backup-store/backup-age.ts';
 
 const ROTATED = new Date('2026-01-01T10:00:00.500Z');
 

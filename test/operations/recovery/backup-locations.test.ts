@@ -1,7 +1,7 @@
 /** Downloads a backup from a manager in parts. */
 import { expect, test } from 'vitest';
 
-import { readParts } from '../../../src/operations/recovery/backup-locations.ts';
+import { readParts } from '../../../src/operations/backup-store/backup-locations.ts';
 import { PART_BYTES } from '../../../src/swarm-agent/protocol/backup-calls.ts';
 
 /** A fake manager that returns `chunkSize(left)` bytes per request, and records the requested offsets. */

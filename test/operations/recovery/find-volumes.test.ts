@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { createAuthority } from '../../../src/certs/authority.ts';
-import { storeAccess } from '../../../src/operations/backups/store-access.ts';
-import { addRetired } from '../../../src/operations/recovery/backup-trust.ts';
+import { storeAccess } from '../../../src/operations/backup-store/store-access.ts';
+import { addRetired } from '../../../src/operations/backup-store/backup-trust.ts';
 import { findVolumeSources } from '../../../src/operations/recovery/find-volumes.ts';
 import { stampOf } from '../../../src/planning/volumes/backups.ts';
 import { signerIn } from '../../../src/swarm/recovery/backup-keys.ts';

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
-import { parseSchedule, whenIdle, whenRunning } from '../../../src/operations/services/schedule.ts';
+import { parseSchedule, whenIdle, whenRunning } from '../../../src/operations/stacks/job-schedule.ts';
 import { ScheduledJob } from '../../../src/operations/services/scheduled-jobs.ts';
 import { withScheduleState } from '../../../src/planning/docker/jobs.ts';
 import { succeeding } from '../../../src/planning/stacks/specification.ts';

@@ -2,7 +2,7 @@
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 
-import { indexBlob, manifestBlob, memoryBlob } from '../../../src/operations/images/local-image.ts';
+import { indexBlob, manifestBlob, memoryBlob } from '../../../src/operations/engines/local-image.ts';
 import { blobsOf } from '../../../src/swarm-agent/protocol/images.ts';
 
 test("an index names every blob of every platform's image", async () => {

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { BeltError } from '../../../src/errors.ts';
 import { restoreMembers, rollOut } from '../../../src/operations/stacks/balanced-rollout.ts';
 import { Deadline } from '../../../src/operations/stacks/deadline.ts';
-import { delegateRollout, rolloutRecord } from '../../../src/operations/tokens/delegate.ts';
+import { delegateRollout, rolloutRecord } from '../../../src/operations/stacks/delegate.ts';
 import { runTokenRollout } from '../../../src/operations/tokens/rollout-duty.ts';
 import { installationRecord } from '../../../src/swarm/controller/record.ts';
 import { until } from '../../until.ts';

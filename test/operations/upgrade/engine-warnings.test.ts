@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
-import { engineUpgradeWarnings, knownEngineBugs } from '../../../src/operations/upgrade/engine-warnings.ts';
+import { engineUpgradeWarnings, knownEngineBugs } from '../../../src/operations/engines/engine-warnings.ts';
 
 const signal = new AbortController().signal;
 

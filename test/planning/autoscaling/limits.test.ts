@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { planPrices } from '../../../src/operations/groups/plan-prices.ts';
+import { planPrices } from '../../../src/operations/apply/plan-prices.ts';
 import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';

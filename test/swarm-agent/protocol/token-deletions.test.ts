@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 
-import { parseSchedule } from '../../../src/operations/services/schedule.ts';
+import { parseSchedule } from '../../../src/operations/stacks/job-schedule.ts';
 import { imageReference } from '../../../src/planning/images/reference.ts';
 import { listMonitorSecrets } from '../../../src/swarm/metrics/monitor-secrets.ts';
 import { readReleases } from '../../../src/swarm/stacks/releases.ts';

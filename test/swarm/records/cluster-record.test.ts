@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import { expect, test } from 'vitest';
 
 import { BeltError, type ErrorCode } from '../../../src/errors.ts';
-import { GroupState } from '../../../src/operations/groups/group-state.ts';
+import { GroupState } from '../../../src/operations/declaration/group-state.ts';
 import { ClusterRecord, type RecordClient } from '../../../src/swarm/records/cluster-record.ts';
 import { isLeaseHeld } from '../../../src/swarm/records/lease.ts';
 import { updateLostManagers, readLostManagers } from '../../../src/swarm/records/lost-managers.ts';

@@ -9,7 +9,7 @@ import { type Listener, SILENT } from '../../../workspace/listener.ts';
 import { requireCluster } from '../../../workspace/require-cluster.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { type ClusterView, Workspace } from '../../../workspace/workspace.ts';
-import { localBackups, outdatedBackupWarnings } from '../../recovery/backup-age.ts';
+import { localBackups, outdatedBackupWarnings } from '../../backup-store/backup-age.ts';
 import type { BackupView, BalancerView, Problem, VolumeView } from '../model.ts';
 import { readDoctor } from './doctor.ts';
 import { followLogs, type LogRequest, logMessage } from './logs.ts';

@@ -9,9 +9,9 @@ import { readUnfinished, type UnfinishedOperation } from '../../../swarm/records
 import { readServiceStates, type ServiceState } from '../../../swarm/services/read-health.ts';
 import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
 import type { NodeRow, SwarmStatus } from '../../../swarm-agent/protocol/shapes.ts';
-import { GroupState } from '../../groups/group-state.ts';
-import { problemsOf } from '../../nodes/swarm-report.ts';
-import { engineBugsIn } from '../../upgrade/engine-warnings.ts';
+import { GroupState } from '../../declaration/group-state.ts';
+import { problemsOf } from '../../status/swarm-report.ts';
+import { engineBugsIn } from '../../engines/engine-warnings.ts';
 import type { GroupView, JournalView, ServiceView } from '../model.ts';
 import { ApiNode, isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
 import { hasCompleted, isOneTime, isUpdating } from '../../../planning/docker/health.ts';

@@ -1,7 +1,7 @@
 /** The facts, commands and history on the page of a node or service. Pure. */
 import { cmd } from '../../../errors.ts';
 import { type Command, formatCommand } from '../../../hint.ts';
-import { bytesText } from '../../nodes/status-lines.ts';
+import { bytesText } from '../../status/status-lines.ts';
 import { priceKey } from '../cluster/prices.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { Details, Subject } from '../model.ts';

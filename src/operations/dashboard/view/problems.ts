@@ -6,7 +6,7 @@ import { compressNames } from '../../../range/compress.ts';
 import { counted } from '../../../range/counted.ts';
 import { hasQuorum } from '../../../planning/swarm/survey.ts';
 import { describeUnfinished } from '../../../swarm/records/unfinished.ts';
-import { staleBackups } from '../../nodes/swarm-report.ts';
+import { staleBackups } from '../../status/swarm-report.ts';
 import type { Managers, Service } from '../cluster/read-swarm.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { NodeView, Problem, QuorumView, Severity } from '../model.ts';

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import type { ApiSpec } from '../../../planning/docker/objects.ts';
-import { bytesText } from '../../nodes/status-lines.ts';
+import { bytesText } from '../../status/status-lines.ts';
 
 export const NamedNetwork = v.object({ Id: v.string(), Name: v.string() });
 

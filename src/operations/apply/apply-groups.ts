@@ -1,0 +1,197 @@
+/** Applies a cluster file: plans, confirms, stores the declaration and converges. */
+import { BeltError, cmd } from '../../errors.ts';
+import type { GroupEntry } from '../../planning/groups/specification.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { readUserText, writeUserText } from '../../files/user-text.ts';
+import { clusterExists, clusterFiles } from '../../state/cluster.ts';
+import { declaredConfig, MACHINE_SETTINGS } from '../../config/cluster-file.ts';
+import { readCurrent, writeCurrent } from '../../state/home.ts';
+import { SharedLock } from '../../state/shared-lock.ts';
+import type { Peer } from '../../swarm/client/agent-client.ts';
+import { IdleConnections } from '../../swarm/client/idle-connections.ts';
+import { quoteCommand } from '../../quote.ts';
+import { SETUP_KEYS } from '../../planning/groups/setup-specification.ts';
+import { requireApproval } from '../../workspace/consent.ts';
+import { hasHooks } from '../../workspace/hooks.ts';
+import { newCluster } from '../../workspace/new-cluster.ts';
+import { refuseProtected } from '../../workspace/protection.ts';
+import { agentCache, hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
+import { withLease } from '../../workspace/with-lease.ts';
+import { Workspace } from '../../workspace/workspace.ts';
+import { ApplyPipeline } from '../groups/apply-pipeline.ts';
+import { warnOfBilledMachines } from './billed-machines.ts';
+import { converge } from '../groups/converge.ts';
+import { everDeclared, type StoredGroups } from '../declaration/group-state.ts';
+import type { Edit } from '../declaration/declared.ts';
+import { observe } from '../groups/observe.ts';
+import { configContent, type GroupsPlan, hasChanges, planObserved } from './plan-groups.ts';
+import { resumed } from '../groups/manage-groups.ts';
+import { openContext, type GroupContext } from '../groups/context.ts';
+import { shareConfig } from '../controller/share-config.ts';
+import { declareBalancers, removeUndeclared } from '../load-balancers/reconcile.ts';
+import { applyDeclaredSchedule } from '../backups/schedule.ts';
+import { storeAccess } from '../backup-store/store-access.ts';
+import { reencryptSchedule } from '../backups/schedule-backups.ts';
+import { applyNotifySettings } from '../notify/notify-settings.ts';
+import { warnWithoutAutoscaler } from '../groups/group-sizes.ts';
+import { awaitDockerManagers } from '../../workspace/await-managers.ts';
+import { protectProject } from '../keys/ignore-files.ts';
+import { noteFacts, publishFacts, requestKeys } from '../../workspace/facts/publish.ts';
+
+export interface ApplyOptions {
+  readonly file?: string | undefined;
+  /** The timeout for the whole operation, ms. */
+  readonly timeoutMs: number;
+  /** The drain timeout, ms. */
+  readonly drainMs: number;
+  /** Accept the loss of unreplicated data. */
+  readonly force: boolean;
+  /** An edit to make to the cluster file first. */
+  readonly edit?: Edit | undefined;
+  /** Groups to resume if they are paused. */
+  readonly resumes?: readonly string[];
+}
+
+/**
+ * Shows the plan, asks for confirmation if it changes anything, and runs rounds until the cluster matches. Rejects with
+ * `protected` if not confirmed, with `timeout` or `refused` if changes remain, or as a failed step does.
+ */
+export async function applyGroups(
+  ws: Workspace,
+  request: ApplyOptions,
+  show: (plan: GroupsPlan) => void,
+): Promise<GroupsPlan> {
+  const ctx = await openContext(ws, request.file, request.edit);
+  const { groupState, declared } = ctx;
+  const resumeGroups = (): void => {
+    groupState.resumeRestored();
+    groupState.update(resumed(groupState.current, request.resumes ?? [], groupState.now(ws.ports)));
+  };
+  // Stored with the first round, so that the groups stay paused if the plan is declined.
+  resumeGroups();
+  const plan = await planObserved(ctx, await observe(ctx), request.force);
+  show(plan);
+  if (ws.choice.dryRun) return plan;
+  const isChanged = hasChanges(plan);
+  const trust = quoteCommand([
+    'belt',
+    'cluster',
+    'config',
+    '--trust',
+    ...(request.file ? ['--file', request.file] : []),
+  ]);
+  await requireApproval(ctx.ws, ctx.claims ?? [], trust);
+  const changesSchedule = plan.configuration.some(({ key }) => key === 'backup');
+  // Missing credentials are reported before any machine is created.
+  if (changesSchedule && typeof ctx.backup === 'object') await storeAccess(ctx.ws, ctx.backup.to, ctx.backup);
+  if (isChanged) await confirmPlan(ctx.ws, plan);
+  // Also if the plan is empty, because the file must match the declaration that the cluster stores.
+  if (ctx.edited !== null) writeEdited(ctx.edited);
+  if (isChanged) await writeConfig(ctx);
+  await requestKeys(
+    ctx.ws,
+    plan.configuration.map(({ key }) => key),
+  );
+  const storeDeclaration = (): void => {
+    resumeGroups();
+    const { current: stored } = groupState;
+    groupState.update({
+      ...declared,
+      isWhole: true,
+      earlier: earlierOf(stored, declared.groups),
+      former: everDeclared(stored),
+    });
+  };
+  await reconcile(ctx, request, storeDeclaration);
+  if (changesSchedule && ctx.backup !== undefined) await applyDeclaredSchedule(ctx.ws, ctx.backup);
+  const outdated = isChanged ? await reencryptSchedule(ctx.ws) : null;
+  if (outdated !== null) ws.tell('old_backup', outdated);
+  await applyNotifySettings(ctx.ws);
+  await warnWithoutAutoscaler(ctx);
+  await awaitDockerManagers(ctx.ws, null);
+  return plan;
+}
+
+/** The callback updates the declaration in the group state. */
+async function reconcile(context: GroupContext, request: ApplyOptions, storeDeclaration: () => void): Promise<void> {
+  const deadline = performance.now() + request.timeoutMs;
+  const { ports, listener, choice, command, consents, home } = context.ws;
+  using idle = new IdleConnections<Peer>();
+  const shared = { sharedLock: new SharedLock(), prepared: new Map<string, boolean>(), idle };
+  const ws = new Workspace(ports, listener, { ...choice, ...shared }, command, consents);
+  const ctx = { ...context, ws };
+  // Hooks run before each bootstrap and may run belt, which requires the lock that the pipeline holds.
+  await using pipeline = hasHooks(home) ? undefined : new ApplyPipeline(ctx);
+  const options = { action: 'apply', drainMs: request.drainMs, force: request.force, pipeline } as const;
+  // Until the swarm exists, only a lock on this computer is available.
+  if (!(await hasSwarm(ctx.ws))) {
+    storeDeclaration();
+    // Each round searches the machines for managers, and caches those that it finds or creates.
+    const isFormed = (): boolean => agentCache(ws.cluster().files).managers.length > 0;
+    await withLease(ctx.ws, (leased) =>
+      converge({ ...ctx, ws: leased }, options, deadline, isFormed).catch((error: unknown) => {
+        warnOfBilledMachines(ctx);
+        throw error;
+      }),
+    );
+  }
+  await withLease(ctx.ws, async (leased) => {
+    await withSwarm(leased, leased.cluster(), async (swarm) => {
+      await ctx.groupState.refresh(swarm);
+      await declareBalancers(swarm, ctx.loadBalancers);
+      noteFacts(leased, ctx.facts ?? {});
+      await publishFacts(leased, swarm);
+      await shareConfig(leased, swarm);
+    });
+    storeDeclaration();
+    await converge({ ...ctx, ws: leased }, options, deadline);
+    await withSwarm(leased, leased.cluster(), (swarm) => removeUndeclared(leased, swarm));
+  });
+}
+
+/** Throws `protected` if the plan is declined, or would destroy machines of a protected cluster. */
+async function confirmPlan(ws: Workspace, { cluster, machines, loadBalancers }: GroupsPlan): Promise<void> {
+  // Replaced machines do not count.
+  const removedCount = machines.before - machines.after;
+  if (removedCount > 0) await refuseProtected(ws, removedCount === 1 ? 'a machine is' : `${removedCount} machines are`);
+  if (loadBalancers.some(({ change }) => change === 'remove')) await refuseProtected(ws, 'a load balancer is');
+  await ws.ask({ code: 'apply', message: `Apply these changes to cluster ${cluster}?`, default: false });
+}
+
+/** Throws `locked` if the file has changed since it was planned. */
+function writeEdited({ path, before, content }: NonNullable<GroupContext['edited']>): void {
+  if (readUserText(path) !== before)
+    throw new BeltError('locked', `${path} changed after the plan was made. Nothing was applied.`, {
+      hint: cmd`belt plan`,
+    });
+  writeUserText(path, content);
+}
+
+/** The previous machine specification of each group, for a rollback. */
+function earlierOf(stored: StoredGroups, groups: StoredGroups['groups']): StoredGroups['groups'] {
+  const machineSettingsOf = (entry: GroupEntry | undefined): string =>
+    JSON.stringify([...MACHINE_SETTINGS, ...SETUP_KEYS].map((key) => entry?.[key] ?? null));
+  const changed = Object.entries(stored.groups).filter(
+    ([name, entry]) => groups[name] !== undefined && machineSettingsOf(entry) !== machineSettingsOf(groups[name]),
+  );
+  return { ...stored.earlier, ...Object.fromEntries(changed) };
+}
+
+/** Creates the cluster if necessary, and writes the file's keys into its configuration. */
+async function writeConfig(ctx: GroupContext): Promise<void> {
+  const { ws } = ctx;
+  const name = ws.clusterName;
+  const { config } = clusterFiles(ws.home, name);
+  const before = configContent(ctx);
+  const { content } = declaredConfig(before, ctx.config);
+  const write = (): void => {
+    if (content !== before) replaceFileSync(config, content);
+  };
+  if (clusterExists(ws.home, name)) return ws.change(() => Promise.resolve(write()));
+  const settle = (): void => {
+    write();
+    writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name });
+  };
+  await newCluster(ws.home, name, ws.command, ws.ports, { settle });
+  protectProject(ws);
+}

@@ -1,0 +1,166 @@
+/** Plans the changes of a cluster file: its steps, and the machines and price before and after. */
+import { existsSync } from 'node:fs';
+
+import { readUserText } from '../../files/user-text.ts';
+import { forecast } from '../../planning/groups/forecast.ts';
+import { ownersOf } from '../../planning/groups/group.ts';
+import type { ObservedMember, Wait } from '../../planning/groups/observed-state.ts';
+import { clusterExists, clusterFiles } from '../../state/cluster.ts';
+import { type ConfigChange, declaredConfig } from '../../config/cluster-file.ts';
+import { type Step, StepList } from '../../planning/steps/step.ts';
+import { followUpCommand } from '../declaration/config-follow-up.ts';
+import { estimateOf } from '../machines/create-cost.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { duplicateReason } from '../groups/duplicates.ts';
+import { type Observation, observe } from '../groups/observe.ts';
+import { openContext, type GroupContext } from '../groups/context.ts';
+import { withDataProtection } from '../groups/protect-data.ts';
+import { checkHooks, hookedSteps } from '../../workspace/hooks.ts';
+import { checkUserData } from '../machines/user-data.ts';
+import { type BalancersPlan, planLoadBalancers } from '../load-balancers/reconcile.ts';
+import { declaredScheduleChange } from '../backups/schedule.ts';
+import { withSizes } from '../groups/group-sizes.ts';
+import { type ProviderLoss, providerLosses } from '../../planning/groups/outages.ts';
+import { declaredDrivers, driverIn } from '../../planning/groups/providers.ts';
+import { requiresFormat2 } from '../../planning/groups/specification.ts';
+import { orderable, orderedAt } from '../groups/offers.ts';
+import { type PlanPrices, planPrices } from './plan-prices.ts';
+import { clusterChanges } from '../declaration/declared-facts.ts';
+
+export interface GroupsPlan extends PlanPrices {
+  readonly cluster: string;
+  readonly steps: readonly Step[];
+  /** What remains after the steps: paused groups, limits, and unhealthy machines that are not replaced yet. */
+  readonly waits: readonly Wait[];
+  /** The configuration keys that change. `next` is the command that applies a change to existing machines. */
+  readonly configuration: readonly (ConfigChange & { readonly next: string | null })[];
+  readonly loadBalancers: BalancersPlan['changes'];
+  /** Machines that belong to no group, and are not changed. */
+  readonly others: readonly string[];
+  readonly machines: { readonly before: number; readonly after: number };
+  /** Whether the quorum survives the loss of each provider. Empty unless the groups use several. */
+  readonly providers: readonly ProviderLoss[];
+  /** The minimum time to create the machines under the cloud's rate limits, ms. Null if it has none. */
+  readonly leastMs: number | null;
+}
+
+export const hasChanges = ({ steps, configuration, loadBalancers }: GroupsPlan): boolean =>
+  steps.length + configuration.length + loadBalancers.length > 0;
+
+/** Throws `config` with all errors of the file, `no_quorum`, and driver errors. */
+export async function planGroups(ws: Workspace, file?: string, force = false): Promise<GroupsPlan> {
+  const ctx = await openContext(ws, file);
+  ctx.groupState.resumeRestored();
+  return planObserved(ctx, await observe(ctx), force);
+}
+
+/** Plans from a state that was just observed. */
+export async function planObserved(
+  ctx: GroupContext,
+  { observed, surplus }: Pick<Observation, 'observed' | 'surplus'>,
+  force: boolean,
+): Promise<GroupsPlan> {
+  const { ws, desired, groupState } = await withSizes(ctx, observed);
+  const rules = { now: groupState.now(ws.ports), attended: true, force, allowDataLoss: ws.choice.allowDataLoss };
+  const { history } = groupState.current;
+  const planned = await withDataProtection(ws, observed, { ...desired, history }, (state) =>
+    forecast(desired, state, history, rules),
+  );
+  const { steps, waits, observed: after } = planned;
+  const duplicates = surplus.map(({ name }) => name);
+  const finalNames = [...after.members.keys()];
+  const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
+  const leastMs = await checkOrders(
+    ctx,
+    created.flatMap((name) => after.members.get(name) ?? []),
+  );
+  checkHooks(ws, hookedSteps(steps));
+  await warnAboutRisks(ctx);
+  const dropped = new StepList(after.voters, after.reachable);
+  dropped.add('destroy', [...new Set(duplicates)], duplicateReason(surplus));
+  const changes = await clusterChanges(ctx, declaredConfig(configContent(ctx), ctx.config).changes);
+  const remainingNodes = finalNames.filter((name) => (observed.members.get(name)?.node ?? null) !== null);
+  const balancers = await planLoadBalancers(
+    ws,
+    ctx.loadBalancers,
+    observed.outages?.map(({ scope }) => scope),
+  );
+  const owners = ownersOf(desired.groups);
+  const isOwned = ({ name }: { readonly name: string }): boolean => owners.has(name);
+  const machines = {
+    before: [...observed.members.values(), ...surplus.map(({ name, datacenter: place }) => ({ name, place }))].filter(
+      isOwned,
+    ),
+    after: [...after.members.values()].filter(isOwned),
+  };
+  return {
+    cluster: ws.clusterName,
+    steps: [...steps, ...dropped.steps],
+    waits,
+    configuration: [
+      ...changes.map((change) => ({
+        ...change,
+        next: followUpCommand(change.key, observed.members.size, remainingNodes),
+      })),
+      ...(await declaredScheduleChange(ws, ctx.backup)).map((change) => ({ ...change, next: null })),
+    ],
+    loadBalancers: balancers.changes,
+    others: [...observed.members.keys()].filter((name) => !owners.has(name)),
+    machines: { before: machines.before.length, after: machines.after.length },
+    ...planPrices(desired, machines, balancers.price),
+    providers: providerLosses(desired.groups),
+    leastMs,
+  };
+}
+
+async function warnAboutRisks({ ws, declared, groupState }: GroupContext): Promise<void> {
+  for (const [name, { role, spot }] of Object.entries(declared.groups))
+    if (role === 'manager' && spot)
+      ws.tell(
+        'weak_placement',
+        `Group ${name} runs the managers on spot machines. The cloud can reclaim all of them at once, and the cluster must then be restored from a backup.`,
+      );
+  if (!clusterExists(ws.home, ws.clusterName) || ws.cluster().state.hasController !== true) return;
+  const { driver } = await ws.settings();
+  const { groups: applied } = groupState.current;
+  const added = declaredDrivers(declared.groups, driver).filter(
+    (one) => !declaredDrivers(applied, driver).includes(one),
+  );
+  const [usedFormat2, usesFormat2] = [applied, declared.groups].map((groups) =>
+    Object.values(groups).some(requiresFormat2),
+  );
+  if (added.length > 0)
+    ws.tell(
+      'controller_problem',
+      `The controller requires access to ${added.join(', ')}. Run belt controller install after belt apply.`,
+    );
+  else if (usesFormat2 && !usedFormat2)
+    ws.tell(
+      'controller',
+      'A controller of an earlier release cannot read these groups. belt controller install updates it.',
+    );
+}
+
+/** The text of the cluster's configuration, or an empty string if it has none. */
+export function configContent({ ws }: Pick<GroupContext, 'ws'>): string {
+  const { config } = clusterFiles(ws.home, ws.clusterName);
+  return existsSync(config) ? readUserText(config) : '';
+}
+
+/** Checks the user data for each driver of the new machines. Returns the least time to create them, or null. */
+async function checkOrders({ ws, offers }: GroupContext, created: readonly ObservedMember[]): Promise<number | null> {
+  const all = orderable([...offers.values()].flat());
+  let leastMs: number | null = null;
+  for (const [driver, members] of Map.groupBy(created, ({ place }) => driverIn(place))) {
+    const requested = all.find((offer) => driver === undefined || offer.driver === driver)?.asked;
+    if (requested === undefined) continue;
+    await checkUserData(ws, requested);
+    const estimate = await estimateOf(
+      requested.driver.name,
+      requested.options,
+      members.map(({ name, place }) => orderedAt(name, place)),
+    );
+    if (estimate !== null) leastMs = (leastMs ?? 0) + estimate.leastMs;
+  }
+  return leastMs;
+}

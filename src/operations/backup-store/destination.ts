@@ -1,0 +1,186 @@
+/** Finds a cluster's folder in a destination, and the key that belongs to it. */
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import * as v from 'valibot';
+import { decrypt, encrypt, type Identities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
+import { BeltError } from '../../errors.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { type FileStore, readWhole } from '../../files/file-store.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
+import { quoted } from '../../hint.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import type { Destination } from '../../swarm/backups/catalog.ts';
+import { keyIdOf, sha256Of, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
+import { clusterFolderName, type DestinationOwner, readOwner } from '../../swarm/backups/ownership.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { identitiesFor } from './backup-files.ts';
+import { resolveLocation } from './volume-storage.ts';
+import {
+  filesAt,
+  isStoreUrl,
+  rememberPlaces,
+  type StoreAccess,
+  storeAccess,
+  type StoreChoice,
+  placeClaims,
+} from './store-access.ts';
+import { protectProject } from '../keys/ignore-files.ts';
+import { claimHash, type FileClaim } from '../../config/consent.ts';
+import { requireApproval } from '../../workspace/consent.ts';
+import { learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
+
+export interface DestinationChoice extends StoreChoice {
+  /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used. */
+  readonly location?: string | undefined;
+  /** The key file. Default: the cluster's own. */
+  readonly identity?: string | undefined;
+}
+
+export interface OpenDestination extends Destination {
+  readonly identities: Identities;
+  /** Null for a directory. */
+  readonly access: StoreAccess | null;
+}
+
+const Remembered = v.object({ version: v.literal(1), to: v.string() });
+const rememberedFile = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backup-destination.json');
+export const ownDirectory = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
+const WRAPPED_KEYS_MAX = 64;
+
+function rememberedLocation(ws: WorkspaceView): string | null {
+  const file = rememberedFile(ws);
+  const text = existsSync(file) ? readFileSync(file, 'utf8') : null;
+  refuseNewerJson(text, 1, file);
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), Remembered), text);
+  return parsed.success ? parsed.output.to : null;
+}
+
+/** Throws `state_newer` if a newer belt wrote the file. */
+const refuseNewerDestination = (ws: WorkspaceView): void => void rememberedLocation(ws);
+
+/** Records that this folder has chosen the destination, which counts as consent. Earlier releases also read it. */
+export function rememberLocation(ws: WorkspaceView, { to, access, store }: OpenDestination, isDefault = true): void {
+  refuseNewerDestination(ws);
+  protectProject(ws, [store.location]);
+  if (access !== null) rememberPlaces(ws, ws.cluster().files, [{ to, nodes: [], ...access }]);
+  if (isDefault) replaceFileSync(rememberedFile(ws), `${JSON.stringify({ version: 1, to })}\n`);
+}
+
+/** The consents that the cluster's destination requires: for its endpoint, or for a directory that a colleague chose. */
+export function destinationClaims(ws: WorkspaceView): FileClaim[] {
+  const shared = sharedDestination(ws);
+  if (shared === undefined) return [];
+  const { to, endpoint = null, region = '' } = shared;
+  const { files } = ws.cluster();
+  if (isStoreUrl(to)) return placeClaims(files, [{ to, endpoint, region, nodes: [] }]);
+  if (to === rememberedLocation(ws)) return [];
+
+  const key = 'backups.to';
+  const does = `reads and writes backups on this computer in ${to}`;
+  return [{ key, place: 'The cluster', first: 'ask', does, hash: claimHash(files.folder, key, to) }];
+}
+
+/** The schedule's destination, or else the last one that any operator used. */
+async function defaultDestination(ws: WorkspaceView): Promise<SharedDestination | undefined> {
+  const shared = (await learnBackupState(ws))?.schedule?.entry ?? sharedDestination(ws);
+  if (shared !== undefined && !isStoreUrl(shared.to)) await requireApproval(ws, destinationClaims(ws));
+  return shared;
+}
+
+/** The default destination as this folder last knew it. Leaves out a colleague's directory, which requires consent. */
+export function cachedDestination(ws: WorkspaceView): DestinationChoice {
+  const shared = sharedDestination(ws);
+  if (shared !== undefined && isStoreUrl(shared.to)) return { location: shared.to, shared };
+  return { location: rememberedLocation(ws) ?? ownDirectory(ws) };
+}
+
+/** Whether the cluster has a destination of `belt backup`. */
+export const hasDestination = async (ws: WorkspaceView): Promise<boolean> =>
+  rememberedLocation(ws) !== null ||
+  (await learnBackupState(ws))?.schedule != null ||
+  sharedDestination(ws) !== undefined;
+
+/**
+ * Throws `failed` if there are no backups, and `config` for the wrong key. With `keyForEmpty`, an empty destination
+ * gets that key. Writes nothing to the destination.
+ */
+export async function openDestination(
+  ws: WorkspaceView,
+  choice: DestinationChoice,
+  keyForEmpty?: () => Promise<Identities>,
+): Promise<OpenDestination> {
+  const mayBeNew = keyForEmpty !== undefined;
+  const isHere = clusterExists(ws.home, ws.clusterName);
+  if (!isHere && (choice.location === undefined || choice.identity === undefined))
+    throw new BeltError(
+      'usage',
+      'No cluster found here. Specify the destination with --from, and the backup key with --identity.',
+    );
+  if (isHere && mayBeNew) refuseNewerDestination(ws);
+  const shared = choice.location === undefined ? await defaultDestination(ws) : undefined;
+  const to = resolveLocation(ws, choice.location ?? shared?.to ?? rememberedLocation(ws) ?? ownDirectory(ws));
+  const access = isStoreUrl(to) ? await storeAccess(ws, to, { ...choice, shared: shared ?? choice.shared }) : null;
+  const [, parent = to, named] = /^(.*)\/(cluster-[0-9a-f]{32})$/.exec(to) ?? [];
+  const root = await filesAt(ws, parent, access ?? {});
+  const own = isHere ? clusterFolderName(ws.cluster().tag.clusterId) : undefined;
+  if (own !== undefined && (named ?? own) !== own)
+    throw new BeltError('usage', `${to} does not belong to cluster ${ws.clusterName}`, {
+      hint: 'Run the command in an empty directory.',
+    });
+  const store = root.within(own ?? named ?? (await onlyCluster(root)));
+  const owner = await readOwner(store);
+  if (owner === undefined && !mayBeNew && (await store.list('catalog')).length === 0) throw noBackups(to);
+  const given = owner === undefined && mayBeNew ? await keyForEmpty() : identitiesFor(ws, choice.identity);
+  const found = (await matchingKey(given.keys, owner)) ?? (await matchingKey(await unwrapKeys(store, given), owner));
+  if (found === undefined)
+    throw new BeltError('config', `No key in ${given.file} matches the backups in ${to}`, {
+      hint: 'Pass the matching key file with --identity.',
+    });
+  return { to: parent, store, access, keys: found.keys, identities: { file: given.file, keys: [found.identity] } };
+}
+
+export const noBackups = (location: string): BeltError =>
+  new BeltError('failed', `No backup found in ${location}`, {
+    reason: 'not_found',
+    hint: 'Specify another destination with --from. For a file of belt swarm backup, use belt swarm restore.',
+  });
+
+async function onlyCluster(root: FileStore): Promise<string> {
+  const [first, ...others] = (await root.list('')).flatMap(
+    ({ name }) => /^(cluster-[0-9a-f]{32})\/$/.exec(name)?.[1] ?? [],
+  );
+  if (first === undefined) throw noBackups(root.location);
+  if (others.length === 0) return first;
+  throw new BeltError('usage', `${root.location} contains backups of ${others.length + 1} clusters`, {
+    hint: `Specify one of ${[first, ...others].map((name) => quoted(`${root.location}/${name}`)).join(', ')}.`,
+  });
+}
+
+async function matchingKey(
+  identities: readonly string[],
+  owner: DestinationOwner | undefined,
+): Promise<{ identity: string; keys: WriterKeys } | undefined> {
+  for (const identity of identities) {
+    const keys = await writerKeysOf(identity);
+    if (owner === undefined || keyIdOf(keys) === owner.keyId) return { identity, keys };
+  }
+  return undefined;
+}
+
+async function unwrapKeys(store: FileStore, given: Identities): Promise<string[]> {
+  const keys: string[] = [];
+  for (const { name } of (await store.list('keys')).slice(0, WRAPPED_KEYS_MAX)) {
+    const plain = await decrypt(await readWhole(store, `keys/${name}`, 65_536), given, name).catch(() => null);
+    if (plain !== null) keys.push(...readIdentities(Buffer.from(plain).toString(), name).keys);
+  }
+  return keys;
+}
+
+/** Stores the backup key for each recipient, who can then open every backup in the destination. */
+export async function shareKey({ store, identities }: OpenDestination, recipients: readonly string[]): Promise<void> {
+  for (const recipient of recipients)
+    await store.put(
+      `keys/${sha256Of(recipient).slice(0, 16)}.age`,
+      await encrypt(Buffer.from(`${identities.keys.join('\n')}\n`), [recipient]),
+    );
+}

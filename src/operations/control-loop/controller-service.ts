@@ -1,0 +1,140 @@
+/** The controller's process on a manager: a standby that polls, and runs `belt keep` while it is the active one. */
+import { existsSync, readFileSync } from 'node:fs';
+
+import * as v from 'valibot';
+
+import { realPace } from '../../concurrency/clock.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { heartbeatMs, isVacant } from '../../swarm/controller/election.ts';
+import { activityRecord, type Installation, readInstallation } from '../../swarm/controller/record.ts';
+import { controllerName } from '../../swarm/controller/revoke-former.ts';
+import { ManagerAddress } from '../../swarm-agent/protocol/shapes.ts';
+import { readAuthority } from '../../workspace/cluster-credentials.ts';
+import { issueOperator } from '../../workspace/new-cluster.ts';
+import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
+import { Workspace } from '../../workspace/workspace.ts';
+import type { Unpacked } from '../controller/manager-workspace.ts';
+import type { ActiveController } from './active-controller.ts';
+import { QuorumWatch } from '../notify/quorum-watch.ts';
+
+/** `restart`: start over as a standby, which also releases the memory of the active controller. */
+export type ServiceEnd = 'restart' | 'uninstalled';
+
+const NodeFile = v.object({ id: v.string(), membership: v.object({ managers: v.array(ManagerAddress) }) });
+
+/** A standby restarts after this time to get a new certificate, ms. */
+const STANDBY_MS = 30 * 86_400_000;
+/** The poll interval until the installation has been read, ms. */
+const FIRST_POLL_MS = 2_000;
+
+export class ControllerService {
+  /** Keeps the configuration of the installation, so that an invalid later one cannot stop the heartbeats. */
+  readonly #ws: Workspace;
+  readonly #own: Unpacked;
+  readonly #root: string;
+  readonly #stop = new AbortController();
+  #pollMs = FIRST_POLL_MS;
+  #keeping: Promise<void> | null = null;
+  #active: ActiveController | null = null;
+  /** Whether the cluster lists this process's certificate. */
+  #isRecorded = false;
+
+  constructor(ws: Workspace, own: Unpacked, root: string) {
+    [this.#ws, this.#own, this.#root] = [ws, own, root];
+  }
+
+  /** Runs until the process should end. Rejects if it is interrupted, or if the controller fails unexpectedly. */
+  async run(): Promise<ServiceEnd> {
+    const ws = this.#ws;
+    const { files } = ws.cluster();
+    issueOperator(files, readAuthority(files, undefined), controllerName(this.#own.machine), ws.ports.now());
+    agentCache(files).learnManagers(this.#node().membership.managers, null);
+    const signal = AbortSignal.any([ws.signal, this.#stop.signal]);
+    let lastError = '';
+    const quorum = new QuorumWatch(ws);
+    try {
+      while (!signal.aborted && this.#isManager() && (this.#keeping !== null || performance.now() < STANDBY_MS)) {
+        let isRefused = false;
+        try {
+          const end = await withSwarm(ws, ws.cluster(), (swarm) => this.#poll(swarm));
+          if (end !== null) return end;
+          lastError = '';
+          await quorum.observe(null);
+        } catch (error) {
+          if (!isBeltError(error) || ws.signal.aborted) throw error;
+          if (error.message !== lastError) ws.tell('controller_problem', error.message);
+          lastError = error.message;
+          await quorum.observe(error);
+          isRefused = error.code === 'certificate';
+        }
+        await realPace.sleep(this.#pollMs, signal).catch(() => undefined);
+        // A new certificate lets the controller find out whether its node is still a manager.
+        if (isRefused) break;
+      }
+      return 'restart';
+    } finally {
+      this.#stop.abort(new BeltError('interrupted', 'The controller is no longer active'));
+      await this.#keeping;
+    }
+  }
+
+  #node(): v.InferOutput<typeof NodeFile> {
+    return v.parse(NodeFile, JSON.parse(readFileSync(`${this.#root}/var/lib/belt/node.json`, 'utf8')));
+  }
+
+  /** The agent deletes this key when its node is demoted or leaves. */
+  #isManager(): boolean {
+    return existsSync(`${this.#root}/var/lib/belt/pki/seal.key`);
+  }
+
+  /** Sends a heartbeat if this controller is active, or may become it. Returns null to continue. */
+  async #poll(swarm: Swarm): Promise<ServiceEnd | null> {
+    const { machine, revision } = this.#own;
+    const installation = await readInstallation(swarm);
+    const stored = await activityRecord.read(swarm);
+    if (installation === null || stored === null) return 'uninstalled';
+    const { id } = this.#node();
+    if (!this.#isRecorded || installation.managers[machine] !== id) {
+      // A manager that was removed while it was off still has its key.
+      const { managers } = await swarm.cluster('cluster.status', {});
+      if (!managers.some((manager) => manager.id === id)) return 'uninstalled';
+    }
+    if (!this.#isRecorded) await swarm.recordOwn();
+    this.#isRecorded = true;
+    this.#pollMs = heartbeatMs(installation.everyMs);
+    const { value: activity, now = 0 } = stored;
+    const isEligible = installation.revision === revision && Object.hasOwn(installation.managers, machine);
+    if (!isEligible || !(activity.active === machine || isVacant(activity, installation, now)))
+      return this.#keeping === null ? null : 'restart';
+    const outcome = this.#active?.outcome(now);
+    try {
+      await activityRecord.write(swarm, { ...activity, ...outcome, active: machine, heartbeatAt: now }, stored);
+    } catch (error) {
+      // Another standby was faster.
+      if (isBeltError(error, 'refused')) return null;
+      throw error;
+    }
+    this.#keeping ??= this.#keep(installation);
+    await this.#active?.publishHealth(swarm, now);
+    return null;
+  }
+
+  /** Runs the controller until it is stopped. Its end also ends the polling, which then reports a failure. */
+  #keep(installation: Installation): Promise<void> {
+    const { ports, listener, choice, command, consents } = this.#ws;
+    const signal = AbortSignal.any([ports.signal, this.#stop.signal]);
+    const ws = new Workspace({ ...ports, signal }, listener, choice, command, consents);
+    const keep = async (): Promise<void> => {
+      ws.tell('controller', `The controller on ${this.#own.machine} is active`);
+      const { ActiveController } = await import('./active-controller.ts');
+      this.#active = new ActiveController(ws, this.#ws, this.#own, (reason) => this.#stop.abort(reason));
+      await this.#active.run(installation);
+    };
+    const keeping = keep().catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+    keeping.catch((error: unknown) => this.#stop.abort(error));
+    return keeping;
+  }
+}

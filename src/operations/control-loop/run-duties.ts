@@ -1,0 +1,64 @@
+/** Runs each of the controller's duties in its own loop, so that none waits for another or for healing. */
+import { realPace } from '../../concurrency/clock.ts';
+import { asBeltError } from '../../errors.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import type { ControllerHook } from './controller-hook.ts';
+import { DUTIES, type Duty } from './duties.ts';
+
+/** A long interval between checks saves calls to the cloud, and must not delay schedules, ms. */
+const INTERVAL_MAX_MS = 30_000;
+
+interface DutyOptions {
+  /** Returns a new workspace. The loops end when its signal is aborted. */
+  readonly open: () => Workspace;
+  readonly everyMs: number;
+  readonly hook: ControllerHook;
+  readonly duties?: readonly Duty[];
+  /** Receives the reason of each failing duty, by name. */
+  readonly problems?: Map<string, string>;
+}
+
+/** Returns a function that runs `duty` once and reports each new failure. It never rejects. */
+function runnerOf(
+  duty: Duty,
+  { hook, problems }: Pick<DutyOptions, 'hook' | 'problems'>,
+): (ws: Workspace) => Promise<void> {
+  let reported: string | null = null;
+  return async (ws) => {
+    let why: string | null;
+    let isRecorded = false;
+    try {
+      why = clusterExists(ws.home, ws.clusterName) ? await duty.run(ws) : null;
+      isRecorded = duty.recordsFailures === true;
+    } catch (error) {
+      const { code, message } = asBeltError(error);
+      // Lost quorum is reported once for the whole cluster.
+      if (ws.signal.aborted || code === 'no_quorum' || code === 'locked') return;
+      why = message;
+    }
+    if (why === null || isRecorded) problems?.delete(duty.name);
+    else problems?.set(duty.name, why);
+    if (why === null && !isRecorded) reported = null;
+    if (why === null || why === reported) return;
+    reported = why;
+    ws.tell(duty.event === 'backup' ? 'volume_backup' : 'controller_problem', `Failed to run ${duty.name}: ${why}`);
+    await hook.notify(ws, { event: duty.event ?? 'check', cluster: ws.clusterName, group: null, why });
+  };
+}
+
+export async function runDuties(options: DutyOptions): Promise<void> {
+  const { open, everyMs, duties = DUTIES } = options;
+  const loop = async (duty: Duty): Promise<void> => {
+    const run = runnerOf(duty, options);
+    for (let ws = open(); !ws.signal.aborted; ws = open()) {
+      await run(ws);
+      await realPace.sleep(Math.min(everyMs, INTERVAL_MAX_MS), ws.signal).catch(() => undefined);
+    }
+  };
+  for (const running of duties.map(loop)) await running;
+}
+
+export async function runDutiesOnce(ws: Workspace, hook: ControllerHook): Promise<void> {
+  for (const duty of DUTIES) if (!ws.signal.aborted) await runnerOf(duty, { hook })(ws);
+}

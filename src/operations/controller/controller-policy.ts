@@ -1,0 +1,50 @@
+/** The minimum cloud permissions that the controller requires. */
+import { BeltError, cmd, isBeltError } from '../../errors.ts';
+import { readTemplate } from '../../files/template.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { findUpward, onDeclared, readDeclared } from '../declaration/declared.ts';
+import { inForce, type Settings } from '../../config/settings.ts';
+
+const CLOUDS = ['digitalocean', 'ec2', 'azure', 'openstack', 'hetzner'];
+
+/** The policy in the cloud's own JSON format, or null if the driver has no cloud. */
+export function controllerPolicy(driver: string): string | null {
+  return CLOUDS.includes(driver) ? readTemplate(`keeper/policy-${driver}.json`) : null;
+}
+
+function configuredPolicy(settings: Settings, driver: string): string | null {
+  const policy = controllerPolicy(driver);
+  const profile = driver === 'ec2' ? inForce(settings, driver, 'instance_profile')?.value : undefined;
+  if (policy === null || typeof profile !== 'string') return policy;
+  // The IAM console gives a profile the name of its role.
+  return policy.replace('role/belt-*', `role/${profile.replace(/^.*:instance-profile\//, '')}`);
+}
+
+/** The workspace of the cluster file's groups. Null if there is no file, or it is unfinished or for another cluster. */
+async function groupsWorkspace(ws: Workspace): Promise<Workspace | null> {
+  if (findUpward(ws.ports.cwd) === null) return null;
+  return readDeclared(ws, undefined).then(
+    (declared) => declared.ws,
+    (error: unknown) => (isBeltError(error, 'config') || isBeltError(error, 'usage') ? null : Promise.reject(error)),
+  );
+}
+
+/**
+ * The policy for the declared cluster's cloud. For several clouds, an object with one policy per driver, unless
+ * `--driver` selects one. Throws `failed` if the cluster has no cloud.
+ */
+export async function policyInUse(ws: Workspace): Promise<string> {
+  const declared = (await groupsWorkspace(ws)) ?? onDeclared(ws, true);
+  const settings = await declared.settings();
+  const { driver } = settings;
+  const drivers = ws.choice.driver === undefined ? (declared.choice.drivers ?? [driver]) : [driver];
+  const policies = drivers.flatMap((name) => {
+    const policy = configuredPolicy(settings, name);
+    return policy === null ? [] : [{ name, policy }];
+  });
+  if (policies.length > 1)
+    return JSON.stringify(Object.fromEntries(policies.map(({ name, policy }) => [name, JSON.parse(policy)])), null, 2);
+  if (policies[0] !== undefined) return policies[0].policy;
+  const message = `Driver ${driver} does not use a cloud, so it has no access policy`;
+  throw new BeltError('failed', message, { hint: { commands: [cmd`belt -d ec2 controller policy`], verbatim: true } });
+}

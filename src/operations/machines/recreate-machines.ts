@@ -1,0 +1,201 @@
+/** Recreates lost machines from their records. */
+import { BeltError, type Outcome } from '../../errors.ts';
+import { topInForce } from '../../config/settings.ts';
+import type { Machine } from '../../machines/machine.ts';
+import type { Action, Actions, Step } from '../../planning/steps/step.ts';
+import { isStillToCome } from '../../provision/create-plan.ts';
+import { resolveSize } from '../../provision/sizes.ts';
+import { compressNames } from '../../range/compress.ts';
+import type { StepSight } from '../../swarm/recovery/rebuild.ts';
+import { type Batch, type FormerMachines, planRecreate } from '../../planning/recovery/recreate-plan.ts';
+import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
+import { hasHooks, withHooks } from '../../workspace/hooks.ts';
+import { listClouds } from '../../workspace/inventory/clouds.ts';
+import { runPlan } from '../../workspace/run-plan.ts';
+import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import type { ResolvedRequest } from './create-request.ts';
+import { createMachinesLocked } from './create-machines.ts';
+import { imageOf } from './snapshots.ts';
+import { ACTIVE_MS, RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
+import { type Down, isDown, type MachineFleet, mergeFleet, nameOfDown } from '../../planning/machines/fleet.ts';
+import { type Amounts, addAmounts, formatAmounts } from '../../planning/groups/prices.ts';
+import { currencyOf } from '../../../drivers/registry.ts';
+import type { StateStore } from '../../state/store.ts';
+import { openPaths, type PlannedRoles } from '../../workspace/network/network-plan.ts';
+import { isSameMachine } from '../../machines/identity.ts';
+import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+
+export interface RecreateOptions {
+  /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
+  readonly create: boolean | string;
+  /** The size of the lost workers, or `none` to skip them. Default: their former size. */
+  readonly workers?: string | undefined;
+}
+
+export interface Recreation {
+  readonly batches: readonly Batch[];
+  /** Machines that exist now. */
+  readonly existing: readonly Machine[];
+  /** Names in the local state that no cloud lists any more. */
+  readonly gone: readonly string[];
+  /** Nodes that the recovery leaves out, because their provider is unavailable. */
+  readonly skipped: readonly string[];
+  readonly fleet: MachineFleet;
+}
+
+/** The nodes on unavailable providers. Warns if there are any. */
+function skippedNodes(ws: Workspace, { agents: { nodes } }: FormerMachines, down: readonly Down[]): string[] {
+  const skipped = nodes.filter(({ driver, region }) => isDown(down, { driver: driver ?? '', region: region ?? '' }));
+  if (skipped.length === 0) return [];
+  const [providers, names] = [down.map(nameOfDown).join(', '), skipped.map(({ name }) => name)];
+  ws.tell('driver_silent', `Not recreating ${compressNames(names)}, because ${providers} is unavailable`);
+  return names;
+}
+
+/** Creating machines requires the clouds, so this list may succeed after the inventory has given up on them. */
+async function requireFleet(ws: Workspace): Promise<MachineFleet> {
+  const cluster = ws.cluster();
+  const sweeps = cluster.exists ? await listClouds(ws, cluster, ws.signal) : [];
+  const { fleet } = await refreshInventory(ws, 'verified', { sweeps, managersAreDown: true });
+  return fleet ?? mergeFleet(cluster.state, sweeps);
+}
+
+/** Asks the clouds which machines are left. Throws `refused` for nodes that cannot be recreated. */
+export async function planRecreation(
+  ws: Workspace,
+  backup: FormerMachines,
+  options: RecreateOptions,
+): Promise<Recreation> {
+  // An interrupted run may have left machines booting, and the next batch depends on their addresses.
+  await awaitMachinesUp(ws, Object.keys(ws.cluster().state.machines));
+  const drivers = [...new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []))];
+  const fleet = await requireFleet(drivers.length > 1 ? ws.with({ drivers }) : ws);
+  const { machines, missing, down } = fleet;
+  const skipped = drivers.length > 1 ? skippedNodes(ws, backup, down) : [];
+  const takenAt = Date.parse(backup.agents.takenAt);
+  // Only a machine that was just created may be missing from a cloud's listing.
+  const mayAppear = (one: Machine): boolean =>
+    ws.listLags(one.driver) && isStillToCome(one, ws.ports.now()) && Date.parse(one.createdAt ?? '') >= takenAt;
+  const gone = missing.filter((one) => one.createdAt !== null && !mayAppear(one)).map(({ name }) => name);
+  const { orders, machines: records } = ws.cluster().state;
+  // An interrupted run may have created a machine without recording it. The create step resumes its order.
+  const isUnrecorded = (one: Machine): boolean =>
+    !isSameMachine(records[one.name], one) && Object.hasOwn(orders, one.tags['belt.order'] ?? '');
+  const existing = machines.filter((one) => !gone.includes(one.name) && !isUnrecorded(one));
+  const addressDrivers = new Set(
+    (await ws.drivers(drivers)).filter(({ abilities }) => abilities.givesAddress !== null).map(({ name }) => name),
+  );
+  const batches = planRecreate({
+    backup,
+    existing: new Set([...existing.map(({ name }) => name), ...skipped]),
+    taken: new Set(existing.flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
+    managers: typeof options.create === 'string' ? options.create : null,
+    workers: options.workers ?? null,
+    givesAddress: (driver) => addressDrivers.has(driver),
+  });
+  return { batches, existing, gone, skipped, fleet };
+}
+
+/** Opens the firewalls. One unavailable provider of several only causes a warning, because it may be the disaster. */
+export async function openRecoveryPaths(ws: Workspace, store: StateStore, roles: PlannedRoles): Promise<void> {
+  await openPaths(ws.with({ drivers: driversInPlay(store.state) }), store, roles);
+}
+
+/** The names of the machines to create. */
+export const namesIn = (recreation: Pick<Recreation, 'batches'> | null): string[] =>
+  recreation?.batches.flatMap(({ machines }) => machines.map(({ name }) => name)) ?? [];
+
+/** A phrase for the prompt, such as `recreate mg[0:2] (0.120 USD/hour)`. Throws if a size or image is unavailable. */
+export async function describeRecreation(ws: Workspace, recreation: Recreation): Promise<string> {
+  const prices: (Amounts | null)[] = [];
+  for (const batch of recreation.batches) {
+    const { size } = await createRequestFor(ws, batch);
+    prices.push(
+      size.pricePerHour === null ? null : { [currencyOf(batch.driver)]: size.pricePerHour * batch.machines.length },
+    );
+  }
+  const price = prices.includes(null) ? null : formatAmounts(addAmounts(prices.map((one) => one ?? {})));
+  return `recreate ${compressNames(namesIn(recreation))}${price ? ` (${price}/hour)` : ''}`;
+}
+
+export interface Recovery extends AsyncDisposable {
+  readonly context: StepSight;
+  /**
+   * Runs the steps, with an action for `create` added. `required` are the machines that must be bootstrapped before
+   * the swarm is restored, its first manager first. Returns the recreated machines that failed to start.
+   */
+  run(steps: readonly Step[], actions: Actions, required?: readonly string[]): Promise<Outcome<never>[]>;
+}
+
+/** Prepares the execution of a recovery that may recreate lost machines. */
+export function startRecovery(
+  ws: Workspace,
+  session: Omit<RecoverySession, 'ws' | 'machines'>,
+  recreation: Recreation | null,
+): Recovery {
+  const { access, open, report } = session;
+  const machines = new Map<string, Machine>(Object.entries(open.store.state.machines));
+  const pipeline = new RecoveryPipeline({ ...session, ws, machines });
+  // A post-create hook expects running machines.
+  const wait = hasHooks(ws.home);
+  const create: Action = async () => {
+    const ordered: Machine[] = [];
+    for (const batch of recreation?.batches ?? []) {
+      const request = await createRequestFor(ws, batch);
+      const createBatch = () => createMachinesLocked(ws, open, request, { wait, rollback: false });
+      const { machines: created, failure } = await withHooks(
+        ws,
+        { create: request.names },
+        createBatch,
+        (one) => one.failure,
+      );
+      if (failure !== null)
+        throw new BeltError(failure.code, `Failed to recreate ${compressNames(request.names)}: ${failure.message}`, {
+          cause: failure,
+          hint: failure.hint,
+        });
+      for (const machine of created) machines.set(machine.name, machine);
+      ordered.push(...created);
+    }
+    access.swarm.meet(ordered);
+    await pipeline.watch(ordered);
+  };
+  return {
+    context: { access, machines, report },
+    run: async (steps, actions, required = []) => {
+      try {
+        await runPlan(ws, {
+          steps,
+          actions: { ...pipeline.around(actions, required), create },
+          managers: null,
+        });
+      } catch (error) {
+        const names = namesIn(recreation).filter((name) => open.store.state.machines[name] !== undefined);
+        if (names.length > 0)
+          ws.tell(
+            'machines_billed',
+            `The recovery did not finish. These machines were created and may be billed: ${compressNames(names)}. Rerun the command to continue.`,
+          );
+        throw error;
+      }
+      return pipeline.finish(actions);
+    },
+    [Symbol.asyncDispose]: () => pipeline[Symbol.asyncDispose](),
+  };
+}
+
+/** The create request for a batch. Throws driver errors, such as `driver_capacity` for an unknown size. */
+export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise<ResolvedRequest> {
+  const { driver: name, size: sizeName, image, spot, machines } = batch;
+  const settings = await ws.settings();
+  const driver = await ws.driver(name);
+  const options = await ws.driverOptions(name, settings);
+  const types = await driver.types(ws.signal);
+  const size = resolveSize(types, sizeName, [...new Set(machines.map(({ region }) => region))]);
+  const vcpus = types.find((type) => type.name === size.type)?.vcpus ?? null;
+  // The image of a machine without a record is unknown, so use the configured one.
+  const chosen = image ?? (await imageOf(ws, name, topInForce(settings, name, 'image') ?? null, machines));
+  const ask = { driver: name, machines, type: size.type, memoryMb: size.memoryMb, image: chosen, spot };
+  return { names: machines.map((one) => one.name), timeoutMs: ACTIVE_MS, driver, settings, options, size, vcpus, ask };
+}

@@ -1,0 +1,96 @@
+/** Chooses and opens what a restore or a drill reads. */
+import { BeltError } from '../../errors.ts';
+import { dataToRestore, type WantedData } from '../../planning/backups/coverage.ts';
+import { type CatalogEntry, dataVersions } from '../../planning/backups/manifest.ts';
+import { describeData } from '../../planning/volumes/copies.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import {
+  type BackupChoice,
+  type ChosenBackup,
+  describeEntry,
+  type OpenState,
+  openState,
+  otherBackup,
+  whyNotComplete,
+} from '../backups/inspect-backups.ts';
+import { chooseAcrossMoves } from '../backups/moved-schedule.ts';
+import { spanOf } from '../../range/counted.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+
+/** Everything that is read and checked before the first change. */
+export interface RestoreInputs extends ChosenBackup, OpenState {
+  readonly wanted: readonly WantedData[];
+}
+
+/** Throws `config` for the wrong key, `state_damaged`, and `refused` for a backup without the cluster's state. */
+export async function readRestoreInputs(
+  ws: WorkspaceView,
+  choice: BackupChoice & { readonly withoutServices?: boolean },
+): Promise<RestoreInputs> {
+  const lacksState = ({ manifest }: CatalogEntry): boolean =>
+    choice.withoutServices ? manifest.state === null : manifest.missing.some(({ part }) => part === 'state');
+  const chosen = await chooseAcrossMoves(ws, choice, (one) => !lacksState(one));
+  const { entry, catalog } = chosen;
+  const failure = entry.damage.size > 0 || lacksState(entry) ? whyNotComplete(describeEntry(entry)) : null;
+  if (failure !== null && choice.force !== true)
+    throw new BeltError(entry.damage.size > 0 ? 'state_damaged' : 'refused', failure.message, {
+      hint: `${otherBackup(catalog)} Pass --force to restore the intact parts of this one.`,
+    });
+  const state = await openState(ws, chosen, choice.force);
+  if (choice.id === 'latest') warnIfOld(ws, entry, state);
+  // Only a schedule leaves a pointer to its next destination.
+  if (choice.id === 'latest' && choice.location === undefined && readFactsCache(ws).facts['backup']?.value == null)
+    ws.tell(
+      'old_backup',
+      `Only ${chosen.destination.to} was searched. If a colleague has backed up elsewhere since, pass --from.`,
+    );
+  const at = catalog.entries.indexOf(entry);
+  const record = new Map(state.backup.data?.map((one) => [one.name, one]));
+  // Backups that failed to save the state may still have newer data.
+  const newer =
+    choice.id === 'latest' ? dataVersions(catalog.entries.slice(0, at)).filter(({ isIntact }) => isIntact) : [];
+  const wanted = dataToRestore(entry, catalog.entries.slice(at + 1), record).map((one) => ({
+    ...one,
+    version: newer.find(({ lineage, name }) => lineage === one.version?.lineage && name === one.name) ?? one.version,
+  }));
+  return {
+    ...chosen,
+    ...state,
+    backup: choice.withoutServices ? { ...state.backup, docker: null } : state.backup,
+    wanted,
+  };
+}
+
+/** A backup that is older than this many intervals of its schedule may not be the cluster's last one. */
+const INTERVALS_MAX = 3;
+
+function warnIfOld(ws: WorkspaceView, { manifest }: CatalogEntry, { setup: { schedule } }: OpenState): void {
+  const ageMs = ws.ports.now() - manifest.takenAt;
+  if (schedule !== null && ageMs > INTERVALS_MAX * schedule.everyMs)
+    ws.tell(
+      'old_backup',
+      `Backup ${manifest.id} is ${spanOf(ageMs)} old, but its schedule ran every ${schedule.entry.every}. Another destination may have a newer one.`,
+    );
+}
+
+/** What a partial backup lacks, and what replaces it. */
+export function gapsOf({ entry, wanted }: RestoreInputs): string[] {
+  const { id, missing } = entry.manifest;
+  const others = wanted.flatMap(({ name, node, version }) => {
+    if (version === undefined) return `No backup has ${describeData(name)} on ${node}, so its services stay stopped.`;
+    return version.id === id ? [] : `The ${describeData(name)} on ${node} comes from backup ${version.id}.`;
+  });
+  return [
+    ...(missing.length === 0
+      ? []
+      : [
+          `Backup ${id} is partial. ${listSome(
+            missing.map(({ why }) => why),
+            0,
+            ' ',
+          )}`,
+        ]),
+    ...others,
+  ];
+}

@@ -1,0 +1,197 @@
+/** `belt volume restore`: restores one volume into a running swarm. */
+import { BeltError, cmd } from '../../errors.ts';
+import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup, stampOf } from '../../planning/volumes/backups.ts';
+import { currentHome, hasOneHome, requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
+import { planRestore, type RestorePlan } from '../../planning/volumes/restore.ts';
+import { withJournalEntry } from '../../swarm/records/journal.ts';
+import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
+import {
+  awaitStarted,
+  awaitPins,
+  pinVolumes,
+  setHome,
+  startService,
+  stopService,
+} from '../../swarm/volumes/volume-services.ts';
+import { withLease } from '../../workspace/with-lease.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import type { OpenOptions } from '../backup-store/backup-files.ts';
+import { knownDestinations, resolveLocation } from '../backup-store/volume-storage.ts';
+import { findBackups, noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
+import { tryUndo, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
+import { syncData } from '../volumes/sync-data.ts';
+import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
+import { homeOf, describeData, isBindPath } from '../../planning/volumes/copies.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { isNotFound } from '../../files/file-store.ts';
+import { activateData, nameForReplaced } from '../../swarm/backups/node-data.ts';
+import { DataLock } from '../../swarm/volumes/data-lock.ts';
+import { findDataSource } from './data-source.ts';
+import type { BackupChoice } from '../backups/inspect-backups.ts';
+
+export interface VolumeRestoreRequest extends OpenOptions {
+  readonly volume: string;
+  /** An archive, a destination, or `latest`. */
+  readonly backup: string;
+  /** Default: the volume's current node, or else the one that it was backed up on. */
+  readonly node: string | undefined;
+  /** Replace existing data, which is kept in another volume. */
+  readonly overwrite: boolean;
+  /** The limit for a service to stop or start, ms. */
+  readonly timeoutMs: number;
+}
+
+export interface RestoredVolume {
+  readonly volume: string;
+  readonly node: string;
+  readonly file: string;
+  readonly takenAt: string;
+  /** The volume that has the replaced data. */
+  readonly replaced: string | null;
+}
+
+/** Throws `refused` if the volume has data, `failed` without a backup, and `state_damaged` for a damaged one. */
+export function restoreVolume(ws: Workspace, request: VolumeRestoreRequest): Promise<RestoredVolume> {
+  requireVolumeName(request.volume);
+  return restoreFrom(ws, request, (leased, access, view) => chooseBackup(leased, access, request, view));
+}
+
+type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
+
+/** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
+export function restoreSavedData(ws: Workspace, request: DataRequest & BackupChoice): Promise<RestoredVolume> {
+  const { node, id } = request;
+  const volume = cleanPath(request.volume);
+  if (!isBindPath(volume)) requireVolumeName(volume);
+  return restoreFrom(ws, { ...request, volume }, async (leased, access, view) => {
+    const source = await findDataSource(leased, request, volume, node, view);
+    if (id === 'latest' && request.location === undefined && !isBindPath(volume)) {
+      const { newest } = await newestArchive(leased, access, { ...request, backup: id }, view);
+      if (newest !== undefined && newest.stamp > stampOf(source?.takenAt ?? 0))
+        return archiveSource(leased, newest, request, volume, true);
+    }
+    if (source !== undefined) return source;
+    throw new BeltError(
+      'failed',
+      `${id === 'latest' ? 'No backup has' : `Backup ${id} does not have`} ${describeData(volume)}`,
+      { hint: cmd`belt backup show ${id}` },
+    );
+  });
+}
+
+function restoreFrom(
+  ws: Workspace,
+  request: DataRequest,
+  choose: (ws: Workspace, access: VolumeAccess, view: VolumeView) => Promise<DataSource>,
+): Promise<RestoredVolume> {
+  const { volume } = request;
+  return withLease(ws, (leased) =>
+    withVolumeAccess(leased, async (access) => {
+      const view = await syncData(leased, access, { names: [volume] });
+      const backup = await choose(leased, access, view);
+      const [file, takenAt] = [backup.file, new Date(backup.takenAt).toISOString()];
+      const plan = planRestore({ ...request, origin: backup.node }, view);
+      const { node, replaces } = plan;
+      const services = plan.services.map(({ name }) => name);
+      const kept = replaces ? ', and keep its current data in another volume' : '';
+      endDryRun(ws, [
+        ...stepOn('suspend', services, 'stop the services'),
+        ...stepOn('restore', [node], `restore ${volume} from the backup of ${takenAt}${kept}`),
+        ...stepOn('resume', services, `start the services on ${node}`),
+      ]);
+      const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${takenAt}?`;
+      if (replaces) await leased.ask({ code: 'restore', message, default: false });
+      const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
+        withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
+          execute(leased, access, plan, backup, { ...request, report: (note) => report({ note }) }),
+        ),
+      );
+      return { volume, node, file, takenAt, replaced };
+    }),
+  );
+}
+
+/** The copy's newest archive of `belt volume backup`, its node, and its last backup according to the data record. */
+async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
+  const { volume, backup } = request;
+  const { schedule, last } = await readVolumeBackups(swarm);
+  const known = [null, ...knownDestinations(ws), schedule?.to ?? null, ...last.map(({ to }) => to)];
+  const found = await findBackups(ws, volume, backup === 'latest' ? known : [resolveLocation(ws, backup)]);
+  const node = request.node ?? currentHome(volume, view)?.name ?? null;
+  const entry = view.record.get(volume);
+  const anyNode = entry?.perNode !== true && hasOneHome(volume, view.workload);
+  if (node === null && !anyNode)
+    throw new BeltError('usage', `Each node has its own copy of volume ${volume}. Specify one with --node.`);
+  const newest = anyNode
+    ? newestBackup(backupsOfHome(found, entry), homeOf(entry)?.node ?? node, true)
+    : newestBackup(found, node, false);
+  const recorded = (anyNode ? homeOf(entry) : entry?.copies.find((copy) => copy.node === node))?.backup;
+  return { newest, node, recorded };
+}
+
+async function chooseBackup(ws: Workspace, access: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
+  const { volume, backup } = request;
+  if (backup.endsWith(ARCHIVE_SUFFIX))
+    return archiveSource(ws, { file: resolveLocation(ws, backup), to: null }, request, volume, false);
+
+  const { newest, node, recorded } = await newestArchive(ws, access, request, view);
+  // The copy's last backup may be one of `belt backup`.
+  if (backup === 'latest' && recorded?.to != null && stampOf(recorded.at) > (newest?.stamp ?? '')) {
+    const choice = { ...request, id: 'latest', location: recorded.to };
+    const saved = await findDataSource(ws, choice, volume, node ?? undefined, view).catch((error: unknown) =>
+      isNotFound(error) ? undefined : Promise.reject(error),
+    );
+    if (saved !== undefined && stampOf(saved.takenAt) > (newest?.stamp ?? '')) return saved;
+  }
+  if (newest === undefined) throw noVolumeBackup(volume, backup === 'latest' ? '' : ` in ${backup}`);
+  return archiveSource(ws, newest, request, volume, true);
+}
+
+/** Returns the volume that has the replaced data. */
+async function execute(
+  ws: Workspace,
+  access: VolumeAccess,
+  { node: name, services, pins, replaces, starts, isHome }: RestorePlan,
+  backup: DataSource,
+  options: DataRequest & { readonly report: (note: string) => void },
+): Promise<string | null> {
+  const { swarm, signal } = access;
+  const { volume, report, timeoutMs } = options;
+  const wait = { timeoutMs, signal, report };
+  await using node = await access.open(name);
+  const { source } = backup;
+  await using _lock = await DataLock.take(node, [source]);
+  const [container] = isBindPath(source) ? [] : (await node.describe(volume)).containers;
+  if (container !== undefined)
+    throw new BeltError('refused', `Standalone container ${container} uses volume ${volume}. Remove it first.`, {
+      hint: cmd`belt volume ls --all ${name}`,
+    });
+  const replaced = replaces ? await nameForReplaced(node, source, ws.ports.now()) : null;
+  await backup.stage(node, report);
+  try {
+    report('stopping services');
+    for (const service of services) await stopService(swarm, service, { pins: pins ? [volume] : [] });
+    await activateData(node, backup, replaced ?? '', timeoutMs);
+  } catch (error) {
+    await tryUndo(ws, async (late) => {
+      // The services require the pin label now. Without the current data here, they must keep waiting for it.
+      if (pins && replaces && isHome) await pinVolumes(late, [volume], name);
+      for (const service of services) await startService(late, service);
+    });
+    throw error;
+  }
+  if (pins) {
+    await setHome(swarm, [volume], name, 'copied');
+    await awaitPins(swarm, [volume], name, wait);
+  }
+  const started = [];
+  for (const service of services)
+    if (await startService(swarm, service, (copy) => copy.volume === volume && (pins || copy.node === name)))
+      started.push(service);
+  await awaitStarted(
+    swarm,
+    started.filter((service) => starts.includes(service)),
+    wait,
+  );
+  return replaced;
+}
