@@ -1,7 +1,7 @@
 /** belt's side of the backup benchmark: three manager agents that continuously update a node's label. */
 import { exportKey } from '../../src/certs/authority.ts';
 import { packBackup, unpackBackup } from '../../src/swarm-agent/protocol/backup.ts';
-import type { Backup } from '../../src/swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../src/schemas/backup-state.ts';
 import { writeText } from '../../src/swarm-agent/identity/files.ts';
 import { Harness, leaderOf, type TestMachine } from '../../test/swarm-agent/node/harness.ts';
 

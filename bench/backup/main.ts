@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { packArchive, readArchive } from '../../src/swarm/recovery/backup-archive.ts';
 import { ownIdentities, recipientsOf, encrypt } from '../../src/swarm/recovery/backup-keys.ts';
-import type { Backup } from '../../src/swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../src/schemas/backup-state.ts';
 import { type FolderCopy, readFolderCopy } from '../../src/swarm-agent/protocol/encrypted-archive.ts';
 import { renderShell } from '../../src/files/template.ts';
 import { AgentCluster } from './agents.ts';

@@ -2,7 +2,7 @@
  * Joins a node to a mesh of real agents with in-memory interfaces. Measures how soon the other nodes add the peer, and
  * how much data they receive.
  */
-import type { Membership } from '../../src/swarm-agent/protocol/shapes.ts';
+import type { Membership } from '../../src/schemas/shapes.ts';
 import { changesOf } from '../../src/swarm-agent/protocol/membership-changes.ts';
 import { EngineWorld } from '../../test/fakes/engine-swarm.ts';
 import { Harness, until } from '../../test/swarm-agent/node/harness.ts';

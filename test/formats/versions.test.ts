@@ -18,7 +18,7 @@ import { encodeRevoked } from '../../src/swarm-agent/identity/revoked-file.ts';
 import { recover } from '../../src/swarm-agent/log/recovery.ts';
 import { encodeSegmentHeader, segmentName } from '../../src/swarm-agent/log/segment.ts';
 import { LogMemory } from '../../src/swarm-agent/node/log-memory.ts';
-import { Revoked } from '../../src/swarm-agent/protocol/revoked.ts';
+import { Revoked } from '../../src/schemas/revoked.ts';
 import { readEpochs, writeEpochs } from '../../src/swarm-agent/recovery/epoch-file.ts';
 import { ReportStore } from '../../src/swarm-agent/volumes/report-store.ts';
 import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';

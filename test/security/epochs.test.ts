@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createAuthority } from '../../src/certs/authority.ts';
 import { CALLS, type CallName } from '../../src/swarm-agent/protocol/calls.ts';
 import { dial, type CallClient } from '../../src/swarm-agent/rpc/client.ts';
-import { UNSEEN_EPOCHS_MAX } from '../../src/swarm-agent/protocol/plausible-epoch.ts';
+import { UNSEEN_EPOCHS_MAX } from '../../src/schemas/plausible-epoch.ts';
 import { readEpochs } from '../../src/swarm-agent/recovery/epoch-file.ts';
 import { recallText, signAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
 import { writeText } from '../../src/swarm-agent/identity/files.ts';

@@ -13,7 +13,7 @@ import { factsOf } from '../../src/certs/identity.ts';
 import { formatToken, newSecret, caDigest } from '../../src/certs/join-token.ts';
 import { machineCertificateChanges, verifiedJoiner } from '../../src/swarm-agent/control/joiner.ts';
 import { revokedText, signAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
-import type { Revoked } from '../../src/swarm-agent/protocol/revoked.ts';
+import type { Revoked } from '../../src/schemas/revoked.ts';
 import { dial } from '../../src/swarm-agent/rpc/client.ts';
 import { type Change, command, type NewNode } from '../../src/swarm-agent/store/commands.ts';
 import { ReplicatedState } from '../../src/swarm-agent/store/state.ts';

@@ -5,6 +5,7 @@ export type Rule = (source: Source) => string[];
 
 /** What the agent lets the operator's side see. */
 const AGENT_SEAM = [
+  'src/schemas/',
   'src/swarm-agent/protocol/',
   'src/swarm-agent/rpc/client.ts',
   'src/swarm-agent/identity/config.ts',
@@ -53,7 +54,7 @@ const MIDDLE = [
   'src/planning/swarm/',
 ];
 /** The planners that work from the agents' answers. */
-const PLANS = ['src/errors.ts', 'src/machines/', 'src/range/', 'src/planning/', 'src/swarm-agent/protocol/'];
+const PLANS = ['src/errors.ts', 'src/machines/', 'src/range/', 'src/planning/', 'src/schemas/'];
 const DRIVER = [
   'src/errors.ts',
   'src/concurrency/',
@@ -123,6 +124,7 @@ const FLOORS = (
         'src/planning/stacks/compose.ts',
         'src/planning/tokens/',
         'src/planning/volumes/',
+        'src/schemas/',
         'src/swarm-agent/ports.ts',
         ...below.map((one) => `src/swarm-agent/${one}`),
       ],
@@ -134,6 +136,7 @@ const FLOORS = (
  */
 const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[] = [
   ['src/hint.ts', []],
+  ['src/schemas/', []],
   ['src/error-codes.ts', []],
   ['src/errors.ts', ['src/error-codes.ts']],
   ['src/quote.ts', ['src/errors.ts']],

@@ -11,7 +11,7 @@ import { hasQuorum, noSwarm, quorumError } from '../../planning/swarm/survey.ts'
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readData, readReportedData } from '../../swarm/volumes/read-data.ts';
 import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
-import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../schemas/backup-state.ts';
 import { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { itemsOf } from '../../planning/volumes/at-risk.ts';
 import type { IncludedVolumes } from '../../planning/volumes/backups.ts';

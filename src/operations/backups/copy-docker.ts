@@ -5,7 +5,7 @@ import { canSpare, dockerManagers, type DockerManager, rankSources } from '../..
 import { journalOf, withJournalEntry } from '../../swarm/records/journal.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { copySwarm } from '../../swarm/recovery/swarm-folder.ts';
-import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../schemas/backup-state.ts';
 import { checkFolder, type FolderCopy } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';

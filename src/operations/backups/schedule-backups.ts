@@ -9,7 +9,7 @@ import { parseStoreUrl, type StoreKey } from '../../files/object-store.ts';
 import { encodeContents, type ClusterFolder } from '../../swarm/recovery/backup-archive.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { BackupPlace, BackupSchedule } from '../../swarm-agent/protocol/backup-calls.ts';
-import type { BackupStatus } from '../../swarm-agent/protocol/backup-status.ts';
+import type { BackupStatus } from '../../schemas/backup-status.ts';
 import { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';

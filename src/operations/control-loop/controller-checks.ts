@@ -4,7 +4,7 @@ import path from 'node:path';
 
 import { isBeltError } from '../../errors.ts';
 import { JOURNAL_MAX, journalOf } from '../../swarm/records/journal.ts';
-import type { JournalEntry } from '../../swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import { expiryWarnings } from '../../workspace/expiry.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';

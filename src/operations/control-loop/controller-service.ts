@@ -9,7 +9,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { heartbeatMs, isVacant } from '../../swarm/controller/election.ts';
 import { activityRecord, type Installation, readInstallation } from '../../swarm/controller/record.ts';
 import { controllerName } from '../../swarm/controller/revoke-former.ts';
-import { ManagerAddress } from '../../swarm-agent/protocol/shapes.ts';
+import { ManagerAddress } from '../../schemas/shapes.ts';
 import { readAuthority } from '../../workspace/cluster-credentials.ts';
 import { issueOperator } from '../../workspace/new-cluster.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';

@@ -25,7 +25,7 @@ import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { type FleetView, readFleet } from '../../swarm/nodes/read-fleet.ts';
 import { changeRoles } from '../../swarm/nodes/roles.ts';
 import { revertAbandonedSurges } from '../../swarm/tasks/surge.ts';
-import type { JournalEntry } from '../../swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { withoutPinConstraints } from '../../planning/volumes/evacuate.ts';
 import { dataRefusal, refusedWarning } from '../../planning/volumes/guard.ts';
 import { checkPlan, runPlan } from '../../workspace/run-plan.ts';

@@ -9,7 +9,7 @@ import { expandRanges } from '../../range/expand.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { agentAddress } from '../../swarm/nodes/form.ts';
 import { bootstrapJoiners, type Joined, joinersToBootstrap, joinReady } from '../../swarm/nodes/join.ts';
-import type { NodeRole } from '../../swarm-agent/protocol/shapes.ts';
+import type { NodeRole } from '../../schemas/shapes.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { drainsManagers, hasEngines } from '../../swarm/nodes/scale.ts';
 import { managersOf } from '../../planning/swarm/steps.ts';

@@ -5,7 +5,7 @@ import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { requireAmong } from '../../swarm/client/nodes.ts';
 import { parseLabels } from '../../swarm/nodes/roles.ts';
 import { compressNames } from '../../range/compress.ts';
-import { LABELS_MAX } from '../../swarm-agent/protocol/shapes.ts';
+import { LABELS_MAX } from '../../schemas/shapes.ts';
 import { syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';

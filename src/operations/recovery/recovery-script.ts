@@ -1,6 +1,6 @@
 /** Generates a commented script that recovers a cluster after the loss of all its machines. Pure. */
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
-import type { BackupNode } from '../../swarm-agent/protocol/backup-state.ts';
+import type { BackupNode } from '../../schemas/backup-state.ts';
 import { compressNames } from '../../range/compress.ts';
 import { formatTopology } from '../../planning/topology/parse.ts';
 import { fittingTopology } from '../../planning/topology/placement.ts';

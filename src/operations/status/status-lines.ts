@@ -1,6 +1,6 @@
 /** Formats the swarm's status as text. Pure. */
 import { counted, spanOf } from '../../range/counted.ts';
-import type { BackupStatus } from '../../swarm-agent/protocol/backup-status.ts';
+import type { BackupStatus } from '../../schemas/backup-status.ts';
 import type { SwarmReport } from './swarm-report.ts';
 
 /** Formats a size such as `9.5 MB`, `120 MB` or `12 GB`. Returns null if it is unknown. */

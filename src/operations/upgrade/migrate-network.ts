@@ -17,7 +17,7 @@ import { baselineWarnings, type FailingBefore, keptBaseline } from '../../swarm/
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
-import type { MeshPhase } from '../../swarm-agent/protocol/mesh-phase.ts';
+import type { MeshPhase } from '../../schemas/mesh-phase.ts';
 import { chooseMesh } from '../../swarm/network/subnets.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { openPaths, planPaths } from '../../workspace/network/network-plan.ts';

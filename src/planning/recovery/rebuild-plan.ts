@@ -1,7 +1,7 @@
 /** Plans a rebuild after managers are lost: which survivor to rebuild from, and which nodes rejoin it. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
+import { isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
 import { noQuorum } from '../topology/quorum.ts';
 import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../swarm/survey.ts';
 

@@ -1,8 +1,8 @@
 /** Plans which machines to recreate, under their old names and, where possible, at their old addresses. Pure. */
 import { BeltError } from '../../errors.ts';
 import type { OrderedMachine } from '../../machines/machine.ts';
-import type { Backup, BackupNode } from '../../swarm-agent/protocol/backup-state.ts';
-import type { DockerFacts } from '../../swarm-agent/protocol/backup-state.ts';
+import type { Backup, BackupNode } from '../../schemas/backup-state.ts';
+import type { DockerFacts } from '../../schemas/backup-state.ts';
 import type { MachineRecord } from '../../state/state.ts';
 
 interface SavedState {

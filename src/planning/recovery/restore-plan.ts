@@ -2,8 +2,8 @@
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
-import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
+import type { Backup } from '../../schemas/backup-state.ts';
+import { isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
 import type { Answer, Survey } from '../swarm/survey.ts';
 
 type Named = Pick<Machine, 'name'>;

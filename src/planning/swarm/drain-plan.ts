@@ -6,7 +6,7 @@ import { drainWaves, type Loss, losesAll, lossesOn } from '../tasks/drain.ts';
 import { capacityFor } from '../tasks/place.ts';
 import { planSurge } from '../tasks/surge.ts';
 import type { Workload } from '../tasks/workload.ts';
-import type { NodeRow } from '../../swarm-agent/protocol/shapes.ts';
+import type { NodeRow } from '../../schemas/shapes.ts';
 import type { Survey } from './survey.ts';
 
 /** Nodes that are drained at the same time, with the services that lose tasks. */

@@ -9,7 +9,7 @@ import { noQuorum, quorumOf } from '../topology/quorum.ts';
 import { BeltError, cmd, NO_SWARM } from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { Health, RaftView } from '../../swarm-agent/protocol/shapes.ts';
+import type { Health, RaftView } from '../../schemas/shapes.ts';
 
 export type { Health, RaftView };
 export type SeenManager = RaftView['members'][number];

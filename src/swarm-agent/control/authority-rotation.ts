@@ -7,7 +7,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { endorse } from '../identity/endorsement.ts';
 import type { RaftGroup } from '../member/group.ts';
 import type { CallResult, CheckedParams } from '../protocol/calls.ts';
-import type { TrustedRoots } from '../protocol/shapes.ts';
+import type { TrustedRoots } from '../../schemas/shapes.ts';
 import type { Change } from '../store/commands.ts';
 import type { AuthorityRecord } from '../store/records.ts';
 import type { Sealer } from '../store/sealer.ts';

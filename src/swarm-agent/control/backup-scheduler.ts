@@ -7,7 +7,7 @@ import type { Engine } from '../engine/engine.ts';
 import type { RaftGroup } from '../member/group.ts';
 import type { Log } from '../ports.ts';
 import type { CallParams, CallResult, CheckedParams } from '../protocol/calls.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import {
   isDue,
   storeBackupHistory,

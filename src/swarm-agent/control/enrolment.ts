@@ -28,8 +28,8 @@ import type { Memberships } from './memberships.ts';
 import { Renewals } from './renewals.ts';
 import { revokedNews } from './view.ts';
 import { ifUnchanged, writeUntilAccepted } from './write-for-node.ts';
-import { revokedNode } from '../protocol/revoked.ts';
-import type { JoinReply, JoinRequest, Membership, NodeRole, RevokedWord } from '../protocol/shapes.ts';
+import { revokedNode } from '../../schemas/revoked.ts';
+import type { JoinReply, JoinRequest, Membership, NodeRole, RevokedWord } from '../../schemas/shapes.ts';
 import type { PendingCertificates } from './pending-certificates.ts';
 
 /** What the sealed secrets of the state are bound to. */

@@ -6,7 +6,7 @@ import { digestOfKey, factsOf, keyDigest, verifyCertificate } from '../../certs/
 import { locationIn, type CertifiedLocation } from '../../certs/location-extension.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { requireHostPort } from '../../net/addresses.ts';
-import type { JoinRequest } from '../protocol/shapes.ts';
+import type { JoinRequest } from '../../schemas/shapes.ts';
 import type { Change } from '../store/commands.ts';
 import { joinedWith, wasRemoved } from '../store/machine-keys.ts';
 import type { Tables } from '../store/tables.ts';

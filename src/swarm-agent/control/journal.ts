@@ -1,8 +1,8 @@
 /** Reads and writes the operation journal. The state stores each entry's details as JSON defined here. Pure. */
 import * as v from 'valibot';
 
-import { type Backup, JOURNAL_KEPT } from '../protocol/backup-state.ts';
-import type { JournalEntry } from '../protocol/journal-entry.ts';
+import { type Backup, JOURNAL_KEPT } from '../../schemas/backup-state.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import type { Change } from '../store/commands.ts';
 import type { ReplicatedState } from '../store/state.ts';
 

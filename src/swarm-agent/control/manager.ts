@@ -10,7 +10,7 @@ import { clusterHandlers, type LeaderCall } from './handlers.ts';
 import { onLeader } from './route.ts';
 import { ownCall, type CallContext, type Handlers } from '../rpc/dispatch.ts';
 import type { CheckedParams } from '../protocol/calls.ts';
-import type { LastKnown, Membership, RaftView, TrustedRoots } from '../protocol/shapes.ts';
+import type { LastKnown, Membership, RaftView, TrustedRoots } from '../../schemas/shapes.ts';
 import { Memberships } from './memberships.ts';
 import { MeshController } from './mesh-controller.ts';
 import { logFigures, managerAddresses, nodeRows, type Sight } from './view.ts';

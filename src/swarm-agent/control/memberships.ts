@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import type { RaftGroup } from '../member/group.ts';
 import type { Clock } from '../../concurrency/clock.ts';
 import { digestOf, type CommonMembership } from '../protocol/membership-digest.ts';
-import type { Membership, NodeRole } from '../protocol/shapes.ts';
+import type { Membership, NodeRole } from '../../schemas/shapes.ts';
 import { meshOf } from '../store/mesh.ts';
 import type { NodeRecord } from '../store/records.ts';
 import { commonMembership, revokedNews } from './view.ts';

@@ -12,7 +12,7 @@ import { notKnown, type CallerIdentity } from '../rpc/authorize.ts';
 import { CALLS } from '../protocol/calls.ts';
 import type { RaftGroup } from '../member/group.ts';
 import type { CallContext } from '../rpc/dispatch.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import { managerAddresses, majorityOf } from './view.ts';
 
 /**

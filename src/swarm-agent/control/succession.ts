@@ -4,7 +4,7 @@
  */
 import { pause, type Clock } from '../../concurrency/clock.ts';
 import type { RunningGroup } from '../member/running-group.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import type { Sessions } from '../session/sessions.ts';
 import { managerAddresses } from './view.ts';
 

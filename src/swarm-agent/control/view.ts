@@ -9,8 +9,8 @@ import { meshOf, subnetInUse } from '../store/mesh.ts';
 import { revokedAfter } from '../store/revocations.ts';
 import type { ReplicatedState } from '../store/state.ts';
 import type { CommonMembership } from '../protocol/membership-digest.ts';
-import type { MeshPhase } from '../protocol/mesh-phase.ts';
-import type { ManagerAddress, ManagerRow, Membership, NodeRow, SwarmStatus } from '../protocol/shapes.ts';
+import type { MeshPhase } from '../../schemas/mesh-phase.ts';
+import type { ManagerAddress, ManagerRow, Membership, NodeRow, SwarmStatus } from '../../schemas/shapes.ts';
 
 /** What one manager sees. Only the leader hears the others: elsewhere `alive` knows of itself alone. */
 export interface Sight {

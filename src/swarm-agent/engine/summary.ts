@@ -1,5 +1,5 @@
 /** Summarizes Docker's list of nodes for `cluster.status`. Pure. */
-import type { EngineSummary } from '../protocol/engine-summary.ts';
+import type { EngineSummary } from '../../schemas/engine-summary.ts';
 import type { NodeRecord } from '../store/records.ts';
 import type { EngineNode } from './engine.ts';
 

@@ -4,8 +4,8 @@ import * as v from 'valibot';
 
 import { readPem } from '../../certs/authority.ts';
 import { BeltError } from '../../errors.ts';
-import { Revoked } from '../protocol/revoked.ts';
-import type { RevokedWord } from '../protocol/shapes.ts';
+import { Revoked } from '../../schemas/revoked.ts';
+import type { RevokedWord } from '../../schemas/shapes.ts';
 
 /** `recall` announces that the managers moved to a newer epoch. `revoked` lists revocations. */
 export type SignaturePurpose = 'recall' | 'revoked';

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { refuseNewerFormat } from '../../files/format-version.ts';
-import { Address, MachineName } from '../protocol/shapes.ts';
+import { Address, MachineName } from '../../schemas/shapes.ts';
 import { checkConfig } from '../raft/config.ts';
 
 const text = v.pipe(v.string(), v.maxLength(256));

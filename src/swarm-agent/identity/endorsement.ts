@@ -10,7 +10,7 @@ import { readPem } from '../../certs/authority.ts';
 import { splitPem } from '../../certs/identity.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { dial } from '../rpc/client.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 
 /** Bound to its purpose, so that no other signature of the CA can be taken for it. */
 const message = (root: string): Buffer => Buffer.concat([Buffer.from('belt: this root follows\n'), readPem(root).raw]);

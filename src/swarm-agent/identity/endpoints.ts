@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import type { CheckedParams } from '../protocol/calls.ts';
 import type { MovedManager } from '../protocol/network-calls.ts';
-import { Address, Id, type ManagerAddress } from '../protocol/shapes.ts';
+import { Address, Id, type ManagerAddress } from '../../schemas/shapes.ts';
 import type { AgentConfig } from './config.ts';
 
 const Ipv4 = v.nullable(v.pipe(v.string(), v.ipv4()));

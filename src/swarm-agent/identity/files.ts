@@ -8,8 +8,8 @@ import * as v from 'valibot';
 
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { refuseNewerFormat } from '../../files/format-version.ts';
-import { type Revoked, RevocationDelta } from '../protocol/revoked.ts';
-import { Count, Id, Membership } from '../protocol/shapes.ts';
+import { type Revoked, RevocationDelta } from '../../schemas/revoked.ts';
+import { Count, Id, Membership } from '../../schemas/shapes.ts';
 import { parseAgentConfig, type AgentConfig } from './config.ts';
 import { Endpoints } from './endpoints.ts';
 import { decodeRevoked, encodeRevoked } from './revoked-file.ts';

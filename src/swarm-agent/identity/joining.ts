@@ -10,7 +10,7 @@ import { factsOf } from '../../certs/identity.ts';
 import { parseToken } from '../../certs/join-token.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { dial } from '../rpc/client.ts';
-import type { JoinReply, JoinRequest } from '../protocol/shapes.ts';
+import type { JoinReply, JoinRequest } from '../../schemas/shapes.ts';
 
 /** Certificates of a chain that are looked at: leaf and two roots are what an agent shows. */
 const CHAIN_MAX = 8;

@@ -3,7 +3,7 @@ import { BACKDATE_MS } from '../../certs/profiles.ts';
 import { renewAt, retryAfterMs, type Validity } from '../../certs/renewal.ts';
 import { BeltError, asBeltError, cmd } from '../../errors.ts';
 import type { CallResult } from '../protocol/calls.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import { type Clock, isoTime, type Random } from '../../concurrency/clock.ts';
 import type { Log } from '../ports.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { refuseNewerFormat } from '../../files/format-version.ts';
-import { Revoked } from '../protocol/revoked.ts';
+import { Revoked } from '../../schemas/revoked.ts';
 
 const VERSION = 2;
 

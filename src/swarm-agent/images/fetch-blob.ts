@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 
 import { type ImageRequest, requestOn } from '../protocol/images.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 
 /** Passes a manager's response to `use`. Resolves with false if no reachable manager has the blob. */
 export type FetchBlob = (

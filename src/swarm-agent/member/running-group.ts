@@ -5,7 +5,7 @@
 import type { TLSSocket } from 'node:tls';
 
 import type { RaftGroup } from './group.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import type { ReplicatedState } from '../store/state.ts';
 import type { Log } from '../ports.ts';
 import type { Credentials, Identify, PeerIdentity } from '../transport/tls-identity.ts';

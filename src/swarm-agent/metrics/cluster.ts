@@ -2,7 +2,7 @@ import * as v from 'valibot';
 
 import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { journalEntries } from '../control/journal.ts';
-import type { NodeRow } from '../protocol/shapes.ts';
+import type { NodeRow } from '../../schemas/shapes.ts';
 import { VOLUME_BACKUP_RECORD, VolumeBackups, LastBackup, OLDER_VOLUME_BACKUPS } from '../protocol/volume-backups.ts';
 import { backupStatus } from '../store/backup-schedule.ts';
 import type { ReplicatedState } from '../store/state.ts';

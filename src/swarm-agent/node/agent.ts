@@ -11,7 +11,7 @@ import { callHandlers, effectiveCaller } from './call-handlers.ts';
 import { DataService } from './data-service.ts';
 import { refuse } from '../rpc/server.ts';
 import { type Handlers, ownCall } from '../rpc/dispatch.ts';
-import type { ManagerAddress, Membership } from '../protocol/shapes.ts';
+import type { ManagerAddress, Membership } from '../../schemas/shapes.ts';
 import type { CallResult, CheckedParams } from '../protocol/calls.ts';
 import { EngineAttachment } from '../engine/attachment.ts';
 import { beginAnew } from '../recovery/epoch-file.ts';

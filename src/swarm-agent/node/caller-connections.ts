@@ -9,7 +9,7 @@ import { signedByOne } from '../../certs/identity.ts';
 import { forEachInBatches } from '../../concurrency/turns.ts';
 import { BeltError } from '../../errors.ts';
 import type { AgentIdentity } from '../identity/identity.ts';
-import { isRevoked } from '../protocol/revoked.ts';
+import { isRevoked } from '../../schemas/revoked.ts';
 import type { AgentPorts } from '../recovery/agent-handle.ts';
 import { ALPN } from '../transport/listener.ts';
 import { Refusals } from '../transport/refusals.ts';

@@ -8,7 +8,7 @@ import type { BeltError } from '../../errors.ts';
 import type { LinkEvents, Network } from '../member/ports.ts';
 import type { GroupOptions, RunningGroup } from '../member/running-group.ts';
 import { memberAddress } from '../protocol/endpoint.ts';
-import { isRevoked } from '../protocol/revoked.ts';
+import { isRevoked } from '../../schemas/revoked.ts';
 import type { Message } from '../raft/types.ts';
 import type { NodeRecord } from '../store/records.ts';
 import { dialPeer } from '../transport/dial.ts';

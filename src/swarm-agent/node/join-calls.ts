@@ -7,7 +7,7 @@ import { fetchRoots } from '../identity/endorsement.ts';
 import { makeCsr } from '../identity/certificates.ts';
 import { askToJoin } from '../identity/joining.ts';
 import type { CallResult, CheckedParams } from '../protocol/calls.ts';
-import type { JoinReply } from '../protocol/shapes.ts';
+import type { JoinReply } from '../../schemas/shapes.ts';
 import type { CallContext } from '../rpc/dispatch.ts';
 import { requireLeaderLost } from '../recovery/running-leader.ts';
 

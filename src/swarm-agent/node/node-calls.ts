@@ -18,7 +18,7 @@ import { join, leave, handleRejoin } from './join-calls.ts';
 import type { MetricsCall } from './metrics-service.ts';
 import { networkHandlers } from './network-calls.ts';
 import type { CallContext, Handlers } from '../rpc/dispatch.ts';
-import type { StatedFacts, Health, LastKnown } from '../protocol/shapes.ts';
+import type { StatedFacts, Health, LastKnown } from '../../schemas/shapes.ts';
 import { isoTime } from '../../concurrency/clock.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
 import { hasUnboundedLogs } from '../engine/log-limit.ts';

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { BeltError, asBeltError, cmd } from '../../errors.ts';
-import { isPlausibleEpoch } from '../protocol/plausible-epoch.ts';
+import { isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
 import { finishAnew, staleManager, readEpochs, writeEpochs } from '../recovery/epoch-file.ts';
 import type { GroupOptions, ReformGroup, RunningGroup } from '../member/running-group.ts';
 import { NodeDisk } from '../log/node-disk.ts';

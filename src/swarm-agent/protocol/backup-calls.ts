@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { changedReply, type CallSpec } from './call-spec.ts';
-import { Count, MachineName, ShortText } from './shapes.ts';
+import { Count, MachineName, ShortText } from '../../schemas/shapes.ts';
 
 /** A timestamp that serves as the file name: `2026-12-20T01-02-03-004Z`. */
 const BackupName = v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d-\d{3}Z$/));

@@ -4,8 +4,8 @@ import { gunzip, gzip } from 'node:zlib';
 import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
-import { Epoch, ShortText } from './shapes.ts';
-import { Backup } from './backup-state.ts';
+import { Epoch, ShortText } from '../../schemas/shapes.ts';
+import { Backup } from '../../schemas/backup-state.ts';
 
 /** Characters of a packed backup that a request carries: its frame holds 4 MiB, an answer's eight times as much. */
 export const PACKED_MAX = 3_500_000;

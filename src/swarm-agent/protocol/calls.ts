@@ -33,7 +33,7 @@ import {
   NodeRow,
   SwarmStatus,
   TrustedRoots,
-} from './shapes.ts';
+} from '../../schemas/shapes.ts';
 
 export { CALLERS, type Caller, type Plane } from './call-spec.ts';
 

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
-import { CertificateRow, Pem, RevokedWord, RotationStatus, ShortText } from './shapes.ts';
+import { CertificateRow, Pem, RevokedWord, RotationStatus, ShortText } from '../../schemas/shapes.ts';
 
 export const CERTIFICATE_CALLS = {
   'certs.list': {

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { type CallSpec, emptyObject } from './call-spec.ts';
-import { Count, Id, MachineName } from './shapes.ts';
+import { Count, Id, MachineName } from '../../schemas/shapes.ts';
 
 export const DATA_LIMITS = {
   /** Items in the answer to `node.data`. */

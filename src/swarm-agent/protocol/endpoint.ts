@@ -2,7 +2,7 @@
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import { isAmong } from '../../net/network-names.ts';
 import type { MovedManager } from './network-calls.ts';
-import type { ManagerAddress } from './shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 
 /** A member's private address, and the network in which that address is valid. */
 export type PrivateEndpoint = NonNullable<ManagerAddress['near']>;

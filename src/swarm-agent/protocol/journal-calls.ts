@@ -4,8 +4,8 @@
 import * as v from 'valibot';
 
 import { changedReply, type CallSpec } from './call-spec.ts';
-import { Count, Id, ShortText } from './shapes.ts';
-import { JournalEntry, JournalText } from './journal-entry.ts';
+import { Count, Id, ShortText } from '../../schemas/shapes.ts';
+import { JournalEntry, JournalText } from '../../schemas/journal-entry.ts';
 
 /** The name of a note: a setting that the CLI stores for later runs by any operator. */
 const NoteName = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9-]{0,40}$/, 'must be a lower-case name'));

@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { Assignment, EngineReport } from './engine-report.ts';
 import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
 import { MeshUpdate, MeshReport } from './mesh-report.ts';
-import { Address, Count, Epoch, Id, ManagerAddress, Membership, Pem, ShortText } from './shapes.ts';
+import { Address, Count, Epoch, Id, ManagerAddress, Membership, Pem, ShortText } from '../../schemas/shapes.ts';
 
 export const MEMBER_CALLS = {
   /** Renews a node's certificate for its desired role. Any manager with the CA key answers, even without quorum. */

@@ -1,7 +1,7 @@
 /** Membership deltas, so that thousands of nodes are not sent the managers and roots again on every join. Pure. */
 import * as v from 'valibot';
 
-import { Membership } from './shapes.ts';
+import { Membership } from '../../schemas/shapes.ts';
 
 const Changes = v.partial(Membership);
 

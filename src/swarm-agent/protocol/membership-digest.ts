@@ -1,4 +1,4 @@
-import type { Membership } from './shapes.ts';
+import type { Membership } from '../../schemas/shapes.ts';
 
 /** What a membership says to every node alike. */
 export type CommonMembership = Omit<Membership, 'role' | 'generation'>;

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { isIpv4 } from '../../net/addresses.ts';
-import { ShortText } from './shapes.ts';
+import { ShortText } from '../../schemas/shapes.ts';
 
 /** WireGuard's public key, base64 of 32 bytes. */
 export const Key = v.pipe(v.string(), v.regex(/^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/));

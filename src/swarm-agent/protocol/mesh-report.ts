@@ -2,8 +2,8 @@
 import * as v from 'valibot';
 
 import { Ipv4, Key, MeshMember, PackedByNetwork } from './mesh-member.ts';
-import { MESH_PHASES } from './mesh-phase.ts';
-import { Count, Epoch, ShortText } from './shapes.ts';
+import { MESH_PHASES } from '../../schemas/mesh-phase.ts';
+import { Count, Epoch, ShortText } from '../../schemas/shapes.ts';
 
 export const MeshReport = v.object({
   key: Key,

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { type CallSpec, emptyObject } from './call-spec.ts';
-import { Address, Id, MachineName } from './shapes.ts';
+import { Address, Id, MachineName } from '../../schemas/shapes.ts';
 
 /** Characters of a worker's relayed metrics. A worker's requests are limited to 64 KiB. */
 export const PACKED_METRICS_MAX = 60_000;

@@ -2,8 +2,8 @@
 import * as v from 'valibot';
 
 import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
-import { MESH_PHASES } from './mesh-phase.ts';
-import { Address, Count, Id, MachineName, type ManagerAddress, NodeRef, ShortText } from './shapes.ts';
+import { MESH_PHASES } from '../../schemas/mesh-phase.ts';
+import { Address, Count, Id, MachineName, type ManagerAddress, NodeRef, ShortText } from '../../schemas/shapes.ts';
 
 /** The maximum number of addresses that one `node.reach` probes, all concurrently. */
 export const REACH_MAX = 64;

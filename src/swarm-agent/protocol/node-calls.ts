@@ -15,7 +15,7 @@ import {
   RaftView,
   RevokedWord,
   Time,
-} from './shapes.ts';
+} from '../../schemas/shapes.ts';
 
 const Block = v.pipe(v.string(), v.maxLength(64));
 

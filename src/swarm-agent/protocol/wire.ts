@@ -7,7 +7,7 @@ import * as v from 'valibot';
 
 import { BeltError, ERROR_CODES, type ErrorCode } from '../../errors.ts';
 import { encodeFrame, type Frame } from './frames.ts';
-import { Id } from './shapes.ts';
+import { Id } from '../../schemas/shapes.ts';
 
 /**
  * Named beside `belt/1` in the hello of workers that look for the leader: all others are served first, so that

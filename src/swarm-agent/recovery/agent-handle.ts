@@ -9,7 +9,7 @@ import type { ReformGroup, StartGroup } from '../member/running-group.ts';
 import type { Clock, Random } from '../../concurrency/clock.ts';
 import type { MeshLink } from '../mesh/link.ts';
 import type { Log } from '../ports.ts';
-import type { StatedFacts, ManagerAddress, Membership } from '../protocol/shapes.ts';
+import type { StatedFacts, ManagerAddress, Membership } from '../../schemas/shapes.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import type { WorkerSession } from '../session/worker.ts';
 

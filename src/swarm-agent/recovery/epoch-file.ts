@@ -9,7 +9,7 @@ import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
-import { EPOCH_MAX, isPlausibleEpoch } from '../protocol/plausible-epoch.ts';
+import { EPOCH_MAX, isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
 import { readText, syncFolder, writeText } from '../identity/files.ts';
 
 const VERSION = 1;

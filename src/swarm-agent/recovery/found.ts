@@ -10,7 +10,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { AgentHandle } from './agent-handle.ts';
 import { requireHostPort } from '../../net/addresses.ts';
 import { AUTHORITY_PURPOSE, newToken } from '../control/enrolment.ts';
-import type { Membership } from '../protocol/shapes.ts';
+import type { Membership } from '../../schemas/shapes.ts';
 import { writeEpochs } from './epoch-file.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { nodeFields } from '../identity/config.ts';

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { caDigest } from '../../certs/join-token.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { AgentHandle } from './agent-handle.ts';
-import type { Backup } from '../protocol/backup-state.ts';
+import type { Backup } from '../../schemas/backup-state.ts';
 import { initCluster } from './found.ts';
 import { RESTORE_SETTINGS, restoreChanges, restoreWrites } from '../store/backup.ts';
 

@@ -1,6 +1,6 @@
 /** Keeps a recovery from taking a worker out of a swarm that is still running. */
 import { BeltError, cmd } from '../../errors.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import type { AgentHandle } from './agent-handle.ts';
 
 /**

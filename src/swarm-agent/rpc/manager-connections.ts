@@ -8,7 +8,7 @@ import type { CallName, CallParams, CallResult } from '../protocol/calls.ts';
 import { DialContext } from './dial-context.ts';
 import { dial, type CallClient, type CallDialOptions, type CallOptions } from './client.ts';
 import type { HandshakeOptions } from './handshake.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import type { Clock } from '../../concurrency/clock.ts';
 import { peerOf, type Credentials, type Identify } from '../transport/tls-identity.ts';
 

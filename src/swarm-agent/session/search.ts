@@ -1,7 +1,7 @@
 /** Chooses the manager that a worker tries next while it searches for the leader. */
 import type { Random } from '../../concurrency/clock.ts';
 import { BeltError } from '../../errors.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 
 export class LeaderSearch {
   readonly #managers: () => readonly ManagerAddress[];

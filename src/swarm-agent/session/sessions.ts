@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { BeltError, cmd } from '../../errors.ts';
 import type { CallContext, Stream } from '../rpc/dispatch.ts';
 import type { MeshChange } from '../protocol/mesh-report.ts';
-import { Count, type ManagerAddress, type Membership } from '../protocol/shapes.ts';
+import { Count, type ManagerAddress, type Membership } from '../../schemas/shapes.ts';
 import type { Clock } from '../../concurrency/clock.ts';
 import { createTurnLimiter, forEachInBatches } from '../../concurrency/turns.ts';
 import { changesOf } from '../protocol/membership-changes.ts';

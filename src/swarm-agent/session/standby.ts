@@ -4,7 +4,7 @@
  * authenticates and counts them, and closes them when a certificate expires or is revoked.
  */
 import type { Clock, Random } from '../../concurrency/clock.ts';
-import type { ManagerAddress } from '../protocol/shapes.ts';
+import type { ManagerAddress } from '../../schemas/shapes.ts';
 import type { CallClient } from '../rpc/client.ts';
 
 export const STANDBY = {

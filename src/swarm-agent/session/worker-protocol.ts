@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import type { Clock, Random } from '../../concurrency/clock.ts';
 import { MeshChange } from '../protocol/mesh-report.ts';
-import { ManagerAddress, Membership } from '../protocol/shapes.ts';
+import { ManagerAddress, Membership } from '../../schemas/shapes.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 
 /** Fields of the membership that change with every node that joins. The next beat is soon enough to confirm them. */

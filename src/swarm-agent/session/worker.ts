@@ -8,7 +8,7 @@ import * as v from 'valibot';
 import { BeltError, asBeltError, isBeltError } from '../../errors.ts';
 import type { CallClient } from '../rpc/client.ts';
 import type { CallName, CallParams, CallResult } from '../protocol/calls.ts';
-import type { ManagerAddress, Membership } from '../protocol/shapes.ts';
+import type { ManagerAddress, Membership } from '../../schemas/shapes.ts';
 import { pause } from '../../concurrency/clock.ts';
 import { Waiters } from '../../concurrency/waiters.ts';
 import { withChanges } from '../protocol/membership-changes.ts';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 
 import type { BackupSchedule } from '../protocol/backup-calls.ts';
-import type { BackupStatus } from '../protocol/backup-status.ts';
+import type { BackupStatus } from '../../schemas/backup-status.ts';
 import type { Change } from './commands.ts';
 import { LOCKED_BY } from './engine-settings.ts';
 import type { SealedText } from './records.ts';

@@ -1,6 +1,6 @@
 /** From the state to a backup, and from a backup to the writes that make a new group know what it holds. Pure. */
-import type { Backup, BackupNode } from '../protocol/backup-state.ts';
-import { type Revoked, revokedNode } from '../protocol/revoked.ts';
+import type { Backup, BackupNode } from '../../schemas/backup-state.ts';
+import { type Revoked, revokedNode } from '../../schemas/revoked.ts';
 import { subnetInUse } from './mesh.ts';
 import { chosenPools, leaveBehind, removeEngine } from './engine-settings.ts';
 import { joinedWith, machineOf } from './machine-keys.ts';

@@ -6,7 +6,7 @@
  * know it and by those who do not. `cluster.level` raises it when the last manager runs the new release. A command that
  * has been released never changes; a new shape is a new command. The envelope is fixed for good.
  */
-import { type Availability, LABELS_MAX, type NodeRole } from '../protocol/shapes.ts';
+import { type Availability, LABELS_MAX, type NodeRole } from '../../schemas/shapes.ts';
 import { BeltError } from '../../errors.ts';
 import type {
   AuthorityRecord,

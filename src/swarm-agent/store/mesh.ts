@@ -1,6 +1,6 @@
 /** Mesh addresses and keys. Each address belongs to exactly one name, so a replacement machine inherits it. */
 import { meshAddressAt, meshNumberOf } from '../../net/mesh-subnet.ts';
-import { MESH_PHASES, type MeshPhase } from '../protocol/mesh-phase.ts';
+import { MESH_PHASES, type MeshPhase } from '../../schemas/mesh-phase.ts';
 import type { Change, NodeFacts } from './commands.ts';
 import type { MeshAddressRecord } from './records.ts';
 import { type ApplyContext, Refusal } from './refusal.ts';

@@ -4,7 +4,7 @@
  * change. Fields are null when unknown, never absent, and records are built in the order of the fields here, so that
  * their JSON is canonical.
  */
-import type { Availability, NodeRole } from '../protocol/shapes.ts';
+import type { Availability, NodeRole } from '../../schemas/shapes.ts';
 
 /** A secret sealed by `sealer.ts`: only its ciphertext is in the log, in snapshots and in backups. */
 export type SealedText = string & { readonly sealed: true };

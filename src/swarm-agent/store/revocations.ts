@@ -1,6 +1,6 @@
 /** Revocations by serial or by node. One entry covers all of a node's certificates, even unrecorded ones. */
 import { LIFETIME_MS } from '../../certs/profiles.ts';
-import { revokedNode } from '../protocol/revoked.ts';
+import { revokedNode } from '../../schemas/revoked.ts';
 import type { RevocationRecord } from './records.ts';
 import type { Tables } from './tables.ts';
 

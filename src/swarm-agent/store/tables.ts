@@ -1,5 +1,5 @@
 /** The tables of the state, with an undo log so that a command changes all it means to or nothing. */
-import type { NodeRole } from '../protocol/shapes.ts';
+import type { NodeRole } from '../../schemas/shapes.ts';
 import type {
   AuthorityRecord,
   CertificateRecord,

@@ -2,7 +2,7 @@
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
-import type { Availability, NodeRow } from '../../swarm-agent/protocol/shapes.ts';
+import type { Availability, NodeRow } from '../../schemas/shapes.ts';
 import { compareViews } from '../../planning/swarm/survey.ts';
 import type { Swarm } from './swarm.ts';
 

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
-import type { JournalEntry } from '../../swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import { lacksTask } from './health.ts';
 import { namesOfEntry, RESUME_MS } from '../records/journal.ts';

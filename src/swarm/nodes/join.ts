@@ -2,7 +2,7 @@
  * Machines become nodes, many at once: what lacks an agent gets one first, then one call on one connection per machine.
  */
 import { failed } from '../../machines/outcome.ts';
-import type { NodeRole } from '../../swarm-agent/protocol/shapes.ts';
+import type { NodeRole } from '../../schemas/shapes.ts';
 import { hostOf } from '../../net/addresses.ts';
 import { ownAddress } from '../../planning/network/reach.ts';
 import { asBeltError, BeltError, isBeltError, type ErrorCode, type Outcome, cmd } from '../../errors.ts';

@@ -12,7 +12,7 @@ import type { Report } from '../../machines/progress.ts';
 import { hasQuorum, isAllOf, quorumError } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
-import { LABELS_MAX } from '../../swarm-agent/protocol/shapes.ts';
+import { LABELS_MAX } from '../../schemas/shapes.ts';
 
 export type RoleChange = 'promote' | 'demote';
 

@@ -5,7 +5,7 @@ import { asBeltError, isBeltError } from '../../errors.ts';
 import type { Act, Action, Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
-import type { JournalEntry } from '../../swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { nameProblem } from '../../range/names.ts';
 

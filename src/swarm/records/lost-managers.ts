@@ -6,7 +6,7 @@ import * as v from 'valibot';
 
 import { isBeltError } from '../../errors.ts';
 import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
-import { BackupNode } from '../../swarm-agent/protocol/backup-state.ts';
+import { BackupNode } from '../../schemas/backup-state.ts';
 import type { Candidate } from '../../planning/topology/placement.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ClusterRecord, type RecordClient } from './cluster-record.ts';

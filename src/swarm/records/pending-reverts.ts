@@ -7,7 +7,7 @@ import * as v from 'valibot';
 import type { Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
-import type { JournalEntry } from '../../swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { namesOfEntry, RESUME_MS, type StepRecord } from './journal.ts';
 import type { Availability, NodeRow } from '../client/nodes.ts';
 

@@ -1,7 +1,7 @@
 /** Finds operations that were interrupted or failed and have not been completed since. */
 import { isBeltError } from '../../errors.ts';
 import { quoteWord } from '../../quote.ts';
-import type { JournalEntry } from '../../swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { namesOfEntry, RESUME_MS } from './journal.ts';
 import { isLeaseHeld } from './lease.ts';
 import type { Swarm } from '../client/swarm.ts';

@@ -12,7 +12,7 @@ import { BeltError, isBeltError } from '../../errors.ts';
 import { type Format, unwrap, wrap } from '../../state/envelope.ts';
 import { HostKeyRecord, MachineRecord } from '../../state/state.ts';
 import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
-import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../schemas/backup-state.ts';
 import {
   type BackupSigner,
   damagedBackup,
@@ -20,7 +20,7 @@ import {
   MEMBER,
   packMembers,
 } from '../../swarm-agent/protocol/encrypted-archive.ts';
-import { DockerFacts } from '../../swarm-agent/protocol/backup-state.ts';
+import { DockerFacts } from '../../schemas/backup-state.ts';
 import { IncludedVolumes } from '../../planning/volumes/backups.ts';
 import { Excluded } from '../../planning/volumes/excluded.ts';
 import { BACKUP_WORDS, decodeBackup, encodeBackup } from './backup-file.ts';

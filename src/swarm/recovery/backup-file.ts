@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { type Format, unwrap, wrap } from '../../state/envelope.ts';
-import { Backup } from '../../swarm-agent/protocol/backup-state.ts';
+import { Backup } from '../../schemas/backup-state.ts';
 import { damagedBackup } from '../../swarm-agent/protocol/encrypted-archive.ts';
 
 /** What the texts in a backup have in common. */

@@ -11,7 +11,7 @@ import { outcomeError } from '../../machines/outcome-error.ts';
 import { isIpv4 } from '../../net/addresses.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import type { NodeRole } from '../../swarm-agent/protocol/shapes.ts';
+import type { NodeRole } from '../../schemas/shapes.ts';
 import { agentAddress } from '../nodes/form.ts';
 import { joinMachines } from '../nodes/join.ts';
 import { updateLostManagers, readLostManagers, recordedManagers, stillLost } from '../records/lost-managers.ts';

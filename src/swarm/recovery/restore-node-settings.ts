@@ -1,4 +1,4 @@
-import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../schemas/backup-state.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 /** Gives new nodes the labels and availability that the backup has for their names. */

@@ -1,6 +1,6 @@
 /** Packs a backup so that it fits in the single call that restores it. */
 import { PACKED_MAX, packBackup } from '../../swarm-agent/protocol/backup.ts';
-import type { Backup } from '../../swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../schemas/backup-state.ts';
 
 /**
  * Packs the whole backup if it fits. Otherwise drops the journal and the certificates that are only listed, which grow

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { isBeltError } from '../../../src/errors.ts';
 import type { FullBackup } from '../../../src/swarm/recovery/backup-archive.ts';
 import { inheritAddresses, planRecreate, orderManagers } from '../../../src/planning/recovery/recreate-plan.ts';
-import type { BackupNode } from '../../../src/swarm-agent/protocol/backup-state.ts';
+import type { BackupNode } from '../../../src/schemas/backup-state.ts';
 
 const node = (name: string, role: 'manager' | 'worker', privateIpv4: string, region = 'a'): BackupNode =>
   ({ name, role, privateIpv4, driver: 'docker', region, datacenter: `docker:${region}/z1`, size: '1gb' }) as BackupNode;

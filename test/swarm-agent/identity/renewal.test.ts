@@ -7,7 +7,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 
 import { isBeltError } from '../../../src/errors.ts';
 import { createAuthority, exportKey } from '../../../src/certs/authority.ts';
-import { isRevoked } from '../../../src/swarm-agent/protocol/revoked.ts';
+import { isRevoked } from '../../../src/schemas/revoked.ts';
 import { dialPeer } from '../../../src/swarm-agent/transport/dial.ts';
 import { encodeFrame } from '../../../src/swarm-agent/protocol/frames.ts';
 import { HELLO_FRAME, PING_FRAME } from '../../../src/swarm-agent/transport/raft-codec.ts';

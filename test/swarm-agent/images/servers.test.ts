@@ -11,7 +11,7 @@ import { BlobStore } from '../../../src/swarm-agent/images/blob-store.ts';
 import { blobFetcher } from '../../../src/swarm-agent/images/fetch-blob.ts';
 import { localRegistry } from '../../../src/swarm-agent/images/servers.ts';
 import { IMAGE_LIMITS, IMAGE_PROTOCOL, MANIFEST_TYPE } from '../../../src/swarm-agent/protocol/images.ts';
-import type { ManagerAddress } from '../../../src/swarm-agent/protocol/shapes.ts';
+import type { ManagerAddress } from '../../../src/schemas/shapes.ts';
 import type { AgentEndpoint } from '../../../src/swarm/client/agent-client.ts';
 import { openAgentPort } from '../../../src/swarm/client/engine-call.ts';
 import { updateCatalog } from '../../../src/swarm/images/catalog.ts';

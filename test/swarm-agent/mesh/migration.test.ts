@@ -1,7 +1,7 @@
 /** Migrates a running swarm's engines to the mesh and back, one at a time. The nodes keep their IDs in belt. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
-import type { MeshPhase } from '../../../src/swarm-agent/protocol/mesh-phase.ts';
+import type { MeshPhase } from '../../../src/schemas/mesh-phase.ts';
 import { EngineWorld } from '../../fakes/engine-swarm.ts';
 import { Harness, type TestMachine, until } from '../node/harness.ts';
 import { MemoryLink } from './memory-link.ts';

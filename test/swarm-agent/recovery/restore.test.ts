@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { exportKey } from '../../../src/certs/authority.ts';
 import { packBackup, unpackBackup } from '../../../src/swarm-agent/protocol/backup.ts';
-import type { Backup } from '../../../src/swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../../src/schemas/backup-state.ts';
 import { writeText } from '../../../src/swarm-agent/identity/files.ts';
 import { EngineWorld } from '../../fakes/engine-swarm.ts';
 import { Harness, leaderOf, until, type TestMachine } from '../node/harness.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import type { ManagerAddress } from '../../../src/swarm-agent/protocol/shapes.ts';
+import type { ManagerAddress } from '../../../src/schemas/shapes.ts';
 import { LeaderSearch } from '../../../src/swarm-agent/session/search.ts';
 
 const manager = (id: string): ManagerAddress => ({ id, name: id, address: `${id}:2378` }) as ManagerAddress;

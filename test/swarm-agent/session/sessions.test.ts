@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { changesOf, withChanges } from '../../../src/swarm-agent/protocol/membership-changes.ts';
-import type { Membership } from '../../../src/swarm-agent/protocol/shapes.ts';
+import type { Membership } from '../../../src/schemas/shapes.ts';
 import { ownCall } from '../../../src/swarm-agent/rpc/dispatch.ts';
 import { LIVENESS } from '../../../src/swarm-agent/session/liveness.ts';
 import { restAfter, Sessions } from '../../../src/swarm-agent/session/sessions.ts';

@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
-import type { ManagerAddress } from '../../../src/swarm-agent/protocol/shapes.ts';
+import type { ManagerAddress } from '../../../src/schemas/shapes.ts';
 import type { CallClient } from '../../../src/swarm-agent/rpc/client.ts';
 import type { ManagerConnections } from '../../../src/swarm-agent/rpc/manager-connections.ts';
 import { LIVENESS } from '../../../src/swarm-agent/session/liveness.ts';

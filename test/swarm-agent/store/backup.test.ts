@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 
-import { Backup } from '../../../src/swarm-agent/protocol/backup-state.ts';
+import { Backup } from '../../../src/schemas/backup-state.ts';
 import { restoreChanges, takeBackup } from '../../../src/swarm-agent/store/backup.ts';
 import { applyChange } from '../../../src/swarm-agent/store/changes.ts';
 import type { Change } from '../../../src/swarm-agent/store/commands.ts';

@@ -8,7 +8,7 @@ import { journalDecision, stepsDone } from '../../../src/swarm/records/journal.t
 import { revertRecords, pendingRevertsIn } from '../../../src/swarm/records/pending-reverts.ts';
 import { beginSurge } from '../../../src/swarm/tasks/surge.ts';
 import { JOURNAL_CALLS } from '../../../src/swarm-agent/protocol/journal-calls.ts';
-import type { JournalEntry } from '../../../src/swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../../src/schemas/journal-entry.ts';
 import { runPlan } from '../../../src/workspace/run-plan.ts';
 import { DockerServices } from '../../fakes/docker-services.ts';
 import { leasedWorkspace } from '../../workspace/leased.ts';

@@ -14,7 +14,7 @@ import {
   ownAvailability,
 } from '../../../src/swarm/records/pending-reverts.ts';
 import type { Availability } from '../../../src/swarm/client/nodes.ts';
-import type { JournalEntry } from '../../../src/swarm-agent/protocol/journal-entry.ts';
+import type { JournalEntry } from '../../../src/schemas/journal-entry.ts';
 
 const DAY = 86_400_000;
 const member = (name: string) => ({ name, datacenter: 'a', alive: true });

@@ -5,7 +5,7 @@ import type { Machine } from '../../../src/machines/machine.ts';
 import { decodeBackup, encodeBackup } from '../../../src/swarm/recovery/backup-file.ts';
 import { planRestore } from '../../../src/planning/recovery/restore-plan.ts';
 import type { Answer, Health, RaftView } from '../../../src/planning/swarm/survey.ts';
-import type { Backup, BackupNode } from '../../../src/swarm-agent/protocol/backup-state.ts';
+import type { Backup, BackupNode } from '../../../src/schemas/backup-state.ts';
 import { leaveBehind } from '../../../src/swarm-agent/store/engine-settings.ts';
 import { restoreChanges } from '../../../src/swarm-agent/store/backup.ts';
 import { isBeltError } from '../../../src/errors.ts';

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 
 import { packForRestore } from '../../../src/swarm/recovery/restore-pack.ts';
 import { packBackup, unpackBackup } from '../../../src/swarm-agent/protocol/backup.ts';
-import type { Backup } from '../../../src/swarm-agent/protocol/backup-state.ts';
+import type { Backup } from '../../../src/schemas/backup-state.ts';
 import { NODE_CALLS } from '../../../src/swarm-agent/protocol/node-calls.ts';
 import { restoreChanges } from '../../../src/swarm-agent/store/backup.ts';
 import { newNode } from '../../swarm-agent/store/new-node.ts';

@@ -8,7 +8,7 @@ import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { readUnfinished, type UnfinishedOperation } from '../../../swarm/records/unfinished.ts';
 import { readServiceStates, type ServiceState } from '../../../swarm/services/read-health.ts';
 import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
-import type { NodeRow, SwarmStatus } from '../../../swarm-agent/protocol/shapes.ts';
+import type { NodeRow, SwarmStatus } from '../../../schemas/shapes.ts';
 import { GroupState } from '../../declaration/group-state.ts';
 import { problemsOf } from '../../status/swarm-report.ts';
 import { engineBugsIn } from '../../engines/engine-warnings.ts';
