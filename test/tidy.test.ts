@@ -18,6 +18,7 @@ import {
   unusedExports,
 } from './tidy/rules.ts';
 import { readSource } from './tidy/source.ts';
+import { featureOrder } from './tidy/features.ts';
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 const sources = globSync('{src,drivers}/**/*.ts')
@@ -30,6 +31,7 @@ const tests = globSync('{test,bench}/**/*.ts')
 const RULES: Readonly<Record<string, Rule>> = {
   'every file can be read': readable,
   'imports run downward only': layers,
+  'features form no cycle': featureOrder,
   'a package has one importer': onlyImporters,
   'drivers are loaded when they are used': lazyDrivers,
   'what decides is pure': purity,
@@ -63,6 +65,14 @@ describe('sources', () => {
 
 describe('each rule finds what it is for', () => {
   test.each<[Rule, string, string, string | null]>([
+    [featureOrder, 'src/operations/apply/a.ts', "import { x } from '../groups/b.ts';", null],
+    [
+      featureOrder,
+      'src/operations/groups/a.ts',
+      "await import('../apply/b.ts');",
+      'src/operations/groups/a.ts: may not import src/operations/apply/b.ts',
+    ],
+    [featureOrder, 'src/operations/new/a.ts', '', 'src/operations/new/a.ts: add new to test/tidy/features.ts'],
     [
       layers,
       'src/range/a.ts',

@@ -1,0 +1,34 @@
+/** The order of the folders in `src/operations/`. A folder imports only earlier ones, so they cannot form a cycle. */
+import type { Rule } from './rules.ts';
+
+const SHARED = ['engines', 'hosts', 'keys', 'backup-store', 'declaration', 'remote', 'certs', 'controller'];
+const FEATURES = [
+  ...['notify', 'network', 'load-balancers', 'volumes', 'images', 'tasks', 'nodes', 'machines', 'upgrade', 'docker'],
+  ...['groups', 'autoscaling', 'stacks', 'services', 'tokens', 'metrics', 'backups'],
+];
+const SPANNING = [
+  'recovery',
+  'apply',
+  'status',
+  'doctor',
+  'cluster',
+  'adoption',
+  'drills',
+  'drivers',
+  'dashboard',
+  'control-loop',
+];
+const ORDER = [...SHARED, ...FEATURES, ...SPANNING];
+
+const featureOf = (path: string): string => /^src\/operations\/([^/]+)\//.exec(path)?.[1] ?? '';
+
+/** Type-only and dynamic imports count too. A file outside the folders comes before all of them. */
+export const featureOrder: Rule = ({ path, imports }) => {
+  if (!path.startsWith('src/operations/')) return [];
+  const own = featureOf(path);
+  if (own !== '' && !ORDER.includes(own)) return [`${path}: add ${own} to test/tidy/features.ts`];
+
+  return imports
+    .filter(({ ours, target }) => ours && ORDER.indexOf(featureOf(target)) > ORDER.indexOf(own))
+    .map(({ target }) => `${path}: may not import ${target}`);
+};
