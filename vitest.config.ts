@@ -2,28 +2,7 @@ import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { defineConfig } from 'vitest/config';
 
-/** Whole scenarios on `local`, on the cloud fakes and on clusters of agents: `npm run test:integration`. */
-const INTEGRATION = [
-  'test/{clouds,crash,faults,lifecycle,release,sessions,soak}/**/*.test.ts',
-  'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
-  'test/**/local-*.test.ts',
-  'test/conformance/*.test.ts',
-  // These start many processes, or large ones such as moto and the clouds' Python clients.
-  'test/cli/{cp,full-disk,unusual-directories,other-folder}.test.ts',
-  'test/{drivers/ec2/driver,drivers/local/host,fakes/independent-clients,files/object-streams}.test.ts',
-  'test/swarm/recovery/swarm-folder.test.ts',
-];
-
-/** Tests that mostly run in memory: `npm run test:unit`. */
-const UNIT = [
-  'test/{hint,quote,tidy}.test.ts',
-  'test/{certs,concurrency,config,files,machines,net,planning,provision,raft,range,state,swarm,workspace}/**/*.test.ts',
-  'test/{operations,cli/args,cli/output}/**/*.test.ts',
-  'test/swarm-agent/{protocol,raft,store}/**/*.test.ts',
-];
-
-/** The files that CI leaves to `.ci/full`. */
-const DEFERRED = process.env['BELT_TEST_DEFERRED']?.split('\n') ?? [];
+import { INTEGRATION, LEFT_OUT, UNIT } from './test/suites.ts';
 
 const filesWith = (pattern: RegExp): string[] =>
   globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((file) =>
@@ -54,7 +33,7 @@ export default defineConfig({
       project('component', ['test/**/*.test.ts'], [...UNIT, ...ISOLATED, ...INTEGRATION], SHARED),
       project('isolated', ISOLATED, [...MOCKED, ...INTEGRATION], NATIVE),
       project('mocked', MOCKED, INTEGRATION),
-      project('integration', INTEGRATION, DEFERRED, NATIVE),
+      project('integration', INTEGRATION, LEFT_OUT, NATIVE),
     ],
     setupFiles: ['test/setup.ts'],
     // Without credentials, the AWS SDK would ask this machine's metadata service.

@@ -2,11 +2,10 @@ import path from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
+import { E2E, LARGE, LEFT_OUT } from './test/suites.ts';
+
 const results = process.env['BELT_TEST_RESULTS'];
 const isLarge = process.env['BELT_E2E'] === 'large';
-
-/** The files that CI leaves to `.ci/full`. */
-const DEFERRED = process.env['BELT_TEST_DEFERRED']?.split('\n') ?? [];
 
 /** The longest files start first, so that both lanes end at about the same time. */
 const LONGEST = ['production', 'data-safety', 'volumes', 'lab-mesh', 'book', 'released-json', 'swarm', 'hosts'];
@@ -24,12 +23,12 @@ class LongestFirst extends BaseSequencer {
 
 /**
  * `npm run test:e2e`: real systemd, sshd and Docker Engines in machines of the docker driver, two files at a time.
- * `npm run test:e2e:large` runs the long scenarios (`*.large.ts`) instead, one at a time.
+ * `npm run suite -- large` runs the long scenarios (`*.large.ts`) instead, one at a time.
  */
 export default defineConfig({
   test: {
-    include: [isLarge ? 'test/e2e/**/*.large.ts' : 'test/e2e/**/*.e2e.ts'],
-    exclude: DEFERRED,
+    include: isLarge ? LARGE : E2E,
+    exclude: LEFT_OUT,
     globalSetup: ['test/e2e/setup.ts'],
     // Without credentials, the AWS SDK would ask this machine's metadata service.
     env: { AWS_EC2_METADATA_DISABLED: 'true' },

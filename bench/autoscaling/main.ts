@@ -1,5 +1,5 @@
 /**
- * The CPU time and memory of one autoscaling decision: `npm run bench:autoscaling -- [NODES]`. Each case runs in its own
+ * The CPU time and memory of one autoscaling decision: `npm run bench -- autoscaling [NODES]`. Each case runs in its own
  * process, with four tasks per node and ten per service. The floor is a JSON round trip of the same input.
  */
 import { execFileSync } from 'node:child_process';

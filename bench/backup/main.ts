@@ -1,5 +1,5 @@
 /**
- * `npm run bench:backup -- COUNT [DOCKERD…]` writes continuously to belt's state and Docker's Swarm state on three
+ * `npm run bench -- backup COUNT [DOCKERD…]` writes continuously to belt's state and Docker's Swarm state on three
  * managers, and takes COUNT backups like `belt swarm backup`. Each backup is decrypted and restored. Both states must
  * contain every write acknowledged before the backup started, and no write that was not requested. See README.md.
  */

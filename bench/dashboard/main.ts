@@ -1,4 +1,4 @@
-/** `npm run bench:dashboard -- [NODES] [SECONDS]`: first paint, update cost, server memory and page size. */
+/** `npm run bench -- dashboard [NODES] [SECONDS]`: first paint, update cost, server memory and page size. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:join-docker`: `belt swarm join` of ten workers beside what a shell does without belt, on the same
+ * `npm run bench -- join-docker`: `belt swarm join` of ten workers beside what a shell does without belt, on the same
  * machines in the same run, in turns:
  * a loop of `ssh … docker swarm join`, and the same all at once. Machines of the docker driver with real engines;
  * engines and agents are there before.

@@ -1,4 +1,4 @@
-/** `npm run bench:mesh` measures the mesh's overhead over the bare network, and how it scales. See README.md. */
+/** `npm run bench -- mesh` measures the mesh's overhead over the bare network, and how it scales. See README.md. */
 import { joinMesh } from './members.ts';
 import { MeshTestbed } from './testbed.ts';
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:raft`: belt's Raft members against etcd, in the same run, on the same disk, with the same load; with
+ * `npm run bench -- raft`: belt's Raft members against etcd, in the same run, on the same disk, with the same load; with
  * TLS between all of them and without. Options: --members 3,5 --writers 1,16,256 --seconds 2 --rounds 3 --trials 20
  * --parts load,failover,agents,million --transports TLS,plain --only belt|etcd --folder DIR --json
  */

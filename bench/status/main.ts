@@ -1,4 +1,4 @@
-/** `npm run bench:status -- [NODES]`: `belt swarm status` of this checkout and of a released commit, in turns. */
+/** `npm run bench -- status [NODES]`: `belt swarm status` of this checkout and of a released commit, in turns. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:upgrade -- [WORKERS]` upgrades a cluster's agents from the previous release, one at a time, while
+ * `npm run bench -- upgrade [WORKERS]` upgrades a cluster's agents from the previous release, one at a time, while
  * clients write. README.md describes the measurements.
  */
 import { randomBytes } from 'node:crypto';

@@ -1,5 +1,5 @@
 /**
- * `npm run test:clouds:crash -- [CLOUD…] [--machines N] [--kills N] [--seed N] [--scale N]`: 5,000 machines by `belt
+ * `npm run suite -- clouds:crash [CLOUD…] [--machines N] [--kills N] [--seed N] [--scale N]`: 5,000 machines by `belt
  * create`, killed ten times, on each cloud's fake.
  */
 import { parseArgs } from 'node:util';

@@ -1,4 +1,4 @@
-/** The small sibling of `npm run test:clouds:crash`, which makes 5,000 and kills ten times. */
+/** The small sibling of `npm run suite -- clouds:crash`, which makes 5,000 and kills ten times. */
 import { expect, test } from 'vitest';
 
 import { crash, faultsOf } from './crash.ts';

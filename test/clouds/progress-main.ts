@@ -1,5 +1,5 @@
 /**
- * `npm run test:clouds:progress -- [CLOUD…] [--machines N] [--scale N]`: 5,000 machines by `belt create` on each cloud's
+ * `npm run suite -- clouds:progress [CLOUD…] [--machines N] [--scale N]`: 5,000 machines by `belt create` on each cloud's
  * fake, its progress line held against the cloud's books.
  */
 import { parseArgs } from 'node:util';

@@ -1,4 +1,4 @@
-/** The small sibling of `npm run test:clouds:progress`, which makes 5,000. */
+/** The small sibling of `npm run suite -- clouds:progress`, which makes 5,000. */
 import { expect, test } from 'vitest';
 
 import { liesOf, watchCreate } from './progress.ts';

@@ -1,7 +1,7 @@
 /**
  * Sends kill -9 to `belt keep` during healing and to `belt apply` during an update, on driver `local`. A controller
  * in another folder must resume the work without creating duplicates. BELT_CRASH_CONTROLLERS sets the number of crash
- * points: twenty in `npm run test:crash`, none in `npm test`.
+ * points: twenty in `npm run suite -- crash`, none in `npm test`.
  */
 import { cpSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

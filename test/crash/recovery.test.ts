@@ -1,7 +1,7 @@
 /**
  * Sends kill -9 to `belt swarm backup`, `rebuild` and `restore` at seeded points, then reruns the command. Every
  * manager and worker must exist once, with its labels, and no partial backup may be accepted. BELT_CRASH_RECOVERY sets
- * the number of crash points per command (default 1; ten in `npm run test:crash`).
+ * the number of crash points per command (default 1; ten in `npm run suite -- crash`).
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

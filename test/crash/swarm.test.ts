@@ -1,7 +1,7 @@
 /**
  * kill -9 of `belt create`, `bootstrap`, `swarm form` and `swarm join` at seeded moments, then the same line again:
  * exactly what was asked, nothing doubled, nothing orphaned. BELT_CRASH_SWARM_SEEDS (4) is how many moments are tried
- * over the four lines; `npm run test:crash` tries a hundred.
+ * over the four lines; `npm run suite -- crash` tries a hundred.
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, test } from 'vitest';

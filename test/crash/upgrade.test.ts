@@ -1,7 +1,7 @@
 /**
  * Sends kill -9 to `belt swarm upgrade` at seeded points, and every second time to the leader's agent too, then reruns
  * the command. Every node must have restarted, keep its role and be active. BELT_CRASH_UPGRADES sets the number of
- * crash points (default 2; twenty in `npm run test:crash`).
+ * crash points (default 2; twenty in `npm run suite -- crash`).
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';

@@ -10,7 +10,7 @@ describe.skipIf(skipReason !== null)('on the host’s own engine', () => {
     dockerHarness,
     {
       ...EXEMPT,
-      'creates a hundred over two regions': 'a hundred systemds on two cores take minutes: npm run test:e2e:large',
+      'creates a hundred over two regions': 'a hundred systemds on two cores take minutes: npm run suite -- large',
     },
     { timeoutMs: 120_000 },
   );

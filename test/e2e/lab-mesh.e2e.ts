@@ -1,7 +1,7 @@
 /**
  * One swarm with real engines across three regions with overlapping private addresses, and a worker behind NAT. It is
  * created through the CLI, then attacked, partitioned and deprived of its leader. The longer scenarios are
- * `npm run test:lab -- mesh` and `migrate`.
+ * `npm run suite -- lab mesh` and `migrate`.
  */
 import { describe, test } from 'vitest';
 

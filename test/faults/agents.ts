@@ -1,5 +1,5 @@
 /**
- * `npm run test:faults:agents -- [--seconds 300] [--writers 24]`: five real agents killed and frozen at random; exits 1 when
+ * `npm run suite -- faults:agents [--seconds 300] [--writers 24]`: five real agents killed and frozen at random; exits 1 when
  * a promise was broken.
  */
 import { parseArgs } from 'node:util';

@@ -1,5 +1,5 @@
 /**
- * `npm run test:faults -- [--seconds 180] [--writers 24] [--no-tls]`: the real-fault test for as long as you like; exits 1
+ * `npm run suite -- faults [--seconds 180] [--writers 24] [--no-tls]`: the real-fault test for as long as you like; exits 1
  * when a promise was broken.
  */
 import { mkdtempSync, rmSync } from 'node:fs';

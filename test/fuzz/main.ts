@@ -1,5 +1,5 @@
 /**
- * `npm run test:fuzz -- [SECONDS_PER_PARSER] [SEED]` feeds mutated input to belt's parsers. A parser may accept the input or
+ * `npm run suite -- fuzz [SECONDS_PER_PARSER] [SEED]` feeds mutated input to belt's parsers. A parser may accept the input or
  * throw a BeltError. Any other error, or a call that hangs, fails the run.
  */
 import { runInNewContext } from 'node:vm';

@@ -1,4 +1,4 @@
-/** The reduced dependencies of an install from git. `npm run test:installs` builds with them. */
+/** The reduced dependencies of an install from git. `npm run suite -- installs` builds with them. */
 import { expect, test } from 'vitest';
 
 import { reduceToBuild } from '../../scripts/build-dependencies.mjs';

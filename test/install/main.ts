@@ -1,5 +1,5 @@
 /**
- * `npm run test:installs` tests each installation method in a clean environment, runs the quickstart, and prints a
+ * `npm run suite -- installs` tests each installation method in a clean environment, runs the quickstart, and prints a
  * table of sizes and durations. Arguments select methods by name. `binary`, `deb` and `image` require Docker Engine
  * (DOCKER_HOST), as does `hello`. The installs from git run no quickstart, and use the newest npm or the one in their name.
  */

@@ -17,7 +17,7 @@ export function holder(): number | null {
 export function claim(): void {
   const other = holder();
   if (other !== null && other !== process.pid)
-    throw new Error(`A lab is already running (process ${other}): npm run test:lab -- down`);
+    throw new Error(`A lab is already running (process ${other}): npm run suite -- lab down`);
   writeFileSync(FILE, `${process.pid} ${startTimeOf('self')}`);
 }
 

@@ -1,5 +1,5 @@
 /**
- * `npm run test:lab -- SCENARIO` runs a scenario in a simulated cloud; `--keep` keeps the lab after a failure.
+ * `npm run suite -- lab SCENARIO` runs a scenario in a simulated cloud; `--keep` keeps the lab after a failure.
  * `up SCENARIO` starts the cloud for manual use, until Ctrl-C or `down` in another terminal. `down` removes the
  * leftovers of any lab. `ls` lists the scenarios.
  */
@@ -12,7 +12,7 @@ import { runScenario } from './run-scenario.ts';
 import { withScenario, type Scenario, SCENARIOS } from './scenarios.ts';
 import type { LabSession } from './session.ts';
 
-const USAGE = 'usage: npm run test:lab -- SCENARIO [--keep] | up SCENARIO | down | ls';
+const USAGE = 'usage: npm run suite -- lab SCENARIO [--keep] | up SCENARIO | down | ls';
 
 function scenarioNamed(name: string | undefined): Scenario {
   const found = Object.entries<Scenario>(SCENARIOS).find(([scenarioName]) => scenarioName === name)?.[1];

@@ -1,4 +1,4 @@
-/** The lab's scenarios: `npm run test:lab -- up NAME`. Each is a cloud and belt's configuration for it. */
+/** The lab's scenarios: `npm run suite -- lab up NAME`. Each is a cloud and belt's configuration for it. */
 import { FAKE_SUBSCRIPTION, FAKE_TENANT } from '../fakes/azure/service.ts';
 import { AzureCloud } from './azure.ts';
 import { DigitalOceanCloud } from './digitalocean.ts';

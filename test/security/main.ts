@@ -1,5 +1,5 @@
 /**
- * `npm run test:security` runs the full attacks in this folder with a new seed. `npm run test:security -- --load`
+ * `npm run suite -- security` runs the full attacks in this folder with a new seed. `npm run suite -- security --load`
  * floods a cluster of real agents during writes (load.ts).
  */
 import { spawnSync } from 'node:child_process';

@@ -1,5 +1,5 @@
 /**
- * `npm run test:soak -- [--seconds 600] [--lifetime 60] [--workers 4] [--operators 6]`: the certificate drill; exits 1
+ * `npm run suite -- soak [--seconds 600] [--lifetime 60] [--workers 4] [--operators 6]`: the certificate drill; exits 1
  * when a call failed.
  */
 import { parseArgs } from 'node:util';

@@ -1,10 +1,10 @@
 /**
- * `npm run test:vm`: five virtual machines with Debian's cloud kernel form a mesh swarm, and test features that
+ * `npm run suite -- vm`: five virtual machines with Debian's cloud kernel form a mesh swarm, and test features that
  * container machines may lack. Requires root, `.ci/engine start` and qemu-system-x86, and takes twenty minutes.
- * `npm run test:vm -- speeds`: two machines serve a published port, and measure the speed of each kind of network.
- * `npm run test:vm -- ubuntu`: an Ubuntu-like machine with 410 MB is bootstrapped from scratch, joins a mesh and runs a
+ * `npm run suite -- vm speeds`: two machines serve a published port, and measure the speed of each kind of network.
+ * `npm run suite -- vm ubuntu`: an Ubuntu-like machine with 410 MB is bootstrapped from scratch, joins a mesh and runs a
  * service.
- * `npm run test:vm -- nfs`: two machines run the `nfs` stack template, which needs the kernel's NFS client.
+ * `npm run suite -- vm nfs`: two machines run the `nfs` stack template, which needs the kernel's NFS client.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * `npm run test:openstack` starts a real OpenStack control plane from scratch (`bed`), runs the tests against it and
+ * `npm run suite -- openstack` starts a real OpenStack control plane from scratch (`bed`), runs the tests against it and
  * stops it. Arguments are passed to vitest. `BELT_OPENSTACK_KEEP=1` reuses a running control plane and leaves it
  * running.
  */

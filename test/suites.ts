@@ -1,0 +1,104 @@
+/** Which suite each test file belongs to. `npm test` runs every `*.test.ts` that is not in {@link INTEGRATION}. */
+
+/** Whole scenarios on `local`, on the cloud fakes and on clusters of agents: `npm run test:integration`. */
+export const INTEGRATION = [
+  'test/{clouds,crash,faults,lifecycle,release,sessions,soak}/**/*.test.ts',
+  'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
+  'test/**/local-*.test.ts',
+  'test/conformance/*.test.ts',
+  // These start many processes, or large ones such as moto and the clouds' Python clients.
+  'test/cli/{cp,full-disk,unusual-directories,other-folder}.test.ts',
+  'test/{drivers/ec2/driver,drivers/local/host,fakes/independent-clients,files/object-streams}.test.ts',
+  'test/swarm/recovery/swarm-folder.test.ts',
+];
+
+/** Tests that mostly run in memory: `npm run test:unit`. */
+export const UNIT = [
+  'test/{hint,quote,tidy}.test.ts',
+  'test/{certs,concurrency,config,files,machines,net,planning,provision,raft,range,state,swarm,workspace}/**/*.test.ts',
+  'test/{operations,cli/args,cli/output}/**/*.test.ts',
+  'test/swarm-agent/{protocol,raft,store}/**/*.test.ts',
+];
+
+/** Tests on real engines: `npm run test:e2e`. */
+export const E2E = ['test/e2e/**/*.e2e.ts'];
+
+/** Their long scenarios: `npm run suite -- large`. */
+export const LARGE = ['test/e2e/**/*.large.ts'];
+
+/** Files with tests that skip without root. CI runs them a second time, as root. */
+const ROOT = [
+  'test/swarm-agent/engine/packet-count',
+  'test/swarm-agent/engine/manager-redirect',
+  'test/swarm-agent/mesh/wireguard',
+  'test/ssh/client',
+  'test/security/hostile-project',
+  'test/security/node-lookup',
+  'test/cli/full-disk',
+];
+
+/** Integration and end-to-end files that `.ci/run` leaves to `.ci/full deferred`. */
+const DEFERRED = [
+  // Long scenarios on each cloud's fake. CI runs the drivers' own tests, conformance, faults and the firewall rules.
+  'test/clouds/azure-first-run.test.ts',
+  'test/clouds/first-hour.test.ts',
+  'test/clouds/controller-on-clouds.test.ts',
+  'test/clouds/partial-failure.test.ts',
+  'test/clouds/parts.test.ts',
+  'test/clouds/several-clouds.test.ts',
+  'test/clouds/snapshots.test.ts',
+  // CI runs these commands on the fakes, and bootstraps real hosts in swarm.e2e.ts, hosts.e2e.ts and adoption.e2e.ts.
+  'test/e2e/book.e2e.ts',
+  'test/e2e/generic.e2e.ts',
+  // Each refusal waits for sessions to expire. CI runs the workers' own refusal, and these commands in the simulator.
+  'test/sessions/witnesses.test.ts',
+  // The mesh on real engines. CI runs its WireGuard interfaces, and its migration on real agents.
+  'test/e2e/lab-mesh.e2e.ts',
+  // Backup schedules and facts across an upgrade. CI runs the other folders' cases in local-facts.test.ts.
+  'test/release/facts.test.ts',
+];
+
+export const LEFT_OUT = process.env['BELT_TEST_DEFERRED'] === 'skip' ? DEFERRED : [];
+
+interface Suite {
+  /** The arguments of Node.js. */
+  readonly args: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+const VITEST = 'scripts/test.ts';
+const ON_ENGINES = ['--config', 'vitest.e2e.config.ts'];
+const deferred = (suffix: string): string[] => DEFERRED.filter((file) => file.endsWith(suffix));
+
+/** What `npm run suite -- NAME` starts. docs/internals/testing.md describes each. */
+export const SUITES: Readonly<Record<string, Suite>> = {
+  root: { args: [VITEST, ...ROOT] },
+  'deferred:integration': { args: [VITEST, '--built', ...deferred('.test.ts')] },
+  'deferred:e2e': { args: [VITEST, '--built', ...ON_ENGINES, ...deferred('.e2e.ts')] },
+  large: { args: [VITEST, ...ON_ENGINES], env: { BELT_E2E: 'large' } },
+  engines: {
+    args: ['node_modules/vitest/vitest.mjs', 'run', ...ON_ENGINES, 'engine-versions'],
+    env: { BELT_E2E: 'large' },
+  },
+  crash: {
+    args: [VITEST, '--built', 'test/crash'],
+    env: {
+      BELT_CRASH_SEEDS: '25',
+      BELT_CRASH_RECOVERY: '10',
+      BELT_CRASH_SWARM_SEEDS: '100',
+      BELT_CRASH_CONTROLLERS: '20',
+      BELT_CRASH_UPGRADES: '20',
+    },
+  },
+  'clouds:crash': { args: ['test/clouds/crash-main.ts'] },
+  'clouds:progress': { args: ['test/clouds/progress-main.ts'] },
+  'faults:agents': { args: ['test/faults/agents.ts'] },
+  faults: { args: ['test/faults/main.ts'] },
+  fuzz: { args: ['test/fuzz/main.ts'] },
+  installs: { args: ['test/install/main.ts'] },
+  lab: { args: ['test/lab/main.ts'] },
+  openstack: { args: ['test/lab/openstack/main.ts'] },
+  security: { args: ['test/security/main.ts'] },
+  soak: { args: ['test/soak/certs.ts'] },
+  vm: { args: ['test/vm/main.ts'] },
+};
