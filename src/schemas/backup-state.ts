@@ -1,3 +1,8 @@
+/**
+ * A backup of the cluster plane: what the cluster knows of its nodes and certificates, and no secret. The CA's key is
+ * the operator's own, and join tokens are made anew by a restore, so a thief who finds a backup can open nothing with
+ * it.
+ */
 import * as v from 'valibot';
 
 import { JournalEntry } from './journal-entry.ts';

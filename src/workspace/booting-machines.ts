@@ -1,3 +1,4 @@
+/** Keeps the records of new machines current. A cloud assigns addresses after the create call has returned. */
 import type { Machine } from '../machines/machine.ts';
 import { awaitStatus } from '../provision/await-status.ts';
 import { isStillToCome } from '../provision/create-plan.ts';

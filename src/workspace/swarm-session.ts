@@ -1,3 +1,4 @@
+/** A command's way to the cluster's agents and machines: credentials, remembered managers, SSH connections, the CA. */
 import type { EngineSpec } from '../bootstrap/desired-state.ts';
 import { type BeltError, isBeltError } from '../errors.ts';
 import type { ClusterFiles, OpenCluster } from '../state/cluster.ts';

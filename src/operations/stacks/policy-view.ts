@@ -1,4 +1,5 @@
-import { type PolicyView } from '../../planning/tokens/policy.ts';
+/** Reads the objects and volumes by which a deploy token's requests are judged. */
+import type { PolicyView } from '../../planning/tokens/policy.ts';
 import { readPolicyView } from '../../swarm-agent/protocol/token-view.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readReportedData } from '../../swarm/volumes/read-data.ts';
