@@ -40,7 +40,7 @@ export interface ManagerWait {
 }
 
 export function managerWait(need: InventoryNeed): ManagerWait {
-  return need === 'quick' ? { connectMs: 700, answerMs: 800 } : { connectMs: 1_500, answerMs: 1_500 };
+  return need === 'quick' ? { connectMs: 600, answerMs: 800 } : { connectMs: 1_500, answerMs: 1_500 };
 }
 
 /** The time limit for the clouds' lists, ms. Long lists are paged and rate-limited. */

@@ -24,7 +24,7 @@ import type { ManagerWait } from './needs.ts';
 import { hasFactsCache } from '../facts/place.ts';
 
 /** How long the last known leader may take before the other managers are asked too, ms. */
-const HEAD_START_MS = 100;
+const HEAD_START_MS = 200;
 
 /** The version of the shared records. It includes their text, because a restore takes revisions back. */
 export async function readSharedVersion(client: RecordClient): Promise<string> {
