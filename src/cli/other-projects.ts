@@ -92,11 +92,11 @@ export function withOtherClusters<Thrown>(ws: Workspace, error: Thrown): Thrown 
 
   const isOnly = others.every(({ id }) => id === first.id);
   const isRepeatable = isOnly && requestedCluster(ws) === '' && !DESTRUCTIVE.has(ws.command);
-  const command = isRepeatable ? (ws.choice.typed ?? []) : ['ls'];
+  const args = ['--cluster', isOnly ? first.name : first.folder, ...(isRepeatable ? (ws.choice.typed ?? []) : ['ls'])];
   return new BeltError(error.code, message, {
     cause: error,
     hint: {
-      commands: [cmd`belt --cluster ${isOnly ? first.name : first.folder} ${command}`],
+      commands: [cmd`belt ${args}`],
       text: 'Select one with --cluster, by its name or folder.',
       verbatim: true,
     },

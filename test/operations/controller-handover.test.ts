@@ -58,7 +58,7 @@ test.each([
     for (let check = 0; check < 3; check += 1) await options.onManager.afterCheck(denied);
   });
 
-  const [ws, stop] = [{ signal: new AbortController().signal, tell: () => undefined }, vi.fn()];
+  const [ws, stop] = [{ signal: new AbortController().signal, tell: () => undefined, with: () => ws }, vi.fn()];
   await new ActiveController(ws, ws, { machine: 'mg0', hook: null }, stop).run(installation);
   expect((await activityRecord.read(swarm)).value.active).toBe(active);
   expect(stop).toHaveBeenCalledTimes(active === 'mg0' ? 0 : 1);

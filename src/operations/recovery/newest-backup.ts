@@ -122,7 +122,7 @@ export async function checkLatest(ws: WorkspaceView, choice: BackupChoice, { ent
     return ws.tell('old_backup', `${message}. To use it, run ${formatCommand(newest)}`);
   throw new BeltError('refused', message, {
     hint: {
-      commands: [newest, cmd`belt backup restore ${id} ${key} --create --dry-run`],
+      commands: [newest, cmd`belt backup restore ${[id, ...key]} --create --dry-run`],
       text: 'The older backup also restores images, bind mounts and settings.',
     },
   });

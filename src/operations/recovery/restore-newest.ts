@@ -42,7 +42,7 @@ async function chooseFormat(ws: Workspace, request: RestoreRequest): Promise<Res
   if (file === undefined) return { ...request, id: 'latest', location, timeoutMs: HEALTHY_MS, isNewest: true };
 
   const key = request.identity === undefined ? [] : ['--identity', request.identity];
-  const other = formatCommand(cmd`belt backup restore ${saved.id} --from ${location} ${key} --create --dry-run`);
+  const other = formatCommand(cmd`belt backup restore ${saved.id} --from ${[location, ...key]} --create --dry-run`);
   ws.tell(
     'old_backup',
     `Backup ${saved.id} is older than ${file}, but also restores images, bind mounts and settings. To use it, run ${other}`,

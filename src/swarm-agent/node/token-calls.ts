@@ -75,6 +75,8 @@ const catalogSources = ({ agent, call }: Session): CatalogSources => ({
 
 async function readCatalog(session: Session): Promise<CallResult<'notes.read'>> {
   const note = await session.call('notes.read', { name: tokenCatalogName(session.grant.stacks) });
+  if (session.agent.ports.engine.socketPath == null) return note;
+
   const own = parseRecord(note.text ?? '', ImageCatalog)?.images ?? [];
   const images = await withImagesInUse(own, session.grant, catalogSources(session));
   return images.length === own.length ? note : { ...note, text: JSON.stringify({ version: 1, images }) };

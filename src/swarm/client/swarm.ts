@@ -180,7 +180,7 @@ export class Swarm {
   /** Tells a machine to forget the swarm. `certify`: another certificate for the one shown, where its key is pinned. */
   async forget(
     name: string,
-    { ifLeaderLost = false, ...options }: AgentCallOptions & { readonly ifLeaderLost?: boolean } = {},
+    { ifLeaderLost, ...options }: AgentCallOptions & { readonly ifLeaderLost?: boolean } = {},
     certify?: (shown: X509Certificate) => string | undefined,
   ): Promise<{ changed: boolean }> {
     // Whatever is asked shows who answers.

@@ -37,7 +37,7 @@ function parse(text: string, file: string): FactsCache {
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), FactsCache), text);
   if (parsed.success) return parsed.output;
   throw new BeltError('state_damaged', `${file} is corrupt`, {
-    hint: { commands: [cmd`rm ${file}`], text: 'belt then reads the settings from the cluster again.' },
+    hint: { commands: [cmd`rm ${file}`], text: 'The next command reads the settings from the cluster again.' },
   });
 }
 
