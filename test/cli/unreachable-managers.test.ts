@@ -29,7 +29,7 @@ test('with a cloud firewall, suggests that the operator’s own address may be b
   const fake = await startEc2({ publicAddress: () => '127.9.0.2' });
   using cli = ec2Fixture(fake, ['us-east-1']);
   try {
-    expect((await cli.belt('create', '512mb', 'mg0', '--no-wait')).exit).toBe(0);
+    expect((await cli.belt('create', '512mb', 'mg0')).exit).toBe(0);
     const cache = new AgentCache(path.join(cli.folder, '.belt/default/agents.json'));
     cache.learnManagers([{ name: 'mg0', id: '0', address: '127.9.0.2:2378' }], 'mg0');
     expectError(
