@@ -1,17 +1,5 @@
 /** What the controller does besides healing. */
-import type { Workspace } from '../../workspace/workspace.ts';
-
-/** A duty runs at every interval, without the lease. Two controllers can overlap, so it claims its work in a record. */
-export interface Duty {
-  /** Completes "The controller failed to run", such as "scheduled jobs". */
-  readonly name: string;
-  /** Returns why the duty failed, or null. Status shows that, or a thrown error, until the next run. */
-  readonly run: (ws: Workspace) => Promise<string | null>;
-  /** The event that `--hook` receives for a failure. Default: `check`. */
-  readonly event?: 'backup';
-  /** Set if the duty stores the failures that it returns in a record that status shows. */
-  readonly recordsFailures?: true;
-}
+import type { Duty } from '../../workspace/duty.ts';
 
 export const DUTIES: readonly Duty[] = [
   { name: 'notifications', run: async (ws) => (await import('./send-notices.ts')).sendNotices(ws) },

@@ -4,7 +4,8 @@ import { asBeltError } from '../../errors.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { ControllerHook } from './controller-hook.ts';
-import { DUTIES, type Duty } from './duties.ts';
+import { DUTIES } from './duties.ts';
+import type { Duty } from '../../workspace/duty.ts';
 
 /** A long interval between checks saves calls to the cloud, and must not delay schedules, ms. */
 const INTERVAL_MAX_MS = 30_000;

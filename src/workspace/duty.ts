@@ -1,0 +1,14 @@
+/** Work that the controller does besides healing. */
+import type { Workspace } from './workspace.ts';
+
+/** A duty runs at every interval, without the lease. Two controllers can overlap, so it claims its work in a record. */
+export interface Duty {
+  /** Completes "The controller failed to run", such as "scheduled jobs". */
+  readonly name: string;
+  /** Returns why the duty failed, or null. Status shows that, or a thrown error, until the next run. */
+  readonly run: (ws: Workspace) => Promise<string | null>;
+  /** The event that `--hook` receives for a failure. Default: `check`. */
+  readonly event?: 'backup';
+  /** Set if the duty stores the failures that it returns in a record that status shows. */
+  readonly recordsFailures?: true;
+}
