@@ -19,7 +19,7 @@ import type {
 } from './backup-types.ts';
 import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
 import type { BeltError } from '../errors.ts';
-import { takeFullBackup } from '../operations/backups/create-backup.ts';
+import { takeFullBackup } from '../operations/full-backup/create-backup.ts';
 import type { DestinationChoice } from '../operations/backup-store/destination.ts';
 import { drillFullBackup } from '../operations/drills/drill-backup.ts';
 import {

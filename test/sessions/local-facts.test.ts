@@ -4,7 +4,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeF
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { CLASSES } from '../../src/config/classes.ts';
-import { describeCluster } from '../../src/operations/groups/describe-cluster.ts';
+import { describeCluster } from '../../src/operations/cluster-file/describe-cluster.ts';
 import { trustedKeys } from '../../src/operations/stacks/signed-images.ts';
 import { withToken } from '../../src/operations/tokens/use-token.ts';
 import { factsRecord } from '../../src/workspace/facts/learn.ts';

@@ -7,6 +7,9 @@ const FEATURES = [
   ...['groups', 'autoscaling', 'stacks', 'services', 'tokens', 'metrics', 'backups'],
 ];
 const SPANNING = [
+  'resources',
+  'full-backup',
+  'cluster-file',
   'recovery',
   'apply',
   'status',

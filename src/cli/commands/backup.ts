@@ -2,7 +2,7 @@
 import { DATA_LOSS, DRY_RUN, flag, RECIPIENT, text, textOr } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
-import { takeFullBackup } from '../../operations/backups/create-backup.ts';
+import { takeFullBackup } from '../../operations/full-backup/create-backup.ts';
 import {
   type BackupDescription,
   verifyEntry,

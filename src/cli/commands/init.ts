@@ -1,6 +1,6 @@
 /** `belt init` writes an initial cluster file, or one that describes an existing cluster. */
 import { CLUSTER_FILE } from '../../state/home.ts';
-import { writeClusterFile } from '../../operations/groups/write-cluster-file.ts';
+import { writeClusterFile } from '../../operations/cluster-file/write-cluster-file.ts';
 import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';
 

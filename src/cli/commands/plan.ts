@@ -1,5 +1,5 @@
 /** `belt plan` shows the changes that applying the cluster file would make. */
-import { showDeclared } from '../../operations/groups/describe-cluster.ts';
+import { showDeclared } from '../../operations/cluster-file/describe-cluster.ts';
 import { planGroups } from '../../operations/apply/plan-groups.ts';
 import { defineCommand } from '../command.ts';
 import { showGroupsPlan } from '../views/groups.ts';

@@ -17,7 +17,7 @@ import { consentToTyped } from '../../workspace/consent.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { createCluster } from '../cluster/configure-cluster.ts';
-import { describeCluster } from '../groups/describe-cluster.ts';
+import { describeCluster } from '../cluster-file/describe-cluster.ts';
 import { createMachines } from '../machines/create-machines.ts';
 import { resolveCreateRequest } from '../machines/create-request.ts';
 import type { FoundHost, Discovery } from './discover.ts';

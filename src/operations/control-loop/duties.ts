@@ -22,7 +22,7 @@ export const DUTIES: readonly Duty[] = [
     name: 'backups',
     event: 'backup',
     recordsFailures: true,
-    run: async (ws) => (await import('../backups/scheduled-run.ts')).runDueBackup(ws),
+    run: async (ws) => (await import('../full-backup/scheduled-run.ts')).runDueBackup(ws),
   },
   {
     name: 'the update of cluster backups',

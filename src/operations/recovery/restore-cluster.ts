@@ -21,7 +21,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { findUpward } from '../declaration/declared.ts';
-import { describeCluster } from '../groups/describe-cluster.ts';
+import { describeCluster } from '../cluster-file/describe-cluster.ts';
 import { WITHOUT_WAITING } from '../load-balancers/maintenance.ts';
 import { maintainBalancers } from '../load-balancers/reconcile.ts';
 import type { Preview } from '../preview.ts';

@@ -6,7 +6,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { writeUserText } from '../../files/user-text.ts';
 import { CLUSTER_FILE } from '../../state/home.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { initialClusterFile, type InitOptions } from './initial-choices.ts';
+import { initialClusterFile, type InitOptions } from '../groups/initial-choices.ts';
 import { describeCluster } from './describe-cluster.ts';
 import { clusterFileIn } from '../../state/find-home.ts';
 

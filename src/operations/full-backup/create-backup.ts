@@ -29,14 +29,14 @@ import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { hasSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { captureSwarm, missingCaKey } from './back-up-swarm.ts';
-import { type BackupRun, withBackupRun } from './backup-run.ts';
-import { captureSetup } from './cluster-setup.ts';
+import { captureSwarm, missingCaKey } from '../backups/back-up-swarm.ts';
+import { type BackupRun, withBackupRun } from '../backups/backup-run.ts';
+import { captureSetup } from '../backups/cluster-setup.ts';
 import { rememberLocation, shareKey } from '../backup-store/destination.ts';
-import { lostImages, saveImages } from './image-layers.ts';
-import { type BackupDraft, partFailure, saveData, type SaveRun } from './save-data.ts';
+import { lostImages, saveImages } from '../backups/image-layers.ts';
+import { type BackupDraft, partFailure, saveData, type SaveRun } from '../backups/save-data.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
-import { openForWriting, shareDestination, type WriteChoice } from './write-destination.ts';
+import { openForWriting, shareDestination, type WriteChoice } from '../backups/write-destination.ts';
 
 export interface CreateOptions extends WriteChoice {
   /** Additional age public keys that can decrypt the destination's backups. */

@@ -9,10 +9,10 @@ import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { controllerSecret } from '../controller/controller-secret.ts';
-import { type BackupRun, isRunning, withBackupRun, type WriterTarget } from './backup-run.ts';
+import { type BackupRun, isRunning, withBackupRun, type WriterTarget } from '../backups/backup-run.ts';
 import { writeFullBackup } from './create-backup.ts';
-import { describeEntry, whyNotComplete } from './inspect-backups.ts';
-import { pruneIn } from './prune-backups.ts';
+import { describeEntry, whyNotComplete } from '../backups/inspect-backups.ts';
+import { pruneIn } from '../backups/prune-backups.ts';
 import { recordSchedule, STORE_SECRET } from '../backup-store/backup-facts.ts';
 
 /** The first wait after a failure, which doubles up to the interval, ms. */
