@@ -3,6 +3,7 @@ import path from 'node:path';
 import { defineConfig } from 'vitest/config';
 
 import { INTEGRATION, LEFT_OUT, UNIT } from './test/suites.ts';
+import { LOOPBACK_ONLY } from './test/shared-cache.ts';
 
 const filesWith = (pattern: RegExp): string[] =>
   globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((file) =>
@@ -37,7 +38,7 @@ export default defineConfig({
     ],
     setupFiles: ['test/setup.ts'],
     // Without credentials, the AWS SDK would ask this machine's metadata service.
-    env: { AWS_EC2_METADATA_DISABLED: 'true' },
+    env: { AWS_EC2_METADATA_DISABLED: 'true', ...LOOPBACK_ONLY },
     pool: 'forks',
     // A command that runs in a worker stops V8's young generation from growing, which would slow all later tests.
     execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32'],

@@ -11,3 +11,11 @@ export const SHARED_CACHE = {
   BELT_UPDATE_NOTICE: 'no',
   AWS_EC2_METADATA_DISABLED: 'true',
 };
+
+/** Environment that keeps a Node.js process from connecting to other computers. */
+export const LOOPBACK_ONLY = {
+  NODE_OPTIONS: `--require ${JSON.stringify(path.join(import.meta.dirname, 'loopback-only.cjs'))}`,
+};
+
+/** Replaces {@link LOOPBACK_ONLY} in a test whose machines are its own containers, namespaces or virtual machines. */
+export const OWN_MACHINES = { NODE_OPTIONS: '' };

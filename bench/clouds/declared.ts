@@ -5,6 +5,7 @@
  *
  * Usage: `bin/node bench/clouds/declared.ts [MACHINES] [SCALED TO] [CLOUD…]`
  */
+import '../../test/loopback-only.cjs';
 import { CLOUDS } from '../../test/clouds/at-limits.ts';
 import { declareAtLimits, problemsOf } from '../../test/clouds/declared-at-limits.ts';
 

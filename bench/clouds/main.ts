@@ -3,6 +3,7 @@
  * bench/clouds/main.ts [MACHINES]`, in virtual time. Ends with 1 where a run took more than 1.2 times the floor and 10
  * s, or more than one call was throttled.
  */
+import '../../test/loopback-only.cjs';
 import { atLimits, callsOf, CLOUDS, faultsAtLimits } from '../../test/clouds/at-limits.ts';
 
 const MACHINES = Number(process.argv[2] ?? 5_000);

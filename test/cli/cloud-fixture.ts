@@ -20,11 +20,3 @@ export function ec2Fixture(fake: Ec2Fake, regions: readonly string[]): Stage {
     { AWS_ACCESS_KEY_ID: 'AKIAFAKE', AWS_SECRET_ACCESS_KEY: 'x', AWS_ENDPOINT_URL: fake.url },
   );
 }
-
-let assigned = 0;
-
-/** A fake machine's address, for commands that look for agents. The fakes' default addresses belong to strangers. */
-export function loopbackAddress(): string {
-  assigned += 1;
-  return `127.255.${200 + Math.floor(assigned / 100)}.${2 + 2 * (assigned % 100)}`;
-}

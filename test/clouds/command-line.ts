@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { SHARED_CACHE } from '../shared-cache.ts';
+import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
 import { BELT, SOURCE_BELT } from '../program.ts';
 
 export interface Ran {
@@ -42,7 +42,13 @@ export interface CommandLine {
 export function commandLine(config: string, env: Readonly<Record<string, string>> = {}): CommandLine {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-cloud-'));
   if (config !== '') writeFileSync(path.join(folder, '.belt.yml'), config);
-  const all: Record<string, string> = { PATH: process.env['PATH'] ?? '', HOME: folder, ...SHARED_CACHE, ...env };
+  const all: Record<string, string> = {
+    PATH: process.env['PATH'] ?? '',
+    HOME: folder,
+    ...SHARED_CACHE,
+    ...LOOPBACK_ONLY,
+    ...env,
+  };
   const start = (words: readonly string[]): Running => {
     // Only the sources show which modules a command loads.
     const child = spawn('BELT_TEST_MODULES' in all ? SOURCE_BELT : BELT, words, {

@@ -2,6 +2,7 @@
  * `npm run suite -- clouds:crash [CLOUD…] [--machines N] [--kills N] [--seed N] [--scale N]`: 5,000 machines by `belt
  * create`, killed ten times, on each cloud's fake.
  */
+import '../loopback-only.cjs';
 import { parseArgs } from 'node:util';
 
 import { CLOUDS, crash, faultsOf } from './crash.ts';

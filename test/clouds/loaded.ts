@@ -4,6 +4,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import type { CommandLine } from './command-line.ts';
+import { LOOPBACK_ONLY } from '../shared-cache.ts';
 
 const PRELOAD = fileURLToPath(new URL('./list-modules.ts', import.meta.url));
 const SDKS = {
@@ -21,7 +22,10 @@ export async function sdksLoaded(
   whileRunning: (kill: () => void) => void = () => undefined,
 ): Promise<string[]> {
   const list = path.join(line.folder, 'modules');
-  Object.assign(line.env, { NODE_OPTIONS: `--import=${PRELOAD}`, BELT_TEST_MODULES: list });
+  Object.assign(line.env, {
+    NODE_OPTIONS: `${LOOPBACK_ONLY.NODE_OPTIONS} --import=${PRELOAD}`,
+    BELT_TEST_MODULES: list,
+  });
   try {
     const running = line.start(...words);
     whileRunning(() => running.child.kill('SIGKILL'));
@@ -35,7 +39,7 @@ export async function sdksLoaded(
       .filter(([, sdk]) => [...packages].some((name) => sdk.test(name)))
       .map(([name]) => name);
   } finally {
-    delete line.env['NODE_OPTIONS'];
+    Object.assign(line.env, LOOPBACK_ONLY);
     rmSync(list, { force: true });
   }
 }

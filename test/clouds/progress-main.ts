@@ -2,6 +2,7 @@
  * `npm run suite -- clouds:progress [CLOUD…] [--machines N] [--scale N]`: 5,000 machines by `belt create` on each cloud's
  * fake, its progress line held against the cloud's books.
  */
+import '../loopback-only.cjs';
 import { parseArgs } from 'node:util';
 
 import { callsOf } from './at-limits.ts';

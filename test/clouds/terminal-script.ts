@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
 
-import { SHARED_CACHE } from '../shared-cache.ts';
+import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
 import { BELT } from '../program.ts';
 
 const BIN = path.dirname(BELT);
@@ -33,7 +33,14 @@ export async function runScript(
 ): Promise<Session> {
   const shell = spawn('bash', ['--norc', '--noprofile'], {
     cwd: folder,
-    env: { PATH: `${BIN}:${process.env['PATH'] ?? ''}`, HOME: folder, ...SHARED_CACHE, SHELL: '/bin/bash', ...env },
+    env: {
+      PATH: `${BIN}:${process.env['PATH'] ?? ''}`,
+      HOME: folder,
+      ...SHARED_CACHE,
+      ...LOOPBACK_ONLY,
+      SHELL: '/bin/bash',
+      ...env,
+    },
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   shell.stdout.setEncoding('utf8');

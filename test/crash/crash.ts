@@ -10,7 +10,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { run } from '../../src/cli/run.ts';
-import { SHARED_CACHE } from '../shared-cache.ts';
+import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
 import { MAIN } from '../program.ts';
 
 export { MAIN };
@@ -37,7 +37,13 @@ export class CrashSite {
 
   constructor(other?: CrashSite) {
     const { folder } = this;
-    const own = { PATH: process.env['PATH'], HOME: folder, ...SHARED_CACHE, BELT_LOCAL_HOME: path.join(folder, 'm') };
+    const own = {
+      PATH: process.env['PATH'],
+      HOME: folder,
+      ...SHARED_CACHE,
+      ...LOOPBACK_ONLY,
+      BELT_LOCAL_HOME: path.join(folder, 'm'),
+    };
     this.env = other?.env ?? own;
   }
 

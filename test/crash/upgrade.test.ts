@@ -11,6 +11,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { LocalCluster, until } from '../faults/local-cluster.ts';
 import { deaths } from './crash.ts';
+import { LOOPBACK_ONLY } from '../shared-cache.ts';
 
 const COUNT = Number(process.env['BELT_CRASH_UPGRADES'] ?? 2);
 const SEED = Number(process.env['BELT_CRASH_SEED'] ?? 1);
@@ -32,7 +33,7 @@ interface Node {
 
 /** Runs the command in a process that either counts its crash points or dies at one. */
 async function runInstrumented(env: Readonly<Record<string, string>>): Promise<number> {
-  const all = { NODE_OPTIONS: `--import ${DIE_AT}`, ...env };
+  const all = { NODE_OPTIONS: `${LOOPBACK_ONLY.NODE_OPTIONS} --import ${DIE_AT}`, ...env };
   Object.assign(cluster.env, all);
   const { code } = await cluster.belt(...COMMAND);
   for (const name of Object.keys(all)) delete cluster.env[name];

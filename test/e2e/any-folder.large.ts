@@ -6,6 +6,7 @@ import { describe } from 'vitest';
 import { compareFolders } from '../any-folder/compare.ts';
 import { writeWebContext } from './stack-images.ts';
 import { skipReason } from './stage.ts';
+import { OWN_MACHINES } from '../shared-cache.ts';
 
 const SHOP = `
 services:
@@ -28,6 +29,6 @@ async function deploy(site) {
 }
 
 describe.skipIf(skipReason !== null)('on real engines', () => {
-  const env = { DOCKER_HOST: process.env.DOCKER_HOST, DOCKER_API_VERSION: '1.41' };
+  const env = { ...OWN_MACHINES, DOCKER_HOST: process.env.DOCKER_HOST, DOCKER_API_VERSION: '1.41' };
   compareFolders({ driver: 'docker', settings: 'image: debian-13-docker', env, deploy });
 });

@@ -6,6 +6,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 
 import { summarize, runScript } from '../clouds/terminal-script.ts';
 import { noMesh, skipReason } from './stage.ts';
+import { OWN_MACHINES } from '../shared-cache.ts';
 
 const PUBLISH = noMesh === null ? '-p 80:80' : '--publish mode=host,target=80,published=80 --endpoint-mode dnsrr';
 
@@ -35,7 +36,7 @@ describe.skipIf(skipReason !== null)('the first hour', () => {
   afterAll(() => rmSync(folder, { recursive: true }));
 
   test('ends with a responding service and no errors', async () => {
-    const session = await runScript(SCRIPT, folder, { DOCKER_HOST: process.env['DOCKER_HOST'] ?? '' });
+    const session = await runScript(SCRIPT, folder, { ...OWN_MACHINES, DOCKER_HOST: process.env['DOCKER_HOST'] ?? '' });
     console.log(summarize('docker', session));
     for (const { command, ms } of session.results) console.log(`${(ms / 1_000).toFixed(0).padStart(4)} s  ${command}`);
     expect(session.errors.map(({ command, exit, output }) => `${command}: exit ${exit}: ${output}`)).toEqual([]);

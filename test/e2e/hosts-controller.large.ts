@@ -7,13 +7,14 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createDriver } from '../../drivers/docker/driver.ts';
 import { commandLine } from '../clouds/command-line.ts';
 import { clear, clusterTag, make, OPTIONS, order, skipReason, sshKey, until } from './stage.ts';
+import { OWN_MACHINES } from '../shared-cache.ts';
 
 const MINUTES = 60_000;
 
 test.skipIf(skipReason !== null)(
   'the controller and the operator share their claims on hosts',
   async () => {
-    const [cli, driver, tag] = [commandLine(''), createDriver(OPTIONS), clusterTag('spare')];
+    const [cli, driver, tag] = [commandLine('', OWN_MACHINES), createDriver(OPTIONS), clusterTag('spare')];
     onTestFinished(() => clear(driver, tag).finally(cli.remove), 2 * MINUTES);
     const belt = async (command) => {
       const { exit, stdout, stderr } = await cli.belt(...command.split(' '));

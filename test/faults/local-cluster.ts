@@ -18,7 +18,7 @@ import {
   type OperatorCredentials,
 } from '../../src/swarm/client/agent-client.ts';
 import { agentPaths } from '../../src/swarm-agent/identity/files.ts';
-import { SHARED_CACHE } from '../shared-cache.ts';
+import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
 import { MAIN } from '../program.ts';
 
 export interface Ended {
@@ -67,6 +67,7 @@ export class LocalCluster {
       PATH: process.env['PATH'],
       HOME: this.folder,
       ...SHARED_CACHE,
+      ...LOOPBACK_ONLY,
       BELT_LOCAL_HOME: join(this.folder, 'm'),
       ...env,
     };

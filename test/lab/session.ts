@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { commandLine } from '../clouds/command-line.ts';
 import { type Said, sh } from '../e2e/stage.ts';
 import type { Lab } from './lab.ts';
+import { OWN_MACHINES } from '../shared-cache.ts';
 
 export const BELT = process.env['BELT'] ?? fileURLToPath(new URL('../../bin/belt', import.meta.url));
 /** Command timeout in ms. */
@@ -48,7 +49,7 @@ export class LabSession {
     this.setup = setup;
     this.#log = log;
     this.#user = user;
-    this.#cli = commandLine(config, { ...env, DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
+    this.#cli = commandLine(config, { ...env, ...OWN_MACHINES, DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
     this.folder = this.#cli.folder;
     // Another user cannot write to the tests' shared cache.
     this.env = user === null ? this.#cli.env : { ...this.#cli.env, XDG_CACHE_HOME: path.join(this.folder, '.cache') };

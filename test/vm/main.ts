@@ -17,6 +17,7 @@ import { BELT } from '../lab/session.ts';
 import { ensureDisk } from './disk.ts';
 import { VirtualMachines } from './machines.ts';
 import { deployNfs } from './nfs.ts';
+import { OWN_MACHINES } from '../shared-cache.ts';
 
 const MINUTES = 60_000;
 const isSpeedTest = process.argv.includes('speeds');
@@ -34,7 +35,7 @@ const SMALL_MB = 410;
 /** Additional reserved memory that simulates a cloud image's daemons (snapd, the cloud's own agent). */
 const DAEMONS_MB = 100;
 const CONFIG = `driver: generic\nnetwork: ${isNfsTest ? 'private' : 'mesh'}\ngeneric:\n  timeout: 30\n  hosts: [${HOSTS}]\n${SLOW_RAFT}`;
-const session = commandLine(CONFIG, { DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
+const session = commandLine(CONFIG, { ...OWN_MACHINES, DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
 const startedAt = Date.now();
 const log = (text: string): void => console.log(`[${((Date.now() - startedAt) / 1000).toFixed(0)} s] ${text}`);
 

@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 import { commandLine, type CommandLine, type Ran } from '../../clouds/command-line.ts';
 import { BED } from './cloud.ts';
+import { OWN_MACHINES } from '../../shared-cache.ts';
 
 /** Runs a program in the test bed with a project's credentials. Throws with its stderr on failure. */
 function runInTestBed(cloud: string, args: readonly string[]): string {
@@ -65,7 +66,11 @@ export const CONFIG = 'driver: openstack\nopenstack:\n  image: debian-13\n  allo
 
 /** Creates a project folder for the cloud, and a function that runs `belt` in it. */
 export function session(cloud: string, config = CONFIG): { cli: CommandLine; belt: (args: string) => Promise<Ran> } {
-  const cli = commandLine(config, { OS_CLIENT_CONFIG_FILE: path.join(BED, 'clouds.yaml'), OS_CLOUD: cloud });
+  const cli = commandLine(config, {
+    ...OWN_MACHINES,
+    OS_CLIENT_CONFIG_FILE: path.join(BED, 'clouds.yaml'),
+    OS_CLOUD: cloud,
+  });
   return { cli, belt: (args) => cli.belt(...args.split(' ')) };
 }
 

@@ -16,6 +16,7 @@ import { type CommandLine, commandLine, type Ran } from '../../clouds/command-li
 import { selfSigned } from '../../fakes/self-signed.ts';
 import { BED, clouds } from './cloud.ts';
 import { client, CONFIG, listResources, servers, session, statusOf } from './clients.ts';
+import { OWN_MACHINES } from '../../shared-cache.ts';
 
 const TEMPLATE = fileURLToPath(new URL('../../../templates/clusters/openstack.yml', import.meta.url));
 
@@ -88,7 +89,7 @@ describe('on a real control plane', () => {
     };
     try {
       for (const [login, env] of Object.entries(logins)) {
-        const cli = commandLine(CONFIG, env);
+        const cli = commandLine(CONFIG, { ...env, ...OWN_MACHINES });
         const result = await cli.belt('sizes');
         cli.remove();
         expect([login, statusOf(result), result.stdout.includes('m1.small')]).toEqual([login, 'ok', true]);

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 
-import { loopbackAddress, ec2Fixture } from '../../cli/cloud-fixture.ts';
+import { ec2Fixture } from '../../cli/cloud-fixture.ts';
 import { startEc2 } from '../../fakes/ec2/service.ts';
 
 test('an adopted machine reports the memory of its type', async () => {
-  const cloud = await startEc2({ publicAddress: loopbackAddress });
+  const cloud = await startEc2();
   using site = ec2Fixture(cloud, ['us-east-1']);
   try {
     expect((await site.belt('create', '1gb', 'node1')).exit).toBe(0);

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 
-import { loopbackAddress, cloudFixture, ec2Fixture } from '../../cli/cloud-fixture.ts';
+import { cloudFixture, ec2Fixture } from '../../cli/cloud-fixture.ts';
 import type { Stage } from '../../cli/line.ts';
 import { startDigitalOcean } from '../../fakes/digitalocean/service.ts';
 import { startEc2, type Ec2Fake } from '../../fakes/ec2/service.ts';
@@ -69,7 +69,7 @@ test('network apply on DigitalOcean updates a firewall that is listed late', asy
 });
 
 test('form and apply report an exceeded rule limit before creating any rule', async () => {
-  const cloud = await startEc2({ publicAddress: loopbackAddress });
+  const cloud = await startEc2();
   using site = ec2Fixture(cloud, ['us-east-1', 'eu-west-1']);
   try {
     for (const [names, region] of [
