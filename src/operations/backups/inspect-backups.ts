@@ -29,7 +29,7 @@ import { readArchive } from '../../swarm/recovery/backup-archive.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OpenBackup } from '../backup-store/backup-files.ts';
 import { rotatedAt, signatureTrust } from '../backup-store/backup-trust.ts';
-import { type ClusterSetup, setupOfBackup } from './cluster-setup.ts';
+import { type ClusterSetup, setupOfBackup } from '../backup-store/cluster-setup.ts';
 import {
   type DestinationChoice,
   noBackups,

@@ -40,7 +40,7 @@ import {
   restoreRecords,
   savedGroups,
   hasSetup,
-} from '../backups/cluster-setup.ts';
+} from '../backup-store/cluster-setup.ts';
 import { sourceOf } from './data-source.ts';
 import { rememberLocation } from '../backup-store/destination.ts';
 import { restoreLayers, savedLayers } from '../backups/image-layers.ts';
@@ -51,7 +51,7 @@ import {
   type OpenState,
   openState,
 } from '../backups/inspect-backups.ts';
-import { resumeSchedules, scheduleCredentials } from './resume-schedules.ts';
+import { resumeSchedules, scheduleCredentials } from '../backups/resume-schedules.ts';
 import { gapsOf, readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { shareDestination } from '../backups/write-destination.ts';
 import { protectProject } from '../keys/ignore-files.ts';

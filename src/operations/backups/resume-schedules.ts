@@ -7,10 +7,10 @@ import { updateVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { controllerCredentials, restoreController } from '../controller/ensure-controller.ts';
-import { storeSwarmSchedule } from '../backups/schedule-backups.ts';
+import { storeSwarmSchedule } from './schedule-backups.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
-import type { RestoreInputs } from './restore-inputs.ts';
-import { entryFor, storeSecret } from '../backups/schedule.ts';
+import type { RestoreInputs } from '../recovery/restore-inputs.ts';
+import { entryFor, storeSecret } from './schedule.ts';
 import { isStoreUrl } from '../backup-store/store-access.ts';
 
 export interface ResumedSchedules {
