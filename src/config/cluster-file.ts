@@ -4,7 +4,7 @@ import { Document, isMap, isNode } from 'yaml';
 
 import { BeltError, cmd } from '../errors.ts';
 import { defaultNames, type GroupEntry, Groups, Limits } from '../planning/groups/specification.ts';
-import { BalancerEntries } from '../planning/load-balancers/specification.ts';
+import type { BalancerEntries } from '../planning/load-balancers/specification.ts';
 import { keepSpelling, readYaml, toData } from '../input/yaml.ts';
 import { editYaml, valueAt } from '../input/yaml-edit.ts';
 import { parseTopology } from '../planning/topology/parse.ts';
@@ -14,9 +14,7 @@ import { configError, type ConfigProblem, isSecretKey, withoutSecrets } from './
 import { CLUSTER_FILE, CLUSTER_NAME } from '../state/find-home.ts';
 import { variableName } from './variables.ts';
 import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
-import { BackupEntry } from '../planning/backups/specification.ts';
-
-const BackupOff = v.literal('off', 'must be off, or a mapping with the keys to and every');
+import { SECTION_KEYS, SECTIONS, type SectionKey, type Sections } from './sections.ts';
 
 /** The keys that a cluster file accepts in addition to those of `.belt.yml`. */
 export const CLUSTER_KEYS = {
@@ -27,18 +25,16 @@ export const CLUSTER_KEYS = {
   ),
   groups: Groups,
   limits: Limits,
-  load_balancers: BalancerEntries,
-  backup: v.union([BackupEntry, BackupOff]),
+  ...SECTIONS,
 } as const;
 
 export interface Declaration {
   /** The cluster's name, or null for the current cluster. */
   readonly cluster: string | null;
   readonly groups: Readonly<Record<string, GroupEntry>>;
-  /** Undefined if the file omits the key, which keeps the cluster's value. The same holds for `backup`. */
+  /** Undefined if the file omits the key, which keeps the cluster's value. */
   readonly limits: Limits | undefined;
-  readonly loadBalancers: BalancerEntries;
-  readonly backup?: BackupEntry | 'off' | undefined;
+  readonly sections: Sections;
   /** The values to store in the cluster's configuration. */
   readonly config: readonly ConfigValue[];
 }
@@ -58,11 +54,8 @@ export function clusterNamedIn(content: string): string | undefined {
 /** Parses a cluster file. Throws `config` with all problems, each with its line and column. */
 export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]): Declaration {
   const withColumns = { ...file, columns: true };
-  // A union would hide which key of the mapping is wrong.
-  const backup = /\bbackup['"]?\s*:\s*['"]?off\b/.test(file.content.replace(/#.*/g, ''))
-    ? CLUSTER_KEYS.backup
-    : BackupEntry;
-  const { values, problems } = readConfigFile(withColumns, { ...TOP_LEVEL, ...CLUSTER_KEYS, backup }, blocks);
+  const keys = { ...TOP_LEVEL, ...CLUSTER_KEYS, ...sectionSchemas(file) };
+  const { values, problems } = readConfigFile(withColumns, keys, blocks);
   const topLevelValue = (key: string): unknown =>
     values.find((value) => value.block === null && value.key === key)?.value;
   const config = values.filter(({ block, key }) => block !== null || !Object.hasOwn(CLUSTER_KEYS, key));
@@ -70,17 +63,28 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
   const groups = topLevelValue('groups') as Declaration['groups'] | undefined;
   if (groups === undefined && !/^groups\s*:/m.test(file.content) && !problems.some(isAboutLimit))
     all.push({ place: `${file.name}:1:1`, message: 'groups is required. Run belt init to write an example file.' });
-  const loadBalancers = (topLevelValue('load_balancers') as BalancerEntries | undefined) ?? {};
-  if (groups !== undefined) all.push(...unknownGroups(file, loadBalancers, groups));
+  const sections: Sections = Object.fromEntries(SECTION_KEYS.map((key) => [key, topLevelValue(key)]));
+  if (groups !== undefined) all.push(...unknownGroups(file, sections.load_balancers ?? {}, groups));
   if (all.length > 0) throw configError(all.toSorted((a, b) => offsetOf(a) - offsetOf(b)));
   return {
     cluster: (topLevelValue('cluster') as string | undefined) ?? null,
     groups: groups ?? {},
     limits: topLevelValue('limits') as Limits | undefined,
-    backup: topLevelValue('backup') as Declaration['backup'],
-    loadBalancers,
+    sections,
     config,
   };
+}
+
+/** A union with `off` would hide which key of a mapping is wrong, so it only applies to a section that is off. */
+function sectionSchemas({ content }: ConfigFile): Record<string, v.GenericSchema> {
+  const text = content.replace(/#.*/g, '');
+  const isOff = (key: string): boolean => new RegExp(`\\b${key}['"]?\\s*:\\s*['"]?off\\b`).test(text);
+  return Object.fromEntries(
+    Object.entries(SECTIONS).map(([key, schema]) => [
+      key,
+      'options' in schema && !isOff(key) ? schema.options[0] : schema,
+    ]),
+  );
 }
 
 function unknownGroups(file: ConfigFile, balancers: BalancerEntries, entries: Declaration['groups']): ConfigProblem[] {
@@ -126,25 +130,36 @@ function secretProblem({ block, key, place, value }: ConfigValue): ConfigProblem
 }
 
 const GROUP_KEYS =
-  'role topology count autoscale min max cpu memory down_after driver size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
+  'role topology count autoscale min max cpu memory down_after driver size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price';
+
+/** Every key that a schema accepts, at any depth. */
+function keysIn(schema: unknown): string[] {
+  if (typeof schema !== 'object' || schema === null) return [];
+  const { entries, value, wrapped, item, options, pipe } = schema as Record<string, object | undefined>;
+  const inner = [Object.values(entries ?? {}), value, wrapped, item, options, pipe].flat();
+  return [...Object.keys(entries ?? {}), ...inner.flatMap(keysIn)];
+}
 
 /** Adds a suggestion to an unknown-key error. */
 function withSuggestion(problem: ConfigProblem): ConfigProblem {
-  const [, key] = /^(?:groups|limits|backup|load_balancers)\..*?([^.]+): unknown key$/.exec(problem.message) ?? [];
-  const match = key === undefined ? null : closest(key, GROUP_KEYS.split(' '));
+  const [, section = '', key = ''] = /^(\w+)\..*?([^.]+): unknown key$/.exec(problem.message) ?? [];
+  if (!Object.hasOwn(CLUSTER_KEYS, section)) return problem;
+
+  const known = Object.hasOwn(SECTIONS, section) ? keysIn(SECTIONS[section as SectionKey]) : GROUP_KEYS.split(' ');
+  const match = closest(key, [...new Set(known)]);
   return match === null ? problem : { ...problem, message: `${problem.message}. Did you mean ${match}?` };
 }
 
 /** Formats a declaration as a cluster file with all defaults filled in. */
 export function formatDeclaration(declaration: Omit<Declaration, 'cluster'> & { readonly cluster: string }): string {
-  const { cluster, groups, limits = {}, loadBalancers, config } = declaration;
+  const { cluster, groups, limits = {}, sections, config } = declaration;
   const document = new Document({ cluster });
   for (const { block, key, value } of config) document.setIn(block === null ? [key] : [block, key], value);
   if (Object.keys(limits).length > 0) document.set('limits', limits);
   const named = Object.entries(groups).map(([name, entry]) => [name, { names: defaultNames(name, entry), ...entry }]);
   document.set('groups', document.createNode(Object.fromEntries(named)));
-  if (Object.keys(loadBalancers).length > 0) document.set('load_balancers', document.createNode(loadBalancers));
-  if (declaration.backup !== undefined) document.set('backup', document.createNode(declaration.backup));
+  for (const key of SECTION_KEYS)
+    if (Object.keys(sections[key] ?? {}).length > 0) document.set(key, document.createNode(sections[key]));
   return document.toString({ lineWidth: 120 });
 }
 

@@ -46,6 +46,13 @@ export interface ClusterPlan {
     readonly becomes: unknown;
     readonly next: string | null;
   }[];
+  /** Everything besides machines and settings that changes. `summary` is the line that `belt plan` prints. */
+  readonly resources?: readonly {
+    readonly kind: string;
+    readonly name: string;
+    readonly change: 'create' | 'update' | 'remove';
+    readonly summary: string;
+  }[];
   /** Load balancers that change. `opens` lists the ports that the members' firewall opens to the balancer. */
   readonly loadBalancers: readonly {
     readonly name: string;

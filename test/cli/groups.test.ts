@@ -40,6 +40,7 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
     'steps',
     'waits',
     'configuration',
+    'resources',
     'loadBalancers',
     'others',
     'machines',

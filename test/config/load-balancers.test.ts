@@ -8,7 +8,7 @@ const read = (balancers) => readClusterFile({ name: 'f', content: `${GROUPS}load
 test('a declaration survives being written out', () => {
   const declared = read('edge: { group: web, ports: [80, 443], health: { path: /ping } }');
   const content = formatDeclaration({ ...declared, cluster: 'shop' });
-  expect(readClusterFile({ name: 'f', content }, []).loadBalancers).toEqual({
+  expect(readClusterFile({ name: 'f', content }, []).sections.load_balancers).toEqual({
     edge: { group: 'web', ports: [80, 443], health: { path: '/ping' }, proxy_protocol: false },
   });
 });

@@ -11,12 +11,6 @@ function changeLine({ key, was, becomes, next }: GroupsPlan['configuration'][num
   return `Configuration: ${key} ${shown(was)} → ${shown(becomes)}${followUp}`;
 }
 
-function balancerLine({ name, region, change, why, opens, pricePerHour }: GroupsPlan['loadBalancers'][number]): string {
-  const price = change === 'create' && pricePerHour > 0 ? `, ${pricePerHour.toFixed(3)} per hour plus traffic` : '';
-  const rules = opens.length === 0 ? '' : `. Firewall: allow TCP ${opens.join(', ')} from the load balancer`;
-  return `Load balancer ${name} in ${region}: ${change === 'members' ? why : `${change} (${why})`}${price}${rules}`;
-}
-
 function quorumLine({ providers }: GroupsPlan): string {
   const [safe, fatal] = [true, false].map((keeps) =>
     providers.flatMap(({ driver, keepsQuorum }) => (keepsQuorum === keeps ? driver : [])).join(' or '),
@@ -57,7 +51,7 @@ export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
         ON: ({ on }) => compressNames(on),
         WHY: ({ why }) => why,
       });
-    for (const change of plan.loadBalancers) ui.text(balancerLine(change));
+    for (const { summary } of plan.resources) ui.text(summary);
     for (const { group, why } of waits) ui.warn(group === null ? why : `${group}: ${why}`);
     if (others.length > 0) ui.note(`Ignoring machines that belong to no group: ${compressNames(others)}`);
     if (plan.providers.length > 0) ui.text(quorumLine(plan));

@@ -44,6 +44,7 @@ import { removeContext } from '../docker/docker-context.ts';
 import { inspectAll, onHosts, machineShell } from '../hosts/host-shells.ts';
 import { removeAdoptedFile } from './record-hosts.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
+import { KINDS } from '../resources/kinds.ts';
 
 export interface DetachChoice {
   /** Continue although machines are unreachable, the managers cannot be asked, or an operation is unfinished. */
@@ -93,9 +94,12 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
       .map(({ name }) => ({ message: `Node ${name} has no machine in this directory`, command: cmd`belt doctor` })),
   ];
   const cpus = new Map(workload.nodes.map(({ id, arch }) => [id, arch]));
+  const warnings = detachWarnings(view);
+  for (const { detach } of KINDS) warnings.push(...((await detach?.(ws, swarm)) ?? []));
+
   return {
     blockers: [...detachBlockers(view), ...(force ? [] : open)],
-    warnings: detachWarnings(view),
+    warnings,
     images: neededImages(services),
     cpus: new Map(rows.flatMap(({ name, dockerId }) => (dockerId === null ? [] : [[name, cpus.get(dockerId) ?? '']]))),
     held: workload.services.filter(({ held }) => held).map(({ name }) => name),

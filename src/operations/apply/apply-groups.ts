@@ -26,17 +26,15 @@ import type { Edit } from '../declaration/declared.ts';
 import { observe } from '../groups/observe.ts';
 import { configContent, type GroupsPlan, hasChanges, planObserved } from './plan-groups.ts';
 import { resumed } from '../groups/manage-groups.ts';
-import { openContext, type GroupContext } from '../groups/context.ts';
+import type { GroupContext } from '../groups/context.ts';
+import { openContext } from './open-context.ts';
 import { shareConfig } from '../controller/share-config.ts';
-import { declareBalancers, removeUndeclared } from '../load-balancers/reconcile.ts';
-import { applyDeclaredSchedule } from '../backups/schedule.ts';
-import { storeAccess } from '../backup-store/store-access.ts';
-import { reencryptSchedule } from '../backups/schedule-backups.ts';
-import { applyNotifySettings } from '../notify/notify-settings.ts';
 import { warnWithoutAutoscaler } from '../groups/group-sizes.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { noteFacts, publishFacts, requestKeys } from '../../workspace/facts/publish.ts';
+import type { KindRun } from './plan-kinds.ts';
+import { planKinds, kindRuns } from './plan-kinds.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -69,9 +67,12 @@ export async function applyGroups(
   };
   // Stored with the first round, so that the groups stay paused if the plan is declined.
   resumeGroups();
-  const plan = await planObserved(ctx, await observe(ctx), request.force);
+  const observation = await observe(ctx);
+  const kinds = await planKinds(ctx, observation.observed);
+  const plan = await planObserved(ctx, observation, request.force, kinds);
   show(plan);
   if (ws.choice.dryRun) return plan;
+
   const isChanged = hasChanges(plan);
   const trust = quoteCommand([
     'belt',
@@ -81,10 +82,10 @@ export async function applyGroups(
     ...(request.file ? ['--file', request.file] : []),
   ]);
   await requireApproval(ctx.ws, ctx.claims ?? [], trust);
-  const changesSchedule = plan.configuration.some(({ key }) => key === 'backup');
-  // Missing credentials are reported before any machine is created.
-  if (changesSchedule && typeof ctx.backup === 'object') await storeAccess(ctx.ws, ctx.backup.to, ctx.backup);
+  const runs = kindRuns(kinds, isChanged);
+  for (const { check, input } of runs) await check?.(input);
   if (isChanged) await confirmPlan(ctx.ws, plan);
+
   // Also if the plan is empty, because the file must match the declaration that the cluster stores.
   if (ctx.edited !== null) writeEdited(ctx.edited);
   if (isChanged) await writeConfig(ctx);
@@ -102,18 +103,21 @@ export async function applyGroups(
       former: everDeclared(stored),
     });
   };
-  await reconcile(ctx, request, storeDeclaration);
-  if (changesSchedule && ctx.backup !== undefined) await applyDeclaredSchedule(ctx.ws, ctx.backup);
-  const outdated = isChanged ? await reencryptSchedule(ctx.ws) : null;
-  if (outdated !== null) ws.tell('old_backup', outdated);
-  await applyNotifySettings(ctx.ws);
+  await reconcile(ctx, request, runs, storeDeclaration);
+
+  for (const { finish, input } of runs) await finish?.(input);
   await warnWithoutAutoscaler(ctx);
   await awaitDockerManagers(ctx.ws, null);
   return plan;
 }
 
 /** The callback updates the declaration in the group state. */
-async function reconcile(context: GroupContext, request: ApplyOptions, storeDeclaration: () => void): Promise<void> {
+async function reconcile(
+  context: GroupContext,
+  request: ApplyOptions,
+  runs: readonly KindRun[],
+  storeDeclaration: () => void,
+): Promise<void> {
   const deadline = performance.now() + request.timeoutMs;
   const { ports, listener, choice, command, consents, home } = context.ws;
   using idle = new IdleConnections<Peer>();
@@ -138,23 +142,26 @@ async function reconcile(context: GroupContext, request: ApplyOptions, storeDecl
   await withLease(ctx.ws, async (leased) => {
     await withSwarm(leased, leased.cluster(), async (swarm) => {
       await ctx.groupState.refresh(swarm);
-      await declareBalancers(swarm, ctx.loadBalancers);
+      for (const { beforeGroups, input } of runs) await beforeGroups?.({ ...input, ws: leased }, swarm);
       noteFacts(leased, ctx.facts ?? {});
       await publishFacts(leased, swarm);
       await shareConfig(leased, swarm);
     });
     storeDeclaration();
     await converge({ ...ctx, ws: leased }, options, deadline);
-    await withSwarm(leased, leased.cluster(), (swarm) => removeUndeclared(leased, swarm));
+    await withSwarm(leased, leased.cluster(), async (swarm) => {
+      for (const { afterGroups, input } of runs) await afterGroups?.({ ...input, ws: leased }, swarm);
+    });
   });
 }
 
 /** Throws `protected` if the plan is declined, or would destroy machines of a protected cluster. */
-async function confirmPlan(ws: Workspace, { cluster, machines, loadBalancers }: GroupsPlan): Promise<void> {
+async function confirmPlan(ws: Workspace, { cluster, machines, resources }: GroupsPlan): Promise<void> {
   // Replaced machines do not count.
   const removedCount = machines.before - machines.after;
   if (removedCount > 0) await refuseProtected(ws, removedCount === 1 ? 'a machine is' : `${removedCount} machines are`);
-  if (loadBalancers.some(({ change }) => change === 'remove')) await refuseProtected(ws, 'a load balancer is');
+  const removed = resources.find(({ change }) => change === 'remove');
+  if (removed !== undefined) await refuseProtected(ws, `a ${removed.kind} is`);
   await ws.ask({ code: 'apply', message: `Apply these changes to cluster ${cluster}?`, default: false });
 }
 

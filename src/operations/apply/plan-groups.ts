@@ -13,12 +13,11 @@ import { estimateOf } from '../machines/create-cost.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { duplicateReason } from '../groups/duplicates.ts';
 import { type Observation, observe } from '../groups/observe.ts';
-import { openContext, type GroupContext } from '../groups/context.ts';
+import type { GroupContext } from '../groups/context.ts';
+import { openContext } from './open-context.ts';
 import { withDataProtection } from '../groups/protect-data.ts';
 import { checkHooks, hookedSteps } from '../../workspace/hooks.ts';
 import { checkUserData } from '../machines/user-data.ts';
-import { type BalancersPlan, planLoadBalancers } from '../load-balancers/reconcile.ts';
-import { declaredScheduleChange } from '../backups/schedule.ts';
 import { withSizes } from '../groups/group-sizes.ts';
 import { type ProviderLoss, providerLosses } from '../../planning/groups/outages.ts';
 import { declaredDrivers, driverIn } from '../../planning/groups/providers.ts';
@@ -26,6 +25,9 @@ import { requiresFormat2 } from '../../planning/groups/specification.ts';
 import { orderable, orderedAt } from '../groups/offers.ts';
 import { type PlanPrices, planPrices } from './plan-prices.ts';
 import { clusterChanges } from '../declaration/declared-facts.ts';
+import { planKinds, totalPrice } from './plan-kinds.ts';
+import type { KindPlan } from '../declaration/resource-kind.ts';
+import type { ResourceChange } from '../declaration/resource-kind.ts';
 
 export interface GroupsPlan extends PlanPrices {
   readonly cluster: string;
@@ -34,7 +36,9 @@ export interface GroupsPlan extends PlanPrices {
   readonly waits: readonly Wait[];
   /** The configuration keys that change. `next` is the command that applies a change to existing machines. */
   readonly configuration: readonly (ConfigChange & { readonly next: string | null })[];
-  readonly loadBalancers: BalancersPlan['changes'];
+  /** The changes of all resource kinds. */
+  readonly resources: readonly ResourceChange[];
+  readonly loadBalancers: NonNullable<KindPlan['details']>['loadBalancers'];
   /** Machines that belong to no group, and are not changed. */
   readonly others: readonly string[];
   readonly machines: { readonly before: number; readonly after: number };
@@ -44,14 +48,15 @@ export interface GroupsPlan extends PlanPrices {
   readonly leastMs: number | null;
 }
 
-export const hasChanges = ({ steps, configuration, loadBalancers }: GroupsPlan): boolean =>
-  steps.length + configuration.length + loadBalancers.length > 0;
+export const hasChanges = ({ steps, configuration, resources }: GroupsPlan): boolean =>
+  steps.length + configuration.length + resources.length > 0;
 
 /** Throws `config` with all errors of the file, `no_quorum`, and driver errors. */
 export async function planGroups(ws: Workspace, file?: string, force = false): Promise<GroupsPlan> {
   const ctx = await openContext(ws, file);
   ctx.groupState.resumeRestored();
-  return planObserved(ctx, await observe(ctx), force);
+  const observation = await observe(ctx);
+  return planObserved(ctx, observation, force, await planKinds(ctx, observation.observed));
 }
 
 /** Plans from a state that was just observed. */
@@ -59,6 +64,7 @@ export async function planObserved(
   ctx: GroupContext,
   { observed, surplus }: Pick<Observation, 'observed' | 'surplus'>,
   force: boolean,
+  kinds: readonly KindPlan[] = [],
 ): Promise<GroupsPlan> {
   const { ws, desired, groupState } = await withSizes(ctx, observed);
   const rules = { now: groupState.now(ws.ports), attended: true, force, allowDataLoss: ws.choice.allowDataLoss };
@@ -80,11 +86,6 @@ export async function planObserved(
   dropped.add('destroy', [...new Set(duplicates)], duplicateReason(surplus));
   const changes = await clusterChanges(ctx, declaredConfig(configContent(ctx), ctx.config).changes);
   const remainingNodes = finalNames.filter((name) => (observed.members.get(name)?.node ?? null) !== null);
-  const balancers = await planLoadBalancers(
-    ws,
-    ctx.loadBalancers,
-    observed.outages?.map(({ scope }) => scope),
-  );
   const owners = ownersOf(desired.groups);
   const isOwned = ({ name }: { readonly name: string }): boolean => owners.has(name);
   const machines = {
@@ -102,12 +103,13 @@ export async function planObserved(
         ...change,
         next: followUpCommand(change.key, observed.members.size, remainingNodes),
       })),
-      ...(await declaredScheduleChange(ws, ctx.backup)).map((change) => ({ ...change, next: null })),
+      ...kinds.flatMap(({ configuration = [] }) => configuration).map((change) => ({ ...change, next: null })),
     ],
-    loadBalancers: balancers.changes,
+    resources: kinds.flatMap(({ changes }) => changes),
+    loadBalancers: kinds.flatMap(({ details }) => details?.loadBalancers ?? []),
     others: [...observed.members.keys()].filter((name) => !owners.has(name)),
     machines: { before: machines.before.length, after: machines.after.length },
-    ...planPrices(desired, machines, balancers.price),
+    ...planPrices(desired, machines, totalPrice(kinds)),
     providers: providerLosses(desired.groups),
     leastMs,
   };

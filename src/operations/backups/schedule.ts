@@ -1,14 +1,10 @@
-/** `belt backup schedule` and the key `backup` of a cluster file: stores the schedule, and equips the controller. */
-import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';
 
 import { lookFor } from '../../concurrency/poll.ts';
-import type { ConfigChange } from '../../config/cluster-file.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { durationMs } from '../../input/duration.ts';
 import { type BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
-import { clusterExists } from '../../state/cluster.ts';
 import { requireOwner } from '../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../swarm/backups/record.ts';
 import { noSwarm } from '../../planning/swarm/survey.ts';
@@ -158,34 +154,4 @@ export async function endBackupSchedule(ws: Workspace): Promise<void> {
     purpose: 'disable scheduled backups',
     secrets: [{ name: STORE_SECRET, value: null, label: '' }],
   });
-}
-
-/** What a cluster file changes, as one line of its plan. A file without the key keeps the schedule. */
-export async function declaredScheduleChange(
-  ws: Workspace,
-  entry: BackupEntry | 'off' | undefined,
-): Promise<ConfigChange[]> {
-  const exists = clusterExists(ws.home, ws.clusterName) && (await hasSwarm(ws));
-  const schedule = exists ? (await withSwarm(ws, ws.cluster(), readBackupState)).schedule : null;
-  if (entry === undefined && schedule?.declared)
-    ws.tell(
-      'setting_outdated',
-      'The cluster file omits backup, so the schedule continues. To end it, add backup: off.',
-    );
-  if (entry === undefined || isDeepStrictEqual(schedule === null ? 'off' : schedule.declared, entry)) return [];
-  return [
-    {
-      key: 'backup',
-      was: schedule ? describeSchedule(schedule.entry) : undefined,
-      becomes: entry === 'off' ? entry : describeSchedule(entry),
-    },
-  ];
-}
-
-/** Waits only long enough to notice a store that the managers cannot reach, ms. */
-const APPLY_WAIT_MS = 60_000;
-
-export async function applyDeclaredSchedule(ws: Workspace, entry: BackupEntry | 'off'): Promise<void> {
-  if (entry === 'off') await endBackupSchedule(ws);
-  else await setBackupSchedule(ws, { entry, isDeclared: true, waitMs: APPLY_WAIT_MS });
 }

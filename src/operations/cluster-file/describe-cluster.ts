@@ -15,11 +15,12 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { GroupState } from '../declaration/group-state.ts';
 import { readDeclared } from '../declaration/declared.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
-import { readStored } from '../load-balancers/declared.ts';
 import type { ConfigValue } from '../../config/config-file.ts';
-import { readBackupState } from '../../swarm/backups/record.ts';
 import { inForce } from '../../config/settings.ts';
 import { withoutDriver } from '../../planning/groups/providers.ts';
+import { KINDS } from '../resources/kinds.ts';
+import type { Sections } from '../../config/sections.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 
 /** The file with every default written out. */
 export async function showDeclared(ws: Workspace, file?: string): Promise<string> {
@@ -46,15 +47,13 @@ async function hostSettings(ws: Workspace): Promise<ConfigValue[]> {
  */
 export async function describeCluster(ws: Workspace, { nodesOnly = false } = {}): Promise<string> {
   const cluster = ws.cluster();
-  const { nodes, stored, balancers, backup } = await withSwarm(ws, cluster, async (swarm) => ({
+  const { nodes, stored, sections } = await withSwarm(ws, cluster, async (swarm) => ({
     nodes: (await swarm.cluster('cluster.nodes', {})).nodes.map((node) => (nodesOnly ? { ...node, labels: {} } : node)),
     stored: (await GroupState.read(swarm)).current,
-    balancers: (await readStored(swarm)).declared,
-    backup: (await readBackupState(swarm)).schedule?.declared ?? undefined,
+    sections: await describeKinds(swarm),
   }));
   const { groups, limits } = stored;
-  const loadBalancers = Object.fromEntries(Object.entries(balancers).map(([name, { entry }]) => [name, entry]));
-  const declared = { cluster: cluster.name, groups, limits, loadBalancers, backup, config: await hostSettings(ws) };
+  const declared = { cluster: cluster.name, groups, limits, sections, config: await hostSettings(ws) };
   if (!nodesOnly && Object.keys(groups).length > 0) return withoutDefaults(declared);
   const { machines } = await currentFleet(ws, cluster);
   const managers = nodes.filter(({ role }) => role === 'manager');
@@ -84,7 +83,15 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
     for (let suffix = 2; Object.hasOwn(found, uniqueName); suffix += 1) uniqueName = `${name}-${suffix}`;
     found[uniqueName] = describe(rows, machines, all);
   }
-  return withoutDefaults({ ...declared, groups: v.parse(Groups, found), limits: {}, loadBalancers: {} });
+  // A balancer names a declared group, and these groups are new.
+  const independent = { ...sections, load_balancers: {} };
+  return withoutDefaults({ ...declared, groups: v.parse(Groups, found), limits: {}, sections: independent });
+}
+
+async function describeKinds(swarm: Swarm): Promise<Sections> {
+  const sections: Sections = {};
+  for (const { describe } of KINDS) Object.assign(sections, await describe?.(swarm));
+  return sections;
 }
 
 /** The file without default values. */

@@ -29,13 +29,14 @@ import { removeUnusedParts } from '../doctor/doctor.ts';
 import { describeBackups, keepBackups } from './keep-backups.ts';
 import { snapshotRanges, snapshotsOn } from '../machines/snapshots.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
-import { describeBalancer, type FoundBalancer } from '../load-balancers/balancer-set.ts';
-import { findBalancers } from '../load-balancers/find-balancers.ts';
 import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { type DissolveChoice, guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
+import { KINDS } from '../resources/kinds.ts';
+import type { CloudResource } from '../declaration/resource-kind.ts';
+import { counted } from '../../range/counted.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
   /** Continue even if a cloud is unreachable, or may still be creating machines. */
@@ -52,7 +53,7 @@ interface ClusterResources {
   readonly machines: readonly Machine[];
   readonly drivers: ReadonlySet<string>;
   readonly existingSnapshots: readonly Snapshot[];
-  readonly balancers: readonly FoundBalancer[];
+  readonly resources: readonly CloudResource[];
 }
 
 /**
@@ -78,7 +79,7 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
   await guardForeignSwarm(ws, names, options);
   const { backups = 'keep' } = options;
   const effects = `${await describeLostData(ws, machines)}${describeBackups(ws, found.cluster, backups)}`;
-  const message = `${effects}Remove cluster ${name} with ${count}, ${describeBalancers(found.balancers)}its CA and keys?`;
+  const message = `${effects}Remove cluster ${name} with ${count}, ${describeResources(found.resources)}its CA and keys?`;
   if (ws.choice.dryRun && effects !== '') ws.tell('work_ends', effects.trim());
   const hosts = await nonDestroyingDrivers(ws, machines);
   const named = (isHost: boolean): string[] =>
@@ -86,7 +87,7 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
   endDryRun(ws, [
     ...stepOn('clear', named(true), 'uninstall belt'),
     ...stepOn('destroy', named(false), 'destroy the machines and their data'),
-    ...stepOn('prune', [name], `remove ${describeBalancers(found.balancers)}its cloud resources, its CA and keys`),
+    ...stepOn('prune', [name], `remove ${describeResources(found.resources)}its cloud resources, its CA and keys`),
   ]);
   await ws.ask({ code: 'destroy', message, default: false });
   await withHooks(ws, { rm: names }, async () => {
@@ -104,8 +105,10 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
   return names;
 }
 
-function describeBalancers({ length }: readonly FoundBalancer[]): string {
-  return length === 0 ? '' : `its ${length === 1 ? 'load balancer' : `${length} load balancers`}, `;
+function describeResources(resources: readonly CloudResource[]): string {
+  return [...Map.groupBy(resources, ({ kind }) => kind)]
+    .map(([kind, { length }]) => `its ${length === 1 ? kind : counted(length, kind)}, `)
+    .join('');
 }
 
 /** With `force`, a failure is only a warning. */
@@ -184,18 +187,20 @@ async function findResources(ws: WorkspaceView, { force, snapshots }: RemoveClus
   const existingSnapshots = await snapshotsOn(ws, cluster, drivers);
   if (existingSnapshots.length > 0 && snapshots === undefined && !force)
     throw remainingSnapshotsError(cluster.name, existingSnapshots);
-  const balancers: FoundBalancer[] = [];
-  for (const driver of drivers)
-    await unlessForced(ws, force, `list the load balancers on ${driver}`, async () =>
-      balancers.push(...(await findBalancers(ws, cluster, driver))),
-    );
-  return { cluster, machines, drivers, existingSnapshots, balancers };
+
+  const resources: CloudResource[] = [];
+  for (const { name, removal } of KINDS)
+    for (const driver of drivers)
+      await unlessForced(ws, force, `list the ${name} on ${driver}`, async () =>
+        resources.push(...((await removal?.all(ws, cluster, driver)) ?? [])),
+      );
+  return { cluster, machines, drivers, existingSnapshots, resources };
 }
 
 async function destroyAll(
   ws: WorkspaceView,
   store: StateStore,
-  { cluster, machines, drivers, existingSnapshots, balancers }: ClusterResources,
+  { cluster, machines, drivers, existingSnapshots, resources }: ClusterResources,
   { force, snapshots }: RemoveClusterOptions,
 ): Promise<void> {
   // The confirmation does not cover machines created since the prompt, and orphaned ones would be billed forever.
@@ -209,12 +214,10 @@ async function destroyAll(
       { hint: { rerun: true, text: 'Rerun the command to confirm all of them.' } },
     );
   // Before the machines, because a balancer keeps their network and firewall in use.
-  for (const balancer of balancers)
-    await unlessForced(ws, force, `remove ${describeBalancer(balancer)}`, () =>
-      ws.during('remove', `removing ${describeBalancer(balancer)}`, null, () =>
-        balancer.cloud.remove(cluster.tag, balancer, ws.signal),
-      ),
-    );
+  for (const { kind, name, region, remove } of resources) {
+    const what = `${kind} ${name} in ${region}`;
+    await unlessForced(ws, force, `remove ${what}`, () => ws.during('remove', `removing ${what}`, null, remove));
+  }
   const outcomes = await ws.during('remove', 'removing machines', machines.length, () =>
     destroyMachines(store, machines, ws),
   );

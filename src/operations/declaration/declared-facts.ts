@@ -11,8 +11,9 @@ import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { updateCommand } from '../../workspace/facts/learn.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Declared } from './declared.ts';
+import { SECTION_KEYS } from '../../config/sections.ts';
 
-interface CurrentDeclaration extends Pick<Declared, 'config' | 'backup'> {
+interface CurrentDeclaration extends Pick<Declared, 'config' | 'sections'> {
   readonly limits: Limits;
   /** What `apply` records about the file. */
   readonly facts: FactValues;
@@ -27,11 +28,10 @@ function warnOfKept(ws: WorkspaceView, key: string, advice: string): void {
   );
 }
 
-/** The file's `limits` or `backup`, or undefined if the cluster keeps its own. */
-function unlessOutdated<Key extends 'limits' | 'backup'>(declared: Declared, key: Key): Declared[Key] | undefined {
+/** The file's value of `limits` or a section, or undefined if the cluster keeps its own. */
+function unlessOutdated<T>(declared: Declared, key: string, value: T): T | undefined {
   const { facts, applied, operator } = readFactsCache(declared.ws);
   const fact = facts[key];
-  const value = declared[key];
   if (fact === undefined || value === undefined || declared.ws.choice.revert === true) return value;
   if (!isOutdated({ value, origin: 'project' }, applied[key] ?? valueDigest(null), fact, operator)) return value;
 
@@ -54,10 +54,10 @@ function warnOfOtherFile(ws: WorkspaceView, digest: string): void {
 
 /** The file without its outdated values, with a warning for each. Omitted limits keep their `stored` values. */
 export async function currentDeclaration(declared: Declared, stored: Limits): Promise<CurrentDeclaration> {
-  const { ws, groups, loadBalancers } = declared;
+  const { ws, groups, sections } = declared;
   const values = Object.fromEntries(declared.config.map((entry) => [dottedKey(entry), entry.value]));
   requireUsablePatterns(values['trust'], declared.placeOf('trust'));
-  const digest = valueDigest([groups, loadBalancers, declared.limits, declared.backup, values]);
+  const digest = valueDigest([groups, sections, declared.limits, values]);
   warnOfOtherFile(ws, digest);
 
   const { facts: layer } = await ws.settings();
@@ -65,14 +65,14 @@ export async function currentDeclaration(declared: Declared, stored: Limits): Pr
   for (const key of outdated)
     warnOfKept(ws, key, `To use the file's value, pass --revert, or run: ${updateCommand(key, values[key])}`);
 
-  const limits = unlessOutdated(declared, 'limits');
+  const limits = unlessOutdated(declared, 'limits', declared.limits);
   // An earlier release applies an old file's limits to the groups, but leaves the fact.
   const shared = readFactsCache(ws).facts['limits']?.value;
   const kept = declared.limits !== undefined && v.is(Limits, shared) ? shared : stored;
   return {
     config: declared.config.filter((entry) => !outdated.includes(dottedKey(entry))),
     limits: limits ?? kept,
-    backup: unlessOutdated(declared, 'backup'),
+    sections: Object.fromEntries(SECTION_KEYS.map((key) => [key, unlessOutdated(declared, key, sections[key])])),
     facts: { 'cluster-file': digest, ...(limits && { limits }) },
   };
 }

@@ -24,6 +24,9 @@ export interface Declared extends Declaration {
   readonly placeOf: (key: string) => string;
 }
 
+/** The path of a key, and what is wrong with it. */
+export type Conflict = readonly [path: string, why: string];
+
 /** Edits the text of a cluster file. Throws `usage` if the file lacks what is to be edited. */
 export type Edit = (content: string) => string;
 

@@ -19,7 +19,8 @@ import { noCluster } from '../../workspace/no-cluster.ts';
 import { type Finding, machineFindings } from './findings.ts';
 import { examineNodes } from './node-findings.ts';
 import { misconfiguredDrivers } from '../machines/driver-scope.ts';
-import { findOrphans } from '../load-balancers/find-balancers.ts';
+import { KINDS } from '../resources/kinds.ts';
+import type { CloudResource } from '../declaration/resource-kind.ts';
 
 /** Clouds asked at once for their parts. */
 const CLOUDS_AT_ONCE = 8;
@@ -68,7 +69,7 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
       ...hidden.map(unlisted),
       ...machineFindings({ ...fleet, missing: lost }, nodes),
       ...parts.findings.filter(isJudged),
-      ...(await balancerFindings(ctx, cluster, [...drivers.keys()], [...fleet.down, ...parts.down])),
+      ...(await orphanFindings(ctx, cluster, [...drivers.keys()], [...fleet.down, ...parts.down])),
       ...discords.map(
         ({ repair, ...one }): Finding => ({
           about: 'node',
@@ -80,8 +81,8 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
   };
 }
 
-/** Load balancers that cost money although nothing declares them. Clouds that are down are not asked again. */
-async function balancerFindings(
+/** Resources that cost money although nothing declares them. Clouds that are down are not asked again. */
+async function orphanFindings(
   ctx: WorkspaceView,
   cluster: ClusterView,
   drivers: readonly string[],
@@ -90,10 +91,13 @@ async function balancerFindings(
   const findings: Finding[] = [];
   for (const driver of drivers.filter((name) => !down.some((one) => one.driver === name))) {
     try {
-      for (const { name, region, address } of await findOrphans(ctx, cluster, driver)) {
+      const orphans: CloudResource[] = [];
+      for (const { removal } of KINDS) orphans.push(...((await removal?.orphans(ctx, cluster, driver)) ?? []));
+      for (const resource of orphans) {
+        const { kind, name, region, id } = resource;
         const next = 'belt plan # declare it in the cluster file to keep its address, or run belt doctor --remove';
-        const document = { finding: 'orphaned load balancer', name, driver, id: address, region, next } as const;
-        findings.push({ about: 'balancer', balancer: { name, region }, document });
+        const document = { finding: `orphaned ${kind}`, name, driver, id, region, next } as const;
+        findings.push({ about: 'resource', resource, document });
       }
     } catch (error) {
       findings.push(downFinding({ driver, region: null, error: failureIn(error) }));
@@ -214,7 +218,7 @@ export function remedy(finding: Finding, remove: boolean): 'destroy' | 'record' 
     case 'stranger':
       if (remove) return finding.about === 'member' ? null : 'destroy';
       return nameProblem(finding.machine.name) === null ? 'record' : null;
-    case 'balancer':
+    case 'resource':
       return remove ? 'mend' : null;
     case 'part':
       if (finding.part.state === 'altered') return null;
@@ -250,10 +254,9 @@ export async function act(
     }
   }
   for (const finding of findings) {
-    if (finding.about !== 'balancer' || !remove) continue;
-    const cloud = await ctx.beside(finding.document.driver, 'loadBalancers');
-    await cloud?.remove(cluster.tag, finding.balancer, ctx.signal);
-    outcomes.push({ name: finding.balancer.name, ok: true, value: undefined });
+    if (finding.about !== 'resource' || !remove) continue;
+    await finding.resource.remove();
+    outcomes.push({ name: finding.resource.name, ok: true, value: undefined });
   }
   // After the machines: parts may have been theirs.
   const mending = findings.filter((finding) => finding.about === 'part' && remedy(finding, remove) === 'mend');

@@ -5,7 +5,7 @@ import type { CloudPart } from '../../provision/parts.ts';
 import { nameProblem } from '../../range/names.ts';
 import type { NodeMismatch } from '../../swarm/nodes/node-mismatches.ts';
 import type { NodesExamined } from './node-findings.ts';
-import type { BalancerKey } from '../../planning/load-balancers/model.ts';
+import type { CloudResource } from '../declaration/resource-kind.ts';
 
 /** A finding as printed and as exposed to scripts. */
 export interface FindingDocument {
@@ -15,7 +15,7 @@ export interface FindingDocument {
     | 'unlisted machine'
     | 'doubled name'
     | 'cloud is down'
-    | 'orphaned load balancer'
+    | `orphaned ${string}`
     | `${CloudPart['state']} part`
     | NodeMismatch['finding'];
   readonly name: string | null;
@@ -30,7 +30,7 @@ export type Finding = { readonly document: FindingDocument } & (
   /** A `member` is an unknown machine that may be a node created from another directory, so it is never destroyed. */
   | { readonly about: 'stranger' | 'member' | 'double' | 'record'; readonly machine: Machine }
   | { readonly about: 'part'; readonly part: CloudPart }
-  | { readonly about: 'balancer'; readonly balancer: BalancerKey }
+  | { readonly about: 'resource'; readonly resource: CloudResource }
 );
 
 type Nodes = NodesExamined['nodes'];

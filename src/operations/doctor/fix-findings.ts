@@ -51,7 +51,7 @@ async function confirmationPrompt(ws: WorkspaceView, fixable: readonly Finding[]
   const hostDrivers = await nonDestroyingDrivers(ws, machines);
   const hosts = machines.filter(({ driver }) => hostDrivers.has(driver)).length;
   const destroyed = machines.length - hosts;
-  const resources = fixable.filter((finding) => finding.about === 'part' || finding.about === 'balancer').length;
+  const resources = fixable.filter((finding) => finding.about === 'part' || finding.about === 'resource').length;
   const summary = [
     ...(destroyed > 0 ? [`destroy ${counted(destroyed, 'unknown machine')}`] : []),
     ...(hosts > 0 ? [`forget ${counted(hosts, 'unknown host')}`] : []),

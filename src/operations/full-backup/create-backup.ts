@@ -31,7 +31,7 @@ import { hasSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { captureSwarm, missingCaKey } from '../backups/back-up-swarm.ts';
 import { type BackupRun, withBackupRun } from '../backups/backup-run.ts';
-import { captureSetup } from '../backup-store/cluster-setup.ts';
+import { captureSetup } from './capture-setup.ts';
 import { rememberLocation, shareKey } from '../backup-store/destination.ts';
 import { lostImages, saveImages } from '../backups/image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from '../backups/save-data.ts';

@@ -12,13 +12,10 @@ import { ProblemCollector } from '../../workspace/hints/problems.ts';
 import { agentCache, hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { GroupState, everDeclared } from '../declaration/group-state.ts';
-import { readDeclared, type Declared, type Edit, withGroupDrivers } from '../declaration/declared.ts';
+import { type Conflict, type Declared, withGroupDrivers } from '../declaration/declared.ts';
 import { warnOfWithdrawn, toleranceOf } from './withdrawn.ts';
-import type { DeclaredBalancers } from '../../planning/load-balancers/model.ts';
-import { requireBalancers, resolveEntries } from '../load-balancers/declared.ts';
 import type { FileClaim } from '../../config/consent.ts';
-import { setupClaims, withInlineSetup, backupClaims } from './setup-files.ts';
-import type { BackupEntry } from '../../planning/backups/specification.ts';
+import { setupClaims, withInlineSetup, sectionClaims } from './setup-files.ts';
 import { groupDrivers, sizesOn } from '../../planning/groups/providers.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
 import {
@@ -35,6 +32,7 @@ import { UnknownRegion } from '../machines/create-request.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { currentDeclaration } from '../declaration/declared-facts.ts';
 import { learnFacts } from '../../workspace/facts/learn.ts';
+import type { Sections } from '../../config/sections.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -48,10 +46,8 @@ export interface GroupContext {
   readonly engineVersion: string | null;
   /** The declaration from the file and the configuration, or from the group state if there is no file. */
   readonly declared: { readonly groups: Readonly<Record<string, GroupEntry>>; readonly limits: Limits };
-  /** The load balancers of the file. Empty if there is no file. */
-  readonly loadBalancers: DeclaredBalancers;
-  /** The backup schedule of the file. */
-  readonly backup?: BackupEntry | 'off' | undefined;
+  /** The file's sections, without those that the cluster has newer values for. Empty if there is no file. */
+  readonly sections: Sections;
   /** What `apply` records about the file. */
   readonly facts?: FactValues;
   /** Keys that the file sets in the cluster's configuration. */
@@ -62,18 +58,17 @@ export interface GroupContext {
   readonly claims?: readonly FileClaim[];
 }
 
-/** Reads the cluster file. Throws `config` or `usage` with all its errors, `no_quorum`, and driver errors. */
-export async function openContext(ws: Workspace, file?: string, edit?: Edit): Promise<GroupContext> {
-  const declared = await readDeclared(ws, file, edit);
+/** Throws `config` with `conflicts` and the file's other errors, `usage`, `no_quorum`, and driver errors. */
+export async function openFileContext(declared: Declared, conflicts: readonly Conflict[]): Promise<GroupContext> {
   const groups = withInlineSetup(declared);
-  refuseContradictions(declared, await declared.ws.settings());
+  refuseContradictions(declared, await declared.ws.settings(), conflicts);
+
   const groupState = await readGroupState(declared.ws);
   const current = await currentDeclaration(declared, groupState.current.limits);
   const settings = await declared.ws.settings();
   const { driver, driverSource } = settings;
   refusePrivateNetwork(declared, settings);
-  for (const balancer of Object.values(resolveEntries(declared.loadBalancers, groups, driver)))
-    if (declared.ws.choice.drivers === undefined) await requireBalancers(declared.ws, balancer.driver);
+
   // The network is chosen when the managers are up. The machines of other providers may not exist by then.
   const implied = { ...declared.ws.choice.implied, network: 'mesh' } as const;
   const scoped = meshedDrivers(declared, settings).length > 0 ? declared.ws.with({ implied }) : declared.ws;
@@ -85,12 +80,11 @@ export async function openContext(ws: Workspace, file?: string, edit?: Edit): Pr
   const impliedConfig = driverSource === IMPLIED ? [{ block: null, key: 'driver', value: driver, place: '' }] : [];
   return {
     ...context,
-    loadBalancers: resolveEntries(declared.loadBalancers, context.declared.groups, driver),
-    backup: current.backup,
+    sections: current.sections,
     facts: current.facts,
     config: [...current.config, ...impliedConfig],
     edited: declared.edited,
-    claims: [...setupClaims(declared, groups, groupState.current.groups), ...backupClaims(declared)],
+    claims: [...setupClaims(declared, groups, groupState.current.groups), ...sectionClaims(declared)],
   };
 }
 
@@ -104,7 +98,7 @@ export async function openAppliedContext(ws: Workspace): Promise<GroupContext> {
     });
   return {
     ...(await buildContext(await withGroupDrivers(ws, groups), groups, limits, groupState)),
-    loadBalancers: {},
+    sections: {},
     config: [],
     edited: null,
   };
@@ -130,7 +124,7 @@ async function buildContext(
   limits: Limits,
   groupState: GroupState,
   file: Declared | null = null,
-): Promise<Omit<GroupContext, 'loadBalancers' | 'config' | 'edited'>> {
+): Promise<Omit<GroupContext, 'sections' | 'config' | 'edited'>> {
   const settings = await ws.settings();
   const installsPackages = settings.top.engine_install_url === undefined;
   const before = everDeclared(groupState.current);

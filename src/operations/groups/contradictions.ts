@@ -22,9 +22,7 @@ import { clusterFiles } from '../../state/cluster.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { Declared } from '../declaration/declared.ts';
 import { orderable, type Supply } from './offers.ts';
-
-/** The path of a key, and what is wrong with it. */
-type Conflict = readonly [path: string, why: string];
+import type { Conflict } from '../declaration/declared.ts';
 
 function refuse({ placeOf }: Declared, conflicts: readonly Conflict[]): void {
   const problems = conflicts.map(
@@ -94,18 +92,6 @@ function* hostConflicts({ groups }: Declared, settings: Settings): Generator<Con
   }
 }
 
-function* balancerConflicts({ groups, loadBalancers }: Declared, settings: Settings): Generator<Conflict> {
-  for (const [name, { group }] of Object.entries(loadBalancers)) {
-    const entry = groups[group] ?? {};
-    const [driver = '', ...others] = groupDrivers(entry, settings.driver);
-    const at = `load_balancers.${name}.group`;
-    if (others.length > 0)
-      yield [at, `group ${group} uses several drivers. Declare a group and a load balancer for each driver.`];
-    else if (namesDriver(entry) && DRIVERS[driver]?.loadBalancers === undefined)
-      yield [at, `group ${group} uses driver ${driver}, which has no load balancers`];
-  }
-}
-
 /** The drivers of the nodes, if their engines can only reach each other over the mesh. Otherwise empty. */
 export function meshedDrivers({ groups }: Declared, { driver, top }: Settings): string[] {
   const nodes = Object.fromEntries(Object.entries(groups).filter(([, { role }]) => role !== 'none'));
@@ -115,14 +101,14 @@ export function meshedDrivers({ groups }: Declared, { driver, top }: Settings): 
 }
 
 /** Throws `config` with every contradiction that can be found without calling a provider. */
-export function refuseContradictions(file: Declared, settings: Settings): void {
+export function refuseContradictions(file: Declared, settings: Settings, others: readonly Conflict[]): void {
   refuse(file, [
     ...Object.entries(file.groups).flatMap(([name, entry]) => [
       ...groupConflicts(file, settings, `groups.${name}`, entry),
     ]),
     ...limitConflicts(file, settings),
     ...hostConflicts(file, settings),
-    ...balancerConflicts(file, settings),
+    ...others,
   ]);
 }
 

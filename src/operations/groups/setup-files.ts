@@ -16,6 +16,7 @@ import { Workspace } from '../../workspace/workspace.ts';
 import { type Declared, findUpward, readDeclared } from '../declaration/declared.ts';
 import { containsKey, readOwnKeys } from '../keys/own-keys.ts';
 import type { OwnKeys } from '../../planning/images/key-files.ts';
+import { sectionConsents } from '../../config/sections.ts';
 
 type Entries = Readonly<Record<string, GroupEntry>>;
 
@@ -133,13 +134,14 @@ export function setupClaims({ ws, placeOf }: Declared, groups: Entries, applied:
   });
 }
 
-/** A cloned project must not make the backups, which have the CA key, readable for a third party. */
-export function backupClaims({ ws, backup, path: place }: Declared): FileClaim[] {
-  const [key, recipients = []] = ['backup.recipients', backup === 'off' ? [] : backup?.recipients] as const;
-  const does = `lets ${recipients.join(', ')} decrypt the backups`;
-  return recipients.length === 0
-    ? []
-    : [{ key, place, first: 'ask', does, hash: claimHash(ws.home.folder, key, recipients) }];
+export function sectionClaims({ ws, sections, path: place }: Declared): FileClaim[] {
+  return sectionConsents(sections).map(({ key, value, does }) => ({
+    key,
+    place,
+    first: 'ask',
+    does,
+    hash: claimHash(ws.home.folder, key, value),
+  }));
 }
 
 /** Everything in the cluster file that requires consent, for `belt cluster config --trust`. Empty without a file. */
@@ -157,5 +159,5 @@ async function claimsIn(ws: Workspace, file: string | undefined): Promise<FileCl
   const declared = await readDeclared(any, file);
   const settings = await declared.ws.settings();
   const keys = (await ws.blocks()).flatMap((block) => claimsOf(settings, block, ws.home.folder));
-  return [...keys, ...setupClaims(declared, withInlineSetup(declared)), ...backupClaims(declared)];
+  return [...keys, ...setupClaims(declared, withInlineSetup(declared)), ...sectionClaims(declared)];
 }

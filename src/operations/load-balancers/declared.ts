@@ -26,14 +26,14 @@ const Declared = v.object({
   names: v.string(),
 });
 const Stored = v.object({ declared: v.record(v.string(), Declared), former: v.array(v.string()) });
-const record = new ClusterRecord<StoredBalancers>('load-balancers', Stored, { empty: NO_BALANCERS });
+export const balancersRecord = new ClusterRecord<StoredBalancers>('load-balancers', Stored, { empty: NO_BALANCERS });
 
 export async function readStored(swarm: RecordClient): Promise<StoredBalancers> {
-  return (await record.read(swarm))?.value ?? NO_BALANCERS;
+  return (await balancersRecord.read(swarm))?.value ?? NO_BALANCERS;
 }
 
 export async function writeStored(swarm: RecordClient, stored: StoredBalancers): Promise<void> {
-  if ((await record.update(swarm, () => stored)) === null) managersTooOld('load balancers');
+  if ((await balancersRecord.update(swarm, () => stored)) === null) managersTooOld('load balancers');
 }
 
 /** The drivers to ask for the cluster's balancers. Empty for a cluster that has none, so that no cloud is called. */

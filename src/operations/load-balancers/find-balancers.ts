@@ -13,7 +13,7 @@ import { noCluster } from '../../workspace/no-cluster.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import type { FoundBalancer } from './balancer-set.ts';
-import { NO_BALANCERS, readStored, type StoredBalancers } from './declared.ts';
+import { driversOf, NO_BALANCERS, readStored, type StoredBalancers } from './declared.ts';
 
 /** A row of `belt lb ls`. */
 export interface BalancerRow {
@@ -62,6 +62,15 @@ export async function findOrphans(ws: WorkspaceView, cluster: ClusterView, drive
 export async function balancedPorts(ws: WorkspaceView): Promise<number[]> {
   const { declared } = (await storedIfReachable(ws, ws.cluster())) ?? NO_BALANCERS;
   return Object.values(declared).flatMap(({ entry }) => memberPorts(settingsOf(entry)));
+}
+
+/** The addresses of the cluster's balancers. No cloud is called if it declares none. */
+export async function declaredAddresses(ws: WorkspaceView): Promise<Pick<BalancerRow, 'name' | 'address'>[]> {
+  const cluster = ws.cluster();
+  const found: FoundBalancer[] = [];
+  for (const driver of driversOf(await withSwarm(ws, cluster, readStored)))
+    found.push(...(await listOn(ws, cluster, driver)));
+  return found.map(({ name, address }) => ({ name, address }));
 }
 
 export async function listBalancers(ws: WorkspaceView): Promise<BalancerRow[]> {

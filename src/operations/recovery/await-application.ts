@@ -1,21 +1,18 @@
-/** The end of a restore: waits until the services and the controller run, and every load balancer has a healthy member. */
+/** The end of a restore: waits until the services and the controller run, and every resource serves them. */
 import { lookFor } from '../../concurrency/poll.ts';
 import { failureIn } from '../../errors.ts';
 import type { Report } from '../../machines/progress.ts';
-import { notServing } from '../../planning/load-balancers/maintenance.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readControllerStatus } from '../../swarm/controller/status.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { BalancerSet, describeBalancer } from '../load-balancers/balancer-set.ts';
-import { readStored } from '../load-balancers/declared.ts';
 import { servicesOf } from '../tasks/check-services.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
+import { KINDS } from '../resources/kinds.ts';
 
 export interface ApplicationHealth {
   readonly services: ServiceHealth | null;
-  readonly balancers: readonly { readonly name: string; readonly address: string | null }[];
   readonly problems: readonly string[];
 }
 
@@ -29,11 +26,10 @@ export function awaitApplication(
   timeoutMs: number,
 ): Promise<ApplicationHealth> {
   const wait = async (swarm: Swarm, report: Report): Promise<ApplicationHealth> => {
-    const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
-    let health: ApplicationHealth = { services: null, balancers: [], problems: [] };
+    let health: ApplicationHealth = { services: null, problems: [] };
     let readings = 0;
     const check = async (): Promise<true | null> => {
-      health = await readHealth(ws, swarm, set, stopped).catch((error: unknown) => ({
+      health = await readHealth(ws, swarm, stopped).catch((error: unknown) => ({
         ...health,
         problems: [failureIn(error).message],
       }));
@@ -53,12 +49,7 @@ export function awaitApplication(
   );
 }
 
-async function readHealth(
-  ws: Workspace,
-  swarm: Swarm,
-  set: BalancerSet,
-  stopped: readonly string[],
-): Promise<ApplicationHealth> {
+async function readHealth(ws: Workspace, swarm: Swarm, stopped: readonly string[]): Promise<ApplicationHealth> {
   const services = await servicesOf(swarm, ws.signal);
   const problems = (services?.unhealthy ?? [])
     .filter(({ name }) => !stopped.includes(name))
@@ -68,13 +59,8 @@ async function readHealth(
     );
   if (services?.error != null) problems.push(`Failed to check the services: ${services.error}`);
   if ((await readControllerStatus(swarm))?.active === null) problems.push('No manager runs the controller');
-  const balancers = problems.length > 0 ? [] : await set.list();
-  for (const balancer of services?.total ? balancers : []) {
-    // A node that was not ready a moment ago is not a member yet.
-    await set.addMissing(balancer, await set.nodes());
-    const ids = [...balancer.members.keys()];
-    if (notServing(balancer.members, ids).length === ids.length)
-      problems.push(`No member of ${describeBalancer(balancer)} is healthy`);
-  }
-  return { services, problems, balancers: balancers.map(({ name, address }) => ({ name, address })) };
+  if (problems.length > 0 || !services?.total) return { services, problems };
+
+  for (const { restore } of KINDS) problems.push(...((await restore?.pending?.(ws, swarm)) ?? []));
+  return { services, problems };
 }

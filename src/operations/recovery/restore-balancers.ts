@@ -21,12 +21,14 @@ export async function reconnectBalancers(ws: Workspace): Promise<string[]> {
     for (const driver of driversInPlay(cluster.state)) found.push(...(await findBalancers(ws, cluster, driver)));
     const [first] = found;
     if (first === undefined) return [];
-    const { loadBalancers, groups, ws: there } = await readDeclared(ws, undefined);
+    const { sections, groups, ws: there } = await readDeclared(ws, undefined);
     const configured = there.choice.drivers === undefined ? first.driver : (await there.settings()).driver;
-    const declared = Object.entries(resolveEntries(loadBalancers, groups, configured)).flatMap(([name, one]) => {
-      const regions = found.filter((balancer) => balancer.name === name).map(({ region }) => region);
-      return regions.length === 0 ? [] : [[name, { ...one, regions }] as const];
-    });
+    const declared = Object.entries(resolveEntries(sections.load_balancers ?? {}, groups, configured)).flatMap(
+      ([name, one]) => {
+        const regions = found.filter((balancer) => balancer.name === name).map(({ region }) => region);
+        return regions.length === 0 ? [] : [[name, { ...one, regions }] as const];
+      },
+    );
     await withSwarm(ws, cluster, async (swarm) => {
       await declareBalancers(swarm, Object.fromEntries(declared));
       await maintainBalancers(ws, swarm, WITHOUT_WAITING);

@@ -12,7 +12,7 @@ import { compressNames } from '../../range/compress.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { CLUSTER_FILE } from '../../state/find-home.ts';
 import { claimDestination, readOwner } from '../../swarm/backups/ownership.ts';
-import { resultsOf, updateBackupState } from '../../swarm/backups/record.ts';
+import { readBackupState, resultsOf, updateBackupState } from '../../swarm/backups/record.ts';
 import { formerManagers } from '../../planning/recovery/recreate-plan.ts';
 import { awaitStarted } from '../../swarm/volumes/volume-services.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
@@ -22,8 +22,6 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { findUpward } from '../declaration/declared.ts';
 import { describeCluster } from '../cluster-file/describe-cluster.ts';
-import { WITHOUT_WAITING } from '../load-balancers/maintenance.ts';
-import { maintainBalancers } from '../load-balancers/reconcile.ts';
 import type { Preview } from '../preview.ts';
 import { clusterFromBackup } from './cluster-from-backup.ts';
 import { newerArchive } from './find-volumes.ts';
@@ -34,13 +32,6 @@ import { type VolumeOutcome, VolumeRestore } from './restore-volumes.ts';
 import type { DataSource } from './restore-copy.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
 import { awaitApplication } from './await-application.ts';
-import {
-  type ClusterSetup,
-  repeatGroupSetup,
-  restoreRecords,
-  savedGroups,
-  hasSetup,
-} from '../backup-store/cluster-setup.ts';
 import { sourceOf } from './data-source.ts';
 import { rememberLocation } from '../backup-store/destination.ts';
 import { restoreLayers, savedLayers } from '../backups/image-layers.ts';
@@ -51,10 +42,14 @@ import {
   type OpenState,
   openState,
 } from '../backups/inspect-backups.ts';
-import { resumeSchedules, scheduleCredentials } from '../backups/resume-schedules.ts';
 import { gapsOf, readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { shareDestination } from '../backups/write-destination.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { hasSetup, repeatGroupSetup, restoreGroups, savedGroups } from './restore-groups.ts';
+import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
+import { declaredAddresses } from '../load-balancers/find-balancers.ts';
+import { startController, savedClusterOf, restoredCredentials, kindsToRestore } from './restore-resources.ts';
+import { restoreRecords } from '../resources/copied-records.ts';
 
 export interface ClusterRestoreRequest extends BackupChoice, RestoreTarget {
   /** How long the services and balancers may take to become healthy, ms. */
@@ -160,21 +155,27 @@ export async function restoreClusterAndNodes(
   });
   rememberLocation(ws, destination);
   await shareDestination(ws, destination);
-  await withLeasedSwarm(ws, async (leased, swarm) => {
+  await step('take over the destination', () => claimDestination(destination, generation));
+  const kindWarnings: string[] = [];
+  const { schedule } = await withLeasedSwarm(ws, async (leased, swarm) => {
     await updateBackupState(swarm, (state) => ({
       generation,
       ...resultsOf(destination.to, inputs.catalog.entries, state),
     }));
-    await restoreRecords(leased, swarm, setup);
+    await restoreRecords(swarm, setup.records);
+    await restoreGroups(leased, swarm, setup);
     if (defersData) await step("run the groups' setup", () => repeatGroupSetup(leased));
     if (defersData)
       await leased.during('restore', 'restoring data', null, (report) =>
         withVolumeAccess(leased, (access) => volumes.restore(leased, access, (note) => report({ note }))),
       );
-    await step('update the load balancers', () => maintainBalancers(leased, swarm, WITHOUT_WAITING));
+    for (const { name, run } of kindsToRestore(setup))
+      await step(`restore the ${name}`, async () =>
+        kindWarnings.push(...(await run(leased, swarm, savedClusterOf(inputs)))),
+      );
+    return readBackupState(swarm);
   });
-  await step('take over the destination', () => claimDestination(destination, generation));
-  const resumed = await step('restore the controller and the schedules', () => resumeSchedules(ws, inputs));
+  const controller = await step('restore the controller', () => startController(ws, inputs));
   await step('write the cluster file', () => writeLostClusterFile(ws, setup));
   const { outcomes } = volumes;
   const health = await awaitApplication(
@@ -193,6 +194,7 @@ export async function restoreClusterAndNodes(
         }),
       ),
     );
+  const balancers = await step('list the load balancers', () => declaredAddresses(ws));
   const lost = restoreFailure({ ...restored, volumes: outcomes });
   const problems = [...(lost === null ? [] : [lost.message]), ...failures, ...health.problems];
   const unreachable = restored.silent.length === 0 ? [] : [`${compressNames(restored.silent)} did not respond`];
@@ -203,14 +205,14 @@ export async function restoreClusterAndNodes(
     backup: describeEntry(entry),
     volumes: outcomes,
     services: health.services,
-    balancers: health.balancers,
-    controller: resumed?.controller ?? [],
-    schedule: resumed?.schedule ?? null,
+    balancers: balancers ?? [],
+    controller: controller ?? [],
+    schedule: schedule?.entry ?? null,
     warnings: [
       ...restored.warnings,
       ...unreachable,
       ...gapsOf(inputs),
-      ...(resumed?.warnings ?? []),
+      ...kindWarnings,
       ...(setup.records['groups'] == null ? [] : ['The groups are paused until you run belt apply.']),
     ],
     failure: failureOf(problems, hint, lockedOut),
@@ -263,7 +265,7 @@ async function recreateFolder(ws: Workspace, inputs: RestoreInputs, { force }: B
 }
 
 async function describeRestore(ws: Workspace, inputs: RestoreInputs): Promise<string[]> {
-  const credentials = await scheduleCredentials(ws, inputs);
+  const credentials = await restoredCredentials(ws, inputs);
   return [
     ...gapsOf(inputs),
     `The restored cluster takes over ${inputs.destination.to}.`,

@@ -1,19 +1,13 @@
-/** What the controller does on a deploy token's behalf, because the token has no cloud credentials. */
-import * as v from 'valibot';
 import { randomBytes } from 'node:crypto';
 import { whileFailing, lookFor } from '../../concurrency/poll.ts';
 import { failureIn, isBeltError, BeltError } from '../../errors.ts';
 import { TOKEN_LEASE } from '../../planning/tokens/lease.ts';
-import { TokenRollout, ROLLOUT_RECORD } from '../../swarm-agent/protocol/token-rollout.ts';
 import { readControllerStatus } from '../../swarm/controller/status.ts';
-import { ClusterRecord, type RecordClient, CONFLICTS } from '../../swarm/records/cluster-record.ts';
+import { type RecordClient, CONFLICTS } from '../../swarm/records/cluster-record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { Deadline } from './deadline.ts';
 import { activityRecord } from '../../swarm/controller/record.ts';
-
-export const rolloutRecord = new ClusterRecord<TokenRollout | null>(ROLLOUT_RECORD, v.nullable(TokenRollout), {
-  empty: null,
-});
+import { rolloutRecord } from '../../swarm/records/tokens.ts';
 
 /** Longer than status allows, because a busy manager or a change of controller is worth waiting for. */
 const HEARTBEAT_MS = 120_000;

@@ -1,5 +1,3 @@
-/** Issues, lists and revokes deploy tokens. A token is a certificate with the role `deployer`. */
-import * as v from 'valibot';
 import { signKey } from '../../certs/authority.ts';
 import { newKey } from '../../certs/csr.ts';
 import { CERTIFIED_NAME, AUTHORITY_LIFETIME_MS } from '../../certs/profiles.ts';
@@ -18,7 +16,6 @@ import {
 import { serviceDenials, describeDenials } from '../../planning/tokens/policy.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { PagedRecord } from '../../swarm/records/paged-record.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -29,6 +26,7 @@ import { checkStackName } from '../stacks/read-compose.ts';
 import { encodeToken } from './token-value.ts';
 import { publishFacts } from '../../workspace/facts/publish.ts';
 import { policyViewOf } from '../stacks/policy-view.ts';
+import { grantsRecord } from '../../swarm/records/tokens.ts';
 
 export interface TokenRequest extends Grant {
   readonly name: string;
@@ -48,13 +46,6 @@ export interface TokenRow {
 /** The grant must fit into a TLS handshake. */
 const GRANT_CHARACTERS_MAX = 4_000;
 
-/** Only for display. Agents go by the grant in the certificate. */
-const GRANTS = new PagedRecord(
-  'deploy-tokens',
-  v.object({ serial: v.string(), grant: v.string(), notAfter: v.number() }),
-  ({ serial }) => serial,
-);
-
 function checkRequest({ name, stacks, allow, lifetimeMs }: TokenRequest): void {
   const problems = [
     ...(name !== '' && CERTIFIED_NAME.test(TOKEN_PREFIX + name)
@@ -73,8 +64,8 @@ function checkRequest({ name, stacks, allow, lifetimeMs }: TokenRequest): void {
   for (const stack of stacks) checkStackName(stack);
 }
 
-async function validTokens(ws: WorkspaceView, swarm: Swarm): Promise<TokenRow[]> {
-  const [{ certificates }, grants] = await Promise.all([swarm.cluster('certs.list', {}), GRANTS.read(swarm)]);
+export async function validTokens(ws: WorkspaceView, swarm: Swarm): Promise<TokenRow[]> {
+  const [{ certificates }, grants] = await Promise.all([swarm.cluster('certs.list', {}), grantsRecord.read(swarm)]);
   return certificates.flatMap(({ role, name, serial, notAfter, revokedAt, caDropped }) => {
     if (
       role !== 'operator' ||
@@ -156,7 +147,7 @@ export async function issueToken(ws: Workspace, request: TokenRequest): Promise<
       nowMs: ws.ports.now(),
       lifetimeMs,
     });
-    await GRANTS.update(swarm, (entries, now) => [
+    await grantsRecord.update(swarm, (entries, now) => [
       ...entries.filter((one) => one.notAfter > now),
       { serial, grant, notAfter },
     ]);

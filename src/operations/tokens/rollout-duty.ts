@@ -5,7 +5,7 @@ import { CONFLICTS } from '../../swarm/records/cluster-record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { Deadline } from '../stacks/deadline.ts';
-import { rolloutRecord } from '../stacks/delegate.ts';
+import { rolloutRecord } from '../../swarm/records/tokens.ts';
 
 /** The controller's duty. It also finishes a request whose pipeline was cancelled, or whose controller has died. */
 export async function runTokenRollout(ws: Workspace): Promise<null> {

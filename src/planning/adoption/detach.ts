@@ -94,6 +94,6 @@ export function detachWarnings({ services, hasAutolock }: DetachView): string[] 
           'Autolock is enabled, and only you can unlock a restarted manager. Save the output of docker swarm unlock-key.',
         ]
       : []),
-    'Scheduled backups, healing, deploy tokens and the release history end with belt.',
+    'Healing and the release history end with belt.',
   ];
 }

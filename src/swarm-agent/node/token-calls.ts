@@ -17,6 +17,7 @@ import { ROLLOUT_RECORD, TokenRollout } from '../protocol/token-rollout.ts';
 import { FACTS_RECORD } from '../protocol/facts.ts';
 import { visibleFacts } from './visible-facts.ts';
 import { type CatalogSources, withImagesInUse, withRequiredImages } from './token-catalog.ts';
+import { recordRule } from '../../planning/tokens/record-rules.ts';
 
 /** The calls whose row in the table lists `deployer`. One without a guard below does not compile. */
 type TokenCall = { [N in CallName]: 'deployer' extends (typeof CALLS)[N]['roles'][number] ? N : never }[CallName];
@@ -82,7 +83,7 @@ async function readCatalog(session: Session): Promise<CallResult<'notes.read'>> 
   return images.length === own.length ? note : { ...note, text: JSON.stringify({ version: 1, images }) };
 }
 
-const READABLE = ['lease', 'data', 'load-balancers'];
+const READABLE = ['lease', 'data'];
 /** A token learns whether a controller is active and adds machines, but not its configuration or problems. */
 const REDACTED = new Map<string, { readonly kept: readonly string[]; readonly blank: object }>([
   ['controller', { kept: ['revision', 'version', 'everyMs', 'drainMs', 'managers'], blank: { config: '' } }],
@@ -90,21 +91,22 @@ const REDACTED = new Map<string, { readonly kept: readonly string[]; readonly bl
   ['autoscaling', { kept: ['version', 'hasGroups', 'unplaceable'], blank: {} }],
   ['controller-health', { kept: ['version', 'revision', 'heals', 'succeededAt'], blank: { duties: {} } }],
 ]);
-/** A deployment reads these but works without them, so they look empty. */
-const HIDDEN = [TOKEN_IMAGES, 'volume-backups'];
 
 const readNote: Guards<TokenCall>['notes.read'] = async ({ name }, session) => {
   const { grant, call, volumes } = session;
-  if (READABLE.includes(name)) return call('notes.read', { name });
-  if (HIDDEN.includes(name)) return { text: null, revision: 0 };
+  const rule = recordRule(name);
+  if (rule === 'read' || READABLE.includes(name)) return call('notes.read', { name });
+  if (rule === 'empty' || name === TOKEN_IMAGES) return { text: null, revision: 0 };
   if (name === IMAGE_RECORD) return readCatalog(session);
   if (name === FACTS_RECORD) {
     const note = await call('notes.read', { name });
     return { ...note, text: visibleFacts(note.text) };
   }
-  if (name === ROLLOUT_RECORD) {
+  if (rule === 'own') {
     const note = await call('notes.read', { name });
-    return grant.stacks.includes(parsed(TokenRollout, note.text)?.stack ?? '') ? note : { ...note, text: null };
+    return grant.stacks.includes(parsed(v.object({ stack: v.string() }), note.text)?.stack ?? '')
+      ? note
+      : { ...note, text: null };
   }
   const redaction = REDACTED.get(name);
   if (redaction !== undefined) {

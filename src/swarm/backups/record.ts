@@ -53,11 +53,11 @@ const EMPTY: BackupState = {
   lastComplete: null,
   run: null,
 };
-const RECORD = new ClusterRecord<BackupState>('backups', BackupState, { empty: EMPTY });
+export const backupsRecord = new ClusterRecord<BackupState>('backups', BackupState, { empty: EMPTY });
 
 /** `now` is the leader's time, ms since 1970. */
 export async function readBackupState(swarm: RecordClient): Promise<BackupState & { readonly now: number }> {
-  const stored = await RECORD.read(swarm);
+  const stored = await backupsRecord.read(swarm);
   return { ...(stored?.value ?? EMPTY), now: stored?.now ?? Date.now() };
 }
 
@@ -65,7 +65,7 @@ export async function updateBackupState(
   swarm: RecordClient,
   change: (state: BackupState, now: number) => Partial<BackupState>,
 ): Promise<BackupState> {
-  const update = () => RECORD.update(swarm, (state, now) => ({ ...state, ...change(state, now || Date.now()) }));
+  const update = () => backupsRecord.update(swarm, (state, now) => ({ ...state, ...change(state, now || Date.now()) }));
   return (
     (await whileFailing('refused', update, CONFLICTS, new AbortController().signal)) ?? managersTooOld('belt backup')
   );

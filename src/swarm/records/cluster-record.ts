@@ -41,13 +41,24 @@ function encode(value: unknown): string {
 
 export const fitsInRecord = (value: unknown): boolean => encode(value).length <= NOTE_MAX;
 
-export class ClusterRecord<T> {
-  readonly #name: string;
+/** A record of any type, for code that copies its text. */
+export interface NamedRecord {
+  readonly name: string;
+  /** The names under which the managers store it. Pages come before their index. */
+  storedNames(swarm: RecordClient): Promise<string[]>;
+}
+
+export class ClusterRecord<T> implements NamedRecord {
+  readonly name: string;
   readonly #schema: v.GenericSchema<unknown, T>;
   readonly #options: RecordOptions<T>;
 
   constructor(name: string, schema: v.GenericSchema<unknown, T>, options: RecordOptions<NoInfer<T>>) {
-    [this.#name, this.#schema, this.#options] = [name, schema, options];
+    [this.name, this.#schema, this.#options] = [name, schema, options];
+  }
+
+  storedNames(): Promise<string[]> {
+    return Promise.resolve([this.name]);
   }
 
   /**
@@ -55,7 +66,7 @@ export class ClusterRecord<T> {
    * without records. Rejects if the call fails, and with `state_newer` if the stored value is invalid.
    */
   async read(swarm: RecordClient) {
-    const stored = await swarm.cluster('notes.read', { name: this.#name }).catch((error: unknown) => {
+    const stored = await swarm.cluster('notes.read', { name: this.name }).catch((error: unknown) => {
       if (isBeltError(error, 'bad_request')) return null;
       throw error;
     });
@@ -67,7 +78,7 @@ export class ClusterRecord<T> {
     const text = encode(value);
     if (text === base.text) return base;
     if (text.length > NOTE_MAX && this.#options.tooLarge) throw this.#options.tooLarge();
-    const params = { name: this.#name, text, revision: base.revision };
+    const params = { name: this.name, text, revision: base.revision };
     return { text, revision: (await swarm.cluster('notes.write', params, options)).revision };
   }
 
@@ -86,12 +97,12 @@ export class ClusterRecord<T> {
         ? inflateRawSync(Buffer.from(text.slice(1), 'base64'), { maxOutputLength: INFLATED_MAX_BYTES }).toString()
         : text;
       const value: unknown = JSON.parse(json);
-      refuseNewerFormat(value, this.#options.version ?? 1, `Cluster record '${this.#name}'`);
+      refuseNewerFormat(value, this.#options.version ?? 1, `Cluster record '${this.name}'`);
       return v.parse(this.#schema, value);
     } catch (cause) {
       if (isBeltError(cause, 'state_newer')) throw cause;
       if (this.#options.invalid !== undefined) return this.#options.invalid;
-      const message = `Cluster record '${this.#name}' is invalid or was written by a newer version of belt`;
+      const message = `Cluster record '${this.name}' is invalid or was written by a newer version of belt`;
       throw new BeltError('state_newer', message, { cause, hint: cmd`belt version` });
     }
   }

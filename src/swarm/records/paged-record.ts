@@ -4,7 +4,13 @@ import * as v from 'valibot';
 import { fanOut } from '../../concurrency/fan-out.ts';
 import { BeltError } from '../../errors.ts';
 import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
-import { ClusterRecord, fitsInRecord, type RecordClient, type RecordVersion } from './cluster-record.ts';
+import {
+  type NamedRecord,
+  ClusterRecord,
+  fitsInRecord,
+  type RecordClient,
+  type RecordVersion,
+} from './cluster-record.ts';
 
 const PAGES_MAX = 256;
 const CONCURRENCY = 8;
@@ -18,15 +24,20 @@ const Index = v.object({
 type Page<T> = RecordVersion & { readonly value: readonly T[] };
 
 /** Each entry changes atomically. A change of several entries can be interrupted between pages. */
-export class PagedRecord<T> {
-  readonly #name: string;
+export class PagedRecord<T> implements NamedRecord {
+  readonly name: string;
   readonly #entry: v.GenericSchema<unknown, T>;
   readonly #keyOf: (entry: T) => string;
   readonly #index: ClusterRecord<v.InferOutput<typeof Index>>;
 
   constructor(name: string, entry: v.GenericSchema<unknown, T>, keyOf: (entry: T) => string) {
-    [this.#name, this.#entry, this.#keyOf] = [name, entry, keyOf];
+    [this.name, this.#entry, this.#keyOf] = [name, entry, keyOf];
     this.#index = new ClusterRecord(name, Index, { empty: { pages: 0, digest: '' } });
+  }
+
+  async storedNames(swarm: RecordClient): Promise<string[]> {
+    const length = (await this.#index.read(swarm))?.value.pages ?? 0;
+    return [...Array.from({ length }, (_, at) => this.#page(at).name), this.name];
   }
 
   /** Returns every entry, or none if the managers have no records. */
@@ -48,7 +59,7 @@ export class PagedRecord<T> {
     const stored = await this.#readPages(swarm, 0, head.value.pages);
     const pages = this.#layOut(stored, change(this.#entriesOf(stored), head.now ?? 0));
     if (pages.length === 0 && digest === '') return;
-    if (pages.length > PAGES_MAX) throw new BeltError('failed', `Cluster record '${this.#name}' is full`);
+    if (pages.length > PAGES_MAX) throw new BeltError('failed', `Cluster record '${this.name}' is full`);
     // An interrupted writer may have left a page that the index does not count.
     const bases = [...stored, ...(await this.#readPages(swarm, stored.length, pages.length))];
     const claimed = await this.#index.write(swarm, { ...head.value, pages: pages.length }, head);
@@ -85,7 +96,7 @@ export class PagedRecord<T> {
   }
 
   #page(at: number): ClusterRecord<T[]> {
-    return new ClusterRecord<T[]>(`${this.#name}-${at}`, v.array(this.#entry), { empty: [] });
+    return new ClusterRecord<T[]>(`${this.name}-${at}`, v.array(this.#entry), { empty: [] });
   }
 
   async #readPages(swarm: RecordClient, from: number, to: number): Promise<Page<T>[]> {

@@ -13,7 +13,9 @@ import { PagedRecord } from '../records/paged-record.ts';
 import { readDataRecord } from './data-record.ts';
 
 const EMPTY: VolumeBackups = { version: 1, schedule: null, last: [] };
-const RECORD = new ClusterRecord<VolumeBackups>(VOLUME_BACKUP_RECORD, VolumeBackups, { empty: EMPTY });
+export const volumeBackupsRecord = new ClusterRecord<VolumeBackups>(VOLUME_BACKUP_RECORD, VolumeBackups, {
+  empty: EMPTY,
+});
 
 const keyOf = ({ volume, node }: LastBackup): string => `${volume} ${node}`;
 const OLDER = new PagedRecord<LastBackup>(OLDER_VOLUME_BACKUPS, LastBackup, keyOf);
@@ -26,7 +28,7 @@ async function withOlder(swarm: RecordClient, record: VolumeBackups): Promise<Vo
 }
 
 export async function readVolumeBackups(swarm: RecordClient): Promise<VolumeBackups> {
-  return withOlder(swarm, (await RECORD.read(swarm))?.value ?? EMPTY);
+  return withOlder(swarm, (await volumeBackupsRecord.read(swarm))?.value ?? EMPTY);
 }
 
 /** The same without the backups of superseded copies. */
@@ -43,12 +45,12 @@ export async function updateVolumeBackups(
   change: (record: VolumeBackups, now: number) => VolumeBackups,
 ): Promise<void> {
   const update = async (): Promise<true | null> => {
-    const stored = await RECORD.read(swarm);
+    const stored = await volumeBackupsRecord.read(swarm);
     if (stored === null) return null;
     const before = await withOlder(swarm, stored.value);
     const [record, older] = fitted(change(before, stored.now ?? 0));
     if (older.length > 0 || before !== stored.value) await OLDER.update(swarm, () => older);
-    if (JSON.stringify(record) !== JSON.stringify(stored.value)) await RECORD.write(swarm, record, stored);
+    if (JSON.stringify(record) !== JSON.stringify(stored.value)) await volumeBackupsRecord.write(swarm, record, stored);
     return true;
   };
   const written = await whileFailing('refused', update, CONFLICTS, new AbortController().signal);

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { Group } from '../../../src/planning/groups/group.ts';
 import { observe } from '../../../src/operations/groups/observe.ts';
 import { planObserved } from '../../../src/operations/apply/plan-groups.ts';
-import { openContext } from '../../../src/operations/groups/context.ts';
+import { openContext } from '../../../src/operations/apply/open-context.ts';
 import { newCluster } from '../../../src/workspace/new-cluster.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';

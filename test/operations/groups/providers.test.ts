@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import { collectSecrets } from '../../../src/operations/controller/collect-secrets.ts';
-import { openContext } from '../../../src/operations/groups/context.ts';
+import { openContext } from '../../../src/operations/apply/open-context.ts';
 import { policyInUse } from '../../../src/operations/controller/controller-policy.ts';
 import { GroupState } from '../../../src/operations/declaration/group-state.ts';
 import { observe } from '../../../src/operations/groups/observe.ts';
@@ -20,6 +20,7 @@ import { newCluster } from '../../../src/workspace/new-cluster.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
 import { MemoryCloud, memoryDriver } from '../../provision/memory-driver.ts';
 import { applyRules, planCluster } from '../../../src/workspace/network/network-plan.ts';
+import { balancersOf } from '../../../src/operations/load-balancers/lifecycle.ts';
 
 const TYPES = [
   { name: 'small', memoryMb: 1024, vcpus: 1, pricePerHour: 1, regions: null },
@@ -115,9 +116,10 @@ test('workers on another provider select the mesh before they exist, and their b
   const managers = 'role: manager, topology: 1/1, size: 1gb, driver: ec2, spot: true';
   const { declare, events } = project();
   const web = "count: 1, size: small, regions: ['hetzner:fsn1']";
-  const { ws, loadBalancers } = await openContext(declare(web, `${BALANCER}\nnetwork: auto`, managers));
+  const { ws, sections, declared } = await openContext(declare(web, `${BALANCER}\nnetwork: auto`, managers));
   expect((await ws.settings()).top.network.value).toBe('mesh');
-  expect(loadBalancers.edge).toMatchObject({ driver: 'hetzner', regions: ['fsn1'] });
+  const balancers = await balancersOf({ ws, sections, groups: declared.groups });
+  expect(balancers.edge).toMatchObject({ driver: 'hetzner', regions: ['fsn1'] });
   await planGroups(declare(web, '', managers));
   expect(events).toContainEqual(expect.stringContaining('managers on spot machines'));
 });

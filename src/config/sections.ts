@@ -1,0 +1,33 @@
+/** The sections of a cluster file that resource kinds own. They are below the kinds, because every command reads keys. */
+import * as v from 'valibot';
+
+import { BackupEntry } from '../planning/backups/specification.ts';
+import { BalancerEntries } from '../planning/load-balancers/specification.ts';
+
+/** A mapping, or `off`. Omitting such a section keeps what the cluster has. */
+const orOff = <S extends v.GenericSchema>(schema: S, keys: string) =>
+  v.union([schema, v.literal('off', `must be off, or a mapping with the keys ${keys}`)]);
+
+export const SECTIONS = {
+  load_balancers: BalancerEntries,
+  backup: orOff(BackupEntry, 'to and every'),
+} as const;
+
+export type SectionKey = keyof typeof SECTIONS;
+export type Sections = { readonly [Key in SectionKey]?: v.InferOutput<(typeof SECTIONS)[Key]> | undefined };
+export const SECTION_KEYS = Object.keys(SECTIONS) as SectionKey[];
+
+interface SectionConsent {
+  readonly key: string;
+  readonly value: readonly string[];
+  /** Completes "This key". */
+  readonly does: string;
+}
+
+/** The values that require the user's consent, because the file may come from a cloned project. */
+export function sectionConsents({ backup }: Sections): SectionConsent[] {
+  // The backups contain the CA key.
+  const recipients = backup === 'off' ? [] : (backup?.recipients ?? []);
+  if (recipients.length === 0) return [];
+  return [{ key: 'backup.recipients', value: recipients, does: `lets ${recipients.join(', ')} decrypt the backups` }];
+}

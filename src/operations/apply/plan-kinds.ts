@@ -1,0 +1,42 @@
+/** Plans the resource kinds of a cluster file. */
+import { KINDS } from '../resources/kinds.ts';
+import type { ApplyInput } from '../declaration/resource-kind.ts';
+import type { KindApply } from '../declaration/resource-kind.ts';
+import type { KindInput } from '../declaration/resource-kind.ts';
+import type { KindPlan } from '../declaration/resource-kind.ts';
+import type { ObservedState } from '../../planning/groups/observed-state.ts';
+import type { ResourceKind } from '../declaration/resource-kind.ts';
+import { addAmounts } from '../../planning/groups/prices.ts';
+import type { GroupContext } from '../groups/context.ts';
+
+export interface PlannedKind extends KindPlan {
+  readonly kind: ResourceKind;
+  readonly input: KindInput;
+}
+
+export async function planKinds(
+  { ws, sections, declared }: GroupContext,
+  { outages = [] }: ObservedState,
+): Promise<PlannedKind[]> {
+  const input = { ws, sections, groups: declared.groups, unavailable: outages.map(({ scope }) => scope) };
+  const planned: PlannedKind[] = [];
+  for (const kind of KINDS) planned.push({ kind, input, changes: [], ...(await kind.plan?.(input)) });
+  return planned;
+}
+
+export const totalPrice = (kinds: readonly KindPlan[]): NonNullable<KindPlan['price']> => ({
+  before: addAmounts(kinds.map(({ price }) => price?.before ?? {})),
+  after: addAmounts(kinds.map(({ price }) => price?.after ?? {})),
+});
+
+/** The phases of one kind, with their argument. */
+export interface KindRun extends KindApply {
+  readonly input: ApplyInput;
+}
+
+export function kindRuns(kinds: readonly PlannedKind[], isChanged: boolean): KindRun[] {
+  return kinds.map(({ kind, input, changes, configuration = [] }) => ({
+    ...kind.apply,
+    input: { ...input, changes: { own: changes.length + configuration.length > 0, any: isChanged } },
+  }));
+}

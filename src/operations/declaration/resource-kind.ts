@@ -1,0 +1,135 @@
+/** What a feature supplies to the table in `resources/kinds.ts`. Every entry is required: null states that it has none. */
+import type { Conflict, Declared } from './declared.ts';
+import type { Amounts } from '../../planning/groups/prices.ts';
+import type { BalancerChange } from '../../planning/load-balancers/plan.ts';
+import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
+import type { ClusterView } from '../../workspace/workspace.ts';
+import type { ConfigChange } from '../../config/cluster-file.ts';
+import type { Duty } from '../../workspace/duty.ts';
+import type { GroupEntry } from '../../planning/groups/specification.ts';
+import type { NamedRecord } from '../../swarm/records/cluster-record.ts';
+import type { OpenDestination } from '../backup-store/destination.ts';
+import type { RECORD_RULES } from '../../planning/tokens/record-rules.ts';
+import type { SectionKey } from '../../config/sections.ts';
+import type { Sections } from '../../config/sections.ts';
+import type { Settings } from '../../config/settings.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
+
+export interface ResourceKind {
+  /** A plural noun for messages, such as `load balancers`. */
+  readonly name: string;
+  /** The key of its schema in `config/sections.ts`, and the conflicts of that section with the rest of the file. */
+  readonly schema: {
+    readonly section: SectionKey;
+    readonly conflicts?: (file: Declared, settings: Settings) => Promise<Conflict[]>;
+  } | null;
+  readonly records: readonly NamedRecord[];
+  readonly plan: ((input: KindInput) => Promise<KindPlan>) | null;
+  readonly apply: KindApply | null;
+  /** The section that changes nothing when it is applied. */
+  readonly describe: ((swarm: Swarm) => Promise<Sections>) | null;
+  readonly backup: KindBackup | null;
+  /** What a restore does after it has written the copied records. */
+  readonly restore: KindRestore | null;
+  readonly removal: KindRemoval | null;
+  /** What ends or stays behind when belt is removed from a running swarm, as sentences. */
+  readonly detach: ((ws: Workspace, swarm: Swarm) => Promise<string[]>) | null;
+  /** Its rows in `planning/tokens/record-rules.ts`. Agents deny a deploy token every other record. */
+  readonly token: Partial<typeof RECORD_RULES> | null;
+  readonly duties: readonly Duty[];
+}
+
+export interface KindInput {
+  readonly ws: Workspace;
+  readonly sections: Sections;
+  readonly groups: Readonly<Record<string, GroupEntry>>;
+  /** The drivers whose cloud does not answer. */
+  readonly unavailable: readonly string[];
+}
+
+export interface ResourceChange {
+  /** A singular noun, such as `load balancer`. */
+  readonly kind: string;
+  readonly name: string;
+  /** A protected cluster refuses `remove`. */
+  readonly change: 'create' | 'update' | 'remove';
+  /** The line in the printed plan. */
+  readonly summary: string;
+}
+
+export interface KindPlan {
+  readonly changes: readonly ResourceChange[];
+  /** Changes that are shown as settings, with their old and new values. */
+  readonly configuration?: readonly ConfigChange[];
+  /** The hourly price of all resources of the kind. */
+  readonly price?: { readonly before: Amounts; readonly after: Amounts };
+  /** Additional keys of the plan's JSON. */
+  readonly details?: { readonly loadBalancers: readonly (BalancerChange & { readonly pricePerHour: number })[] };
+}
+
+export interface ApplyInput extends KindInput {
+  /** Whether the plan changes this kind, and whether it changes anything. */
+  readonly changes: { readonly own: boolean; readonly any: boolean };
+}
+
+/** The phases of `belt apply`, in order. Each must be idempotent. */
+export interface KindApply {
+  /** Refuses before the confirmation. The cluster may not exist yet. */
+  readonly check?: (input: ApplyInput) => Promise<void>;
+  /** Runs under the lease, when the swarm exists and before the groups change. */
+  readonly beforeGroups?: (input: ApplyInput, swarm: Swarm) => Promise<void>;
+  /** Runs under the lease, when the groups match the file. */
+  readonly afterGroups?: (input: ApplyInput, swarm: Swarm) => Promise<void>;
+  /** Runs without the lease, so it may wait for the controller. */
+  readonly finish?: (input: ApplyInput) => Promise<void>;
+}
+
+/** A backup copies the kind's records, and the controller's secrets. */
+export interface KindBackup {
+  /** The records that are not copied, because they describe work that ends with the cluster. */
+  readonly omits: readonly NamedRecord[];
+  readonly capture?: (swarm: Swarm) => Promise<Partial<ClusterSetup>>;
+}
+
+export interface SavedCluster {
+  readonly setup: ClusterSetup;
+  readonly destination: OpenDestination;
+  readonly takenAt: number;
+}
+
+export interface RestoredCredentials {
+  /** Replacements for secrets of the saved controller. */
+  readonly secrets: readonly { readonly name: string; readonly value: string | null; readonly label: string }[];
+  /** Everything that the kind puts onto the managers, for the prompt. */
+  readonly labels: readonly string[];
+}
+
+export interface KindRestore {
+  /** Whether the backup has anything for `run`. */
+  readonly isRequired: (setup: ClusterSetup) => boolean;
+  readonly credentials?: (saved: SavedCluster) => Promise<RestoredCredentials>;
+  /** Runs under the lease, before the controller starts. Returns warnings. */
+  readonly run: (ws: Workspace, swarm: Swarm, saved: SavedCluster) => Promise<readonly string[]>;
+  /** Why the resources do not serve the healthy services yet. A restore waits until the list is empty. */
+  readonly pending?: (ws: Workspace, swarm: Swarm) => Promise<string[]>;
+}
+
+/** Something that outlives the machines unless belt removes it. */
+export interface CloudResource {
+  /** A singular noun, such as `load balancer`. */
+  readonly kind: string;
+  readonly name: string;
+  readonly region: string;
+  readonly id: string | null;
+  readonly remove: () => Promise<void>;
+}
+
+type FindResources = (ws: WorkspaceView, cluster: ClusterView, driver: string) => Promise<CloudResource[]>;
+
+export interface KindRemoval {
+  /** What `cluster rm` removes before the machines. It must work without the managers. */
+  readonly all: FindResources;
+  /** What `doctor` reports, because nothing declares it. */
+  readonly orphans: FindResources;
+}

@@ -1,0 +1,96 @@
+/** The entries of the load balancers' resource kind that call a cloud. */
+import type { Conflict, Declared } from '../declaration/declared.ts';
+import { resolveEntries, requireBalancers, readStored } from './declared.ts';
+import { describeBalancer, BalancerSet } from './balancer-set.ts';
+import type { BalancersPlan } from './reconcile.ts';
+import { DRIVERS } from '../../../drivers/registry.ts';
+import type { DeclaredBalancers } from '../../planning/load-balancers/model.ts';
+import type { KindInput } from '../declaration/resource-kind.ts';
+import type { KindPlan } from '../declaration/resource-kind.ts';
+import type { KindRemoval } from '../declaration/resource-kind.ts';
+import type { Settings } from '../../config/settings.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { WITHOUT_WAITING } from './maintenance.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { planLoadBalancers, maintainBalancers, declareBalancers } from './reconcile.ts';
+import { findOrphans, findBalancers } from './find-balancers.ts';
+import { namesDriver, groupDrivers } from '../../planning/groups/providers.ts';
+import { notServing } from '../../planning/load-balancers/maintenance.ts';
+
+export function* balancerConflicts({ groups, sections }: Declared, settings: Settings): Generator<Conflict> {
+  for (const [name, { group }] of Object.entries(sections.load_balancers ?? {})) {
+    const entry = groups[group] ?? {};
+    const [driver = '', ...others] = groupDrivers(entry, settings.driver);
+    const at = `load_balancers.${name}.group`;
+    if (others.length > 0)
+      yield [at, `group ${group} uses several drivers. Declare a group and a load balancer for each driver.`];
+    else if (namesDriver(entry) && DRIVERS[driver]?.loadBalancers === undefined)
+      yield [at, `group ${group} uses driver ${driver}, which has no load balancers`];
+  }
+}
+
+export async function balancersOf({ ws, sections, groups }: KindInput): Promise<DeclaredBalancers> {
+  return resolveEntries(sections.load_balancers ?? {}, groups, (await ws.settings()).driver);
+}
+
+function balancerLine({ name, region, change, why, opens, pricePerHour }: BalancersPlan['changes'][number]): string {
+  const price = change === 'create' && pricePerHour > 0 ? `, ${pricePerHour.toFixed(3)} per hour plus traffic` : '';
+  const rules = opens.length === 0 ? '' : `. Firewall: allow TCP ${opens.join(', ')} from the load balancer`;
+  return `Load balancer ${name} in ${region}: ${change === 'members' ? why : `${change} (${why})`}${price}${rules}`;
+}
+
+export async function planDeclared(input: KindInput): Promise<KindPlan> {
+  const { ws, unavailable } = input;
+  const declared = await balancersOf(input);
+  if (ws.choice.drivers === undefined)
+    for (const { driver } of Object.values(declared)) await requireBalancers(ws, driver);
+
+  const { changes, price } = await planLoadBalancers(ws, declared, unavailable);
+  return {
+    changes: changes.map((one) => ({
+      kind: 'load balancer',
+      name: one.name,
+      change: one.change === 'members' ? 'update' : one.change,
+      summary: balancerLine(one),
+    })),
+    price,
+    details: { loadBalancers: changes },
+  };
+}
+
+/** The rounds that follow create and update the balancers. */
+export async function storeDeclared(input: KindInput, swarm: Swarm): Promise<void> {
+  await declareBalancers(swarm, await balancersOf(input));
+}
+
+export async function reconnect(ws: Workspace, swarm: Swarm): Promise<string[]> {
+  await maintainBalancers(ws, swarm, WITHOUT_WAITING);
+  return [];
+}
+
+export async function withoutHealthyMember(ws: Workspace, swarm: Swarm): Promise<string[]> {
+  const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
+  const problems: string[] = [];
+  for (const balancer of await set.list()) {
+    // A node that was not ready a moment ago is not a member yet.
+    await set.addMissing(balancer, await set.nodes());
+    const ids = [...balancer.members.keys()];
+    if (notServing(balancer.members, ids).length === ids.length)
+      problems.push(`No member of ${describeBalancer(balancer)} is healthy`);
+  }
+  return problems;
+}
+
+function asResources(find: typeof findBalancers): KindRemoval['all'] {
+  return async (ws, cluster, driver) =>
+    (await find(ws, cluster, driver)).map((balancer) => ({
+      kind: 'load balancer',
+      name: balancer.name,
+      region: balancer.region,
+      id: balancer.address,
+      remove: () => balancer.cloud.remove(cluster.tag, balancer, ws.signal),
+    }));
+}
+
+export const allResources = asResources(findBalancers);
+export const orphanedResources = asResources(findOrphans);

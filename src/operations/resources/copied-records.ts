@@ -1,0 +1,44 @@
+/** Copies the declarations of a cluster into a backup, and back. Other records describe machines or operations. */
+import { KINDS } from './kinds.ts';
+import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
+import type { NamedRecord } from '../../swarm/records/cluster-record.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import { scalingRecord } from '../../swarm/autoscaling/record.ts';
+
+type SavedRecords = ClusterSetup['records'];
+
+const COPIED: readonly NamedRecord[] = [
+  scalingRecord,
+  ...KINDS.flatMap(({ records, backup }) => records.filter((record) => backup?.omits.includes(record) === false)),
+];
+
+/** Reads the records of a backup as if managers stored them. */
+export function savedRecords(records: SavedRecords): RecordClient {
+  const read = (_call: string, { name }: { readonly name: string }): Promise<unknown> =>
+    Promise.resolve({ text: records[name] ?? null, revision: 0 });
+  return { cluster: read as RecordClient['cluster'] };
+}
+
+async function copiedNames(source: RecordClient): Promise<string[]> {
+  const names: string[] = [];
+  for (const record of COPIED) names.push(...(await record.storedNames(source)));
+  return names;
+}
+
+export async function captureRecords(swarm: RecordClient): Promise<SavedRecords> {
+  const records: SavedRecords = {};
+  for (const name of ['groups', ...(await copiedNames(swarm))])
+    records[name] = (await swarm.cluster('notes.read', { name })).text;
+  return records;
+}
+
+/** Writes the records that the cluster lacks, except the groups. */
+export async function restoreRecords(swarm: RecordClient, records: SavedRecords): Promise<void> {
+  for (const name of await copiedNames(savedRecords(records))) {
+    const text = records[name];
+    if (text == null) continue;
+
+    const current = await swarm.cluster('notes.read', { name });
+    if (current.text === null) await swarm.cluster('notes.write', { name, text, revision: current.revision });
+  }
+}

@@ -1,0 +1,9 @@
+/** The table of resource kinds. Code that spans features reads it, and names no kind. */
+import { backupSchedules } from '../backups/kind.ts';
+import type { ResourceKind } from '../declaration/resource-kind.ts';
+import { loadBalancers } from '../load-balancers/kind.ts';
+import { notifications } from '../notify/kind.ts';
+import { deployTokens } from '../tokens/kind.ts';
+
+/** Kinds are applied and restored in this order. `swarm status` loads this file, so kinds load larger modules lazily. */
+export const KINDS: readonly Required<ResourceKind>[] = [loadBalancers, backupSchedules, notifications, deployTokens];

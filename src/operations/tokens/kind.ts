@@ -1,0 +1,24 @@
+/** Deploy tokens as a resource kind. A command issues them, because a cluster file cannot receive a secret. */
+import type { ResourceKind } from '../declaration/resource-kind.ts';
+import { rolloutRecord, grantsRecord } from '../../swarm/records/tokens.ts';
+
+export const deployTokens: ResourceKind = {
+  name: 'deploy tokens',
+  schema: null,
+  records: [grantsRecord, rolloutRecord],
+  plan: null,
+  apply: null,
+  describe: null,
+  // The certificates and their revocations are part of the agents' state.
+  backup: { omits: [rolloutRecord] },
+  restore: null,
+  removal: null,
+  detach: async (ws, swarm) => {
+    const tokens = await (await import('./manage-tokens.ts')).validTokens(ws, swarm);
+    return [...new Set(tokens.map(({ name }) => `Deploy token ${name} stops working.`))];
+  },
+  token: { 'token-rollout': 'own' },
+  duties: [
+    { name: 'rollouts for deploy tokens', run: async (ws) => (await import('./rollout-duty.ts')).runTokenRollout(ws) },
+  ],
+};

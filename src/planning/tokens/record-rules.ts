@@ -1,0 +1,12 @@
+/** How agents answer a deploy token that reads a resource kind's record. Records without a rule are denied. */
+
+/** `empty`: a deployment reads the record but works without it. `own`: only if it names one of the token's stacks. */
+type RecordRule = 'read' | 'empty' | 'own';
+
+export const RECORD_RULES = {
+  'load-balancers': 'read',
+  'volume-backups': 'empty',
+  'token-rollout': 'own',
+} as const satisfies Record<string, RecordRule>;
+
+export const recordRule = (name: string): RecordRule | undefined => new Map(Object.entries(RECORD_RULES)).get(name);
