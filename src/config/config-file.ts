@@ -50,9 +50,13 @@ export function readConfigFile(
   return { values: reader.values, named: reader.named, problems: reader.problems };
 }
 
+/** The text that was parsed last. Each step of an operation reads the settings again. */
+let parsed: { readonly content: string; readonly yaml: ReturnType<typeof readYaml> } | undefined;
+
 /** The top-level keys of a file. `map` is null when the file is empty or invalid. */
 function readKeys(file: ConfigFile) {
-  const { root, position, ...read } = readYaml(file.content);
+  if (parsed?.content !== file.content) parsed = { content: file.content, yaml: readYaml(file.content) };
+  const { root, position, ...read } = parsed.yaml;
   const at = (offset: number | undefined): string => {
     const { line, col } = position(offset ?? 0);
     return `${file.name}:${line}${file.columns === true ? `:${col}` : ''}`;

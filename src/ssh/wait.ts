@@ -54,6 +54,7 @@ export function nextAttempt(
 }
 
 export interface WaitForSshOptions extends SshConnectOptions {
+  readonly connect?: typeof connectSsh | undefined;
   /** How long the machine may take to let us in, milliseconds, counted from the call. 0: one attempt. */
   readonly budgetMs: number;
   /** Whether the machine may still be without our key, being young: then a refused key is waited for too. */
@@ -65,12 +66,12 @@ export interface WaitForSshOptions extends SshConnectOptions {
 /**
  * Connects as soon as the machine lets us in. Errors as of {@link connectSsh}; the last one, with how long was waited.
  */
-export async function waitForSsh(options: WaitForSshOptions): Promise<SshConnection> {
+export async function waitForSsh({ connect = connectSsh, ...options }: WaitForSshOptions): Promise<SshConnection> {
   const began = performance.now();
   let refusals = 0;
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await connectSsh(options);
+      return await connect(options);
     } catch (error) {
       if (!isBeltError(error)) throw error;
       const machine = options.machine ?? options.host;

@@ -33,7 +33,7 @@ export interface ClusterFiles {
 
 export function clusterFiles(home: Home, name: string): ClusterFiles {
   const folder = clusterFolder(home, name);
-  const at = (file: string): string => path.join(folder, file);
+  const at = (file: string): string => folder + path.sep + file;
   return {
     folder,
     state: at('state.json'),

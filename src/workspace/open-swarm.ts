@@ -58,6 +58,8 @@ export function openSwarm(
     peerings,
     contacted: met,
     signal: ctx.signal,
+    agents: ctx.ports.agents,
+    engines: ctx.ports.engines,
     idle: ctx.choice.idle,
     // These directories cannot list the machines in the cloud.
     followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']),

@@ -150,6 +150,7 @@ export async function withSwarmAccess<T>(
         {
           swarm,
           connections,
+          agents: ctx.ports.agents,
           cluster: accessedCluster(limits, settings, open, wish),
           authority,
           roots,
@@ -187,6 +188,7 @@ function waysTo(
   return {
     keyFile: files.sshKey,
     readKey,
+    ssh: ctx.ports.ssh,
     onRetry: tellOfBooting(ctx),
     now: ctx.ports.now,
     inventory: () => store.state,

@@ -41,9 +41,10 @@ import type { Step } from '../planning/steps/step.ts';
 import { DryRun } from './propose.ts';
 import type { Grant } from '../planning/tokens/grant.ts';
 import { UnsavedChanges } from './inventory/unsaved.ts';
+import type { RemotePorts } from './remote-ports.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
-export interface Ports {
+export interface Ports extends RemotePorts {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly now: () => number;

@@ -5,6 +5,7 @@
 import { SERVICES, STACK } from './application.ts';
 import { storageOf } from './world/disks.ts';
 import { ownerOf } from './releases.ts';
+import { plainText } from './runtime/age.ts';
 
 const shortName = (service) => ownerOf(service).slice(STACK.length + 1);
 const same = (a, b) => a.length === b.length && a.every((row, at) => row === b[at]);
@@ -128,7 +129,7 @@ export class Ledger {
   /** Rule 3: an outdated copy is never backed up as current. The manifest completes a backup. */
   stored(key, process) {
     if (key.includes('/cluster-')) return key.includes('/catalog/') && this.#catalogued(key);
-    const content = JSON.parse(this.world.bucket[key]);
+    const content = JSON.parse(plainText(this.world.bucket[key]));
     if (!('manifest' in content)) {
       process.upload = { ...content, archive: key, place: 'a backup', process };
       return;

@@ -6,7 +6,7 @@ import { generateYear } from './backup-year.ts';
 import { generate, shrink } from './history.ts';
 import { launch } from './launch.ts';
 import { PLANTED } from './planted.ts';
-import { installEdges } from './runtime/edges.ts';
+import { installRuntime } from './runtime/install.ts';
 import { generateUnattended } from './unattended-year.ts';
 import { autoscalingStories } from './autoscaling-stories.ts';
 import { generateWeek } from './autoscaling-week.ts';
@@ -65,7 +65,7 @@ function format({ belt, by, exit, output, change, running, name: _name, ...event
 }
 
 async function search(patches) {
-  installEdges(patches);
+  installRuntime(patches);
   const { simulate } = await import('./simulation.ts');
   const print = options.json ? () => undefined : console.log;
   const summary = { histories: 0, failed: 0, writes: 0, commands: {}, failures: [], traces: {} };

@@ -22,6 +22,7 @@ import { WEEK_EVENTS } from './autoscaling-week.ts';
 import { OUTAGE_EVENTS, PROVIDERS, providersFile } from './provider-outages.ts';
 import { checkTarget } from './machine-rules.ts';
 import { RECOVERY_EVENTS } from './recoveries.ts';
+import { controllerEnvironment } from './world/controller.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -184,6 +185,7 @@ class Simulation {
       stop: new AbortController(),
       stdout: '',
       stderr: '',
+      servers: new Map(),
       changes: 0,
       hasEnded: false,
       isRunning: (pid) => this.#running.has(pid),
@@ -205,11 +207,13 @@ class Simulation {
     const output = (name) => ({ write: (text) => (process[name] += text) });
     const terminal = { stdout: output('stdout'), stderr: output('stderr'), stdin: {} };
     const ports = {
+      ...process.io.ports(),
       cwd: `${ROOT}/${operator}/shop`,
       env: {
         HOME: `${ROOT}/${operator}`,
         BELT_OPERATOR: operator,
         ...(operator === PIPELINE && { BELT_TOKEN: world.state.token }),
+        ...(line.startsWith('keep') && controllerEnvironment(world, `${ROOT}/${operator}`)),
         BELT_BACKUP_ACCESS_KEY_ID: 'id',
         BELT_BACKUP_SECRET_ACCESS_KEY: 'store-secret',
       },
@@ -229,11 +233,11 @@ class Simulation {
     const name = process.words.slice(0, /^(backup|cluster|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
     Object.assign(entry, { name, exit, output: process.stdout + process.stderr });
 
-    const { error, restored } = process;
+    const { restored } = process;
     if (exit !== (expected ?? exit))
       ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}:\n${entry.output.slice(-1_500)}`);
     if (exit === 'hung') ledger.fail('hung', `belt ${line} did not end`);
-    if (error && !(error instanceof BeltError)) ledger.fail('crash', `belt ${line} threw ${error.stack}`);
+    if (process.stderr.includes('Internal error')) ledger.fail('crash', `belt ${line} printed ${process.stderr}`);
     if (exit === 0 && restored?.dataset?.accepted.includes(restored.data.rows))
       restored.dataset.accepted = [restored.data.rows];
     // belt cannot know of a fault that the managers have not noticed yet.

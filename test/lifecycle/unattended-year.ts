@@ -69,20 +69,6 @@ const sizesOf = ({ belt, docker, bucket }) => ({
   ),
 });
 
-/** The controller's process is not simulated, so its status is that of the last `keep --once`. */
-export const UNATTENDED_EDGES = {
-  openChannel: ({ world: { state } }) =>
-    state.notices
-      ? {
-          settleMs: 60_000,
-          beat: async () => null,
-          send: async ({ event, about }) => (state.notices.push([event, about]), null),
-        }
-      : null,
-  readControllerStatus: async ({ world: { state } }) =>
-    state.notices ? { active: 'mg0', heals: true, duties: {}, problem: state.checkProblem } : null,
-};
-
 export const UNATTENDED_EVENTS = {
   listen: ({ world }) => {
     world.state.notices = [];
@@ -109,9 +95,7 @@ export const UNATTENDED_EVENTS = {
   },
   'expect-notices': ({ world, ledger }, { ids }) => {
     const sent = world.state.notices.splice(0);
-    const got = sent
-      .map(([event, { id }]) => `${event} ${ids.find((prefix) => id.startsWith(prefix)) ?? id}`)
-      .toSorted();
+    const got = sent.map(({ event, id }) => `${event} ${ids.find((prefix) => id.startsWith(prefix)) ?? id}`).toSorted();
     const wanted = ['problem', 'resolved'].flatMap((event) => ids.map((id) => `${event} ${id}`));
     if (`${got}` !== `${wanted}`) ledger.fail('notices', `Expected ${wanted}, but got ${JSON.stringify(sent)}`);
   },

@@ -57,7 +57,9 @@ const PORT_MS = 3_000;
 /** sshd drops logins at random when more than 10 are in progress. */
 const JUMP_CONCURRENCY = 8;
 
-function probePort(host: string, port: number): Promise<'open' | 'closed' | 'filtered'> {
+function probePort({ ports }: WorkspaceView, host: string, port: number): Promise<'open' | 'closed' | 'filtered'> {
+  if (ports.ssh !== undefined) return ports.ssh.probe(host, port);
+
   const socket = connect({ host, port, timeout: PORT_MS });
   return new Promise<'open' | 'closed' | 'filtered'>((resolve) => {
     socket.on('connect', () => resolve('open')).on('timeout', () => resolve('filtered'));
@@ -170,7 +172,7 @@ async function contactNode(
   for (const route of routes) {
     const { host, port } = route.at(-1) as Hop;
     try {
-      if (route.length === 1 && (await probePort(host, port)) !== 'open')
+      if (route.length === 1 && (await probePort(ws, host, port)) !== 'open')
         throw new BeltError('unreachable', `${joinHostPort(host, port)} is unreachable`);
       const contact = await contactHost(ws, route, question);
       if (contact.facts.swarm?.NodeID === id) return contact;
@@ -201,7 +203,9 @@ async function chooseProxy(ws: WorkspaceView, target: string, hosts: readonly Fo
     if (login === undefined || machine !== undefined) return false;
     if (login.hops.length > 1) return true;
     const { host } = login.host;
-    return (await Promise.all([probePort(host, AGENT_PORT), probePort(host, ENGINE_PORT)])).includes('filtered');
+    return (await Promise.all([probePort(ws, host, AGENT_PORT), probePort(ws, host, ENGINE_PORT)])).includes(
+      'filtered',
+    );
   });
   const [entry] = hosts as [FoundHost];
   const first = hidden.findIndex((one) => one.ok && one.value);

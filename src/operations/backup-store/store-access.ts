@@ -90,6 +90,8 @@ export async function filesAt(ws: WorkspaceView, location: string, choice?: Stor
 const MINUTE_MS = 60_000;
 
 function openBucket(ws: WorkspaceView, bucket: string, { key, ...place }: StoreAccess): ObjectStore {
+  if (ws.ports.openBucket !== undefined) return ws.ports.openBucket(bucket, ws.signal);
+
   let role: { readonly at: number; readonly key: StoreKey } | undefined;
   const roleKey = async (): Promise<StoreKey> => {
     if (role === undefined || performance.now() - role.at > MINUTE_MS)

@@ -88,7 +88,7 @@ export async function installController(ws: Workspace, request: InstallRequest):
   endDryRun(ws, stepOn('setup', names, 'install the controller'));
   const message = `Install the controller on ${compressNames(names)}${purpose === undefined ? '' : ` to ${purpose}`}?`;
   if (!request.confirmed) await ws.ask({ code: 'controller', message, default: false });
-  const program = await ws.during('look', 'packing belt', null, readProgram);
+  const program = await ws.during('look', 'packing belt', null, ws.ports.controllerProgram ?? readProgram);
   await confirmFacts(ws);
   const options = { everyMs: setup.everyMs, drainMs: setup.drainMs, config: await controllerConfig(ws) };
   const secrets = withSetup({ cluster: ws.clusterName, env: collected.env, files: collected.files, hook: null }, setup);
@@ -104,7 +104,7 @@ export async function upgradeController(ws: Workspace, upgraded: readonly string
 
 /** Gives the installed controller this belt's program and this directory's keys, and keeps its credentials. */
 export async function updateController(ws: Workspace, changes: readonly SecretChange[] = []): Promise<void> {
-  const program = await ws.during('look', 'packing belt', null, readProgram);
+  const program = await ws.during('look', 'packing belt', null, ws.ports.controllerProgram ?? readProgram);
   const update = async (leased: Workspace): Promise<void> => {
     const installed = await readInstalled(leased);
     if (installed === null) return;

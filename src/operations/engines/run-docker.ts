@@ -27,10 +27,12 @@ export interface DockerRunOptions {
 
 /** Resolves with any exit code. Throws `config` if docker is not installed, and `interrupted`. */
 export async function runDocker(
-  { cwd, env, signal }: Pick<Ports, 'cwd' | 'env' | 'signal'>,
+  { cwd, env, signal, dockerCli }: Pick<Ports, 'cwd' | 'env' | 'signal' | 'dockerCli'>,
   args: readonly string[],
   { input, output, onText }: DockerRunOptions = {},
 ): Promise<DockerRun> {
+  if (dockerCli !== undefined) return dockerCli(args, input);
+
   const child = spawn('docker', args, { cwd, env, signal });
   child.stdin.on('error', () => undefined).end(input);
   const read = async (stream: Readable): Promise<string> => {

@@ -44,7 +44,7 @@ export interface OwnLogin {
 }
 
 /** A host that is not in known_hosts is trusted on first use, and must then keep its key. */
-export function ownLogin({ signal }: WorkspaceView, route: readonly Hop[]): OwnLogin {
+export function ownLogin({ signal, ports }: WorkspaceView, route: readonly Hop[]): OwnLogin {
   const last = route.at(-1) as Hop;
   let seen: HostKey | undefined;
   const pinned: Hop = {
@@ -57,8 +57,9 @@ export function ownLogin({ signal }: WorkspaceView, route: readonly Hop[]): OwnL
     },
   };
   const hops = [...route.slice(0, -1), pinned];
+  const run = ports.ssh?.execThrough ?? execThrough;
   const exec: Exec = (command) =>
-    execThrough(hops, command, { ...SCRIPT, signal }).catch((error: unknown) => {
+    run(hops, command, { ...SCRIPT, signal }).catch((error: unknown) => {
       if (!isBeltError(error, 'ssh_auth') && !isBeltError(error, 'host_key_changed')) throw error;
       const text =
         error.code === 'ssh_auth'
@@ -82,7 +83,8 @@ export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.si
     const { files, state } = ws.cluster();
     const bastion = await bastionRoute(ws);
     const pinned = state.hostKeys[machine.name]?.keys;
-    await using connection = await connectSsh({
+    const connect = ws.ports.ssh?.connect ?? connectSsh;
+    await using connection = await connect({
       host: operatorAddress(machine) ?? machine.name,
       port: machine.sshPort,
       user: machine.sshUser,

@@ -4,11 +4,13 @@ import type { Authority } from '../../certs/authority.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { MachineConnections } from './machine-connections.ts';
 import type { Swarm } from './swarm.ts';
+import type { AgentPort } from './ports.ts';
 
 /** Access to the agents over TLS, to the machines over SSH, and to the CA. */
 export interface SwarmAccess {
   readonly swarm: Swarm;
   readonly connections: MachineConnections;
+  readonly agents?: AgentPort | undefined;
   readonly cluster: Omit<BootstrapCluster, 'roots'>;
   readonly authority: Authority;
   /** The trusted root certificates as PEM, starting with the one that signs. */

@@ -13,8 +13,10 @@ import type { SshConnection, SshConnectOptions, SshPrivateKey } from '../../ssh/
 import type { HostKey } from '../../ssh/host-key.ts';
 import { waitForSsh } from '../../ssh/wait.ts';
 import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
+import type { SshPort } from '../../ssh/port.ts';
 
 export interface ConnectionsOptions {
+  readonly ssh?: SshPort | undefined;
   /** The cluster's private key file. */
   readonly keyFile: string;
   /** Reads it, when the first connection is made. Throws `state_damaged`. */
@@ -58,6 +60,7 @@ function mayLackKey(
 
 /** What a login on a machine takes, for all operations. */
 export interface MachineLogin {
+  readonly ssh: SshPort | undefined;
   readonly key: SshPrivateKey;
   readonly keyFile: string;
   /** The pinned keys; null for a machine that was never met, whose first key is believed. */
@@ -101,6 +104,7 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
   const isOff = machine.status === 'off';
   try {
     return await waitForSsh({
+      connect: login.ssh?.connect,
       host,
       port: machine.sshPort,
       user: machine.sshUser,
@@ -159,6 +163,7 @@ export class MachineConnections {
 
     const known = hostKeys[machine.name] ?? null;
     const connection = await openMachine(machine, {
+      ssh: this.#options.ssh,
       key: this.#key,
       keyFile,
       known,

@@ -32,7 +32,8 @@ export async function bootstrapAll(
     return machines.map(({ name }) => done.find((outcome) => outcome.name === name) as Outcome<Bootstrapped>);
   }
   const standings = await readRecordedIdentities(swarm, (choice.renew ?? false) !== false);
-  const outcomes = await executeBootstrap({ ...bootstrapOrder(access, standings, report), machines, ...choice });
+  const install = access.agents?.install ?? executeBootstrap;
+  const outcomes = await install({ ...bootstrapOrder(access, standings, report), machines, ...choice });
   await recordBootstrapped(access, outcomes, choice.dryRun);
   return outcomes;
 }

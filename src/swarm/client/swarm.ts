@@ -40,6 +40,7 @@ import { requireValidParams } from './call-compatibility.ts';
 import { Surveyor, type SurveyorOptions } from './surveyor.ts';
 import type { TLSSocket } from 'node:tls';
 import { IMAGE_PROTOCOL } from '../../swarm-agent/protocol/images.ts';
+import type { AgentPort, EnginePort } from './ports.ts';
 
 export interface SwarmOptions extends SurveyorOptions {
   readonly credentials: OperatorCredentials;
@@ -48,6 +49,8 @@ export interface SwarmOptions extends SurveyorOptions {
   /** Networks that meet by private addresses. */
   readonly peerings: Peerings;
   readonly route?: AgentClientOptions['route'];
+  readonly agents?: AgentPort | undefined;
+  readonly engines?: EnginePort | undefined;
 }
 
 /** Milliseconds. A manager that does not shake hands in `dial` counts as gone. */
@@ -62,6 +65,7 @@ const UNDONE: ReadonlySet<ErrorCode> = new Set(['no_quorum', 'unreachable', 'tim
 export class Swarm {
   readonly #options: SwarmOptions;
   readonly #client: AgentClient;
+  readonly #engines: EnginePort;
   readonly #surveyor: Surveyor;
   /** Ids of nodes by machine, as the cluster listed them during this command. */
   readonly #nodeIds = new Map<string, string>();
@@ -70,7 +74,9 @@ export class Swarm {
   constructor(options: SwarmOptions) {
     this.#options = options;
     const { cache, credentials } = options;
-    this.#client = createAgentClient(credentials, {
+    this.#engines = options.engines ?? { call: callEngine, connect: openAgentPort };
+    const createClient = options.agents?.createClient ?? createAgentClient;
+    this.#client = createClient(credentials, {
       route: async (agent) => this.detours.addressTo(agent.machine) ?? options.route?.(agent) ?? agent.address,
       connectTimeoutMs: PACE.dial,
       idle: options.idle,
@@ -260,16 +266,16 @@ export class Swarm {
 
   /** Asks Docker's API on one machine (its {@link endpoint}), for what only its own engine knows. */
   engineOn(agent: AgentEndpoint, request: EngineRequest, signal = this.#options.signal): Promise<unknown> {
-    return callEngine(engineOf(agent), request, this.#caller(signal));
+    return this.#engines.call(engineOf(agent), request, this.#caller(signal));
   }
 
   /** Opens an authenticated connection to a machine's Docker API or image store. The caller closes it. */
   connect(name: string, to: 'engine' | 'images', signal = this.#options.signal): Promise<TLSSocket> {
     const agent = this.endpoint(name);
-    if (to === 'engine') return openAgentPort(engineOf(agent), this.#caller(signal), signal);
+    if (to === 'engine') return this.#engines.connect(engineOf(agent), this.#caller(signal), signal);
     const route = async (): Promise<string> =>
       this.detours.addressTo(name) ?? this.#options.route?.(agent) ?? agent.address;
-    return openAgentPort(agent, { ...this.#caller(signal), route }, signal, IMAGE_PROTOCOL);
+    return this.#engines.connect(agent, { ...this.#caller(signal), route }, signal, IMAGE_PROTOCOL);
   }
 
   #caller(signal: AbortSignal): EngineCaller {

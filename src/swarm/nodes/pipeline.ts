@@ -119,7 +119,7 @@ export class BootstrapPipeline {
     while (this.#running.size < this.#access.limit) {
       const job = this.#queue.shift();
       if (job === undefined) return;
-      const run: Promise<void> = bootstrap(job).then((outcome) => {
+      const run: Promise<void> = bootstrap(job, this.#access.agents?.install).then((outcome) => {
         this.#running.delete(run);
         this.#pending.delete(outcome.name);
         if (outcome.ok) this.#access.prepared?.set(job.machine.id, job.mesh);
@@ -133,9 +133,12 @@ export class BootstrapPipeline {
   }
 }
 
-async function bootstrap({ machine, isManager, order }: Job): Promise<Outcome<Bootstrapped>> {
+async function bootstrap(
+  { machine, isManager, order }: Job,
+  install = executeBootstrap,
+): Promise<Outcome<Bootstrapped>> {
   try {
-    const [outcome] = await executeBootstrap({ ...(await order), machines: [machine], freesPorts: isManager });
+    const [outcome] = await install({ ...(await order), machines: [machine], freesPorts: isManager });
     return outcome as Outcome<Bootstrapped>;
   } catch (error) {
     return { name: machine.name, ok: false, error: asBeltError(error) };

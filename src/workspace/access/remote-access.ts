@@ -89,6 +89,7 @@ export class RemoteAccess {
     return new MachineConnections({
       keyFile: this.#keyFile,
       readKey: () => this.#key,
+      ssh: this.#ctx.ports.ssh,
       inventory: () => this.#state,
       now: this.#ctx.ports.now,
       viaOf: (machine) => (route?.appliesTo(machine) === true ? route.bastion.forward : undefined),

@@ -57,7 +57,8 @@ export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): 
   const route = await bastionRoute(ws);
   const answered = new AbortController();
   const signal = AbortSignal.any([ws.signal, answered.signal]);
-  const client = createAgentClient(readCredentials(files, state.cluster.id), {
+  const createClient = ws.ports.agents?.createClient ?? createAgentClient;
+  const client = createClient(readCredentials(files, state.cluster.id), {
     route: agentRoute(route, state),
     connectTimeoutMs: wait.connectMs,
     identify: factsOf,

@@ -22,8 +22,6 @@ class Timer {
 
 class Clock {
   now = EPOCH;
-  /** Real work in progress, such as loading a module. Time stands still until it ends. */
-  busy = 0;
   /** The next timer is last. */
   #timers = [];
 
@@ -43,19 +41,13 @@ class Clock {
     return new Promise((resolve) => this.after(ms, resolve, processes.getStore()));
   }
 
-  hold(promise) {
-    this.busy += 1;
-    return promise.finally(() => (this.busy -= 1));
-  }
-
   /** Advances time until `promise` settles. */
   async run(promise) {
     let isSettled = false;
     const end = () => (isSettled = true);
     promise.then(end, end);
     for (;;) {
-      do await turn();
-      while (this.busy > 0);
+      await turn();
       if (isSettled) return promise;
       let timer = null;
       do timer = this.#timers.pop();

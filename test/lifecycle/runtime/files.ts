@@ -2,6 +2,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 
+import { processes } from './clock.ts';
+
 export const ROOT = '/belt-simulator';
 
 /** Path → `{ text, inode }`. The text of a directory is null. Entries never change, so a copy of the map is a snapshot. */
@@ -28,7 +30,35 @@ function stat(file, options) {
   return { ...kind, ino: inode, uid, size: text?.length ?? 0, mode: text === null ? 0o40700 : 0o100600, mtimeMs: 0 };
 }
 
+/** A descriptor is the file's path, and a read returns the whole file. */
+const unread = new Set();
+
+function open(file, flags = 'r') {
+  if (flags === 'wx' && files.has(file)) fail('EEXIST', file);
+  if (/^w/.test(flags)) writeFile(file, '');
+  else unread.add(entry(file) && file);
+  return file;
+}
+
+async function openHandle(file, flags) {
+  open(file, flags);
+  const nothing = async () => undefined;
+  return { chmod: nothing, sync: nothing, close: nothing, writeFile: async (content) => writeFile(file, content) };
+}
+
+/** What locks and leases read to find out whether their holder still runs. Each operator has a computer. */
+function readProc(file) {
+  const { operator, isRunning } = processes.getStore();
+  if (file.endsWith('/boot_id')) return operator;
+  return isRunning(Number(file.split('/')[2])) ? `(belt) R${' 1'.repeat(20)}` : fail('ENOENT', file);
+}
+
 const IN_MEMORY = {
+  openSync: open,
+  readSync: (file, buffer, offset) => (unread.delete(file) ? buffer.write(entry(file).text, offset) : 0),
+  closeSync: (file) => void unread.delete(file),
+  fchmodSync: () => undefined,
+  fsyncSync: () => undefined,
   existsSync: (file) => files.has(file),
   accessSync: (file) => void entry(file),
   chmodSync: (file) => void entry(file),
@@ -59,11 +89,19 @@ const IN_MEMORY = {
   },
 };
 
+function route(module, name, simulated, prefix = ROOT) {
+  const real = module[name];
+  const routed = (file, ...rest) =>
+    (typeof file === 'string' && file.startsWith(prefix) ? simulated : real)(file, ...rest);
+  module[name] = Object.assign(routed, real);
+}
+
 export function installFiles() {
-  for (const [name, simulated] of Object.entries(IN_MEMORY)) {
-    const real = fs[name];
-    const route = (file, ...rest) =>
-      (typeof file === 'string' && file.startsWith(ROOT) ? simulated : real)(file, ...rest);
-    fs[name] = Object.assign(route, real);
-  }
+  for (const [name, simulated] of Object.entries(IN_MEMORY)) route(fs, name, simulated);
+  for (const name of ['mkdir', 'readFile', 'readdir', 'rename', 'rm', 'stat', 'writeFile'])
+    route(fs.promises, name, async (...args) => IN_MEMORY[`${name}Sync`](...args));
+  route(fs.promises, 'open', openHandle);
+  route(fs, 'readFileSync', readProc, '/proc/');
+  route(fs, 'existsSync', () => true, '/proc/');
+  route(fs, 'readlinkSync', () => 'pid:[1]', '/proc/');
 }

@@ -1,43 +1,32 @@
-/** Changes belt's modules while they load, so that the sources need no hooks for the simulator. */
+/** Loads modules synchronously, so that no virtual time passes during an `import()`. */
 import { readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 
-import { clock } from './clock.ts';
+import { memoize } from './memoize.ts';
 
-const REPOSITORY = new URL('../../../', import.meta.url).href;
-const SOURCES = `${REPOSITORY}src/`;
+const SOURCES = new URL('../../../src/', import.meta.url).href;
+const AGE = new URL('age.ts', import.meta.url).href;
 
-/**
- * `wrappers` maps a file in `src/` to `{ functionName: (real) => replacement }`. `patches` is a list of
- * `{ file, from, to }`. Throws if a function or a text no longer exists.
- */
-export function installLoader(wrappers, patches) {
-  const read = (file) => readFileSync(new URL(file, SOURCES), 'utf8');
-  for (const [file, functions] of Object.entries(wrappers))
-    for (const name of Object.keys(functions))
-      if (!new RegExp(`function\\*? ${name}\\b`).test(read(file)))
-        throw new Error(`src/${file} has no function ${name}`);
-  for (const { file, from } of patches)
-    if (!read(file).includes(from)) throw new Error(`src/${file} no longer contains: ${from}`);
+/** `patches` is the `{ file, from, to }` list of a planted fault. Throws if a text no longer exists. */
+export function installLoader(patches) {
+  const planted = new Map();
+  for (const { file, from, to } of patches) {
+    const text = planted.get(SOURCES + file) ?? readFileSync(new URL(file, SOURCES), 'utf8');
+    if (!text.includes(from)) throw new Error(`src/${file} no longer contains: ${from}`);
+    planted.set(
+      SOURCES + file,
+      text.replace(from, () => to),
+    );
+  }
 
-  const imports = new Map();
-  const importOnce = (key, load) => imports.get(key) ?? imports.set(key, clock.hold(load())).get(key);
-  globalThis.simulator = { wrappers, importOnce };
   registerHooks({
-    load(url, context, next) {
-      if (!url.startsWith(SOURCES) && !url.startsWith(`${REPOSITORY}drivers/`)) return next(url, context);
-      const file = url.slice(SOURCES.length);
-      let text = read(url);
-      for (const patch of patches) if (patch.file === file) text = text.replace(patch.from, () => patch.to);
-      for (const name of Object.keys(wrappers[file] ?? {}))
-        text += `\n${name} = simulator.wrappers['${file}'].${name}(${name});`;
-      // `typeof import(...)` and `import(...).Name` are types.
-      const dynamicImport = /(?<!typeof )\bimport\(\s*'([^']+)'\s*\)(?!\.[A-Z])/g;
-      const source = text.replace(
-        dynamicImport,
-        (call, name) => `simulator.importOnce('${url} ${name}', () => ${call})`,
-      );
-      return { format: 'module-typescript', source, shortCircuit: true };
-    },
+    resolve: memoize(
+      (name, context, next) => ({ ...next(name === 'age-encryption' ? AGE : name, context), shortCircuit: true }),
+      (name, { parentURL }) => `${parentURL} ${name}`,
+    ),
+    load: (url, context, next) =>
+      planted.has(url)
+        ? { format: 'module-typescript', source: planted.get(url), shortCircuit: true }
+        : next(url, context),
   });
 }

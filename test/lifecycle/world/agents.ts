@@ -1,4 +1,6 @@
 /** The agents' calls. Raft has its own simulator, so the managers share one state here. */
+import { gunzipSync, gzipSync } from 'node:zlib';
+
 import { BeltError } from '../../../src/errors.ts';
 import { bindCandidate, candidatesOf } from '../../../src/planning/volumes/engine-lists.ts';
 import { clock } from '../runtime/clock.ts';
@@ -8,6 +10,7 @@ import { enforceConstraints } from './scheduler.ts';
 import { LAG_MS } from './world.ts';
 import { nodeMetrics } from './load.ts';
 import { pinLabel } from '../../../src/planning/volumes/pin-label.ts';
+import { controllerActivity } from './controller.ts';
 
 export const ENGINE_VERSION = '29.9.0';
 const EXPIRES = '2031-01-01T00:00:00.000Z';
@@ -141,7 +144,16 @@ function changeNode(world, ref, change) {
   return { changed };
 }
 
-const readNote = ({ belt }, { name }) => ({ text: null, revision: 0, ...belt.notes[name], now: clock.now });
+const readNote = (world, { name }) => ({
+  text: null,
+  revision: 0,
+  ...world.belt.notes[name],
+  ...(name === 'controller-activity' && controllerActivity(world)),
+  now: clock.now,
+});
+
+const pack = (backup) => gzipSync(JSON.stringify(backup)).toString('base64');
+const unpack = (text) => JSON.parse(gunzipSync(Buffer.from(text, 'base64')));
 
 /** Each handler gets the world, the validated parameters and the machine that answers. */
 export const AGENT_CALLS = {
@@ -207,7 +219,7 @@ export const AGENT_CALLS = {
       mesh: null,
     };
     return {
-      backup: JSON.stringify({
+      backup: pack({
         ...facts,
         clusterId: id,
         clusterName: name,
@@ -217,7 +229,7 @@ export const AGENT_CALLS = {
     };
   },
   'node.restorable': ({ belt }, { backup }, { name }) => {
-    if (belt.restoredFrom === JSON.parse(backup).takenAt) return {};
+    if (belt.restoredFrom === unpack(backup).takenAt) return {};
     throw new BeltError('refused', `${name} was not restored from this backup`);
   },
   'node.reform': (world, { epoch }, machine) => {
@@ -228,7 +240,7 @@ export const AGENT_CALLS = {
   'node.rejoin': (world, _, machine) => ({ id: machine.nodeId, role: nodeOn(world, machine).role }),
   'node.restore': (world, { epoch, backup }, machine) => {
     if (!nodeOn(world, machine)) {
-      const { nodes: saved, takenAt } = JSON.parse(backup);
+      const { nodes: saved, takenAt } = unpack(backup);
       const nodes = world.belt.nodes.filter(({ id, role }) => role === 'worker' && saved.some((one) => one.id === id));
       Object.assign(world.belt, { nodes, notes: {}, journal: [], restoredFrom: takenAt });
     }
@@ -290,6 +302,7 @@ export const AGENT_CALLS = {
     renewed: belt.nodes.length,
     total: belt.nodes.length,
   }),
+  'certs.revoke': () => ({ ...CHANGED, revoked: [] }),
   'certs.record': () => CHANGED,
   'nodes.label': (world, { node, set, unset }) =>
     changeNode(world, node, ({ labels }) => {

@@ -1,13 +1,14 @@
-/** What backups and restores reach: the bucket, restic, Docker's Swarm state and the controller's secrets. */
-import { createHash } from 'node:crypto';
+/** What backups and restores reach: the bucket, and Docker's Swarm state. */
+import { gunzipSync, gzipSync } from 'node:zlib';
+
+import { packTar, unpackTar } from 'modern-tar';
 
 import { BeltError } from '../../../src/errors.ts';
 import { clock } from '../runtime/clock.ts';
-
-const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
+import { LEAD_IN } from '../../../src/quote.ts';
 
 /** `state.storeFault` is `down` or `full`. A store that is down has already used up its retries. */
-function simulatedBucket(io, signal) {
+export function simulatedBucket(io, signal) {
   const { bucket, observer, state } = io.world;
   const request =
     (changes, act) =>
@@ -40,51 +41,20 @@ function simulatedBucket(io, signal) {
   };
 }
 
-/** restic stores a volume as one pack. It makes its requests to the real repository code. */
-async function simulatedRestic(runner, { action, words, repository, access, around = (_, answer) => answer() }) {
-  const send = async (method, path, text = '') => {
-    const request = { method, path, body: [Buffer.from(text)] };
-    const { status, body = [] } = await around(request, () => repository.answer(request, access));
-    const content = Buffer.concat(await Array.fromAsync(body)).toString();
-    if (status >= 300 || (method === 'GET' && !path.endsWith('/') && !path.endsWith(sha256(content))))
-      throw new BeltError('remote_command', `Failed to ${action}: ${method} ${path} returned ${status}`);
-    return content;
-  };
-  const save = (type, text) => send('POST', `/${type}/${sha256(text)}`, text).then(() => sha256(text));
-  const names = async (type) => JSON.parse(await send('GET', `/${type}/`)).map(({ name }) => name);
-  const packOf = async (id) => JSON.parse(await send('GET', `/snapshots/${id}`)).pack;
-  const [verb, name, id] = words;
-  if (verb === 'restic_init') return save('keys', `${clock.now}`).then(() => send('POST', '/config', 'config'));
-  await names('index');
-  if (verb === 'restic_backup') {
-    const pack = await save('data', await runner.run(action, ['read_data', name]));
-    return save('snapshots', JSON.stringify({ pack, at: clock.now }));
-  }
-  if (verb === 'restic_restore')
-    return runner.run(action, ['unpack', name], { input: await send('GET', `/data/${await packOf(id)}`) });
-  const used = await Promise.all((await names('snapshots')).map(packOf));
-  for (const pack of await names('data')) if (!used.includes(pack)) await send('DELETE', `/data/${pack}`);
+/** `templates/engine/copy-swarm.sh` */
+export async function copySwarm(world) {
+  const entry = (name, body) => ({ header: { name, size: Buffer.byteLength(body) }, body });
+  const tar = await packTar([
+    entry('raft/wal/0', JSON.stringify(world.docker)),
+    entry('certificates/swarm-node.key', 'key'),
+  ]);
+  return `frozen 1 open\n${gzipSync(tar, { level: 1 }).toString('base64')}`;
 }
 
-/** Each function gets the process's connection to the world, and the arguments of the function that it replaces. */
-export const BACKUP_EDGES = {
-  openBucket: (io, { signal }) => simulatedBucket(io, signal),
-  runRestic: (_io, ...args) => simulatedRestic(...args),
-  copySwarm: async ({ world }) => ({ folder: Buffer.from(JSON.stringify(world.docker)), frozenMs: 1, locked: false }),
-  /** Services are only restored after the loss of every machine, so no node and no task is left. */
-  putSwarm: async ({ world }, _connection, _machine, { folder }) => {
-    if (world.belt.nodes.length === 0)
-      Object.assign(world.docker, JSON.parse(Buffer.from(folder)), { nodes: [], tasks: [] });
-    return [];
-  },
-  ensureController: async ({ world }, _ws, { secrets }) => {
-    world.belt.secrets = secrets;
-  },
-  controllerSecret: ({ world }, _ws, name) => world.belt.secrets?.find((secret) => secret.name === name)?.value ?? null,
-  readControllerSetup: async ({ world }) => (world.belt.secrets ? { secrets: world.belt.secrets } : null),
-  controllerCredentials: async () => [],
-  restoreController: async ({ world }, _ws, { secrets }) => {
-    world.belt.secrets = secrets;
-    return world.managers.map(({ name }) => name);
-  },
-};
+/** `templates/engine/put-swarm.sh`. Services are only restored after the loss of every machine. */
+export async function putSwarm(world, stdin) {
+  const [{ data }] = await unpackTar(gunzipSync(stdin.subarray(stdin.indexOf('\n', LEAD_IN.length) + 1)));
+  if (world.belt.nodes.length === 0)
+    Object.assign(world.docker, JSON.parse(Buffer.from(data)), { nodes: [], tasks: [] });
+  return '';
+}

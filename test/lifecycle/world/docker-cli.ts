@@ -33,12 +33,11 @@ function mountOf(stack, file, { type: Type, source, target: Target, read_only: R
 
 const networkOf = (stack) => ({ Name: `${stack}_default`, Driver: 'overlay', Labels: { [NAMESPACE]: stack } });
 
-export function renderFile(stack, file) {
-  const rendered = mapValues(file.services, (_service, name) => ({
-    spec: JSON.parse(JSON.stringify(specOf(stack, file, name))),
-  }));
-  return { services: new Map(Object.entries(rendered)), networks: [networkOf(stack)] };
-}
+/** The paths and bodies of the requests that create a stack. */
+export const stackRequests = (stack, file) => [
+  ['/networks/create', networkOf(stack)],
+  ...Object.keys(file.services).map((name) => ['/services/create', specOf(stack, file, name)]),
+];
 
 export function deployService(world, stack, file, name) {
   if (!world.docker.networks.some(({ Name }) => Name === `${stack}_default`)) createNetwork(world, networkOf(stack));

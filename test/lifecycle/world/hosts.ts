@@ -1,9 +1,9 @@
-/** Existing hosts: the scripts of `templates/adoption/`, and the driver `generic`. */
+/** Existing hosts: the driver `generic`, and what `templates/adoption/inspect.sh` reports. */
 import { clock } from '../runtime/clock.ts';
 import { nodeOn } from './agents.ts';
 import { simulatedDriver } from './driver.ts';
 
-function inspect(world, machine) {
+export function inspectHost(world, machine) {
   const manages = nodeOn(world, machine)?.role === 'manager';
   const Swarm = {
     NodeID: machine.dockerId,
@@ -25,13 +25,6 @@ function inspect(world, machine) {
   return Object.entries(facts)
     .flatMap(([name, value]) => (value ? `belt: ${name} ${value}` : []))
     .join('\n');
-}
-
-/** A detached machine keeps its row in `world.belt.nodes`, which stands for its membership in Docker too. */
-export function runHostScript(world, machine, script) {
-  if (script.includes('fact end')) return inspect(world, machine);
-  if (script === 'uninstall') Object.assign(machine, { hasAgent: false, isDetached: true });
-  return 'belt: removed';
 }
 
 export function simulatedHosts(world, io) {

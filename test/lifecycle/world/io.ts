@@ -1,4 +1,4 @@
-/** Connects one belt process to the simulated world. `runtime/edges.ts` routes belt's I/O to these methods. */
+/** The ports through which one belt process reaches the simulated world. */
 import { PassThrough, Readable } from 'node:stream';
 
 import * as v from 'valibot';
@@ -8,25 +8,48 @@ import { BeltError, UNVERIFIED_PEER } from '../../../src/errors.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
-import { BACKUP_EDGES } from './backups.ts';
+import { simulatedBucket } from './backups.ts';
 import { dockerApi } from './docker-api.ts';
-import { composeConfig, renderFile } from './docker-cli.ts';
-import { ShellExit, VolumeShell } from './volume-shell.ts';
-import { UNATTENDED_EDGES } from '../unattended-year.ts';
+import { composeConfig, stackRequests } from './docker-cli.ts';
+import { VolumeShell } from './volume-shell.ts';
 import { answerToken } from '../../../src/swarm-agent/node/token-calls.ts';
 import { decodeToken } from '../../../src/operations/tokens/token-value.ts';
 import { PIPELINE } from '../tokens.ts';
-import { runHostScript } from './hosts.ts';
 import { checkLogin, checkNewSwarm } from '../machine-rules.ts';
+import { ShellExit } from './shell-exit.ts';
+import { decodeScript, findScript } from './scripts.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
-const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'read_data', 'prepare_pass']);
+const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'prepare_pass']);
 
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
+
+/** The session in which the first manager gets the CA. Nodes have no certificates here. */
+function authorityShell() {
+  const stdout = new PassThrough();
+  stdout.write('belt: hello 0\n');
+  const stdin = new PassThrough().once('data', () => stdout.write('belt: taken\n'));
+  return { stdin, stdout, stderr: new PassThrough(), close: () => undefined };
+}
 
 export class ProcessIo {
   constructor(world, process) {
     Object.assign(this, { world, process });
+  }
+
+  ports() {
+    return {
+      agents: { install: (order) => this.bootstrap(order), createClient: () => this.agentClient() },
+      engines: { call: (...args) => this.engine(...args), connect: (...args) => this.connect(...args) },
+      ssh: {
+        connect: (options) => this.ssh(options),
+        execThrough: (hops, ...args) => this.#exec({ machine: hops.at(-1).host, address: hops.at(-1).host }, ...args),
+        probe: async () => 'open',
+      },
+      dockerCli: (...args) => this.docker(...args),
+      openBucket: (_name, signal) => simulatedBucket(this, signal),
+      controllerProgram: async () => new Map(),
+    };
   }
 
   /** Fails the history even if belt catches the error. */
@@ -107,30 +130,29 @@ export class ProcessIo {
     const { state, belt } = this.world;
     this.caller ??= decodeToken(state.token).facts;
     const volumes = () => new Map(belt.nodes.map((node) => [node.name, belt.reports[node.name] ?? null]));
-    const agent = { ports: { engine: { socketPath: '' } } };
+    const agent = { ports: { engine: { socketPath: 'docker.sock' } } };
     return answerToken({ agent, volumes, handlerOf }, name, params, { caller: this.caller });
   }
 
-  /** An agent's request to the engine on its own machine. */
-  async ownEngine(_socket, request) {
-    return dockerApi(this.world, this.world.hostOf(this.world.leader), request);
+  /** Answers an agent's request to its own engine, the webhook, and requests for container logs, which are empty. */
+  async http(request, body) {
+    const { world } = this;
+    if (request.socketPath) return JSON.stringify(dockerApi(world, world.hostOf(world.leader), request));
+    if (request.hostname === 'webhook.invalid') world.state.notices.push(JSON.parse(body));
+    else if (!request.path?.includes('/logs?')) throw new Error('ECONNRESET');
+    return '';
   }
 
-  machineShell(_ws, { name, privateIpv4: address }) {
-    return (script) =>
-      this.#on({ machine: name, address }, { isSsh: true, changes: true }, (machine) =>
-        runHostScript(this.world, machine, script),
-      );
-  }
-
-  ownLogin(ws, hops) {
-    const host = hops.at(-1);
-    return {
-      hops,
-      host,
-      hostKey: () => undefined,
-      shell: this.machineShell(ws, { name: host.host, privateIpv4: host.host }),
-    };
+  #exec(target, command, { signal, stdin } = {}) {
+    const { script, run = this.unsupported(`the script ${script}`) } = findScript(command);
+    return this.#on(target, { signal, isSsh: true, changes: true }, async (machine) => {
+      try {
+        return { code: 0, stdout: await run({ world: this.world, machine, script, stdin }), stderr: '' };
+      } catch (error) {
+        if (!(error instanceof ShellExit)) this.unsupported(error.stack);
+        return { code: error.status, stdout: '', stderr: error.message };
+      }
+    });
   }
 
   engine(agent, request, { signal }) {
@@ -140,9 +162,10 @@ export class ProcessIo {
     });
   }
 
-  /** Container logs and the image store are not simulated. */
-  async stream({ machine }) {
-    throw unreachable(machine);
+  /** The image store, which has a `protocol`, is not simulated. */
+  async connect({ machine }, _caller, _signal, protocol) {
+    if (protocol !== undefined) throw unreachable(machine);
+    return new PassThrough();
   }
 
   bootstrap({ machines, cluster, signal, connect }) {
@@ -184,8 +207,9 @@ export class ProcessIo {
 
   ssh({ machine: name, host: address, hostKey, signal }) {
     const target = { machine: name, address };
-    const stream = (script, options) => {
-      const line = script.slice(script.lastIndexOf('\n') + 1);
+    const stream = async (command, options) => {
+      if (command.includes('belt: hello')) return authorityShell();
+      const line = decodeScript(command.slice(command.lastIndexOf('\\012') + 4));
       const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
       if (!(words[0] in VolumeShell.prototype)) this.unsupported(`the shell command ${line}`);
       const call = { ...options, isSsh: true, changes: !READ_ONLY_SHELL.has(words[0]), ms: LATENCY_MS.ssh };
@@ -194,7 +218,7 @@ export class ProcessIo {
     const close = async () => undefined;
     return this.#on(target, { signal, isSsh: true }, (machine) => ({
       hostKey: this.#logIn(name, hostKey, machine),
-      exec: (script) => this.unsupported(`the script ${script}`),
+      exec: (...args) => this.#exec(target, ...args),
       stream,
       close,
       [Symbol.asyncDispose]: close,
@@ -230,22 +254,21 @@ export class ProcessIo {
     return { stdin, stdout, stderr, exit: run(), close: () => undefined };
   }
 
-  async docker(_ports, args) {
+  async docker(args, input) {
     const done = (stdout) => ({ code: 0, stdout, stderr: '' });
     const { compose } = this.process;
     if (args[0] === 'compose' && args.includes('config'))
       return done(
         args.includes('--services') ? Object.keys(compose.services).join('\n') : JSON.stringify(composeConfig(compose)),
       );
+    if (args.includes('deploy')) return this.#deployStack(args, input).then(() => done(''));
     if (args.includes('inspect') || args.includes('pull')) return { code: 1, stdout: '', stderr: 'No such image' };
     return this.unsupported(`docker ${args.join(' ')}`);
   }
 
-  async renderFiles(_ws, stack, files, input) {
-    return renderFile(stack, files[0] === '-' ? JSON.parse(input) : this.process.compose);
-  }
-
-  backupEdge(name, ...args) {
-    return (BACKUP_EDGES[name] ?? UNATTENDED_EDGES[name])(this, ...args);
+  async #deployStack(args, input) {
+    const engine = this.process.servers.get(args[1].slice('unix://'.length));
+    const file = args.includes('--compose-file=-') ? JSON.parse(input) : this.process.compose;
+    for (const [path, body] of stackRequests(args.at(-1), file)) await engine.post(path, body);
   }
 }

@@ -4,13 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { clock } from '../runtime/clock.ts';
 import { nodeOn } from './agents.ts';
 import { createVolume, removeContainer, usersOf, volumeJson } from './disks.ts';
-
-export class ShellExit extends Error {
-  constructor(message, status = 1) {
-    super(message);
-    this.status = status;
-  }
-}
+import { startRestic } from './restic.ts';
+import { ShellExit } from './shell-exit.ts';
 
 /** One SSH command. `session` has `print`, `warn`, `input` (all of stdin) and the belt process that opened it. */
 export class VolumeShell {
@@ -159,9 +154,26 @@ export class VolumeShell {
     this.#ready(this.machine.emptyMarks[name] ? 'empty\n' : '');
   }
 
-  read_data(volume) {
-    const { data } = this.#home(volume);
-    this.#ready(JSON.stringify({ volume, data, ...this.world.observer.snapshotTaken(volume, data) }));
+  async restic_init() {
+    await (await startRestic(this.session)).init();
+  }
+
+  async restic_backup(volume) {
+    await (await startRestic(this.session)).backup(() => {
+      const { data } = this.#home(volume);
+      return JSON.stringify({ volume, data, ...this.world.observer.snapshotTaken(volume, data) });
+    });
+  }
+
+  async restic_restore(volume, snapshot) {
+    delete this.#home(volume).incoming;
+    const saved = await (await startRestic(this.session)).restore(snapshot);
+    this.#requireSpace();
+    this.#home(volume).incoming = { data: JSON.parse(saved).data, isBackup: true };
+  }
+
+  async restic_prune() {
+    await (await startRestic(this.session)).prune();
   }
 
   prepare_path() {

@@ -92,7 +92,7 @@ export class World {
 
   /** The managers' state is lost with the last machine. */
   forgetSwarm() {
-    Object.assign(this.belt, { nodes: [], leader: null, notes: {}, journal: [], reports: {}, secrets: undefined });
+    Object.assign(this.belt, { nodes: [], leader: null, notes: {}, journal: [], reports: {} });
     for (const kind of Object.keys(this.docker)) this.docker[kind] = [];
   }
 

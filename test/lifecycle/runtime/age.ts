@@ -1,0 +1,39 @@
+/** Stands in for the package `age-encryption`. A file names its recipients in one line, and stays readable. */
+const HEADER = 'age-encryption.org/v1';
+let keys = 0;
+
+const recipientOf = (key) => `age1${key.slice(-58)}`;
+const collect = async (chunks) => Buffer.concat(await Array.fromAsync(chunks));
+
+export const generateX25519Identity = async () => `AGE-SECRET-KEY-1${String(++keys).padStart(58, '0')}`;
+export const identityToRecipient = async (key) => recipientOf(key);
+export const plainText = (text) => (text.startsWith(HEADER) ? text.slice(text.indexOf('\n') + 1) : text);
+
+export class Encrypter {
+  #words = [HEADER];
+
+  addRecipient(recipient) {
+    this.#words.push(recipient);
+  }
+
+  async encrypt(plain) {
+    if (plain instanceof ReadableStream) return [await this.encrypt(await collect(plain))];
+    return Buffer.concat([Buffer.from(`${this.#words.join(' ')}\n`), Buffer.from(plain)]);
+  }
+}
+
+export class Decrypter {
+  #recipients = [];
+
+  addIdentity(key) {
+    this.#recipients.push(recipientOf(key));
+  }
+
+  async decrypt(file) {
+    if (file instanceof ReadableStream) return ReadableStream.from([await this.decrypt(await collect(file))]);
+    const end = file.indexOf(10) + 1;
+    const header = Buffer.from(file.subarray(0, end));
+    if (!this.#recipients.some((recipient) => header.includes(recipient))) throw new Error('no identity matched');
+    return file.subarray(end);
+  }
+}

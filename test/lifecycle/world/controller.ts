@@ -1,0 +1,51 @@
+/** The controller's files on the managers. Its process is not simulated: `belt keep --once` runs with its setup. */
+import { gunzipSync } from 'node:zlib';
+
+import { unpackTar } from 'modern-tar';
+
+import { decryptSecrets } from '../../../src/swarm/controller/secrets.ts';
+import { clock } from '../runtime/clock.ts';
+import { writeFile } from '../runtime/files.ts';
+import { ShellExit } from './shell-exit.ts';
+
+const KEY = '0'.repeat(64);
+const WEBHOOK = { name: 'notify.webhook', value: 'http://webhook.invalid/', label: 'The webhook' };
+
+/** `templates/keeper/manage.sh` */
+export async function manageController(machine, action, stdin) {
+  if (action === 'key') return KEY;
+  if (action === 'revision') return machine.controller?.revision ?? '';
+  if (action === 'secrets' || action === 'pack') {
+    if (!machine.controller) throw new ShellExit('No such file or directory');
+    return machine.controller[action];
+  }
+
+  if (action === 'stage') {
+    machine.staged = { pack: stdin.toString('base64') };
+    for (const { header, data } of await unpackTar(gunzipSync(stdin)))
+      machine.staged[header.name] = Buffer.from(data).toString();
+  }
+  if (action === 'activate') machine.controller = machine.staged;
+  if (action === 'remove') delete machine.controller;
+  return '';
+}
+
+const activeManager = (world) => world.managers.map((node) => world.hostOf(node)).find((one) => one?.controller);
+
+/** The record that a running controller keeps current, or undefined if none runs. */
+export function controllerActivity(world) {
+  const active = activeManager(world)?.name;
+  const problem = world.state.checkProblem ?? null;
+  return active && { text: JSON.stringify({ active, heartbeatAt: clock.now, checkedAt: clock.now, problem }) };
+}
+
+/** Decrypts the active controller's setup into `home`, and returns the variables with which belt reads it. */
+export function controllerEnvironment(world, home) {
+  const manager = activeManager(world);
+  if (manager === undefined) return {};
+
+  const setup = JSON.parse(Buffer.from(decryptSecrets(manager.controller.secrets, KEY).files['setup.json'], 'base64'));
+  if (world.state.notices) setup.secrets.push(WEBHOOK);
+  writeFile(`${home}/setup.json`, JSON.stringify(setup));
+  return { BELT_CONTROLLER: manager.name };
+}

@@ -1,0 +1,38 @@
+/** The scripts of `templates/` that belt runs over SSH in one piece. */
+import { readTemplate } from '../../../src/files/template.ts';
+import { memoize } from '../runtime/memoize.ts';
+import { copySwarm, putSwarm } from './backups.ts';
+import { manageController } from './controller.ts';
+import { inspectHost } from './hosts.ts';
+
+const SCRIPTS = {
+  'adoption/inspect.sh': ({ world, machine }) => inspectHost(world, machine),
+  'adoption/authorize.sh': () => 'belt: removed',
+  'adoption/unlabel.sh': () => '',
+  /** A detached machine keeps its row in `world.belt.nodes`, which stands for its membership in Docker too. */
+  'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',
+  'engine/copy-swarm.sh': ({ world }) => copySwarm(world),
+  'engine/put-swarm.sh': ({ world, stdin }) => putSwarm(world, stdin),
+  'keeper/manage.sh': ({ machine, script, stdin }) =>
+    manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin),
+};
+
+/** The lines that rendering leaves as they are. */
+const fixedLines = memoize((name) =>
+  readTemplate(name)
+    .split('\n')
+    .filter((line) => !/^\s*#|\{\{/.test(line)),
+);
+
+/** Undoes `plainShell()`, also for the end of a command. */
+export const decodeScript = (command) =>
+  command
+    .replace(/"\)"'$/, '')
+    .replace(/\\(\d{3})|%%/g, (_, octal) => (octal ? String.fromCharCode(Number.parseInt(octal, 8)) : '%'));
+
+/** Returns the script in an SSH command, and its simulation as `run` if it has one. */
+export const findScript = memoize((command) => {
+  const script = decodeScript(command);
+  const name = Object.keys(SCRIPTS).find((one) => fixedLines(one).every((line) => script.includes(line)));
+  return { script, run: SCRIPTS[name] };
+});
