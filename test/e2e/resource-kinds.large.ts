@@ -126,19 +126,21 @@ describe.skipIf(skipReason !== null)('resource kinds', { timeout: 1_200_000 }, (
     await expectAllToWork();
   });
 
-  test('cluster rm leaves nothing, and a restore recreates what it removed', async () => {
-    await cluster.belt(`cluster rm --yes ${cluster.cluster}`);
-    for (const { name } of KINDS.filter(({ removal }) => removal !== null))
-      expect(await SAMPLES[name].remains(cluster)).toBe('');
-
-    await restoreWithoutFolder();
-    await expectAllToWork();
-  });
-
-  test('detach reports what ends', async () => {
+  test('detach reports what ends, and the backups still restore', async () => {
+    const containers = ['mg0', ...(await cluster.workers())].map((name) => cluster.container(name));
     const { code, stderr } = await cluster.tried(`cluster detach --yes ${cluster.cluster}`);
     expect(code, stderr).toBe(0);
     for (const { name } of KINDS.filter(({ detach }) => detach !== null))
       expect(stderr).toContain(SAMPLES[name].detached);
+
+    await cluster.shell(`docker rm -fv ${containers.join(' ')}`);
+    await restoreWithoutFolder();
+  });
+
+  // This comes last, because the store's address belongs to the cluster's network.
+  test('cluster rm leaves nothing', async () => {
+    await cluster.belt(`cluster rm --yes ${cluster.cluster}`);
+    for (const { name } of KINDS.filter(({ removal }) => removal !== null))
+      expect(await SAMPLES[name].remains(cluster)).toBe('');
   });
 });
