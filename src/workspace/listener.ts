@@ -31,6 +31,7 @@ export const EVENTS = {
   other_backup_key: 'warning',
   old_backup: 'warning',
   recovery_unverified: 'warning',
+  swarm_unverified: 'warning',
   cluster_unreadable: 'warning',
   context_stale: 'warning',
   context_taken: 'warning',

@@ -2,17 +2,19 @@
 import { BeltError, type BeltErrorDetails } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { machineKey } from '../machines/machine.ts';
-import type { MachineFleet } from '../planning/machines/fleet.ts';
+import { type Down, type MachineFleet, mergeFleet } from '../planning/machines/fleet.ts';
 import { readRanges } from './ranges.ts';
 import { unknownMachines } from './unknown-machines.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
-import { currentFleet } from './inventory/clouds.ts';
+import { listClouds, currentFleet } from './inventory/clouds.ts';
 import { isSameMachine } from '../machines/identity.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 
 export interface Selection {
   readonly machines: readonly MachineRecord[];
   readonly absent: readonly string[];
+  /** An unreachable cloud, in which the absent machines may exist. */
+  readonly outage?: Down | undefined;
 }
 
 /** Returns the recorded machines with these names. An unrecorded name is looked up in the clouds. */
@@ -26,11 +28,12 @@ export async function selectMachines(
     const recorded = names.map((name) => known[name] as MachineRecord);
     return { machines: await asListed(ctx, await afterBoot(ctx, cluster, recorded)), absent: [] };
   }
-  const { machines } = await currentFleet(ctx, cluster);
+  const { machines, down } = await currentFleet(ctx, cluster);
   const byName = new Map(machines.map((machine) => [machine.name, { ...machine, tags: { ...machine.tags } }]));
   return {
     machines: names.flatMap((name) => byName.get(name) ?? []),
     absent: names.filter((name) => !byName.has(name)),
+    outage: down[0],
   };
 }
 
@@ -81,11 +84,14 @@ async function asListed(ctx: WorkspaceView, machines: readonly MachineRecord[]):
 /** The machines as the clouds list them. Waits longer for the managers only if a recorded machine has disappeared. */
 export async function listFleet(ws: WorkspaceView): Promise<MachineFleet> {
   const cluster = ws.cluster();
-  const fleet = await currentFleet(ws, cluster);
+  const sweeps = cluster.exists ? await listClouds(ws, cluster, ws.signal) : [];
+  const fleet = mergeFleet(cluster.state, sweeps);
   if (fleet.missing.length === 0) return fleet;
 
-  const { machines } = await refreshInventory(ws, 'shared');
-  return machines === cluster.state.machines ? fleet : currentFleet(ws, ws.cluster());
+  const refreshed = await refreshInventory(ws, 'shared', { sweeps });
+  if (refreshed.machines === cluster.state.machines) return fleet;
+  // The managers may have named machines in other clouds or regions.
+  return refreshed.answered.managers ? currentFleet(ws, ws.cluster()) : mergeFleet(ws.cluster().state, sweeps);
 }
 
 /** Returns the machines' drivers that only forget a removed machine, because they did not create it. */

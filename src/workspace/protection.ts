@@ -7,6 +7,7 @@ import { readFactsCache } from './facts/cache.ts';
 
 /** Throws `protected` if the configuration protects the cluster. `what` is a subject and verb: "2 machines are". */
 export async function refuseProtected(ws: WorkspaceView, what: string): Promise<void> {
+  await (await import('./inventory/rule-out-swarm.ts')).ruleOutSwarm(ws, 'disrupt');
   await (await import('./facts/confirm.ts')).confirmGuard(ws, 'protected');
   if (ws.choice.grant !== undefined && isProtected(readFactsCache(ws).facts))
     throw new BeltError('protected', `Cluster ${ws.clusterName} is protected, so ${what} not destroyed`, {

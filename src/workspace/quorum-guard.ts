@@ -10,6 +10,7 @@ import { readDockerMembers } from '../swarm/nodes/docker-managers.ts';
 import type { SwarmAccess } from '../swarm/client/access.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { checkWithLeftovers, type ManagersBefore } from '../planning/steps/check.ts';
+import { ruleOutSwarm } from './inventory/rule-out-swarm.ts';
 
 /** What is about to happen to machines. */
 export type GuardedAction = 'start' | 'stop' | 'kill' | 'pause' | 'resize' | 'rm';
@@ -36,6 +37,8 @@ export async function guardQuorum(
 ): Promise<void> {
   const act = ACTS[action];
   if (act === null || force || ctx.choice.allowQuorumLoss === true || !cluster.exists) return;
+  // Under the lease, this is the second check of a command.
+  if (ctx.choice.leased !== true) await ruleOutSwarm(ctx, 'disrupt');
   const known = agentCache(cluster.files).managers;
   // Workers come and go without a question; who manages is remembered since it was formed here or first looked
   // at.

@@ -101,7 +101,7 @@ function accessedCluster(
     ...limits,
     docker: dockerNetwork(settings),
     peers: (own) => peersOf(own, network.peerings),
-    metadataOf: (driver) => metadataOrigin(settings.blocks[driver]?.['endpoint']?.value),
+    metadataOf: (driver) => metadataOrigin(settings.blocks[driver]),
     // Asked when it is needed: an operator who is new here hears of the mesh from the managers.
     get mesh() {
       return networkKind(network, files, Object.values(store.state.machines), wish).kind === 'mesh';
@@ -192,6 +192,7 @@ function waysTo(
     onRetry: tellOfBooting(ctx),
     now: ctx.ports.now,
     inventory: () => store.state,
+    findSuccessors: async () => (await import('./inventory/store.ts')).recordSuccessors(ctx, { files, store }),
     viaOf: (machine) => (way?.appliesTo(machine) === true ? way.bastion.forward : undefined),
     onFirstSight: (machine, hostKey) => {
       // Those of `local` are files on this computer.

@@ -42,6 +42,7 @@ import { DryRun } from './propose.ts';
 import type { Grant } from '../planning/tokens/grant.ts';
 import { UnsavedChanges } from './inventory/unsaved.ts';
 import type { RemotePorts } from './remote-ports.ts';
+import { RecentAnswers } from './inventory/recent.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports extends RemotePorts {
@@ -119,6 +120,7 @@ export interface Choice {
   readonly leased?: boolean | undefined;
   /** Shared by all workspaces of a command. */
   readonly unsaved?: UnsavedChanges | undefined;
+  readonly recent?: RecentAnswers | undefined;
   /** Set if parts of the command change the cluster concurrently. */
   readonly sharedLock?: SharedLock | undefined;
   /** Shares {@link SwarmAccess.prepared} between the rounds of a command. */
@@ -142,6 +144,7 @@ export class Workspace {
   /** What this user has said about configuration files. */
   readonly consents: Consents;
   readonly unsaved: UnsavedChanges;
+  readonly recent: RecentAnswers;
   #home: Home | undefined;
   readonly #settings = settingsReader(this, () => this.#drivers.clear());
   readonly #drivers = new Map<string, Promise<Driver>>();
@@ -150,7 +153,8 @@ export class Workspace {
     this.ports = ports;
     this.listener = listener;
     this.unsaved = choice.unsaved ?? new UnsavedChanges();
-    this.choice = { ...choice, unsaved: this.unsaved };
+    this.recent = choice.recent ?? new RecentAnswers();
+    this.choice = { ...choice, unsaved: this.unsaved, recent: this.recent };
     this.command = command;
     this.consents = consents;
     if (choice.driver !== undefined && findDriver(choice.driver, ports.env) === undefined)
@@ -235,6 +239,7 @@ export class Workspace {
     const name = this.clusterName;
     const { exists, files } = this.cluster();
     if (!exists) throw noCluster({ name, files });
+    this.recent.clear();
     const lock = (): Promise<OpenCluster> => openWithWait(this.home, name, this.command, this.ports);
     const open = await (this.choice.sharedLock?.acquire(lock) ?? lock());
     try {

@@ -5,7 +5,9 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ownRecipient } from '../../src/operations/cluster/share-cluster.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { copyOf, importedFrom, run, setting, workspaceIn } from './folders.ts';
+import { sampleMachines } from '../../src/workspace/inventory/search.ts';
 
+const FILLERS = [...'abcdefghijklmnopqrst'].map((letter) => `a${letter}`).join(' ');
 const site = new CrashSite();
 const early = {};
 
@@ -15,7 +17,11 @@ function temporary(folder) {
 }
 
 beforeAll(async () => {
+  // Twenty ranges fill the sample that precedes every command.
+  await run(site, `create 512mb ${FILLERS}`);
   await run(site, 'create 512mb s1 s2');
+  early.beyondSample = copyOf(site);
+  await run(site, `rm --yes ${FILLERS}`);
   early.without = copyOf(site);
   await run(site, 'exec s1 s2 -- true');
   early.with = copyOf(site);
@@ -36,6 +42,31 @@ test.each(['without', 'with'])('a folder %s pinned keys finds the swarm and its 
 
   await inCopy(`cluster update region=${keys}`);
   expect(await setting(site, 'region')).toBe(keys);
+});
+
+test('guards find a manager that is not among the first machines', async () => {
+  expect(await sampleMachines(workspaceIn(early.beyondSample))).not.toContain('s1');
+  for (const command of ['cluster rm default', 'rm s2', 'stop s1', 'swarm init s2'])
+    expect(await temporary(copyOf(early.beyondSample)).quick(`${command} --yes`), command).toMatchObject({ code: 5 });
+});
+
+test('an unreachable machine causes a warning before the prompt, and one without an agent does not', async () => {
+  const BLOCKED_HOSTS = (await run(site, 'ip s1')).stdout.trim();
+  const preload = ['--import', import.meta.resolve('./block-hosts.ts')];
+  const { stderr } = await temporary(copyOf(early.without)).belt(['rm', 's2'], { BLOCKED_HOSTS }, preload);
+  expect(stderr).toMatch(/Cannot verify .* could not query s1\..*--yes/s);
+});
+
+test('a machine that was replaced without the managers is recognized', async () => {
+  const colleague = temporary(copyOf(early.without));
+  await run(site, 'bootstrap s2');
+  const env = { BLOCKED_HOSTS: (await run(site, 'ip s1')).stdout.trim() };
+  const preload = ['--import', import.meta.resolve('./block-hosts.ts')];
+  for (const command of ['rm s2 --yes --force', 'create 512mb s2'])
+    expect(await colleague.belt(command.split(' '), env, preload)).toMatchObject({ code: 0 });
+
+  expect((await site.quick('bootstrap s2')).stderr).toContain('s2 was replaced');
+  await run(site, 'bootstrap s2');
 });
 
 test("the creator follows belt's advice after a colleague has rotated the CA", async () => {

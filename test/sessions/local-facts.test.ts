@@ -13,6 +13,8 @@ import { withSwarm } from '../../src/workspace/swarm-session.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { clusterFile, copyOf, importedFrom, run, setting, storedFacts, tokenFor, workspaceIn } from './folders.ts';
+import { currentDeclaration } from '../../src/operations/declaration/declared-facts.ts';
+import { readDeclared } from '../../src/operations/declaration/declared.ts';
 
 const IMAGE = 'registry.example/team/web:1';
 const publicKey = () => generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'pem' });
@@ -66,6 +68,16 @@ describe('facts', { timeout: 300_000 }, () => {
     expect(configuration).toMatchObject([{ key: 'open', was: ['443'], becomes: ['80'] }]);
     expect(await setting(site, 'open')).toEqual(['80']);
     expect(await describeCluster(workspaceIn(site))).toContain('machines: 3');
+  });
+
+  test('limits that an earlier release has taken back return with the next apply', async () => {
+    const ws = workspaceIn(stale);
+    const { limits } = await storedFacts(site);
+    clusterFile(stale, firstFile);
+    expect(limits).toMatchObject({ machines: 3 });
+    const old = await readDeclared(ws, undefined);
+    expect((await currentDeclaration(old, old.limits)).limits).toEqual(limits);
+    clusterFile(stale, 'open: [80]');
   });
 
   test('protection holds in every folder, and the suggested command ends it', async () => {
@@ -182,6 +194,20 @@ describe('facts', { timeout: 300_000 }, () => {
     await run(untouched, `backup restore latest --from ${store} --create --yes`);
     expect(await storedFacts(untouched)).toEqual({ ...before, members_from: 'anywhere' });
     expect(await keysFor(workspaceIn(untouched))).toEqual([key]);
+  });
+
+  test("after a restore from an empty folder, a colleague's next command brings back the later settings", async () => {
+    const restorer = new CrashSite(site);
+    onTestFinished(() => restorer.remove());
+    await run(untouched, 'rm mg0 --yes --force', { BELT_PROTECTED: 'false' });
+    await run(
+      restorer,
+      `backup restore --from ${store} --identity ${site.folder}/.belt/default/backup.key --create --yes`,
+    );
+    expect(await setting(restorer, 'members_from')).toBe('listed');
+
+    await run(untouched, 'swarm nodes');
+    expect(await setting(restorer, 'members_from')).toBe('anywhere');
   });
 });
 

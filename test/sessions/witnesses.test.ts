@@ -62,10 +62,16 @@ test('a follower stops a rebuild, unless it has --from and --force', LIMIT, asyn
     stderr: expect.stringMatching(/mg\[0:1\] did not respond and may be running.*last backed up/s),
   });
 
-  // mg0 and mg1 rejoin by themselves. From then on, the cut-off operator reaches no quorum, and the command says so.
-  const { stdout, stderr } = await belt('swarm rebuild --yes --from mg2 --force');
-  expect(stdout + stderr).toMatch(/node1: rejoined as a worker|1 of [23] managers reachable/);
+  // mg0 and mg1 rejoin by themselves. From then on, the operator requires a route to them to reach a quorum.
+  const epoch = () => agentCacheIn(path.join(site.folder, '.belt/default')).epoch;
+  const before = epoch();
+  expect(
+    await belt('swarm rebuild --yes --from mg2 --force', { BLOCKED_UNTIL_EPOCH: String(before + 1) }),
+  ).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('node1: rejoined as a worker'),
+  });
   const status = async () => JSON.parse((await site.quick('swarm status --json')).stdout || '{}');
   await expect.poll(status, { interval: 1_000 }).toMatchObject({ reachable: 3, workers: { ready: 1 } });
-  expect(agentCacheIn(path.join(site.folder, '.belt/default')).epoch).toBeGreaterThan(0);
+  expect(epoch()).toBeGreaterThan(before);
 });

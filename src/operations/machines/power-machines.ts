@@ -57,8 +57,7 @@ export async function powerMachines(
   const known = await requireMachines(ws, cluster, names);
   if (action === 'pause' || action === 'unpause') await requireAbility(ws, known, 'pause', cmd`belt stop --help`);
   if (action === 'stop' || action === 'reboot') await guardQuorum(ws, cluster, names, 'stop', force);
-  if (ws.choice.dryRun === true && (action === 'kill' || action === 'pause'))
-    await guardQuorum(ws, cluster, names, action, force);
+  if (action === 'kill' || action === 'pause') await guardQuorum(ws, cluster, names, action, force);
   if (ws.choice.dryRun === true && action === 'stop') warnAboutMovedData(ws, await inspectMachines(ws, names));
   propose(ws, [
     ...stepOn('drain', drain ? names : [], 'move the tasks to other nodes'),

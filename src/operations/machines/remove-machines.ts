@@ -19,7 +19,6 @@ import {
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { nonDestroyingDrivers, machinesNamed, selectMachines } from '../../workspace/machines.ts';
-import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -113,24 +112,18 @@ export async function removeMachines(
   names: readonly string[],
   options: EvacuationOptions,
 ): Promise<Outcome[]> {
-  const present = await confirmRemove(ws, names, options);
+  const { present, outage } = await confirmRemove(ws, names, options);
   const exists = present.length > 0 && clusterExists(ws.home, ws.clusterName);
   const action = () => withLease(ws, (leased) => remove(leased, present, options), { allowWithoutQuorum: true });
   const gone = exists ? await withHooks(ws, { rm: present }, action, (all) => outcomeError(all, 'removed')) : [];
   const outcomes = new Map(gone.map((one) => [one.name, one]));
 
   const absent = names.filter((name) => !outcomes.has(name));
-  const outage = await outageHiding(ws, absent);
   // An interrupted run may have destroyed these machines and left their nodes.
   const orphaned = outage === undefined && ws.cluster().exists ? rememberedNodes(ws.cluster(), absent) : [];
   if (orphaned.length > 0) await withLease(ws, (leased) => forgetNodes(leased, orphaned), { allowWithoutQuorum: true });
   if (orphaned.length > 0) forgetLocally(ws, orphaned);
   return names.map((name) => outcomes.get(name) ?? absentOutcome(name, outage));
-}
-
-/** An unreachable cloud, in which machines that this folder does not know may still exist. */
-async function outageHiding(ws: WorkspaceView, absent: readonly string[]): Promise<Down | undefined> {
-  return absent.length === 0 ? undefined : (await currentFleet(ws, ws.cluster())).down[0];
 }
 
 function absentOutcome(name: string, outage: Down | undefined): Outcome {
@@ -140,13 +133,17 @@ function absentOutcome(name: string, outage: Down | undefined): Outcome {
 }
 
 /** Confirms the removal of the existing machines. Returns only names, to avoid holding thousands of records. */
-async function confirmRemove(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<string[]> {
+async function confirmRemove(
+  ws: Workspace,
+  names: readonly string[],
+  options: EvacuationOptions,
+): Promise<{ readonly present: string[]; readonly outage: Down | undefined }> {
   const cluster = ws.cluster();
   if (!cluster.exists) ws.tell('no_cluster', noCluster(cluster).message);
-  const { machines } = await selectMachines(ws, cluster, names);
+  const { machines, outage } = await selectMachines(ws, cluster, names);
   const present = machines.map(({ name }) => name);
   warnAboutTypos(ws, cluster, names, present);
-  if (present.length === 0) return [];
+  if (present.length === 0) return { present, outage };
   await refuseProtected(ws, `${compressNames(present)} ${present.length === 1 ? 'is' : 'are'}`);
   if (!options.keep) await guardForeignSwarm(ws, present, options);
   await guardQuorum(ws, cluster, present, 'rm', options.force);
@@ -156,7 +153,7 @@ async function confirmRemove(ws: Workspace, names: readonly string[], options: E
   for (const { text } of verdict.objections) ws.tell('work_ends', text);
   if (!options.drain) await warnAboutStoppedTasks(ws, verdict, { containers: true });
   await ws.ask({ code: 'destroy', message, default: false });
-  return present;
+  return { present, outage };
 }
 
 /** Returns the names of the machines that are destroyed rather than only forgotten. */

@@ -30,6 +30,7 @@ import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
+import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -57,7 +58,12 @@ export function previewForm(ws: Workspace, request: FormRequest): Promise<Previe
  * Forms the swarm, or resumes forming it, and returns an outcome for each manager. `round` is the `init` and `join`
  * that `belt apply` has planned, which then run in place of this operation's steps. Throws as {@link previewForm} does.
  */
-export function formSwarm(ws: Workspace, request: FormRequest, round?: readonly Step[]): Promise<Outcome<Joined>[]> {
+export async function formSwarm(
+  ws: Workspace,
+  request: FormRequest,
+  round?: readonly Step[],
+): Promise<Outcome<Joined>[]> {
+  await ruleOutSwarm(ws, 'form');
   const operation = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
   return withHooks(ws, joinHookTargets(ws, request.names), operation, (outcomes) =>
     outcomeError(outcomes, 'added as managers'),

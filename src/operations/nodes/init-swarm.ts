@@ -14,6 +14,7 @@ import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
+import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
 
 /**
  * Makes `name` the first manager. `discardLost` discards a lost swarm. Throws `refused` (other managers), `usage`
@@ -29,6 +30,7 @@ export async function initializeSwarm(
       hint: cmd`belt swarm form <topology> ${name}`,
     });
   if (ws.choice.dryRun) await requireMachines(ws, ws.cluster(), [name]);
+  await ruleOutSwarm(ws, 'form');
   await guardFirstManagers(ws, [name]);
   propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
   const action = () =>

@@ -1,5 +1,6 @@
 /** The node labels of spot machines, which the cloud can delete at any time together with their disks. */
 import { METADATA_ORIGIN } from '../../net/addresses.ts';
+import { type DriverSettings, isEmulator } from '../machines/emulator.ts';
 
 /** Has the value `true` on the node of a spot machine. */
 export const SPOT_LABEL = 'belt.spot';
@@ -10,11 +11,7 @@ export const EVICTED_LABEL = 'belt.evicted';
 /** Whether the label describes one machine, so that no replacement may inherit it. */
 export const isSpotLabel = (key: string): boolean => key === SPOT_LABEL || key === EVICTED_LABEL;
 
-/**
- * Where a spot machine asks for its eviction notice. `endpoint` is the configured URL of the cloud's API. An API at an
- * IP address or on localhost is an emulator, whose machines have no metadata service.
- */
-export function metadataOrigin(endpoint: unknown): string | null {
-  const isEmulated = typeof endpoint === 'string' && /^https?:\/\/(localhost|[\d.]+|\[.*\])([:/]|$)/i.test(endpoint);
-  return isEmulated ? null : METADATA_ORIGIN;
+/** Where a spot machine asks for its eviction notice. An emulator's machines have no metadata service. */
+export function metadataOrigin(settings: DriverSettings | undefined): string | null {
+  return isEmulator(settings) ? null : METADATA_ORIGIN;
 }

@@ -95,11 +95,19 @@ function refusalOf(answers: readonly Answer[], { managerIds }: RecoveryScope): B
   });
 }
 
+/** The drivers whose credentials are shown to be the swarm's. Spares may have been created with the wrong ones. */
+function driversListingCluster(fleet: Witnesses['fleet'], spares: readonly string[]): Set<string> {
+  const listed = fleet?.machines.filter(({ name, status }) => status !== 'unknown' && !spares.includes(name));
+  return new Set(listed?.map(({ driver }) => driver));
+}
+
 /** What no witness could confirm. Any machine may have been promoted since the managers were last seen. */
 function doubtsOf({ answers, fleet }: Witnesses, { spares }: RecoveryScope): string[] {
   const clouds = fleet === null ? ['the cloud'] : fleet.down.map(nameOfDown);
   // The generic driver lists only the hosts that this computer has claimed, and any unreachable one as off.
-  const gone = fleet?.missing.filter(({ driver }) => driver !== 'generic') ?? [];
+  const unlisted = fleet?.missing.filter(({ driver }) => driver !== 'generic') ?? [];
+  const confirmed = driversListingCluster(fleet, spares);
+  const gone = unlisted.filter(({ driver }) => confirmed.has(driver));
   const off = fleet?.machines.filter(({ status, driver }) => status === 'off' && driver !== 'generic') ?? [];
   const settled = new Set([...spares, ...[...gone, ...off].map(({ name }) => name)]);
   const unreachable = answers.flatMap(({ machine, health }) =>
@@ -107,6 +115,9 @@ function doubtsOf({ answers, fleet }: Witnesses, { spares }: RecoveryScope): str
   );
 
   const sentences = clouds.map((cloud) => `${cloud} did not list its machines`);
+  const doubted = new Set(unreachable);
+  for (const driver of new Set(unlisted.filter(({ name }) => doubted.has(name)).map((one) => one.driver)))
+    sentences.push(`${driver} lists none of the swarm's machines, which also happens with another account`);
   if (unreachable.length > 0) sentences.push(`${compressNames(unreachable)} did not respond and may be running`);
   return sentences;
 }

@@ -23,6 +23,8 @@ export interface ConnectionsOptions {
   readonly readKey: () => SshPrivateKey;
   /** The inventory, which has the pinned keys. */
   readonly inventory: () => Pick<Readonly<ClusterState>, 'machines' | 'hostKeys'>;
+  /** Updates the inventory from the clouds. The managers have no record of a machine that was replaced without them. */
+  readonly findSuccessors?: () => Promise<void>;
   /** Keeps the key of a machine that was met for the first time; resolves when it is on disk. */
   readonly pin: (machine: string, key: HostKeyRecord) => Promise<void>;
   readonly now: () => number;
@@ -131,7 +133,7 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
 /** The name's pinned key, or the lack of one, belongs to the recorded machine and proves nothing about an earlier one. */
 function requireNotReplaced(machine: Machine, recorded: Machine | undefined): void {
   if (recorded === undefined || isSameMachine(machine, recorded) || !isCreatedAfter(recorded, machine)) return;
-  throw new BeltError('refused', `${machine.name} was replaced while this command was running`, {
+  throw new BeltError('refused', `${machine.name} was replaced by a new machine with the same name`, {
     machine: machine.name,
     hint: { rerun: true, text: 'Rerun the command to use the new machine.' },
   });
@@ -140,6 +142,7 @@ function requireNotReplaced(machine: Machine, recorded: Machine | undefined): vo
 export class MachineConnections {
   readonly #options: ConnectionsOptions;
   #key: SshPrivateKey | undefined;
+  #successors: Promise<void> | undefined;
   #newerAt: MachineLogin['newerAt'] | undefined;
 
   constructor(options: ConnectionsOptions) {
@@ -173,6 +176,14 @@ export class MachineConnections {
       budgetMs,
       nowMs: now(),
       onRetry: (error) => onRetry?.(error, budgetMs),
+    }).catch(async (error: unknown) => {
+      const mayBeReplaced = isBeltError(error, 'host_key_changed') || isBeltError(error, 'unreachable');
+      if (!mayBeReplaced || machine.driver === 'generic') throw error;
+
+      this.#successors ??= this.#options.findSuccessors?.();
+      await this.#successors;
+      requireNotReplaced(machine, inventory().machines[machine.name]);
+      throw error;
     });
     if (known === null) {
       onFirstSight?.(machine, connection.hostKey);

@@ -17,7 +17,8 @@ import type { WorkspaceView } from '../workspace.ts';
 import { readFactsCache, updateFactsCache } from './cache.ts';
 import { updateControllerConfig } from './controller-config.ts';
 import { isShareable, mergeInputOf, projectOf } from './folder-values.ts';
-import { factsRecord, isOperator, learnFacts, operatorName, warnOfIgnored } from './learn.ts';
+import { cacheFacts, factsRecord, isOperator, learnFacts, operatorName, warnOfIgnored } from './learn.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
 
 /** Chooses facts that have no configuration key. It runs again if another operator changes the record first. */
 export type FactChoice = (facts: Facts) => FactValues;
@@ -38,6 +39,36 @@ function withEdits(facts: Facts, edits: FactValues, { base, requested, operator 
   }, facts);
 }
 
+type Stored = NonNullable<Awaited<ReturnType<typeof factsRecord.read>>>;
+
+/** Writes the record if it differs, and returns the changed keys. */
+async function storeFacts(client: RecordClient, facts: Facts, stored: Stored): Promise<string[]> {
+  const changed = Object.entries(facts).filter(([key, fact]) => !isSameValue(fact, stored.value.facts[key]));
+  if (changed.length === 0) return [];
+
+  // The controller comes first, because a rerun only finds the changes that the record lacks.
+  await updateControllerConfig(client, Object.fromEntries(changed));
+  await factsRecord.write(client, { version: 1, facts }, stored);
+  return changed.map(([key]) => key);
+}
+
+/**
+ * Learns the facts, and stores those again that a restore or a rebuild has taken back. Otherwise they would apply only
+ * in the folders that have cached them. Edits of this folder's files stay unpublished.
+ */
+export async function reconcileFacts(ws: WorkspaceView, client: RecordClient): Promise<void> {
+  const stored = await factsRecord.read(client);
+  if (stored === null) return;
+  await cacheFacts(ws, stored.value.facts);
+  if (ws.choice.dryRun === true || !isOperator(ws)) return;
+
+  // After a failure, the next publication stores them.
+  const facts = newestFacts(stored.value.facts, readFactsCache(ws).facts);
+  const keys = await storeFacts(client, facts, stored).catch(failureIn);
+  if (!isBeltError(keys) && keys.length > 0)
+    ws.tell('setting_replaced', `The cluster lacked the latest changes of ${keys.join(', ')}, so belt stored them`);
+}
+
 async function publishOnce(ws: WorkspaceView, client: RecordClient, choose: FactChoice): Promise<void> {
   const stored = await factsRecord.read(client);
   if (stored === null) return;
@@ -51,12 +82,7 @@ async function publishOnce(ws: WorkspaceView, client: RecordClient, choose: Fact
   const { edits, ignored } = mergeFacts(input);
   const facts = withValues(withEdits(known, edits, input, at), choose(known), { by: operator, at });
 
-  const changed = Object.entries(facts).filter(([key, fact]) => !isSameValue(fact, stored.value.facts[key]));
-  if (changed.length > 0) {
-    // The controller comes first, because a rerun only finds the changes that the record lacks.
-    await updateControllerConfig(client, Object.fromEntries(changed));
-    await factsRecord.write(client, { version: 1, facts }, stored);
-  }
+  await storeFacts(client, facts, stored);
 
   updateFactsCache(ws, (latest) => ({
     operator,

@@ -29,6 +29,9 @@ export async function listClouds(
   others?: readonly string[],
 ): Promise<Sweep[]> {
   const names = await driverNames(ws, cluster, others);
+  const recent = ws.choice.leased === true ? undefined : ws.recent.get(ws, 'lists');
+  if (recent !== undefined && names.every((name) => recent.some(({ driver }) => driver === name))) return recent;
+
   const drivers = await (names.length > 1 ? isolatedListers(ws, names) : ws.drivers(names));
   const sweeps = await sweep(drivers, cluster.tag, signal);
 

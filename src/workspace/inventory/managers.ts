@@ -7,7 +7,7 @@ import { readSharedMachines } from '../../swarm/records/shared-machines.ts';
 import { withRecordedSwarm } from '../open-swarm.ts';
 import type { WorkspaceView } from '../workspace.ts';
 import { readSharedVersion } from './version.ts';
-import { learnFacts } from '../facts/learn.ts';
+import { reconcileFacts } from '../facts/publish.ts';
 
 export interface SharedRecords extends ClusterSource {
   readonly version: string;
@@ -36,7 +36,7 @@ async function read(ws: WorkspaceView, client: RecordClient): Promise<SharedReco
     readSharedMachines(client, 'machines'),
     readSharedMachines(client, 'hosts'),
     readInstallation(client),
-    learnFacts(ws, client),
+    reconcileFacts(ws, client),
   ]);
 
   // A name can have an entry in both lists. The later one counts, so removed machines come first.

@@ -138,7 +138,8 @@ class Refresh {
     const before = this.#ws.cluster();
     const timeoutMs = cloudWaitMs(this.#need, Object.keys(before.state.machines).length);
     const drivers = this.#result?.undecided.map(({ driver }) => driver) ?? [];
-    this.#clouds = this.#options.sweeps ?? (await askClouds(this.#ws, before, { timeoutMs, drivers })) ?? 'no answer';
+    const given = drivers.length === 0 ? this.#options.sweeps : undefined;
+    this.#clouds = given ?? (await askClouds(this.#ws, before, { timeoutMs, drivers })) ?? 'no answer';
     await this.#merge(before, options);
   }
 
@@ -162,6 +163,10 @@ class Refresh {
     const isSettled = conflicts.length === 0 && !ws.unsaved.has(files.folder) && ws.choice.dryRun !== true;
     if (isSettled && typeof this.#managers !== 'string')
       updateInventoryFile(files.folder, { merged: (await version()).mergedVersion(ws, this.#managers.version, state) });
+
+    const isFallback = this.#options.isFirst === true && this.#managers === 'no answer' && this.#knowsManagers();
+    if (isFallback && this.#result?.answered.clouds === true && typeof this.#clouds !== 'string')
+      ws.recent.set(ws, 'lists', [...this.#clouds]);
 
     return {
       machines: state.machines,

@@ -1,7 +1,7 @@
 /** Writes the inventory's decisions to the cluster's folder. */
 import { isBeltError } from '../../errors.ts';
 import { isUnwritable } from '../../files/atomic-file.ts';
-import { isSameMachine } from '../../machines/identity.ts';
+import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import {
   type InventoryChange,
@@ -15,7 +15,10 @@ import { forget, record } from '../../state/machine-records.ts';
 import type { ClusterState } from '../../state/state.ts';
 import type { StateStore } from '../../state/store.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
-import type { ClusterView, Workspace } from '../workspace.ts';
+import type { ClusterView, Workspace, WorkspaceView } from '../workspace.ts';
+import type { OpenCluster } from '../../state/cluster.ts';
+import { askClouds } from './clouds.ts';
+import { cloudWaitMs } from './needs.ts';
 
 export type Answers = Omit<InventorySources, 'folder'> & { readonly hasController?: boolean | undefined };
 
@@ -109,4 +112,24 @@ export function listedChanges(state: Readonly<ClusterState>, listed: readonly Ma
 export async function recordListed(store: StateStore, listed: readonly Machine[]): Promise<void> {
   const changes = listedChanges(store.state, listed);
   if (changes.length > 0) await store.change((state) => applyChanges(state, changes));
+}
+
+/** Records the machines that the clouds list in place of recorded ones, for an operation that holds the lock. */
+export async function recordSuccessors(
+  ws: WorkspaceView,
+  { files, store }: Pick<OpenCluster, 'files' | 'store'>,
+): Promise<void> {
+  const timeoutMs = cloudWaitMs('verified', Object.keys(store.state.machines).length);
+  const clouds = await askClouds(ws, ws.cluster(store), { timeoutMs });
+  if (clouds === null) return;
+
+  const folder = { ...store.state, removed: new Set<string>(), agentKeyOf: () => undefined };
+  const { changes } = reconcileInventory({ folder, cluster: null, clouds, adopts: true });
+  const replaced = changes.filter(
+    ({ kind, before, machine }) => kind === 'replaced' && before && machine && isCreatedAfter(machine, before),
+  );
+  if (replaced.length === 0) return;
+
+  agentCacheIn(files.folder).forget(replaced.map(({ name }) => name));
+  await store.change((state) => applyChanges(state, replaced));
 }

@@ -11,6 +11,8 @@ const judge = (witnesses, allowSplitBrain = false) =>
     { managerIds: new Set([id('own')]), spares: ['spare'], allowSplitBrain },
   );
 const workerOf = (leader) => answer('a', null, { session: { manager: id(leader), sinceMs: 1 } });
+const missing = [{ name: 'mg0', driver: 'ec2', status: 'unknown' }];
+const missingBeside = (...listed) => ({ fleet: fleet({ missing, machines: [...missing, ...listed] }) });
 const wrong = new BeltError('certificate', 'Unknown CA', { reason: MANAGER_OF_OTHER_CA });
 
 test.each([
@@ -26,7 +28,10 @@ test.each([
 test.each([
   ['the manager is off', true, { fleet: fleet({ machines: [{ name: 'mg0', status: 'off' }] }) }],
   ['an own host looks off', false, { fleet: fleet({ machines: [{ name: 'mg0', status: 'off', driver: 'generic' }] }) }],
-  ['the manager is gone', true, { fleet: fleet({ missing: [{ name: 'mg0', driver: 'ec2' }] }) }],
+  ['the manager is gone', true, missingBeside({ name: 'node1', driver: 'ec2' })],
+  ['the cloud lists nothing', false, missingBeside()],
+  ['the cloud lists only a spare', false, missingBeside({ name: 'spare', driver: 'ec2' })],
+  ['only another cloud lists machines', false, missingBeside({ name: 'node1', driver: 'azure' })],
   ['a worker follows this recovery', true, { answers: [workerOf('own')] }],
   ['a learner remembers a leader', true, { answers: [answer('a', view({ state: 'learner', leader: id('mg0') }))] }],
   ['the manager is listed as running', false, { fleet: fleet({ machines: [{ name: 'mg0', status: 'active' }] }) }],
@@ -39,7 +44,7 @@ test.each([
 });
 
 test('a recent backup only warns', () => {
-  const unlisted = fleet({ missing: [{ name: 'mg0' }] });
+  const unlisted = missingBeside({ name: 'node1', driver: 'ec2' }).fleet;
   expect(judge({ fleet: unlisted, backupAgeMs: 60_000 }).warnings).toEqual([expect.stringContaining('last backed up')]);
   expect(judge({ fleet: unlisted, backupAgeMs: 86_400_000 }).warnings).toEqual([]);
 });

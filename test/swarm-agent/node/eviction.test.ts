@@ -64,9 +64,9 @@ test('only its own notice drains a spot node, also if it arrives without a leade
 
 test('machines of an emulated cloud ask no metadata service', () => {
   for (const endpoint of ['http://127.0.0.1:5000', 'https://localhost', 'https://198.51.100.1:8443/', 'http://[::1]:1'])
-    expect(metadataOrigin(endpoint)).toBe(null);
+    expect(metadataOrigin({ endpoint: { value: endpoint } })).toBe(null);
   for (const endpoint of [undefined, 'https://management.usgovcloudapi.net'])
-    expect(metadataOrigin(endpoint)).not.toBe(null);
+    expect(metadataOrigin({ endpoint: { value: endpoint } })).not.toBe(null);
 });
 
 test("the same client reads the key of an instance's role", async () => {
