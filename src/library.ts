@@ -15,7 +15,6 @@ import { removeMachines as remove } from './operations/machines/remove-machines.
 import type { Machine } from './machines/machine.ts';
 import { expandRanges } from './range/expand.ts';
 import { parseTopology } from './planning/topology/parse.ts';
-import { currentFleet } from './workspace/inventory/clouds.ts';
 
 export { BeltError, type ErrorCode, type ExitCode, type Outcome } from './errors.ts';
 export type { Machine, MachineStatus } from './machines/machine.ts';
@@ -60,6 +59,7 @@ export type {
   ScheduleBackupsRequest,
   VolumeRestoreResult,
 } from './library/backup-types.ts';
+import { listFleet } from './workspace/machines.ts';
 export { previewRebuild, previewRestore, rebuildSwarm, restoreSwarm } from './library/recovery.ts';
 export type { RebuildRequest, RebuildResult, RestoreRequest, RestoreResult } from './library/recovery.ts';
 export { deployStack, previewDeploy, previewRollback, rollbackStack } from './library/stacks.ts';
@@ -102,7 +102,7 @@ export interface Joined {
  */
 export function createMachines(place: Workplace, request: CreateRequest): Promise<CreateResult> {
   const { names, spot = false, wait = '10m', rollback = false, ...rest } = request;
-  return on(place, async (workspace) => {
+  return on(place, 'create', async (workspace) => {
     const resolved = await resolveCreateRequest(workspace, {
       ...rest,
       ranges: listOf(names),
@@ -116,7 +116,7 @@ export function createMachines(place: Workplace, request: CreateRequest): Promis
 
 /** Lists the cluster's machines, as currently reported by the clouds. */
 export function listMachines(place: Workplace): Promise<readonly Machine[]> {
-  return on(place, async (workspace) => (await currentFleet(workspace, workspace.cluster())).machines);
+  return on(place, 'ls', async (workspace) => (await listFleet(workspace)).machines);
 }
 
 /**
@@ -128,7 +128,7 @@ export function formSwarm(
   request: { readonly topology: string; readonly names: Names; readonly drain?: boolean },
 ): Promise<Outcome<Joined>[]> {
   const { topology, names, drain } = request;
-  return on(place, (workspace) =>
+  return on(place, 'swarm form', (workspace) =>
     form(workspace, { topology: parseTopology(topology), names: expandRanges(listOf(names)), drain }),
   );
 }
@@ -139,7 +139,7 @@ export function joinSwarm(
   request: { readonly by: string; readonly names: Names; readonly role?: 'manager' | 'worker' },
 ): Promise<Outcome<Joined>[]> {
   const { by, names, role = 'worker' } = request;
-  return on(place, (workspace) => join(workspace, { by, names: expandRanges(listOf(names)), role }));
+  return on(place, 'swarm join', (workspace) => join(workspace, { by, names: expandRanges(listOf(names)), role }));
 }
 
 /** Destroys machines after the listener confirms. Returns one outcome per machine. Throws `protected` if declined. */
@@ -148,7 +148,7 @@ export function removeMachines(
   names: Names,
   choice: { readonly force?: boolean; readonly drain?: boolean; readonly dissolve?: boolean } = {},
 ): Promise<Outcome[]> {
-  return on(place, (workspace) =>
+  return on(place, 'rm', (workspace) =>
     remove(workspace, expandRanges(listOf(names)), { force: false, drain: false, ...choice }),
   );
 }

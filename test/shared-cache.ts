@@ -17,5 +17,5 @@ export const LOOPBACK_ONLY = {
   NODE_OPTIONS: `--require ${JSON.stringify(path.join(import.meta.dirname, 'loopback-only.cjs'))}`,
 };
 
-/** Replaces {@link LOOPBACK_ONLY} in a test whose machines are its own containers, namespaces or virtual machines. */
+/** Replaces {@link LOOPBACK_ONLY} where the machines are the run's own processes, containers or namespaces. */
 export const OWN_MACHINES = { NODE_OPTIONS: '' };

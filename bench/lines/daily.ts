@@ -4,11 +4,12 @@ import path from 'node:path';
 import { commandLine } from '../../test/clouds/command-line.ts';
 import { median } from '../ratios.ts';
 import { beltAt, measureCommand, PROGRAM } from './measure-command.ts';
+import { OWN_MACHINES } from '../../test/shared-cache.ts';
 
 const RUNS = 11;
 
 export async function compareDaily(baseline: string, machines: number): Promise<void> {
-  const cli = commandLine('driver: local\n');
+  const cli = commandLine('driver: local\n', OWN_MACHINES);
   const run = (program: string, line: string) =>
     measureCommand(beltAt(program, ...line.split(' ')), { cwd: cli.folder, env: cli.env });
 

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { commandLine } from '../../test/clouds/command-line.ts';
 import { startSshd } from '../../test/ssh/sshd.ts';
 import { belt, type Cost, measureCommand, row, formatCost } from './measure-command.ts';
+import { OWN_MACHINES } from '../../test/shared-cache.ts';
 
 export interface ExecOptions {
   readonly hosts: number;
@@ -26,7 +27,7 @@ function hostsMs(pid: number): number {
 
 /** Runs the comparison. One OpenSSH server listens on all of 127/8 in a separate network namespace. */
 export async function compareExec({ hosts, rounds, concurrency, programs }: ExecOptions): Promise<void> {
-  const cli = commandLine('driver: generic\n');
+  const cli = commandLine('driver: generic\n', OWN_MACHINES);
   const spawnOptions = { cwd: cli.folder, env: cli.env };
   await measureCommand(belt('cluster', 'new', 'site'), spawnOptions);
   const key = path.join(cli.folder, '.belt/site/ssh_key');

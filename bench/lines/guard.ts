@@ -5,12 +5,13 @@ import { commandLine } from '../../test/clouds/command-line.ts';
 import { describeRatios, median } from '../ratios.ts';
 import { type LiveOptions, measureJoin } from './live.ts';
 import { beltAt, type Cost, measureCommand, PROGRAM, row, formatCost } from './measure-command.ts';
+import { OWN_MACHINES } from '../../test/shared-cache.ts';
 
 const HELP_RUNS = 21;
 
 /** The median run of each program. The first runs fill the compile cache. */
 async function help(programs: readonly string[]): Promise<Cost[]> {
-  const cli = commandLine('driver: local\n');
+  const cli = commandLine('driver: local\n', OWN_MACHINES);
   const runs = programs.map((): Cost[] => []);
   try {
     for (let run = 0; run < HELP_RUNS; run += 1)
@@ -23,7 +24,7 @@ async function help(programs: readonly string[]): Promise<Cost[]> {
 }
 
 async function create(program: string, machines: number): Promise<Cost> {
-  const cli = commandLine('driver: local\n');
+  const cli = commandLine('driver: local\n', OWN_MACHINES);
   const run = (...words) =>
     measureCommand(beltAt(program, ...words, `node[1:${machines}]`, '--yes'), { cwd: cli.folder, env: cli.env });
   try {

@@ -13,6 +13,7 @@ import { measureJoin } from './live.ts';
 import { belt, measureCommand, PROGRAM, row, formatCost } from './measure-command.ts';
 import { guard } from './guard.ts';
 import { compareDaily } from './daily.ts';
+import { OWN_MACHINES } from '../../test/shared-cache.ts';
 
 const { values } = parseArgs({
   options: {
@@ -61,7 +62,7 @@ const lifecycle = (...middle: readonly (readonly string[])[]): string[][] => [
 
 async function onLocal(): Promise<void> {
   const execCommands = [['exec', `node[1:${Math.min(machines, 1000)}]`, '--', 'true']];
-  await measureCommands('local', commandLine('driver: local\n'), lifecycle(...execCommands));
+  await measureCommands('local', commandLine('driver: local\n', OWN_MACHINES), lifecycle(...execCommands));
 }
 
 /** Settings that effectively disable belt's rate limiting for each cloud. */

@@ -15,26 +15,17 @@ import type { StateStore } from '../state/store.ts';
 export class Context extends Workspace {
   readonly ui: Ui;
   readonly flags: GlobalFlags;
-  constructor(
-    ports: Ports,
-    ui: Ui,
-    flags: GlobalFlags &
-      Pick<
-        Choice,
-        'allowDataLoss' | 'allowQuorumLoss' | 'dryRun' | 'proposed' | 'home' | 'grant' | 'onSelect' | 'unsaved'
-      >,
-    command: string,
-    typed: readonly string[] = [],
-  ) {
-    const { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect, unsaved } = flags;
-    super(
-      ports,
-      terminalListener(ui, flags),
-      { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, onSelect, unsaved, typed },
-      command,
-    );
+
+  constructor(ports: Ports, ui: Ui, flags: GlobalFlags, command: string, choice: Choice = {}) {
+    super(ports, terminalListener(ui, flags), { cluster: flags.cluster, driver: flags.driver, ...choice }, command);
     this.ui = ui;
     this.flags = flags;
+  }
+
+  /** This command's terminal for a workspace that {@link with} has returned. */
+  for(ws: Workspace, flags = this.flags): Context {
+    if (ws === this && flags === this.flags) return this;
+    return new Context(ws.ports, this.ui, flags, this.command, ws.choice);
   }
 
   override cluster(store?: Pick<StateStore, 'state'>): ClusterView {

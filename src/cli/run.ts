@@ -1,6 +1,6 @@
 /** One command line from words to exit code. Nothing here ends the process: tests run hundreds of lines in one. */
 import { buildCommit } from '../files/build-commit.ts';
-import { EXIT, isBeltError, NO_SWARM } from '../errors.ts';
+import { EXIT, isBeltError } from '../errors.ts';
 import { fold, widthOf } from './output/fold.ts';
 import { page } from './output/pager.ts';
 import { createUi, type Ui, type UiOptions } from './output/ui.ts';
@@ -17,7 +17,6 @@ import { splitLine } from './args/split.ts';
 import { isSelector } from '../range/selector.ts';
 import { secretsIn } from '../input/secrets.ts';
 import { DryRun } from '../workspace/propose.ts';
-import { inventoryNeedOf } from './inventory-needs.ts';
 
 export type Terminal = Pick<UiOptions, 'stdout' | 'stderr' | 'stdin' | 'showAfterMs'>;
 
@@ -85,81 +84,48 @@ interface Line {
   readonly selection: Selection;
 }
 
-/** The commands that use `BELT_TOKEN` in place of a cluster's folder. */
-const TAKES_TOKEN = /^(deploy|stack (deploy|ls|ps|history|rollback|rm)|service (ls|ps|logs|restart)|image (push|ls))$/;
-
-async function runParsed(command: Command, parsed: ParsedLine, line: Line): Promise<number> {
+async function runParsed(command: Command, { flags, args }: ParsedLine, line: Line): Promise<number> {
   const { ports, ui, path, argv, selection } = line;
-  // The help does without, which is half of what there is to load.
+  // The help does without these, which are half of what there is to load.
   const { Context } = await import('./command-context.ts');
-  const flags = {
-    ...parsed.flags,
-    allowDataLoss: Boolean(parsed.args['allow-data-loss']),
-    allowQuorumLoss: Boolean(parsed.args['allow-quorum-loss']),
-    dryRun: Boolean(parsed.args['dry-run']),
-    proposed: [],
-    onSelect: (selected: Selection) => void Object.assign(selection, selected),
-  };
-  const context = new Context(ports, ui, flags, path, argv);
-  // CI systems pass a missing secret as an empty value.
-  if (ports.env['BELT_TOKEN'] === '' && TAKES_TOKEN.test(path))
-    context.tell(
-      'stack_warning',
-      'BELT_TOKEN is set but empty, so it is ignored. Check that this job can read the secret.',
-    );
-  if (ports.env['BELT_TOKEN'] && TAKES_TOKEN.test(path)) {
-    const { withToken } = await import('../operations/tokens/use-token.ts');
-    return withToken(context, (inner, choice) =>
-      runParsed(command, { ...parsed, flags: { ...parsed.flags, ...choice } }, { ...line, ports: inner }),
-    );
-  }
-
+  const { runOperation, usesToken } = await import('../operations/run/run-operation.ts');
   const { findInOtherProjects, withOtherClusters } = await import('./other-projects.ts');
-  const other = await findInOtherProjects(context);
-  if (other !== null) return runParsed(command, { ...parsed, flags: { ...parsed.flags, ...other } }, line);
+
+  const own = new Context(ports, ui, flags, path, {
+    allowDataLoss: Boolean(args['allow-data-loss']),
+    allowQuorumLoss: Boolean(args['allow-quorum-loss']),
+    dryRun: Boolean(args['dry-run']),
+    proposed: [],
+    typed: argv,
+    onSelect: (selected: Selection) => void Object.assign(selection, selected),
+  });
+  const other = usesToken(own) ? null : await findInOtherProjects(own);
+  const context = other === null ? own : own.for(own.with(other));
 
   try {
-    return await runInContext(command, parsed, context);
+    const status = await runOperation(context, (ws) => runCommand(command, context.for(ws), args));
+    // The operation succeeded, but a hook after it did not.
+    return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;
   } catch (error) {
     throw withOtherClusters(context, error);
   } finally {
-    if (!flags.dryRun) (await import('../state/known-projects.ts')).rememberProject(ports.cwd, ports.env);
+    if (!own.choice.dryRun) (await import('../state/known-projects.ts')).rememberProject(ports.cwd, ports.env);
   }
 }
 
-async function runInContext(command: Command, parsed: ParsedLine, context: Context): Promise<number> {
-  const { Context } = await import('./command-context.ts');
-  const { ports, ui, flags, choice, command: path } = context;
-  const need = inventoryNeedOf(path);
-  if (need !== 'cached') await (await import('../workspace/inventory/refresh.ts')).refreshBeforeCommand(context, need);
-  const args = await selected(context, parsed.args);
+/** Resolves the selectors, runs the command, and prints the plan that ends a dry run. */
+async function runCommand(command: Command, context: Context, typed: ParsedLine['args']): Promise<number> {
+  const args = await selected(context, typed);
   // Flags hold ranges too: `belt --host @role=manager docker …`.
-  const selecting =
-    args === parsed.args
-      ? context
-      : new Context(ports, ui, { ...flags, ...args, unsaved: context.unsaved }, path, choice.typed);
-  const { withCommandJournal } = await import('../workspace/command-journal.ts');
-  const showPlan = async (error: unknown): Promise<void> => {
-    if (isBeltError(error) && error.reason === NO_SWARM)
-      throw await (await noticeSwarm()).pointToAdoption(selecting, error);
-    if (isBeltError(error, 'no_quorum')) throw (await noticeSwarm()).pointToDetach(selecting, error);
+  const ctx = args === typed ? context : context.for(context, { ...context.flags, ...args });
+  try {
+    return (await command.run(ctx, args)) ?? EXIT.done;
+  } catch (error) {
     if (!(error instanceof DryRun)) throw error;
-    (await import('./views/steps.ts')).showSteps(selecting, error.steps);
-  };
-  const status = (await withCommandJournal(selecting, () => command.run(selecting, args)).catch(showPlan)) ?? EXIT.done;
-  if (PRECEDES_SWARM.test(path)) await (await noticeSwarm()).warnOfUnmanagedSwarm(selecting);
-  if (!choice.dryRun && MOVES_CONTEXT.test(path))
-    await (await import('../operations/docker/docker-context.ts')).refreshContext(selecting);
-  // All was done but what the user wants to happen afterwards.
-  return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;
+    (await import('./views/steps.ts')).showSteps(ctx, error.steps);
+    return EXIT.done;
+  }
 }
-
-const noticeSwarm = () => import('../operations/hosts/notice-swarm.ts');
-/** These succeed without a swarm, and would lead the user on to forming one. */
-const PRECEDES_SWARM = /^(create|bootstrap|doctor|plan)$/;
-
-/** After these another manager may lead, or the operator have another certificate. */
-const MOVES_CONTEXT = /^(swarm|certs|apply|keep|rm|kill|stop|start|restart)( |$)/;
 
 /** The arguments with the names that selectors in them stand for; the same where there is none. */
 async function selected<Args extends object>(ctx: Context, args: Args): Promise<Args> {

@@ -7,7 +7,7 @@ import { checkServices } from '../operations/tasks/check-services.ts';
 import type { Step } from '../planning/steps/step.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { parseDuration } from '../workspace/duration.ts';
-import { changing, on } from './call.ts';
+import { on } from './call.ts';
 import { FLAG, readRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 
@@ -95,7 +95,7 @@ const APPLY = {
 
 /** Compares the cluster with its file and changes nothing. Rejects with `config` if the file is invalid. */
 export function planCluster(place: Workplace, request: PlanRequest = {}): Promise<ClusterPlan> {
-  return on(place, (ws) => {
+  return on(place, 'plan', (ws) => {
     const { file, force, revert } = readRequest(PLAN, request);
     return planGroups(ws.with({ revert }), file, force);
   });
@@ -106,7 +106,7 @@ export function planCluster(place: Workplace, request: PlanRequest = {}): Promis
  * with `timeout` or `refused` if a difference remains.
  */
 export function applyCluster(place: Workplace, request: ApplyRequest = {}): Promise<ApplyResult> {
-  return changing(place, async (ws) => {
+  return on(place, 'apply', async (ws) => {
     const { file, force, revert, timeout, drainTimeout, onPlan } = readRequest(APPLY, request);
     const timeoutMs = parseDuration(timeout, 'timeout');
     const drainMs = parseDuration(drainTimeout, 'drain-timeout');

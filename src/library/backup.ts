@@ -58,7 +58,7 @@ const BACKUP = { file: v.optional(BACKUP_FILE), recipients: v.optional(v.array(T
 
 /** Writes an encrypted backup. Rejects with `usage` if the file exists, and with `no_quorum` if no manager answers. */
 export function backupSwarm(place: Workplace, request: BackupRequest = {}): Promise<BackupResult> {
-  return on(place, async (ws) => {
+  return on(place, 'swarm backup', async (ws) => {
     const { file: named, recipients, cold } = readRequest(BACKUP, request);
     await validateRecipients(recipients);
     const file = newBackupFile(ws, named);
@@ -76,7 +76,7 @@ export function backupSwarm(place: Workplace, request: BackupRequest = {}): Prom
 
 /** Decrypts a backup and checks its signature and contents. Rejects if the backup is damaged or untrusted. */
 export function verifyBackup(place: Workplace, request: BackupSource): Promise<BackupInfo> {
-  return on(place, async (ws) => {
+  return on(place, 'swarm backup verify', async (ws) => {
     const { file: named, ...opening } = readRequest(BACKUP_SOURCE, request);
     const { file, backup } = await verify(ws, named, opening);
     return { file, ...backupDocument(backup), warnings: excludedLines(backup) };

@@ -1,7 +1,7 @@
 /** The `belt backup` commands. */
 import * as v from 'valibot';
 
-import { changing, listOf, on, rangesOf } from './call.ts';
+import { listOf, on, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
 import type {
   BackupDetails,
@@ -70,7 +70,7 @@ export function createBackup(
   place: Workplace,
   request: CreateBackupRequest = {},
 ): Promise<BackupDetails & { readonly failure: BeltError | null }> {
-  return on(place, async (ws) => {
+  return on(place, 'backup create', async (ws) => {
     const { to: location, ...options } = readRequest(
       { ...STORE, to: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG, newKey: FLAG },
       request,
@@ -82,11 +82,13 @@ export function createBackup(
 
 /** The backups in a destination, newest first. */
 export function listBackups(place: Workplace, request: BackupLocation = {}): Promise<readonly BackupDetails[]> {
-  return on(place, (ws) => describeBackupsIn(ws, located(readRequest(FROM, request))));
+  return on(place, 'backup ls', (ws) => describeBackupsIn(ws, located(readRequest(FROM, request))));
 }
 
 export function showBackup(place: Workplace, request: BackupSelector = {}): Promise<BackupDetails> {
-  return on(place, async (ws) => describeEntry((await chooseEntry(ws, located(readRequest(SELECTOR, request)))).entry));
+  return on(place, 'backup show', async (ws) =>
+    describeEntry((await chooseEntry(ws, located(readRequest(SELECTOR, request)))).entry),
+  );
 }
 
 /** `belt backup verify`. A partial or damaged backup has a `failure`. */
@@ -94,7 +96,7 @@ export function checkBackup(
   place: Workplace,
   request: BackupSelector & { readonly readData?: boolean } = {},
 ): Promise<BackupDetails & { readonly failure: BeltError | null }> {
-  return on(place, async (ws) => {
+  return on(place, 'backup verify', async (ws) => {
     const { readData, ...choice } = readRequest({ ...SELECTOR, readData: FLAG }, request);
     const backup = await verifyEntry(ws, located(choice), readData);
     return { ...backup, failure: whyNotComplete(backup) };
@@ -106,7 +108,7 @@ export function pruneBackups(
   place: Workplace,
   request: BackupLocation & { readonly keep?: Retention } = {},
 ): Promise<PruneReport> {
-  return on(place, (ws) => {
+  return on(place, 'backup prune', (ws) => {
     const { keep, ...choice } = readRequest({ ...FROM, keep: v.optional(KeepPolicy) }, request);
     return pruneDestination(ws, located(choice), keep);
   });
@@ -117,7 +119,7 @@ export function removeBackups(
   place: Workplace,
   request: BackupLocation & { readonly ids: Names },
 ): Promise<PruneReport> {
-  return on(place, (ws) => {
+  return on(place, 'backup rm', (ws) => {
     const { ids, ...choice } = readRequest({ ...FROM, ids: NAMES }, request);
     return removeBackupsById(ws, located(choice), listOf(ids));
   });
@@ -138,7 +140,7 @@ export function scheduleBackups(
     newKey: FLAG,
     timeout: TIMEOUT,
   };
-  return on(place, async (ws) => {
+  return on(place, 'backup schedule', async (ws) => {
     if (request === null) return endBackupSchedule(ws).then(() => ({ first: null }));
     const { identity, key, newKey, timeout, instanceRole, ...rest } = readRequest(options, request);
     const entry = parseBackupOption(BackupEntry, { ...rest, instance_role: instanceRole });
@@ -151,7 +153,7 @@ export function drillBackup(
   place: Workplace,
   request: BackupSelector & { readonly services?: boolean; readonly timeout?: string } = {},
 ): Promise<DrillReport> {
-  return on(place, (ws) =>
+  return on(place, 'backup drill', (ws) =>
     drillFullBackup(ws, timed(located(readRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT }, request)))),
   );
 }
@@ -171,17 +173,19 @@ async function readRestore(ws: Workspace, request: RestoreBackupRequest): Promis
 }
 
 export function previewBackupRestore(place: Workplace, request: RestoreBackupRequest): Promise<Preview> {
-  return on(place, async (ws) => previewOf(ws, await previewClusterRestore(ws, await readRestore(ws, request))));
+  return on(place, 'backup restore', async (ws) =>
+    previewOf(ws, await previewClusterRestore(ws, await readRestore(ws, request))),
+  );
 }
 
 /** Restores the whole cluster after confirmation. `failure` is null only if the application is healthy again. */
 export function restoreBackup(place: Workplace, request: RestoreBackupRequest): Promise<RestoreBackupResult> {
-  return changing(place, async (ws) => restoreCluster(ws, await readRestore(ws, request)));
+  return on(place, 'backup restore', async (ws) => restoreCluster(ws, await readRestore(ws, request)));
 }
 
 /** Restores one volume or bind mount into the running cluster. */
 export function restoreVolume(place: Workplace, request: RestoreVolumeRequest): Promise<VolumeRestoreResult> {
-  return on(place, (ws) => {
+  return on(place, 'backup restore', (ws) => {
     const options = timed(
       located(readRequest({ ...SELECTOR, volume: TEXT, node: OPTIONAL, overwrite: FLAG, timeout: TIMEOUT }, request)),
     );

@@ -1,16 +1,14 @@
 /** Runs one library call: its workspace, its cancellation and its errors. */
 import { BeltError, isBeltError } from '../errors.ts';
-import { refreshContext } from '../operations/docker/docker-context.ts';
 import { withSelected } from '../operations/machines/select-names.ts';
 import { completeListener } from '../workspace/listener.ts';
 import { readSystemError } from '../workspace/hints/system-error.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
-import { withCommandJournal } from '../workspace/command-journal.ts';
-import { refreshBeforeCommand } from '../workspace/inventory/refresh.ts';
+import { runOperation } from '../operations/run/run-operation.ts';
 
-/** Runs `act` in the workplace. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
-export async function on<T>(place: Workplace, act: (workspace: Workspace) => Promise<T>): Promise<T> {
+/** Runs `act` as the command `name`. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
+export async function on<T>(place: Workplace, name: string, act: (workspace: Workspace) => Promise<T>): Promise<T> {
   const { folder, cluster, driver, env, signal, listener, allowDataLoss } = place;
   const stop = new AbortController();
   const end = (): void => stop.abort(new BeltError('interrupted', 'interrupted', { cause: signal?.reason }));
@@ -19,28 +17,13 @@ export async function on<T>(place: Workplace, act: (workspace: Workspace) => Pro
   const ports = { cwd: folder ?? process.cwd(), env: env ?? process.env, now: Date.now, signal: stop.signal };
   try {
     stop.signal.throwIfAborted();
-    const ws = new Workspace(
-      ports,
-      completeListener(listener),
-      { cluster, driver, allowDataLoss, proposed: [] },
-      'program',
-    );
-    await refreshBeforeCommand(ws, 'current');
-    return await withCommandJournal(ws, () => act(ws));
+    const ws = new Workspace(ports, completeListener(listener), { cluster, driver, allowDataLoss, proposed: [] }, name);
+    return await runOperation(ws, act);
   } catch (error) {
     throw stop.signal.aborted && !isBeltError(error) ? stop.signal.reason : readSystemError(error);
   } finally {
     signal?.removeEventListener('abort', end);
   }
-}
-
-/** Like {@link on}, for a call that can change the leader. Updates the cluster's Docker context afterwards. */
-export function changing<T>(place: Workplace, act: (workspace: Workspace) => Promise<T>): Promise<T> {
-  return on(place, async (workspace) => {
-    const result = await act(workspace);
-    await refreshContext(workspace);
-    return result;
-  });
 }
 
 export const listOf = (names: Names): readonly string[] => (typeof names === 'string' ? [names] : names);

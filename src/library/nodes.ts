@@ -11,7 +11,7 @@ import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import { changing, on, rangesOf } from './call.ts';
+import { on, rangesOf } from './call.ts';
 import { previewOf } from './dry-run.ts';
 import type { Preview } from './preview.ts';
 import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
@@ -84,7 +84,7 @@ async function readDrain(
 
 /** Drains nodes and waits until their tasks run elsewhere. Rejects with `unknown_machine`, `unplaced` or `timeout`. */
 export function drainNodes(place: Workplace, request: DrainRequest): Promise<NodeChange[]> {
-  return changing(place, async (ws) => {
+  return on(place, 'swarm drain', async (ws) => {
     const { names, ...options } = await readDrain(ws, request);
     return drain(ws, names, options);
   });
@@ -92,7 +92,7 @@ export function drainNodes(place: Workplace, request: DrainRequest): Promise<Nod
 
 /** The dry run of {@link drainNodes}. */
 export function previewDrain(place: Workplace, request: DrainRequest): Promise<Preview> {
-  return on(place, async (ws) => {
+  return on(place, 'swarm drain', async (ws) => {
     const { names, surge } = await readDrain(ws, request);
     return previewOf(ws, await planToDrain(ws, names, surge));
   });
@@ -100,7 +100,7 @@ export function previewDrain(place: Workplace, request: DrainRequest): Promise<P
 
 /** Lets drained nodes run tasks again. Rejects with `unknown_machine`. */
 export function activateNodes(place: Workplace, request: { readonly names: Names }): Promise<NodeChange[]> {
-  return changing(place, async (ws) => {
+  return on(place, 'swarm activate', async (ws) => {
     const { names } = readRequest({ names: NAMES }, request);
     return activate(ws, readRanges(ws, await rangesOf(ws, names)));
   });
@@ -116,7 +116,7 @@ async function runUpgrade(ws: Workspace, request: UpgradeRequest, dryRun: boolea
 
 /** Runs a rolling upgrade, and stops at the first node that is unhealthy afterwards. The data guard applies. */
 export function upgradeNodes(place: Workplace, request: UpgradeRequest): Promise<UpgradeResult> {
-  return changing(place, async (ws) => {
+  return on(place, 'swarm upgrade', async (ws) => {
     const { steps, warnings } = await runUpgrade(ws, request, false);
     return { steps, warnings, services: await checkServices(ws) };
   });
@@ -124,5 +124,5 @@ export function upgradeNodes(place: Workplace, request: UpgradeRequest): Promise
 
 /** The dry run of {@link upgradeNodes}. */
 export function previewUpgrade(place: Workplace, request: UpgradeRequest): Promise<Preview> {
-  return on(place, async (ws) => previewOf(ws, await runUpgrade(ws, request, true)));
+  return on(place, 'swarm upgrade', async (ws) => previewOf(ws, await runUpgrade(ws, request, true)));
 }

@@ -10,7 +10,7 @@ import { readRanges } from '../workspace/ranges.ts';
 import { readOnly } from '../workspace/read-only.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { BackupSource } from './backup.ts';
-import { changing, on, rangesOf } from './call.ts';
+import { on, rangesOf } from './call.ts';
 import { previewOf } from './dry-run.ts';
 import type { Preview } from './preview.ts';
 import { BACKUP_SOURCE, FLAG, NAMES, readRequest, TEXT } from './request.ts';
@@ -110,7 +110,7 @@ async function resolveManagers<Request extends { readonly managers?: Names | und
  * `protected` unless the listener confirms.
  */
 export function restoreSwarm(place: Workplace, request: RestoreRequest): Promise<RestoreResult> {
-  return changing(place, async (ws) => {
+  return on(place, 'swarm restore', async (ws) => {
     const { restored, file, failure } = await restoreNewest(
       ws,
       await resolveManagers(ws, readRequest(RESTORE, request)),
@@ -123,7 +123,7 @@ export function restoreSwarm(place: Workplace, request: RestoreRequest): Promise
 
 /** The dry run of {@link restoreSwarm}. */
 export function previewRestore(place: Workplace, request: RestoreRequest): Promise<Preview> {
-  return on(place, async (ws) =>
+  return on(place, 'swarm restore', async (ws) =>
     previewOf(ws, await previewNewest(ws, await resolveManagers(ws, readRequest(RESTORE, request)))),
   );
 }
@@ -133,7 +133,7 @@ export function previewRestore(place: Workplace, request: RestoreRequest): Promi
  * answers, and with `protected` unless the listener confirms.
  */
 export function rebuildSwarm(place: Workplace, request: RebuildRequest = {}): Promise<RebuildResult> {
-  return changing(place, async (ws) => {
+  return on(place, 'swarm rebuild', async (ws) => {
     const rebuilt = await rebuild.rebuildSwarm(ws, await resolveManagers(ws, readRequest(REBUILD, request)));
     const { survivor, reformed, rejoined, replaced, removed, missing, absent: unreachable } = rebuilt;
     const state = {
@@ -147,7 +147,7 @@ export function rebuildSwarm(place: Workplace, request: RebuildRequest = {}): Pr
 
 /** The dry run of {@link rebuildSwarm}. */
 export function previewRebuild(place: Workplace, request: RebuildRequest = {}): Promise<Preview> {
-  return on(place, async (ws) => {
+  return on(place, 'swarm rebuild', async (ws) => {
     const checked = await resolveManagers(ws, readRequest(REBUILD, request));
     return previewOf(ws, await rebuild.previewRebuild(readOnly(ws), checked));
   });

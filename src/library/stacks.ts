@@ -90,7 +90,7 @@ function optionsOf(
 }
 
 function runDeploy(place: Workplace, request: DeployRequest, dryRun: boolean): Promise<DeployResult> {
-  return on(place, (ws) => {
+  return on(place, 'stack deploy', (ws) => {
     const {
       stack: name,
       files,
@@ -106,7 +106,7 @@ function runDeploy(place: Workplace, request: DeployRequest, dryRun: boolean): P
 }
 
 function runRollback(place: Workplace, request: RollbackRequest, dryRun: boolean): Promise<DeployResult> {
-  return on(place, (ws) => {
+  return on(place, 'stack rollback', (ws) => {
     const { stack, release, ...rest } = readRequest(ROLLBACK, request);
     return rollBackStack(ws, stack, release, optionsOf(rest, dryRun));
   });

@@ -71,7 +71,7 @@ export interface NodeList {
 
 /** Reports the leader, the quorum and service health. Rejects with `no_quorum` if the managers have lost quorum. */
 export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
-  return on(place, async (ws) => {
+  return on(place, 'swarm status', async (ws) => {
     const { status, backups, services, warnings } = await reportSwarm(ws);
     const { leader, term, managers, workers, quorum, reachable, tolerates, backup } = status;
     return {
@@ -92,5 +92,5 @@ export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
 
 /** Lists the nodes. Without a quorum the list is `stale`. Rejects with `no_quorum` if no manager answers. */
 export function listNodes(place: Workplace): Promise<NodeList> {
-  return on(place, reportNodes);
+  return on(place, 'swarm nodes', reportNodes);
 }

@@ -1,6 +1,6 @@
 /** Journals a command after it has run, because it may create the swarm or restore the quorum that the journal needs. */
 import { asBeltError, isBeltError } from '../errors.ts';
-import { Workspace } from './workspace.ts';
+import type { Workspace } from './workspace.ts';
 
 /** The command may have stopped the managers, so the attempt is short, ms. */
 const JOURNAL_MS = 3_000;
@@ -17,16 +17,14 @@ export async function withCommandJournal<T>(ws: Workspace, act: () => Promise<T>
   }
 }
 
-async function record(
-  { ports, listener, choice, command, consents }: Workspace,
-  failure: string | null,
-): Promise<void> {
+async function record(origin: Workspace, failure: string | null): Promise<void> {
+  const { ports, listener, choice, command } = origin;
   const { proposed: steps = [] } = choice;
   if (steps[0] === undefined || ports.signal.aborted) return;
   const { agentCache, withSwarm } = await import('./swarm-session.ts');
   const { journalDecision } = await import('../swarm/records/journal.ts');
   const signal = AbortSignal.any([ports.signal, AbortSignal.timeout(JOURNAL_MS)]);
-  const ws = new Workspace({ ...ports, signal }, { ...listener, tell: () => undefined }, choice, command, consents);
+  const ws = origin.with({}, { signal, listener: { ...listener, tell: () => undefined } });
   const entry = {
     // The prefix keeps these entries apart from the steps that an interrupted operation resumes from.
     action: `belt ${command}`,

@@ -14,7 +14,7 @@ import type { Swarm } from '../swarm/client/swarm.ts';
 import { ownCertificate } from './cluster-credentials.ts';
 import { changeSharer } from './shared-state.ts';
 import { agentCache, hasSwarm, withSwarm } from './swarm-session.ts';
-import { Workspace, type WorkspaceView } from './workspace.ts';
+import type { Workspace, WorkspaceView } from './workspace.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 
 /** The default time to wait for another operator to finish, ms. */
@@ -80,16 +80,14 @@ export function withLeasedSwarm<T>(ws: Workspace, action: (ws: Workspace, swarm:
 async function runAndShare<T>(held: Workspace, swarm: Swarm | null, action: (ws: Workspace) => Promise<T>): Promise<T> {
   const share = changeSharer(held, swarm);
   try {
-    return await action(
-      new Workspace(held.ports, held.listener, { ...held.choice, share }, held.command, held.consents),
-    );
+    return await action(held.with({ share }));
   } finally {
     await share();
   }
 }
 
 function leasedWorkspace(ws: Workspace, signal: AbortSignal): Workspace {
-  return new Workspace({ ...ws.ports, signal }, ws.listener, { ...ws.choice, leased: true }, ws.command, ws.consents);
+  return ws.with({ leased: true }, { signal });
 }
 
 /** Identifies this cluster folder among those of all operators. */
@@ -104,9 +102,8 @@ function withGracePeriod(ws: Workspace): Disposable & { readonly ws: Workspace }
   const end = (): void => void setTimeout(() => delayedAbort.abort(ws.signal.reason), GRACE_MS).unref();
   ws.signal.addEventListener('abort', end, { once: true });
   if (ws.signal.aborted) delayedAbort.abort(ws.signal.reason);
-  const ports = { ...ws.ports, signal: delayedAbort.signal };
   return {
-    ws: new Workspace(ports, ws.listener, ws.choice, ws.command, ws.consents),
+    ws: ws.with({}, { signal: delayedAbort.signal }),
     [Symbol.dispose]: () => ws.signal.removeEventListener('abort', end),
   };
 }

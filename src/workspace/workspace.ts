@@ -73,7 +73,11 @@ export interface ClusterView {
 export type LockedCluster = OpenCluster & { readonly tag: ClusterTag };
 
 /** A workspace for what only looks: it can neither lock a cluster nor make one. */
-export type WorkspaceView = Omit<Workspace, 'change' | 'establish' | 'with' | 'reopenDrivers'>;
+export type WorkspaceView = Omit<Workspace, 'change' | 'establish' | 'with' | 'reopenDrivers'> & {
+  with(choice: Choice, surroundings?: Surroundings): WorkspaceView;
+};
+
+type Surroundings = Partial<Pick<Ports, 'signal' | 'env' | 'cwd'>> & { readonly listener?: Listener };
 
 /** What may stand beside a driver. */
 interface Beside {
@@ -161,9 +165,15 @@ export class Workspace {
       throw unknownDriver(choice.driver, driverNames(ports.env));
   }
 
-  /** A workspace for the same command with further choices. */
-  with(choice: Choice): Workspace {
-    return new Workspace(this.ports, this.listener, { ...this.choice, ...choice }, this.command, this.consents);
+  /** A workspace for the same command with further choices, and with another signal, environment or listener. */
+  with(choice: Choice, { listener = this.listener, ...ports }: Surroundings = {}): Workspace {
+    return new Workspace(
+      { ...this.ports, ...ports },
+      listener,
+      { ...this.choice, ...choice },
+      this.command,
+      this.consents,
+    );
   }
 
   /** Tells the listener what is worth knowing. */

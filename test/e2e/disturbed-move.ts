@@ -15,9 +15,9 @@ const report = ({ note = '' }) => {
   execSync(command);
 };
 const listener = { during: (_task, act) => act(report) };
-await on({ listener }, (ws) => moveVolume(ws, { volume, to }, { dryRun: false, timeoutMs: 120_000 })).catch(
-  ({ code, message }) => {
-    console.error(`${code}: ${message}`);
-    process.exitCode = 1;
-  },
-);
+await on({ listener }, 'volume move', (ws) =>
+  moveVolume(ws, { volume, to }, { dryRun: false, timeoutMs: 120_000 }),
+).catch(({ code, message }) => {
+  console.error(`${code}: ${message}`);
+  process.exitCode = 1;
+});

@@ -20,6 +20,7 @@ const SPANNING = [
   'drivers',
   'dashboard',
   'control-loop',
+  'run',
 ];
 const ORDER = [...SHARED, ...FEATURES, ...SPANNING];
 

@@ -1,5 +1,3 @@
-/** `belt cluster detach [NAME]`: removes belt and leaves Docker's swarm running. */
-import { Context } from '../command-context.ts';
 import { DRY_RUN, flag } from '../options.ts';
 import { detachCluster } from '../../operations/adoption/detach-cluster.ts';
 import { defineCommand } from '../command.ts';
@@ -13,7 +11,7 @@ export const command = defineCommand({
   examples: ['belt cluster detach --dry-run', 'belt cluster detach --yes shop'],
   async run(outer, args) {
     const cluster = args.name ?? outer.clusterName;
-    const ctx = new Context(outer.ports, outer.ui, { ...outer.flags, cluster, dryRun: args['dry-run'] }, outer.command);
+    const ctx = outer.for(outer.with({ cluster, typed: [] }));
     const result = await detachCluster(ctx, args);
     ctx.ui.report({ cluster, detached: [], skipped: [], ...result }, (ui) =>
       ui.line(`${cluster}: ${result === null ? 'already gone' : 'detached; the swarm keeps running'}`),

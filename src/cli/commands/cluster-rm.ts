@@ -1,7 +1,6 @@
 /** `belt cluster rm NAME`: destroys the machines of a cluster, then forgets it, keys and CA included. */
 import { removeCluster } from '../../operations/cluster/remove-cluster.ts';
 import { defineCommand } from '../command.ts';
-import { Context } from '../command-context.ts';
 import { DISSOLVE, DRY_RUN, flag, oneOf } from '../options.ts';
 
 export const command = defineCommand({
@@ -19,12 +18,7 @@ export const command = defineCommand({
   examples: ['belt cluster rm staging', 'belt cluster rm --yes --snapshots remove staging'],
   async run(outer, args) {
     // All below is about the named cluster, whichever is current.
-    const ctx = new Context(
-      outer.ports,
-      outer.ui,
-      { ...outer.flags, cluster: args.name, dryRun: args['dry-run'] },
-      outer.command,
-    );
+    const ctx = outer.for(outer.with({ cluster: args.name, typed: [] }));
     const { name } = args;
     const removed = await removeCluster(ctx, args);
     if (removed === null)

@@ -6,7 +6,7 @@ import { redact, secretValues } from '../../input/secrets.ts';
 import type { Driver } from '../../provision/driver.ts';
 import { reportOptionEffects, requireFactConsent } from '../../workspace/consent.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { onDeclared } from '../declaration/declared.ts';
 import { unknownPrice } from '../machines/create-cost.ts';
 import { type ResolvedRequest, resolveCreateRequest } from '../machines/create-request.ts';
@@ -48,10 +48,7 @@ const CREATE_GRACE_MS = 60_000;
 
 /** The user's configuration for `driver`, after any consent that it requires. */
 async function configured(ws: Workspace, driver: string): Promise<{ user: Workspace; settings: Settings }> {
-  const user = onDeclared(
-    new Workspace(ws.ports, ws.listener, { ...ws.choice, driver }, ws.command, ws.consents),
-    true,
-  );
+  const user = onDeclared(ws.with({ driver }), true);
   await user.driver(driver);
   return { user, settings: await user.settings() };
 }

@@ -12,7 +12,7 @@ import {
 import type { Answer } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { SILENT } from '../../workspace/listener.ts';
-import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
+import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { cachedDestination, openDestination } from '../backup-store/destination.ts';
 import { ANSWER_MS } from './probe-machines.ts';
 
@@ -79,7 +79,7 @@ async function confirmLeaders(
 /** Null if the cluster's destination has no backup or does not answer. */
 async function readNewestBackupTime(ws: WorkspaceView): Promise<number | null> {
   const signal = within(DESTINATION_MS, ws.signal);
-  const bounded = new Workspace({ ...ws.ports, signal }, SILENT, ws.choice, ws.command, ws.consents);
+  const bounded = ws.with({}, { signal, listener: SILENT });
   try {
     const { store } = await openDestination(bounded, cachedDestination(ws));
     const ids = (await store.list('catalog')).map(({ name }) => name.replace(/\.json$/, ''));

@@ -10,7 +10,7 @@ import { observeStack } from '../../swarm/stacks/read-stack.ts';
 import { DRAIN_MS } from '../../swarm/tasks/drain.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { openAppliedContext } from '../groups/context.ts';
 import { converge } from '../groups/converge.ts';
 import { observe } from '../groups/observe.ts';
@@ -27,7 +27,7 @@ export async function addCapacity(ws: Workspace, stack: string, timeoutMs: numbe
   let why: string | null | undefined = timeoutMs > 0 ? undefined : 'Too little of --timeout is left to add machines';
   if (why === undefined && ws.choice.grant === undefined) {
     const ports = { ...ws.ports, signal: within(Math.ceil(timeoutMs), ws.signal) };
-    const limited = new Workspace(ports, ws.listener, ws.choice, ws.command, ws.consents);
+    const limited = ws.with({}, ports);
     try {
       why = await withLease(limited, (leased) => grow(leased, stack, deadline), { waitMs: timeoutMs });
     } catch (error) {

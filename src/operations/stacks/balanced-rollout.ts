@@ -23,7 +23,7 @@ import { updateService } from '../../swarm/services/service-update.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
 import { observeStack, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { BalancerSet, describeBalancer, type FoundBalancer } from '../load-balancers/balancer-set.ts';
 import { readStored } from '../load-balancers/declared.ts';
 import { tryUndo } from '../volumes/volume-access.ts';
@@ -135,7 +135,7 @@ export async function restoreMembers(ws: Workspace): Promise<void> {
   // The controller has done this for a deploy token.
   if (ws.choice.grant !== undefined) return;
   const isRestored = await tryUndo(ws, async (swarm, signal) => {
-    const late = new Workspace({ ...ws.ports, signal }, ws.listener, ws.choice, ws.command, ws.consents);
+    const late = ws.with({}, { signal });
     const set = new BalancerSet({ ws: late, swarm }, await readStored(swarm));
     for (const balancer of await set.list()) await set.addMissing(balancer, await set.nodes());
   });

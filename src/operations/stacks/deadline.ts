@@ -3,7 +3,7 @@ import { BeltError } from '../../errors.ts';
 import { spanOf } from '../../range/counted.ts';
 import type { Peer } from '../../swarm/client/agent-client.ts';
 import { IdleConnections } from '../../swarm/client/idle-connections.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 
 const DEFAULT_MS = 600_000;
 /** The longest delay that a timer accepts. */
@@ -84,7 +84,7 @@ export async function withinTimeout<T>(
   const ports = { ...ws.ports, signal: AbortSignal.any([ws.signal, signal]) };
   using idle = new IdleConnections<Peer>();
   try {
-    return await act(new Workspace(ports, ws.listener, { ...ws.choice, idle }, ws.command, ws.consents), deadline);
+    return await act(ws.with({ idle }, ports), deadline);
   } catch (cause) {
     if (!signal.aborted || ws.signal.aborted || (cause instanceof BeltError && cause.code === 'failed')) throw cause;
     throw new BeltError('timeout', `Timed out after ${spanOf(timeoutMs)}`, {

@@ -13,7 +13,7 @@ import { type MachineRecord, emptyState } from '../../state/state.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { replaceOperator } from '../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { Workspace, type Ports, type Choice } from '../../workspace/workspace.ts';
+import type { Workspace, Ports, Choice } from '../../workspace/workspace.ts';
 import { decodeToken } from './token-value.ts';
 
 const FIRST_CONTACT_MS = 10_000;
@@ -106,7 +106,7 @@ export async function withToken<T>(
     replaceFileSync(files.caCertificate, roots);
     replaceOperator(files, key, certificate);
     record(Object.entries(managers));
-    const ws = new Workspace({ ...outer.ports, env }, outer.listener, choice, outer.command);
+    const ws = outer.with(choice, { env });
     const names = Object.keys(managers);
     record(await withSwarm(ws, ws.cluster(), (swarm) => findNodes(swarm, names), names));
     return await act(ws.ports, choice);

@@ -8,7 +8,7 @@ import { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 
 export interface VolumeAccess {
   readonly swarm: Swarm;
@@ -57,7 +57,7 @@ export async function withVolumeAccess<T>(
 
 /** Runs `undo` over a connection that also works after Ctrl-C. Returns whether it succeeded. */
 export function tryUndo(ws: Workspace, undo: (swarm: Swarm, signal: AbortSignal) => Promise<void>): Promise<boolean> {
-  const late = new Workspace({ ...ws.ports, signal: AbortSignal.timeout(UNDO_MS) }, ws.listener, ws.choice, ws.command);
+  const late = ws.with({}, { signal: AbortSignal.timeout(UNDO_MS) });
   return withSwarm(late, late.cluster(), (swarm) => undo(swarm, late.signal)).then(
     () => true,
     () => false,

@@ -37,7 +37,7 @@ export function images(cluster) {
 
   /** Builds and uploads as a deployment does, for the real nodes and a made-up Arm node. */
   const uploadForBoth = (env) =>
-    on({ ...place(), env: { ...cluster.env, ...env } }, (whole) =>
+    on({ ...place(), env: { ...cluster.env, ...env } }, 'deploy', (whole) =>
       withLeasedSwarm(whole, async (ws, swarm) => {
         const nodes = (await readDockerNodes(swarm)).flatMap((node) => [node, { ...node, arch: 'aarch64' }]);
         const loaded = await readCompose(ws, { files: ['img/compose.yaml'], envFiles: [], profiles: [] });

@@ -15,7 +15,7 @@ function secretFrom({ folder }, command, agrees = true) {
   };
   const loaded = { folder, project, request: { files: [], envFiles: [], profiles: [] } };
   const place = { folder, env: { HOME: folder, PATH: process.env['PATH'] }, listener: { ask: async () => agrees } };
-  return on(place, async (ws) => String((await runSecretCommands(ws, loaded)).get('key')));
+  return on(place, 'deploy', async (ws) => String((await runSecretCommands(ws, loaded)).get('key')));
 }
 
 test.each([

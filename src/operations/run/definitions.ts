@@ -1,0 +1,97 @@
+/** What `runOperation()` does around each operation. An operation has the name of its command. */
+import type { InventoryNeed } from '../../workspace/inventory/needs.ts';
+
+export interface OperationDefinition {
+  /** What belt asks about the cluster's machines first. */
+  readonly inventory: InventoryNeed;
+  /** `BELT_TOKEN` takes the place of the cluster's folder. */
+  readonly takesToken?: true;
+  /** Afterwards another manager may lead, or the operator may have another certificate. */
+  readonly movesContext?: true;
+  /** It succeeds without a swarm, and would lead the user on to forming one. */
+  readonly precedesSwarm?: true;
+}
+
+/** Uses no machines of the current cluster. */
+const OFFLINE = { inventory: 'cached' } as const;
+/** Refreshes the inventory itself, after it has selected a cluster or with the clouds' lists. */
+const OWN_REFRESH = { inventory: 'cached' } as const;
+/** Operators use it to find out why the managers are down. */
+const DIAGNOSTIC = { inventory: 'quick' } as const;
+/** Runs before a swarm exists, and treats unrecorded machines in its own way. */
+const EARLY = { inventory: 'shared' } as const;
+const TOKEN = { takesToken: true } as const;
+const MOVES_CONTEXT = { movesContext: true } as const;
+
+/** The differences from the default. A first word, such as `swarm`, also applies to its subcommands. */
+export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> = {
+  active: DIAGNOSTIC,
+  apply: { ...OWN_REFRESH, ...MOVES_CONTEXT },
+  backup: EARLY,
+  'backup restore': MOVES_CONTEXT,
+  bootstrap: { ...EARLY, precedesSwarm: true },
+  certs: MOVES_CONTEXT,
+  'cluster config': EARLY,
+  'cluster detach': OWN_REFRESH,
+  'cluster import': OFFLINE,
+  'cluster ls': OFFLINE,
+  'cluster new': OFFLINE,
+  'cluster rm': OWN_REFRESH,
+  'cluster update': EARLY,
+  'cluster use': OFFLINE,
+  completion: OFFLINE,
+  'controller policy': OFFLINE,
+  cp: DIAGNOSTIC,
+  create: { ...EARLY, precedesSwarm: true },
+  deploy: TOKEN,
+  doctor: { ...EARLY, precedesSwarm: true },
+  driver: OFFLINE,
+  exec: DIAGNOSTIC,
+  group: OWN_REFRESH,
+  'image ls': TOKEN,
+  'image push': TOKEN,
+  init: EARLY,
+  inventory: OWN_REFRESH,
+  ip: OWN_REFRESH,
+  keep: { ...OWN_REFRESH, ...MOVES_CONTEXT },
+  kill: MOVES_CONTEXT,
+  'lb ls': OWN_REFRESH,
+  logs: DIAGNOSTIC,
+  ls: DIAGNOSTIC,
+  plan: { ...OWN_REFRESH, precedesSwarm: true },
+  restart: MOVES_CONTEXT,
+  rm: MOVES_CONTEXT,
+  'service logs': TOKEN,
+  'service ls': TOKEN,
+  'service ps': TOKEN,
+  'service restart': TOKEN,
+  sizes: OFFLINE,
+  snapshot: EARLY,
+  ssh: DIAGNOSTIC,
+  'ssh-config': OWN_REFRESH,
+  'stack config': OFFLINE,
+  'stack deploy': TOKEN,
+  'stack history': TOKEN,
+  'stack init': OFFLINE,
+  'stack ls': TOKEN,
+  'stack ps': TOKEN,
+  'stack rm': TOKEN,
+  'stack rollback': TOKEN,
+  start: MOVES_CONTEXT,
+  status: DIAGNOSTIC,
+  stop: MOVES_CONTEXT,
+  swarm: MOVES_CONTEXT,
+  'swarm adopt': EARLY,
+  'swarm drill': OFFLINE,
+  'swarm form': EARLY,
+  'swarm init': EARLY,
+  'swarm rebuild': OWN_REFRESH,
+  'swarm restore': OWN_REFRESH,
+  topology: OFFLINE,
+  use: OFFLINE,
+};
+
+export function definitionOf(name: string): OperationDefinition {
+  const [group = ''] = name.split(' ');
+  return { inventory: 'current', ...OPERATIONS[group], ...OPERATIONS[name] };
+}
