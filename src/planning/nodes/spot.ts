@@ -1,6 +1,6 @@
 /** The node labels of spot machines, which the cloud can delete at any time together with their disks. */
 import { METADATA_ORIGIN } from '../../net/addresses.ts';
-import { type DriverSettings, isEmulator } from '../machines/emulator.ts';
+import { type DriverSettings, isEmulator } from '../../net/emulator.ts';
 
 /** Has the value `true` on the node of a spot machine. */
 export const SPOT_LABEL = 'belt.spot';

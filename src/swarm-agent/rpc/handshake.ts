@@ -41,13 +41,14 @@ export function awaitHandshake(
         clearTimeout(timer);
         timer = giveUpAfter(handshakeMs);
       });
-    socket.once('error', (error) => {
+    socket.once('error', (error: NodeJS.ErrnoException) => {
       if (signal?.aborted === true)
         fail(new BeltError('interrupted', `The call to ${machine} was interrupted`, { machine }));
       else
         fail(
           new BeltError('unreachable', `${machine} (${address}) is unreachable: ${error.message}`, {
             machine,
+            reason: error.code === 'ECONNREFUSED' ? error.code : undefined,
             cause: error,
           }),
         );

@@ -2,7 +2,7 @@
 import type { Sweep } from '../../planning/machines/fleet.ts';
 
 interface Answers {
-  /** The clouds' complete lists, from the start of a command whose managers did not answer. */
+  /** The clouds' complete lists, from the start of the command. */
   readonly lists: Sweep[];
   /** Every machine was asked for its managers. */
   readonly searched: true;

@@ -164,8 +164,7 @@ class Refresh {
     if (isSettled && typeof this.#managers !== 'string')
       updateInventoryFile(files.folder, { merged: (await version()).mergedVersion(ws, this.#managers.version, state) });
 
-    const isFallback = this.#options.isFirst === true && this.#managers === 'no answer' && this.#knowsManagers();
-    if (isFallback && this.#result?.answered.clouds === true && typeof this.#clouds !== 'string')
+    if (this.#options.isFirst === true && this.#result?.answered.clouds === true && typeof this.#clouds !== 'string')
       ws.recent.set(ws, 'lists', [...this.#clouds]);
 
     return {

@@ -4,7 +4,7 @@ import { operatorAddress } from '../../planning/network/reach.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
 import { withRecordedSwarm } from '../open-swarm.ts';
 import type { WorkspaceView } from '../workspace.ts';
-import { isEmulator } from '../../planning/machines/emulator.ts';
+import { isEmulator } from '../../net/emulator.ts';
 
 /** As many machines as are asked at once. A firewall then costs one timeout. */
 const SAMPLE_MAX = 20;
