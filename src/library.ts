@@ -64,6 +64,12 @@ export { previewRebuild, previewRestore, rebuildSwarm, restoreSwarm } from './li
 export type { RebuildRequest, RebuildResult, RestoreRequest, RestoreResult } from './library/recovery.ts';
 export { deployStack, previewDeploy, previewRollback, rollbackStack } from './library/stacks.ts';
 export type { DeployRequest, DeployResult, RollbackRequest } from './library/stacks.ts';
+export { adoptSwarm, detachCluster, previewAdoption } from './library/adoption.ts';
+export type { AdoptionPreview, AdoptRequest, AdoptResult, DetachResult } from './library/adoption.ts';
+export { issueToken, listTokens, revokeToken } from './library/tokens.ts';
+export type { DeployToken, IssueTokenRequest } from './library/tokens.ts';
+export { moveVolume, previewVolumeMove } from './library/volumes.ts';
+export type { MoveVolumeRequest, MoveVolumeResult } from './library/volumes.ts';
 
 export interface CreateRequest {
   /** A size such as `2gb`, or a cloud's own type. */

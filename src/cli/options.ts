@@ -71,15 +71,13 @@ export const ROLLING = {
   parallel: textOr('10%', 'Number or percentage of workers to change at once, after the first'),
 } as const;
 
-/** Reads {@link DRY_RUN} and {@link DRAINING}. Throws `usage`. */
+/** Reads {@link DRAINING}. Throws `usage`. */
 export const readChangeOptions = (args: {
-  readonly 'dry-run': boolean;
   readonly timeout: string;
   readonly surge: boolean;
   readonly force?: boolean;
   readonly 'move-volumes'?: boolean;
 }) => ({
-  dryRun: args['dry-run'],
   timeoutMs: parseDuration(args.timeout, 'timeout'),
   surge: args.surge,
   force: args.force === true,

@@ -122,8 +122,7 @@ async function runCommand(command: Command, context: Context, typed: ParsedLine[
     return (await command.run(ctx, args)) ?? EXIT.done;
   } catch (error) {
     if (!(error instanceof DryRun)) throw error;
-    (await import('./views/steps.ts')).showSteps(ctx, error.steps);
-    return EXIT.done;
+    return (await import('./views/steps.ts')).showPreview(ctx, error.preview);
   }
 }
 

@@ -1,7 +1,7 @@
 /** The `belt backup` commands. */
 import * as v from 'valibot';
 
-import { listOf, on, rangesOf } from './call.ts';
+import { preview, listOf, on, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
 import type {
   BackupDetails,
@@ -30,18 +30,13 @@ import {
   whyNotComplete,
 } from '../operations/backups/inspect-backups.ts';
 import { pruneDestination, removeBackupsById } from '../operations/backups/prune-backups.ts';
-import {
-  type ClusterRestoreRequest,
-  previewClusterRestore,
-  restoreCluster,
-} from '../operations/recovery/restore-cluster.ts';
+import { type ClusterRestoreRequest, restoreCluster } from '../operations/recovery/restore-cluster.ts';
 import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backups/schedule.ts';
 import { restoreSavedData } from '../operations/recovery/restore-volume.ts';
 import { BackupEntry, KeepPolicy } from '../planning/backups/specification.ts';
 import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import { previewOf } from './dry-run.ts';
 import type { Names, Workplace } from './workplace.ts';
 
 const OPTIONAL = v.optional(TEXT);
@@ -173,9 +168,7 @@ async function readRestore(ws: Workspace, request: RestoreBackupRequest): Promis
 }
 
 export function previewBackupRestore(place: Workplace, request: RestoreBackupRequest): Promise<Preview> {
-  return on(place, 'backup restore', async (ws) =>
-    previewOf(ws, await previewClusterRestore(ws, await readRestore(ws, request))),
-  );
+  return preview(place, 'backup restore', async (ws) => restoreCluster(ws, await readRestore(ws, request)));
 }
 
 /** Restores the whole cluster after confirmation. `failure` is null only if the application is healthy again. */

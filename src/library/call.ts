@@ -6,9 +6,16 @@ import { readSystemError } from '../workspace/hints/system-error.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
 import { runOperation } from '../operations/run/run-operation.ts';
+import { DryRun } from '../workspace/propose.ts';
+import type { Preview } from './preview.ts';
 
 /** Runs `act` as the command `name`. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
-export async function on<T>(place: Workplace, name: string, act: (workspace: Workspace) => Promise<T>): Promise<T> {
+export async function on<T>(
+  place: Workplace,
+  name: string,
+  act: (workspace: Workspace) => Promise<T>,
+  { dryRun = false } = {},
+): Promise<T> {
   const { folder, cluster, driver, env, signal, listener, allowDataLoss } = place;
   const stop = new AbortController();
   const end = (): void => stop.abort(new BeltError('interrupted', 'interrupted', { cause: signal?.reason }));
@@ -17,13 +24,37 @@ export async function on<T>(place: Workplace, name: string, act: (workspace: Wor
   const ports = { cwd: folder ?? process.cwd(), env: env ?? process.env, now: Date.now, signal: stop.signal };
   try {
     stop.signal.throwIfAborted();
-    const ws = new Workspace(ports, completeListener(listener), { cluster, driver, allowDataLoss, proposed: [] }, name);
+    const ws = new Workspace(
+      ports,
+      completeListener(listener),
+      { cluster, driver, allowDataLoss, dryRun, proposed: [] },
+      name,
+    );
     return await runOperation(ws, act);
   } catch (error) {
     throw stop.signal.aborted && !isBeltError(error) ? stop.signal.reason : readSystemError(error);
   } finally {
     signal?.removeEventListener('abort', end);
   }
+}
+
+/** Runs `act` as the command `name` with `--dry-run`, and returns the plan that it ends with. */
+export function preview(
+  place: Workplace,
+  name: string,
+  act: (workspace: Workspace) => Promise<unknown>,
+): Promise<Preview> {
+  const plan = async (ws: Workspace): Promise<Preview> => {
+    try {
+      await act(ws);
+      return { steps: [], warnings: [], refused: false };
+    } catch (error) {
+      if (!(error instanceof DryRun)) throw error;
+      const { steps, warnings = [], refused = false } = error.preview;
+      return { steps, warnings, refused };
+    }
+  };
+  return on(place, name, plan, { dryRun: true });
 }
 
 export const listOf = (names: Names): readonly string[] => (typeof names === 'string' ? [names] : names);

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import type { ChangeResult } from '../operations/nodes/change-nodes.ts';
-import { activate, drain, planToDrain } from '../operations/tasks/drain.ts';
+import { activate, drain } from '../operations/tasks/drain.ts';
 import { checkServices } from '../operations/tasks/check-services.ts';
 import { readUpgrade } from '../operations/upgrade/upgrade-request.ts';
 import { upgradeNodes as upgrade } from '../operations/upgrade/upgrade-nodes.ts';
@@ -11,8 +11,7 @@ import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import { on, rangesOf } from './call.ts';
-import { previewOf } from './dry-run.ts';
+import { preview, on, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
 import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
 import type { Names, Workplace } from './workplace.ts';
@@ -73,29 +72,20 @@ const UPGRADE = {
   force: FLAG,
 };
 
-async function readDrain(
-  ws: Workspace,
-  request: DrainRequest,
-): Promise<{ names: string[]; timeoutMs: number; surge: boolean }> {
+async function runDrain(ws: Workspace, request: DrainRequest): Promise<NodeChange[]> {
   const { names, timeout, surge } = readRequest(DRAIN, request);
   const timeoutMs = parseDuration(timeout, 'timeout');
-  return { names: readRanges(ws, await rangesOf(ws, names)), timeoutMs, surge };
+  return drain(ws, readRanges(ws, await rangesOf(ws, names)), { timeoutMs, surge });
 }
 
 /** Drains nodes and waits until their tasks run elsewhere. Rejects with `unknown_machine`, `unplaced` or `timeout`. */
 export function drainNodes(place: Workplace, request: DrainRequest): Promise<NodeChange[]> {
-  return on(place, 'swarm drain', async (ws) => {
-    const { names, ...options } = await readDrain(ws, request);
-    return drain(ws, names, options);
-  });
+  return on(place, 'swarm drain', (ws) => runDrain(ws, request));
 }
 
 /** The dry run of {@link drainNodes}. */
 export function previewDrain(place: Workplace, request: DrainRequest): Promise<Preview> {
-  return on(place, 'swarm drain', async (ws) => {
-    const { names, surge } = await readDrain(ws, request);
-    return previewOf(ws, await planToDrain(ws, names, surge));
-  });
+  return preview(place, 'swarm drain', (ws) => runDrain(ws, request));
 }
 
 /** Lets drained nodes run tasks again. Rejects with `unknown_machine`. */
@@ -106,23 +96,23 @@ export function activateNodes(place: Workplace, request: { readonly names: Names
   });
 }
 
-async function runUpgrade(ws: Workspace, request: UpgradeRequest, dryRun: boolean): Promise<ChangeResult> {
+async function runUpgrade(ws: Workspace, request: UpgradeRequest): Promise<ChangeResult> {
   const { names, timeout, surge, parallel, healthyFor, ...rest } = readRequest(UPGRADE, request);
   const timeoutMs = parseDuration(timeout, 'timeout');
   const ranges = await rangesOf(ws, names);
   const wanted = readUpgrade(ws, { ...rest, ranges, parallel: String(parallel), 'healthy-for': healthyFor });
-  return upgrade(ws, wanted, { dryRun, timeoutMs, surge });
+  return upgrade(ws, wanted, { timeoutMs, surge });
 }
 
 /** Runs a rolling upgrade, and stops at the first node that is unhealthy afterwards. The data guard applies. */
 export function upgradeNodes(place: Workplace, request: UpgradeRequest): Promise<UpgradeResult> {
   return on(place, 'swarm upgrade', async (ws) => {
-    const { steps, warnings } = await runUpgrade(ws, request, false);
+    const { steps, warnings } = await runUpgrade(ws, request);
     return { steps, warnings, services: await checkServices(ws) };
   });
 }
 
 /** The dry run of {@link upgradeNodes}. */
 export function previewUpgrade(place: Workplace, request: UpgradeRequest): Promise<Preview> {
-  return on(place, 'swarm upgrade', async (ws) => previewOf(ws, await runUpgrade(ws, request, true)));
+  return preview(place, 'swarm upgrade', (ws) => runUpgrade(ws, request));
 }

@@ -3,15 +3,13 @@ import * as v from 'valibot';
 
 import type { BeltError, Outcome } from '../errors.ts';
 import * as rebuild from '../operations/recovery/rebuild-swarm.ts';
-import { previewNewest, restoreNewest } from '../operations/recovery/restore-newest.ts';
+import { restoreNewest } from '../operations/recovery/restore-newest.ts';
 import { checkServices } from '../operations/tasks/check-services.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';
-import { readOnly } from '../workspace/read-only.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { BackupSource } from './backup.ts';
-import { on, rangesOf } from './call.ts';
-import { previewOf } from './dry-run.ts';
+import { preview, on, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
 import { BACKUP_SOURCE, FLAG, NAMES, readRequest, TEXT } from './request.ts';
 import type { Names, Workplace } from './workplace.ts';
@@ -123,8 +121,8 @@ export function restoreSwarm(place: Workplace, request: RestoreRequest): Promise
 
 /** The dry run of {@link restoreSwarm}. */
 export function previewRestore(place: Workplace, request: RestoreRequest): Promise<Preview> {
-  return on(place, 'swarm restore', async (ws) =>
-    previewOf(ws, await previewNewest(ws, await resolveManagers(ws, readRequest(RESTORE, request)))),
+  return preview(place, 'swarm restore', async (ws) =>
+    restoreNewest(ws, await resolveManagers(ws, readRequest(RESTORE, request))),
   );
 }
 
@@ -147,8 +145,8 @@ export function rebuildSwarm(place: Workplace, request: RebuildRequest = {}): Pr
 
 /** The dry run of {@link rebuildSwarm}. */
 export function previewRebuild(place: Workplace, request: RebuildRequest = {}): Promise<Preview> {
-  return on(place, 'swarm rebuild', async (ws) => {
+  return preview(place, 'swarm rebuild', async (ws) => {
     const checked = await resolveManagers(ws, readRequest(REBUILD, request));
-    return previewOf(ws, await rebuild.previewRebuild(readOnly(ws), checked));
+    return rebuild.rebuildSwarm(ws, checked);
   });
 }

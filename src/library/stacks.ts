@@ -7,6 +7,7 @@ import { parseDuration } from '../workspace/duration.ts';
 import { on } from './call.ts';
 import { BACKUP_FILE, FLAG, readRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
+import type { Workspace } from '../workspace/workspace.ts';
 
 interface ReleaseRequest {
   /** The limit for the whole call. Default: `10m`, plus the waits for load balancers. */
@@ -76,12 +77,16 @@ const DEPLOY = {
 };
 const ROLLBACK = { ...RELEASE, stack: TEXT, release: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))) };
 
-function optionsOf(
-  { timeout, healthyFor, rollback }: { timeout?: string | undefined; healthyFor: string; rollback: boolean },
-  dryRun: boolean,
-): DeployOptions {
+function optionsOf({
+  timeout,
+  healthyFor,
+  rollback,
+}: {
+  timeout?: string | undefined;
+  healthyFor: string;
+  rollback: boolean;
+}): DeployOptions {
   return {
-    dryRun,
     rollback,
     timeoutMs: timeout === undefined ? undefined : parseDuration(timeout, 'timeout'),
     healthyMs: /^0s?$/.test(healthyFor) ? 0 : parseDuration(healthyFor, 'healthyFor'),
@@ -89,45 +94,32 @@ function optionsOf(
   };
 }
 
-function runDeploy(place: Workplace, request: DeployRequest, dryRun: boolean): Promise<DeployResult> {
-  return on(place, 'stack deploy', (ws) => {
-    const {
-      stack: name,
-      files,
-      envFiles,
-      profiles,
-      build,
-      pull,
-      acceptChanges,
-      ...rest
-    } = readRequest(DEPLOY, request);
-    return deploy(ws, { name, files, envFiles, profiles }, { ...optionsOf(rest, dryRun), build, pull, acceptChanges });
-  });
+function runDeploy(ws: Workspace, request: DeployRequest): Promise<DeployResult> {
+  const { stack: name, files, envFiles, profiles, build, pull, acceptChanges, ...rest } = readRequest(DEPLOY, request);
+  return deploy(ws, { name, files, envFiles, profiles }, { ...optionsOf(rest), build, pull, acceptChanges });
 }
 
-function runRollback(place: Workplace, request: RollbackRequest, dryRun: boolean): Promise<DeployResult> {
-  return on(place, 'stack rollback', (ws) => {
-    const { stack, release, ...rest } = readRequest(ROLLBACK, request);
-    return rollBackStack(ws, stack, release, optionsOf(rest, dryRun));
-  });
+function runRollback(ws: Workspace, request: RollbackRequest): Promise<DeployResult> {
+  const { stack, release, ...rest } = readRequest(ROLLBACK, request);
+  return rollBackStack(ws, stack, release, optionsOf(rest));
 }
 
 /** Deploys a Compose project. Rejects with `config` or `refused` before any service changes, and `failed` after a rollback. */
 export function deployStack(place: Workplace, request: DeployRequest = {}): Promise<DeployResult> {
-  return runDeploy(place, request, false);
+  return on(place, 'stack deploy', (ws) => runDeploy(ws, request));
 }
 
 /** What {@link deployStack} would change. */
 export function previewDeploy(place: Workplace, request: DeployRequest = {}): Promise<DeployResult> {
-  return runDeploy(place, request, true);
+  return on(place, 'stack deploy', (ws) => runDeploy(ws, request), { dryRun: true });
 }
 
 /** Deploys an earlier release again. Rejects with `failed` if there is none, or if it does not become healthy. */
 export function rollbackStack(place: Workplace, request: RollbackRequest): Promise<DeployResult> {
-  return runRollback(place, request, false);
+  return on(place, 'stack rollback', (ws) => runRollback(ws, request));
 }
 
 /** What {@link rollbackStack} would change. */
 export function previewRollback(place: Workplace, request: RollbackRequest): Promise<DeployResult> {
-  return runRollback(place, request, true);
+  return on(place, 'stack rollback', (ws) => runRollback(ws, request), { dryRun: true });
 }

@@ -98,6 +98,11 @@ export async function withHooks<T>(
   action: () => Promise<T>,
   failureOf: (result: T) => BeltError | null = () => null,
 ): Promise<T> {
+  if (ws.choice.dryRun === true) {
+    checkHooks(ws, targets);
+    return action();
+  }
+
   const pending = pendingHooks(ws, targets);
   const hooks = await approvedHooks(ws, pending);
   if (hooks.size === 0) return action();

@@ -5,13 +5,21 @@ interface Proposer {
   readonly choice: { readonly dryRun?: boolean | undefined; readonly proposed?: Step[] | undefined };
 }
 
+/** The result of a dry run. */
+export interface Proposal {
+  readonly steps: readonly Step[];
+  readonly warnings?: readonly string[];
+  /** Whether the operation would be refused without `--force`. */
+  readonly refused?: boolean;
+}
+
 /** Ends a dry run with its plan. It is not a `BeltError`, so that no operation handles it as a failure. */
 export class DryRun extends Error {
-  readonly steps: readonly Step[];
+  readonly preview: Proposal;
 
-  constructor(steps: readonly Step[]) {
+  constructor(preview: Proposal) {
     super('The dry run has ended');
-    this.steps = steps;
+    this.preview = preview;
   }
 }
 
@@ -21,7 +29,7 @@ export const stepOn = (act: Act, on: readonly string[], why: string): Step[] =>
 
 /** Throws {@link DryRun} in a dry run. For an operation that writes its own journal entries. */
 export function endDryRun({ choice }: Proposer, steps: readonly Step[]): void {
-  if (choice.dryRun === true) throw new DryRun(steps);
+  if (choice.dryRun === true) throw new DryRun({ steps });
 }
 
 /** Like {@link endDryRun}. Otherwise the command's first proposal is journaled with its result (command-journal.ts). */

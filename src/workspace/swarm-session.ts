@@ -192,11 +192,13 @@ function waysTo(
     onRetry: tellOfBooting(ctx),
     now: ctx.ports.now,
     inventory: () => store.state,
+    keepsInjectedKey: ctx.choice.dryRun === true,
     findSuccessors: async () => (await import('./inventory/store.ts')).recordSuccessors(ctx, { files, store }),
     viaOf: (machine) => (way?.appliesTo(machine) === true ? way.bastion.forward : undefined),
     onFirstSight: (machine, hostKey) => {
       // Those of `local` are files on this computer.
-      if (machine.driver !== 'local') ctx.tell('first_host_key', firstSight(machine.name, hostKey));
+      if (machine.driver !== 'local' && !ctx.choice.dryRun)
+        ctx.tell('first_host_key', firstSight(machine.name, hostKey));
     },
     pin: (name, key) => store.note((state) => void (state.hostKeys[name] = key)),
   };

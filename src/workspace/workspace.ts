@@ -18,7 +18,7 @@ import { DEFAULT_CLUSTER, findHome, type Home, needOwnHome, readCurrent } from '
 import { unknownDriver } from '../config/driver-names.ts';
 import type { ConfigFile } from '../config/config-file.ts';
 import type { ImpliedSettings, Settings } from '../config/settings.ts';
-import type { StateStore } from '../state/store.ts';
+import { StateStore } from '../state/store.ts';
 import type { DriverBlock } from '../config/top-level-keys.ts';
 import { type ClusterState, emptyState } from '../state/state.ts';
 import type { ClusterTag } from '../machines/machine.ts';
@@ -112,7 +112,7 @@ export interface Choice {
   readonly home?: Home | undefined;
   /** Set if the command runs with a deploy token, which has no SSH key, no cloud and few of the agents' calls. */
   readonly grant?: Grant | undefined;
-  /** Operations end before their first change, and take no lease (propose.ts). */
+  /** Operations end before their first change (propose.ts). They take no lock or lease, and run no hook. */
   readonly dryRun?: boolean | undefined;
   /** Receives the steps that are journaled when the command ends. */
   readonly proposed?: Step[] | undefined;
@@ -244,11 +244,16 @@ export class Workspace {
     return this.change(act);
   }
 
-  /** Runs `act` with the cluster locked for changes, by {@link openWithWait}. Throws `locked`, `unknown_cluster`. */
+  /**
+   * Runs `act` with the cluster locked for changes, by {@link openWithWait}. Throws `locked`, `unknown_cluster`. A dry
+   * run takes no lock and changes a copy, so it works while another command runs.
+   */
   async change<T>(act: (cluster: LockedCluster) => Promise<T>): Promise<T> {
     const name = this.clusterName;
     const { exists, files } = this.cluster();
     if (!exists) throw noCluster({ name, files });
+    if (this.choice.dryRun === true) return act(this.#unlockedCopy());
+
     this.recent.clear();
     const lock = (): Promise<OpenCluster> => openWithWait(this.home, name, this.command, this.ports);
     const open = await (this.choice.sharedLock?.acquire(lock) ?? lock());
@@ -263,6 +268,12 @@ export class Workspace {
       await open.store.flush().catch(() => undefined);
       open.close();
     }
+  }
+
+  #unlockedCopy(): LockedCluster {
+    const { files, state, tag } = this.cluster();
+    const store = new StateStore(files.state, structuredClone(state), () => Promise.resolve());
+    return { files, store, tag, close: () => undefined };
   }
 
   /** Says once that a cluster came from elsewhere, as a folder of a repository may. */

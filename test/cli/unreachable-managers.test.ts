@@ -47,22 +47,17 @@ test('with a cloud firewall, suggests that the operator’s own address may be b
 });
 
 test('a command lists the cloud once', async () => {
-  const fake = await startEc2();
-  using cli = ec2Fixture(fake, ['us-east-1']);
-  const listsOf = async (command) => {
-    const before = fake.calls.get('DescribeInstances');
+  using cli = stage();
+  const callsOf = async (command) => {
+    cli.cloud.calls.length = 0;
     await cli.belt(...command.split(' '));
-    return fake.calls.get('DescribeInstances') - before;
+    return cli.cloud.calls;
   };
-  try {
-    await cli.belt('create', '512mb', 'mg0');
-    expect(await listsOf('rm absent --yes')).toBe(1);
+  await cli.belt('create', '512mb', 'mg0');
+  expect(await callsOf('rm absent --yes')).toEqual(['list']);
 
-    const cache = new AgentCache(path.join(cli.folder, '.belt/default/agents.json'));
-    cache.learnManagers([{ name: 'mg0', id: '0', address: '127.9.0.2:2378' }], 'mg0');
-    for (const command of ['ls', 'swarm status', 'swarm nodes', 'swarm journal', 'rm absent --yes'])
-      expect(await listsOf(command), command).toBe(1);
-  } finally {
-    await fake.close();
-  }
+  const cache = new AgentCache(path.join(cli.folder, '.belt/default/agents.json'));
+  cache.learnManagers([{ name: 'mg0', id: '0', address: '127.9.0.2:2378' }], 'mg0');
+  for (const command of ['ls', 'swarm status', 'swarm nodes', 'swarm journal', 'rm absent --yes'])
+    expect(await callsOf(command), command).toEqual(['list']);
 });

@@ -9,6 +9,16 @@ import { rm } from 'node:fs/promises';
 import { Session } from './session.ts';
 import { asToken, expectConfined } from './token-limits.ts';
 import { expectKeysStayLocal } from './image-keys.ts';
+import {
+  adoptSwarm,
+  detachCluster,
+  issueToken,
+  listTokens,
+  previewAdoption,
+  previewDeploy,
+  previewVolumeMove,
+  revokeToken,
+} from '../../src/library.ts';
 
 const SHOP = `
 services:
@@ -37,6 +47,8 @@ services:
 volumes: { data: {} }
 secrets: { key: { file: ./index.html } }
 `;
+
+const placeOf = ({ folder, env }) => ({ folder, env, listener: { ask: () => Promise.resolve(true) } });
 
 describe.skipIf(skipReason !== null)('an existing swarm', () => {
   let swarm;
@@ -99,7 +111,9 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     expect(partly.stderr).toContain('partly');
     expect(JSON.parse(partly.stdout).skipped).toEqual([{ name: 'gamma', reason: expect.stringContaining('SSH keys') }]);
 
-    await user.belt(adopt('--yes'));
+    const request = { manager: `root@${swarm.addresses.alpha}` };
+    const { steps } = await previewAdoption(placeOf(user), request);
+    expect(await adoptSwarm(placeOf(user), request)).toMatchObject({ cluster: 'default', steps, skipped: [] });
     expect(await user.nodes()).toMatchObject([
       { availability: 'drain' },
       { availability: 'active' },
@@ -146,6 +160,17 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     expect(await user.belt('image ls')).toContain('token/blog-web');
   });
 
+  test('the library issues, uses and revokes a token, and previews a move', async () => {
+    const { token, ...issued } = await issueToken(placeOf(user), { name: 'program', stacks: ['blog'] });
+    expect(await listTokens(placeOf(user))).toContainEqual(issued);
+    const checkout = { folder: ci.folder, env: { ...ci.env, BELT_TOKEN: token } };
+    expect(await previewDeploy(checkout, { stack: 'blog' })).toMatchObject({ stack: 'blog', release: null });
+
+    expect(await revokeToken(placeOf(user), { name: 'program' })).toEqual({ revoked: [issued.serial] });
+    await expect(previewDeploy(checkout, { stack: 'blog' })).rejects.toMatchObject({ code: 'certificate' });
+    expect(await previewVolumeMove(placeOf(user), { volume: 'blog_data', to: 'beta' })).toMatchObject({ steps: [] });
+  });
+
   test('a token reaches nothing else, and ends when it is revoked', async () => {
     const container = await swarm.on('beta', 'docker ps -qf name=shop_web | head -n 1');
     await asToken(ci, (api) => expectConfined(api, container));
@@ -168,7 +193,8 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
   });
 
   test('keeps running after a detach, and can move a service with an uploaded image', async () => {
-    await user.belt('cluster detach --yes');
+    await user.belt('cluster detach --dry-run');
+    expect(await detachCluster(placeOf(user))).toMatchObject({ skipped: [] });
 
     expect(await swarm.fingerprint()).toEqual(before);
     expect(

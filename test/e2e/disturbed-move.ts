@@ -4,8 +4,7 @@
  */
 import { execSync } from 'node:child_process';
 
-import { on } from '../../src/library/call.ts';
-import { moveVolume } from '../../src/operations/volumes/move-volume.ts';
+import { moveVolume } from '../../src/library.ts';
 
 const [volume, to, pattern, command] = process.argv.slice(2);
 let hasRun = false;
@@ -15,9 +14,7 @@ const report = ({ note = '' }) => {
   execSync(command);
 };
 const listener = { during: (_task, act) => act(report) };
-await on({ listener }, 'volume move', (ws) =>
-  moveVolume(ws, { volume, to }, { dryRun: false, timeoutMs: 120_000 }),
-).catch(({ code, message }) => {
+await moveVolume({ listener }, { volume, to, timeout: '2m' }).catch(({ code, message }) => {
   console.error(`${code}: ${message}`);
   process.exitCode = 1;
 });

@@ -75,6 +75,12 @@ test('rejects invalid requests and aborted calls before it changes anything', as
   expect((await worker()).availability).toBe('active');
 });
 
+test('journals a call under the name of its command', async () => {
+  await belt.createMachines(place, { size: '512mb', names: 'spare' });
+  await belt.removeMachines(confirmed, 'spare');
+  expect((await site.quick('swarm journal')).stdout).toMatch(/belt rm .*spare/);
+});
+
 test('drains and activates nodes', async () => {
   const request = { names: '@role=worker' };
   const { steps } = JSON.parse((await site.quick('swarm drain web1 --dry-run --json')).stdout);

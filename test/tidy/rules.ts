@@ -242,6 +242,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     'src/library/',
     [
       'src/errors.ts',
+      'src/input/duration.ts',
       'src/machines/',
       'src/planning/steps/',
       'src/planning/backups/specification.ts',

@@ -5,7 +5,6 @@ import { expect, test } from 'vitest';
 import { askClouds } from '../../src/workspace/inventory/clouds.ts';
 import { refreshInventory } from '../../src/workspace/inventory/refresh.ts';
 import { completeListener } from '../../src/workspace/listener.ts';
-import { readOnly } from '../../src/workspace/read-only.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { stage } from '../cli/line.ts';
 import { memoryDriver } from '../provision/memory-driver.ts';
@@ -43,7 +42,7 @@ const unwritable = () => Promise.reject(Object.assign(new Error('read-only file 
 
 test.each([
   ['a read-only folder', (ws) => Object.assign(ws, { change: unwritable })],
-  ['a dry run', readOnly],
+  ['a dry run', (ws) => ws.with({ dryRun: true })],
 ])('%s sees a colleague’s machine without storing it', async (_title, restrict) => {
   using site = stage();
   using colleague = stage(site.cloud);

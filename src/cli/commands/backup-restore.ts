@@ -4,7 +4,6 @@ import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { drillFullBackup } from '../../operations/drills/drill-backup.ts';
 import {
-  previewClusterRestore,
   restoreCluster,
   restoreClusterFolder,
   type RestoredCluster,
@@ -19,7 +18,6 @@ import { defineCommand } from '../command.ts';
 import type { Ui } from '../output/ui.ts';
 import { BACKUP_FORCE, BACKUP_FROM, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
-import { showPreview } from '../views/steps.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 
 export const restore = defineCommand({
@@ -84,7 +82,6 @@ export const restore = defineCommand({
       workers,
       create: args.size ?? args.create,
     };
-    if (args['dry-run']) return showPreview(ctx, await previewClusterRestore(ctx, request));
     const { failure, ...restored } = await restoreCluster(ctx, request);
     ctx.ui.report(restored, (ui) => showRestored(ui, restored));
     for (const warning of restored.warnings) ctx.ui.warn(warning);

@@ -19,7 +19,6 @@ export const command = defineCommand({
   async run(ctx, args) {
     const { 'dry-run': dryRun, runtime } = args;
     const choice = {
-      dryRun,
       anew: args.reset || args.anew,
       runtime,
       restartEngine: args['restart-engine'],

@@ -1,12 +1,11 @@
 /**
  * `belt certs rotate`: another CA in place of the present one, while the swarm goes on. Safe to repeat at any point.
  */
-import { previewRotation, rotateAuthority, rotationLeft } from '../../operations/certs/rotate-authority.ts';
+import { rotateAuthority, rotationLeft } from '../../operations/certs/rotate-authority.ts';
 import { tryRenewingExporter } from '../../operations/metrics/exporter-certificate.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, textOr } from '../options.ts';
-import { showPreview } from '../views/steps.ts';
 import { tryUpdatingController } from '../../operations/controller/install-controller.ts';
 import { reencryptSchedule } from '../../operations/backups/schedule-backups.ts';
 import { warnOfEndingTokens } from '../../operations/tokens/manage-tokens.ts';
@@ -17,7 +16,6 @@ export const command = defineCommand({
   async run(ctx, args) {
     const timeoutMs = parseDuration(args.timeout, 'timeout');
     await warnOfEndingTokens(ctx);
-    if (args['dry-run']) return showPreview(ctx, await previewRotation(ctx));
     const status = await rotateAuthority(ctx, timeoutMs);
     for (const problem of [
       await reencryptSchedule(ctx),

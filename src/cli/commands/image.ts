@@ -51,7 +51,7 @@ export const prune = defineCommand({
   },
   examples: ['belt image prune --dry-run', 'belt image prune --yes'],
   async run(ctx, { 'dry-run': dryRun, all }) {
-    const { stored, nodes } = await pruneImages(ctx, { dryRun, all });
+    const { stored, nodes } = await pruneImages(ctx, { all });
     const documents = nodes.map((one) => ({ ...outcomeDocument(one), images: one.ok ? one.value.images : [] }));
     const storedImages = stored.map(({ name, digest, bytes }) => ({ name, digest, bytes }));
     ctx.ui.report({ stored: storedImages, nodes: documents, done: !dryRun }, (ui) => {

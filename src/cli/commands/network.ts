@@ -69,6 +69,6 @@ export const rotate = defineCommand({
   positionals: { ranges: 'any' },
   options: DRY_RUN,
   examples: ['belt network rotate', "belt network rotate 'node[1:9]'"],
-  run: async (ctx, { ranges, 'dry-run': dryRun }) =>
-    showChanged(ctx, await rotateKeys(ctx, ranges.length === 0 ? null : ctx.names(ranges), { dryRun })),
+  run: async (ctx, { ranges }) =>
+    showChanged(ctx, await rotateKeys(ctx, ranges.length === 0 ? null : ctx.names(ranges), {})),
 });

@@ -16,7 +16,7 @@ export const command = defineCommand({
   },
   examples: ["belt restart 'node[1:4]'", "belt restart 'mg[0:2]'"],
   async run(ctx, args) {
-    const done = await restartMachines(ctx, ctx.names(args.ranges), { ...args, dryRun: args['dry-run'] });
+    const done = await restartMachines(ctx, ctx.names(args.ranges), args);
     return 'steps' in done ? showChanged(ctx, done) : reportDone(ctx, done, 'restarted');
   },
 });

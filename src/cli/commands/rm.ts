@@ -1,8 +1,7 @@
 /** `belt rm RANGE`: destroys machines, and forgets those that belt did not make; an absent one is "already gone". */
-import { previewRemove, removeMachines } from '../../operations/machines/remove-machines.ts';
+import { removeMachines } from '../../operations/machines/remove-machines.ts';
 import { defineCommand } from '../command.ts';
 import { reportDone } from '../views/outcomes.ts';
-import { showPreview } from '../views/steps.ts';
 import { DATA_LOSS, DISSOLVE, DRAIN_FIRST, DRY_RUN, flag, KEEP_AGENT, QUORUM_LOSS } from '../options.ts';
 
 export const command = defineCommand({
@@ -19,7 +18,6 @@ export const command = defineCommand({
   examples: ["belt rm --yes 'node[1:4]'"],
   async run(ctx, args) {
     const names = ctx.names(args.ranges, { refuseFiles: { force: args.force } });
-    if (args['dry-run']) return showPreview(ctx, await previewRemove(ctx, names, args));
     return reportDone(ctx, await removeMachines(ctx, names, args), 'removed');
   },
 });

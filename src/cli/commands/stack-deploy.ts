@@ -45,14 +45,12 @@ function composeRequest(args: {
 function deployOptions(
   ctx: Context,
   args: {
-    readonly 'dry-run': boolean;
     readonly timeout: string | undefined;
     readonly 'healthy-for': string;
     readonly rollback: boolean;
   },
 ): DeployOptions {
   return {
-    dryRun: args['dry-run'],
     ...healthWait(args),
     rollback: args.rollback,
     onPlan: (plan) => showStackPlan(ctx.ui, plan),

@@ -1,15 +1,9 @@
 /** `belt swarm drain|activate RANGE` moves tasks to other nodes, or lets nodes receive tasks again. */
-import {
-  activate as activateNodes,
-  drain,
-  type AvailabilityChange,
-  planToDrain,
-} from '../../operations/tasks/drain.ts';
+import { activate as activateNodes, drain, type AvailabilityChange } from '../../operations/tasks/drain.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { DATA_LOSS, DRAINING, DRY_RUN, MOVE_VOLUMES } from '../options.ts';
-import { showSteps } from '../views/steps.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -22,10 +16,6 @@ export const command = defineCommand({
   async run(ctx, args) {
     const names = ctx.names(args.ranges);
     const timeoutMs = parseDuration(args.timeout, 'timeout');
-    if (args['dry-run']) {
-      const { steps, warnings } = await planToDrain(ctx, names, args.surge, args['move-volumes']);
-      return showSteps(ctx, steps, warnings);
-    }
     showAvailability(
       ctx,
       await drain(ctx, names, { timeoutMs, surge: args.surge, moveVolumes: args['move-volumes'] }),

@@ -1,12 +1,11 @@
 /** `belt swarm init NAME`, `belt swarm form M/D RANGE`: one manager, or those of a topology by their datacenters. */
-import { formSwarm, previewForm } from '../../operations/nodes/form-swarm.ts';
+import { formSwarm } from '../../operations/nodes/form-swarm.ts';
 import { initializeSwarm } from '../../operations/nodes/init-swarm.ts';
 import { SAYS } from '../../swarm/nodes/form.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { defineCommand } from '../command.ts';
 import { DRAIN_MANAGERS, DRY_RUN, resetFlags } from '../options.ts';
 import { reportJoined } from '../views/outcomes.ts';
-import { showPreview } from '../views/steps.ts';
 
 const RESET = resetFlags('Discard what remains of an old swarm whose managers were all removed');
 
@@ -14,9 +13,8 @@ export const command = defineCommand({
   positionals: { topology: 'one', ranges: 'many' },
   options: { ...DRY_RUN, ...RESET, ...DRAIN_MANAGERS },
   examples: ["belt swarm form 5/3 'mg[0:4]'", "belt swarm form 2+2+1 'mg[0:4]'"],
-  async run(ctx, { topology, ranges, drain, reset, anew, 'dry-run': dryRun }) {
+  async run(ctx, { topology, ranges, drain, reset, anew }) {
     const request = { topology: parseTopology(topology), names: ctx.names(ranges), drain, anew: reset || anew };
-    if (dryRun) return showPreview(ctx, await previewForm(ctx, request));
     reportJoined(ctx, await formSwarm(ctx, request), 'joined as managers');
   },
 });

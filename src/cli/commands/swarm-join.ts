@@ -1,9 +1,8 @@
 /** `belt swarm join MANAGER RANGE`: many machines at once; what lacks an agent gets one first. */
-import { joinSwarm, requireManagerArgument, previewJoin } from '../../operations/nodes/join-swarm.ts';
+import { joinSwarm, requireManagerArgument } from '../../operations/nodes/join-swarm.ts';
 import { defineCommand } from '../command.ts';
 import { DRAIN_MANAGERS, DRY_RUN, flag, text } from '../options.ts';
 import { reportJoined } from '../views/outcomes.ts';
-import { showPreview } from '../views/steps.ts';
 
 export const command = defineCommand({
   positionals: { node: 'one', ranges: 'many' },
@@ -18,11 +17,10 @@ export const command = defineCommand({
     'belt swarm join mg0 node9 --as node3',
     "belt swarm join --manager mg0 'mg[1:2]'",
   ],
-  async run(ctx, { node: by, ranges, manager, drain, as, 'dry-run': dryRun }) {
+  async run(ctx, { node: by, ranges, manager, drain, as }) {
     requireManagerArgument(ctx, by, ranges);
     const role = manager ? 'manager' : 'worker';
     const request = { by, names: ctx.names(ranges), role, drain, as } as const;
-    if (dryRun) return showPreview(ctx, await previewJoin(ctx, request));
     reportJoined(ctx, await joinSwarm(ctx, request), 'joined');
   },
 });

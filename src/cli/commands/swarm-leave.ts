@@ -1,8 +1,7 @@
 /** `belt swarm leave RANGE`: nodes become plain machines again. */
-import { leaveSwarm, previewLeave } from '../../operations/nodes/leave-swarm.ts';
+import { leaveSwarm } from '../../operations/nodes/leave-swarm.ts';
 import { defineCommand } from '../command.ts';
 import { reportOutcomes } from '../views/outcomes.ts';
-import { showPreview } from '../views/steps.ts';
 import { DATA_LOSS, DRAIN_FIRST, DRY_RUN, flag, KEEP_AGENT, DISSOLVE } from '../options.ts';
 
 export const command = defineCommand({
@@ -18,7 +17,6 @@ export const command = defineCommand({
   examples: ["belt swarm leave --yes 'node[1:3]'"],
   async run(ctx, args) {
     const names = ctx.names(args.ranges, { refuseFiles: { force: args.force } });
-    if (args['dry-run']) return showPreview(ctx, await previewLeave(ctx, names, args));
     reportOutcomes(ctx, await leaveSwarm(ctx, names, args), {
       pastTense: 'removed from the swarm',
       line: ({ note }) => note,

@@ -12,7 +12,7 @@ export const command = defineCommand({
   async run(ctx, args) {
     const dryRun = args['dry-run'];
     const timeoutMs = parseDuration(args.timeout, 'timeout');
-    const results = await rebalance(ctx, args.services, { dryRun, timeoutMs });
+    const results = await rebalance(ctx, args.services, { timeoutMs });
     if (!dryRun)
       propose(
         ctx,

@@ -1,22 +1,15 @@
 /**
  * `belt swarm rebuild`: managers are gone for good; the best survivor goes on and all nodes in reach come back to it.
  */
-import {
-  previewRebuild,
-  rebuildFailure,
-  rebuildWarnings,
-  rebuildSwarm,
-} from '../../operations/recovery/rebuild-swarm.ts';
+import { rebuildFailure, rebuildWarnings, rebuildSwarm } from '../../operations/recovery/rebuild-swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Rebuilt } from '../../swarm/recovery/rebuild.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';
-import { readOnly } from '../../workspace/read-only.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { outcomeDocument } from '../views/outcomes.ts';
 import { showServices } from '../views/services.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
-import { showPreview } from '../views/steps.ts';
 import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, text } from '../options.ts';
 import { parseRebuild } from '../requests/recovery.ts';
 
@@ -36,7 +29,6 @@ export const command = defineCommand({
   examples: ['belt swarm rebuild --create', "belt swarm rebuild --managers 'mg[5:7]'", 'belt swarm rebuild --from mg3'],
   async run(ctx, args) {
     const request = parseRebuild(ctx, args);
-    if (args['dry-run']) return showPreview(ctx, await previewRebuild(readOnly(ctx), request));
     const rebuilt = await rebuildSwarm(ctx, request);
     report(ctx, rebuilt, await checkServices(ctx));
     const error = rebuildFailure(rebuilt);

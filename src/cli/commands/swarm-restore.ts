@@ -3,7 +3,7 @@
  * become managers beside it. With `--create` the lost machines are made again.
  */
 import { BeltError, cmd } from '../../errors.ts';
-import { previewNewest, restoreNewest, restoreNewestFolder } from '../../operations/recovery/restore-newest.ts';
+import { restoreNewest, restoreNewestFolder } from '../../operations/recovery/restore-newest.ts';
 import type { Restored } from '../../operations/recovery/restore-swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';
@@ -12,7 +12,6 @@ import type { Context } from '../command-context.ts';
 import { outcomeDocument } from '../views/outcomes.ts';
 import { showServices } from '../views/services.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
-import { showPreview } from '../views/steps.ts';
 import { ALLOW_SPLIT_BRAIN, DRY_RUN, IDENTITY, flag, text } from '../options.ts';
 import { parseRestore } from '../requests/recovery.ts';
 
@@ -44,7 +43,6 @@ export const command = defineCommand({
       const outcome = done.created ? 'recreated from the backup' : 'already exists';
       return ctx.ui.report(done, (ui) => ui.text(`${done.cluster}: cluster folder ${outcome}`));
     }
-    if (args['dry-run']) return showPreview(ctx, await previewNewest(ctx, request));
     const { restored, file, takenAt, failure } = await restoreNewest(ctx, request);
     report(ctx, restored, `${file} (${takenAt})`, await checkServices(ctx));
     if (failure !== null) throw failure;

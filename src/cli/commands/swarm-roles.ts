@@ -1,28 +1,20 @@
 /** `belt swarm promote|demote|availability RANGE` changes the role or availability of nodes. */
 import { EXIT } from '../../errors.ts';
-import {
-  changeNodeRoles,
-  previewRoles,
-  readAvailability,
-  changeAvailability,
-} from '../../operations/nodes/node-roles.ts';
+import { changeNodeRoles, readAvailability, changeAvailability } from '../../operations/nodes/node-roles.ts';
 import type { RoleChange } from '../../swarm/nodes/roles.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { DATA_LOSS, DRY_RUN, flag } from '../options.ts';
 import { reportOutcomes } from '../views/outcomes.ts';
-import { showPreview } from '../views/steps.ts';
 
 interface RoleArgs {
   readonly ranges: readonly string[];
   readonly force: boolean;
-  readonly 'dry-run': boolean;
 }
 
 /** Changes roles one node at a time. Throws `refused` before any change if quorum would be lost. */
 async function change(ctx: Context, to: RoleChange, args: RoleArgs): Promise<number> {
   const { ranges, force } = args;
-  if (args['dry-run']) return showPreview(ctx, await previewRoles(ctx, to, ctx.names(ranges), force));
   const role = to === 'promote' ? 'manager' : 'worker';
   reportOutcomes(ctx, await changeNodeRoles(ctx, to, ctx.names(ranges), force), {
     pastTense: `${to}d`,

@@ -33,6 +33,6 @@ export const command = defineCommand({
       throw new BeltError('usage', '--move-volumes requires --image');
     const request = readUpgrade(ctx, args);
     const changed = await upgradeNodes(ctx, request, readChangeOptions(args));
-    return showChanged(ctx, changed, changed.done ? await checkServices(ctx) : null);
+    return showChanged(ctx, changed, await checkServices(ctx));
   },
 });

@@ -7,7 +7,6 @@ import { parseDuration } from '../../workspace/duration.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
 import { DATA_LOSS, DRY_RUN, flag, text, textOr } from '../options.ts';
-import { showSteps } from '../views/steps.ts';
 
 const ONE_NODE = 'specify one node';
 
@@ -22,9 +21,8 @@ export const move = defineCommand({
   async run(ctx, args) {
     const from = args.from === undefined ? undefined : readName(ctx, args.from, ONE_NODE);
     const request = { volume: args.volume, to: readName(ctx, args.node, ONE_NODE), from };
-    const options = { dryRun: args['dry-run'], timeoutMs: parseDuration(args.timeout, 'timeout') };
+    const options = { timeoutMs: parseDuration(args.timeout, 'timeout') };
     const plan = await moveVolume(ctx, request, options);
-    if (options.dryRun) return showSteps(ctx, plan.steps, plan.warnings);
     const { volumes, services, to, steps } = plan;
     const document = { volumes, from: plan.from, to, services: services.map(({ name }) => name) };
     ctx.ui.report({ ...document, changed: steps.length > 0 }, (ui) => {

@@ -11,11 +11,9 @@ import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import type { Context } from '../command-context.ts';
 import { showNetwork } from './network.ts';
 import { showServices } from './services.ts';
-import { checkHooks, hookedSteps } from '../../workspace/hooks.ts';
 
 /** Prints the planned network (except with `--json`) and steps. Returns the exit code. */
 export function showPreview(ctx: Context, { steps, network, warnings, refused }: Preview): number {
-  checkHooks(ctx, hookedSteps(steps));
   if (network !== undefined) {
     showNetwork(ctx.ui, network.plan, (driver) => network.firewalls.has(driver));
     ctx.ui.line('');
@@ -36,7 +34,7 @@ export const STEP_COLUMNS: Columns<Step> = {
 };
 
 /** Prints the steps, or as JSON `{ steps, warnings }`. */
-export function showSteps(ctx: Context, steps: readonly Step[], warnings: readonly string[] = []): void {
+function showSteps(ctx: Context, steps: readonly Step[], warnings: readonly string[] = []): void {
   ctx.ui.report({ steps, warnings }, (ui) => {
     for (const warning of warnings) ui.warn(warning);
     if (steps.length === 0) return ui.line('Nothing to do');
@@ -45,10 +43,9 @@ export function showSteps(ctx: Context, steps: readonly Step[], warnings: readon
   });
 }
 
-/** Prints the plan of a dry run, or one line per completed step. The JSON form is `{ steps, warnings, done }`. */
+/** Prints one line per completed step. The JSON form is `{ steps, warnings, done }`. */
 export function showChanged(ctx: Context, changed: ChangeResult, services?: ServiceHealth | null): number {
-  const { steps, done } = changed;
-  if (!done) return showPreview(ctx, changed);
+  const { steps } = changed;
   ctx.ui.report({ ...changed, services }, (ui) => {
     if (steps.length === 0) ui.line('Nothing to do');
     for (const { on, result } of stepResults(steps)) ui.line(`${compressNames(on)}: ${result}`);

@@ -27,6 +27,7 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { CA_PASSPHRASE, issueOperator } from '../../workspace/new-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { addRetired } from '../backup-store/backup-trust.ts';
+import { endWithPreview } from '../preview.ts';
 
 type Status = CallResult<'ca.status'>;
 const LOOK_MS = 300;
@@ -44,6 +45,7 @@ const PHASES = ['trust', 'reissue', 'retire'] as const;
  * command has to start.
  */
 export async function rotateAuthority(ctx: Workspace, timeoutMs: number): Promise<Status> {
+  if (ctx.choice.dryRun) endWithPreview(ctx, await previewRotation(ctx));
   await needManagers(ctx);
   return ctx.during('renew', 'rotating the CA', null, (report) => rotate(ctx, timeoutMs, report));
 }
@@ -139,7 +141,7 @@ async function dropOld(ctx: Workspace, next: Authority, ask: Ask): Promise<void>
 }
 
 /** What a rotation would do. */
-export async function previewRotation(ws: WorkspaceView): Promise<Preview> {
+async function previewRotation(ws: WorkspaceView): Promise<Preview> {
   return { steps: await withSwarm(ws, ws.cluster(), planFor) };
 }
 

@@ -71,7 +71,7 @@ const list: Check = async (ws, { driver, names, timeoutMs }) => {
 };
 
 const bootstrap: Check = async (ws, { names }) => {
-  const choice = { dryRun: false, anew: false, restartEngine: false, acceptNewHostKey: false };
+  const choice = { anew: false, restartEngine: false, acceptNewHostKey: false };
   requireAll(await bootstrapMachines(ws, names, choice), 'bootstrapped');
   return 'logged in over SSH and started the agents';
 };

@@ -16,6 +16,8 @@ import { observe } from './observe.ts';
 import { openAppliedContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';
 import { awaitPromoted, type NodeReplacementRequest, replaceNode } from '../nodes/remove-nodes.ts';
+import { endWithPreview } from '../preview.ts';
+import { endDryRun } from '../../workspace/propose.ts';
 
 const ACTION = 'swarm replace';
 /** Marks the journal entries of this operation among those of other replacements. */
@@ -31,8 +33,9 @@ async function replaceDeclaredManager(
 ): Promise<ChangeResult | null> {
   const state = await withSwarm(ws, ws.cluster(), (swarm) => stateOf(swarm, name, ws.ports.now()));
   if (state === 'other') return null;
-  if (state === 'done') return { steps: [], warnings: [], done: !options.dryRun };
-  return options.dryRun ? recreate(ws, name, options) : withLease(ws, (leased) => recreate(leased, name, options));
+  if (state !== 'done') return withLease(ws, (leased) => recreate(leased, name, options));
+  endDryRun(ws, []);
+  return { steps: [], warnings: [], done: true };
 }
 
 async function stateOf(swarm: Swarm, name: string, now: number): Promise<'due' | 'done' | 'other'> {
@@ -50,7 +53,7 @@ async function stateOf(swarm: Swarm, name: string, now: number): Promise<'due' |
 }
 
 async function recreate(ws: Workspace, name: string, options: ChangeOptions): Promise<ChangeResult> {
-  const { dryRun, force = false, timeoutMs = DRAIN_MS } = options;
+  const { force = false, timeoutMs = DRAIN_MS } = options;
   const ctx = { ...(await openAppliedContext(ws)), lost: name };
   const { desired, groupState } = ctx;
   const { observed } = await observe(ctx);
@@ -68,7 +71,7 @@ async function recreate(ws: Workspace, name: string, options: ChangeOptions): Pr
   const warnings = waits.map(formatWait);
   const isBlocked = steps.length === 0 && waits.some(({ forMs, isNotice }) => forMs === null && isNotice !== true);
   if (isBlocked) throw pendingError(waits, false);
-  if (dryRun) return { steps, warnings, done: false };
+  if (ws.choice.dryRun) endWithPreview(ws, { steps, warnings });
   for (const warning of warnings) ws.tell('group_wait', warning);
   await ws.ask({
     code: 'destroy',

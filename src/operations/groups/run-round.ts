@@ -176,7 +176,7 @@ async function upgradeEngines(
   const upgrade = { ...noUpgrades, ...changeOptions, names, engine: engineVersion };
   const key = `${group.name} ${engineKey(engineVersion)}`;
   try {
-    const { steps: done } = await upgradeNodes(ws, upgrade, { dryRun: false, timeoutMs: drainMs }, steps);
+    const { steps: done } = await upgradeNodes(ws, upgrade, { timeoutMs: drainMs }, steps);
     if (done.length > 0) results.hadCapacity.push(key);
     else results.refused[key] = `that version is already installed on ${compressNames(names)}`;
   } catch (error) {
@@ -267,5 +267,5 @@ async function change(
     .map(({ name }) => name);
   const moveVolumes =
     nodes.length === 0 ? undefined : { nodes, preferred, isRequired: !force && !ws.choice.allowDataLoss };
-  await changeNodes(ws, prepare, { dryRun: false, timeoutMs: drainMs, force, isDataChecked: true, moveVolumes });
+  await changeNodes(ws, prepare, { timeoutMs: drainMs, force, isDataChecked: true, moveVolumes });
 }

@@ -31,7 +31,7 @@ async function bootstrapFirst({ ws }: GroupContext, joining: readonly string[]):
   // The firewall has to admit a controller before it can log in.
   await updateFirewalls(ws, { joining });
   // Also those in the agent cache, which goes by name and may describe an earlier machine.
-  const choice = { dryRun: false, anew: false, restartEngine: false, acceptNewHostKey: false };
+  const choice = { anew: false, restartEngine: false, acceptNewHostKey: false };
   return joining.length === 0 ? [] : (await bootstrapMachines(ws, joining, choice)).filter(({ ok }) => !ok);
 }
 

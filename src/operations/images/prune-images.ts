@@ -103,10 +103,7 @@ export interface Pruned {
 }
 
 /** `belt image prune`. With `all`, tagged images that no registry has are removed too. */
-export function pruneImages(
-  whole: Workspace,
-  { dryRun, all }: { readonly dryRun: boolean; readonly all: boolean },
-): Promise<Pruned> {
+export function pruneImages(whole: Workspace, { all }: { readonly all: boolean }): Promise<Pruned> {
   requireEngines(whole);
   const prune = async (ws: Workspace, swarm: Swarm): Promise<Pruned> => {
     const [{ all: needed }, { nodes }] = await Promise.all([neededImages(swarm), swarm.cluster('cluster.nodes', {})]);
@@ -126,7 +123,7 @@ export function pruneImages(
     const described = (images: readonly NodeImage[]) => ({
       images: images.map(({ Id, RepoTags, RepoDigests }) => RepoTags[0] ?? RepoDigests[0] ?? Id),
     });
-    if (dryRun || count + stored.length === 0)
+    if (ws.choice.dryRun || count + stored.length === 0)
       return { stored, nodes: found.map((one) => (one.ok ? { ...one, value: described(one.value) } : one)) };
     await ws.ask({
       code: 'destroy',
@@ -142,7 +139,7 @@ export function pruneImages(
     });
     return { stored: await pruneStoredImages(ws, swarm, { automatic: false, dryRun: false }), nodes: removed };
   };
-  return dryRun ? withEngines(whole, (swarm) => prune(whole, swarm)) : withLeasedSwarm(whole, prune);
+  return whole.choice.dryRun ? withEngines(whole, (swarm) => prune(whole, swarm)) : withLeasedSwarm(whole, prune);
 }
 
 /** Removes the unused images of the nodes, and returns their number. The caller holds the lease. */

@@ -6,7 +6,7 @@ import type { Outcome } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import { renewCertificates } from '../../swarm/client/renew.ts';
-import { checkHooks, withHooks } from '../../workspace/hooks.ts';
+import { withHooks } from '../../workspace/hooks.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { requireConfiguredPort } from '../../workspace/network/data-path-port.ts';
@@ -15,7 +15,6 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
 interface BootstrapMachinesOptions {
-  readonly dryRun: boolean;
   /** Whether to erase an existing identity that belongs to another machine or cluster. */
   readonly anew: boolean;
   readonly restartEngine: boolean;
@@ -42,8 +41,6 @@ export async function bootstrapMachines(
   names: readonly string[],
   options: BootstrapMachinesOptions,
 ): Promise<Bootstrapped> {
-  if (options.dryRun) checkHooks(ws, { bootstrap: names });
-  if (options.dryRun) return bootstrap(ws, names, options);
   const action = () => withLease(ws, (leased) => bootstrap(leased, names, options), { allowWithoutQuorum: true });
   return withHooks(ws, { bootstrap: names }, action, (outcomes) => outcomeError(outcomes, 'bootstrapped'));
 }
@@ -53,6 +50,7 @@ async function bootstrap(
   names: readonly string[],
   { acceptNewHostKey, runtime, ...options }: BootstrapMachinesOptions,
 ): Promise<Bootstrapped> {
+  const { dryRun } = ws.choice;
   if (runtime !== undefined) await importRuntime(path.resolve(ws.ports.cwd, runtime));
   // With a mesh, the agent blocks all other engine ports.
   await requireConfiguredPort(ws);
@@ -60,12 +58,12 @@ async function bootstrap(
     ws,
     async (access, { store }) => {
       const machines = await requireMachines(ws, ws.cluster(store), names);
-      if (acceptNewHostKey && !options.dryRun)
+      if (acceptNewHostKey && !dryRun)
         await store.change((state) => {
           for (const { name } of machines) delete state.hostKeys[name];
         });
-      return ws.during('bootstrap', options.dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
-        bootstrapAll(access, machines, options, report),
+      return ws.during('bootstrap', dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
+        bootstrapAll(access, machines, { ...options, dryRun }, report),
       );
     },
     names,

@@ -36,9 +36,10 @@ import { releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { type Down, nameOfDown } from '../../planning/machines/fleet.ts';
+import { endWithPreview } from '../preview.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */
-export async function previewRemove(
+async function previewRemove(
   ws: WorkspaceView,
   names: readonly string[],
   options: EvacuationOptions,
@@ -112,6 +113,8 @@ export async function removeMachines(
   names: readonly string[],
   options: EvacuationOptions,
 ): Promise<Outcome[]> {
+  if (ws.choice.dryRun) endWithPreview(ws, await previewRemove(ws, names, options));
+
   const { present, outage } = await confirmRemove(ws, names, options);
   const exists = present.length > 0 && clusterExists(ws.home, ws.clusterName);
   const action = () => withLease(ws, (leased) => remove(leased, present, options), { allowWithoutQuorum: true });

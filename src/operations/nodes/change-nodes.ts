@@ -36,13 +36,13 @@ import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts'
 import { PlanGuard } from '../volumes/plan-guard.ts';
 import { machinesNamed, requireMachines } from '../../workspace/machines.ts';
 import { syncServicePorts, openPaths } from '../../workspace/network/network-plan.ts';
-import { readOnly } from '../../workspace/read-only.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { withOwnPins } from '../../swarm/volumes/read-data.ts';
 import { guardDockerQuorum } from '../../workspace/quorum-guard.ts';
+import { endWithPreview } from '../preview.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -66,14 +66,10 @@ export interface PreparedChange extends JournaledOperation {
 export interface ChangeResult {
   readonly steps: readonly Step[];
   readonly warnings: readonly string[];
-  /** False for a dry run. */
-  readonly done: boolean;
-  /** In a dry run: the real command would be refused without `--force`. */
-  readonly refused?: true;
+  readonly done: true;
 }
 
 export interface ChangeOptions {
-  readonly dryRun: boolean;
   readonly timeoutMs?: number;
   /** Scale services up first, so that they never fall below their replica count. */
   readonly surge?: boolean;
@@ -108,16 +104,13 @@ export function changeNodes(
   prepare: (context: NodeChangeContext) => Promise<PreparedChange>,
   options: ChangeOptions,
 ): Promise<ChangeResult> {
-  return options.dryRun
-    ? planAndRun(readOnly(ws), prepare, options)
-    : withLease(ws, (leased) => planAndRun(leased, prepare, options));
+  return withLease(ws, (leased) => planAndRun(leased, prepare, options));
 }
 
 function planAndRun(
   ws: Workspace,
   prepare: (context: NodeChangeContext) => Promise<PreparedChange>,
   {
-    dryRun,
     timeoutMs = DRAIN_MS,
     surge = false,
     force = false,
@@ -166,9 +159,10 @@ function planAndRun(
     const verdict = await guard.judge(isDataChecked ? [] : steps, evacuation);
     const refusal = dataRefusal(verdict);
     const warnings = [...verdict.warnings, ...prepared.warnings, ...leftDrainedWarnings(context, prepared)];
-    if (dryRun && refusal !== null)
-      return { steps, warnings: [...warnings, refusedWarning(refusal)], done: false, refused: true };
-    if (dryRun) return { steps, warnings, done: false };
+    if (ws.choice.dryRun && refusal !== null)
+      endWithPreview(ws, { steps, warnings: [...warnings, refusedWarning(refusal)], refused: true });
+    if (ws.choice.dryRun) endWithPreview(ws, { steps, warnings });
+
     if (refusal !== null) throw refusal;
     for (const warning of warnings) ws.tell('work_moves', warning);
     if (steps.length === 0) {

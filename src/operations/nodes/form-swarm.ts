@@ -31,6 +31,7 @@ import type { Preview } from '../preview.ts';
 import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
+import { endWithPreview } from '../preview.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -49,14 +50,10 @@ interface Planned extends Preview {
   readonly leaving: readonly string[] | null;
 }
 
-/** Throws `unknown_machine`, `does_not_fit`, `refused`, `no_quorum` (lost swarm) or `config` (no network path). */
-export function previewForm(ws: Workspace, request: FormRequest): Promise<Preview> {
-  return withSwarmAccess(ws, (access, { store }) => planFor(ws, access, store, request));
-}
-
 /**
  * Forms the swarm, or resumes forming it, and returns an outcome for each manager. `round` is the `init` and `join`
- * that `belt apply` has planned, which then run in place of this operation's steps. Throws as {@link previewForm} does.
+ * that `belt apply` has planned, which then run in place of this operation's steps. Throws `unknown_machine`,
+ * `does_not_fit`, `refused`, `no_quorum` (lost swarm) or `config` (no network path).
  */
 export async function formSwarm(
   ws: Workspace,
@@ -74,6 +71,8 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
   const operation = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
     const { swarm } = access;
     const { steps, network, plan, leaving } = await planFor(ws, access, store, request);
+    if (ws.choice.dryRun) endWithPreview(ws, { steps, network });
+
     if (round !== undefined && round[0]?.on[0] !== plan.first.name)
       throw new BeltError('locked', `${plan.first.name} became a manager after the plan was made`, {
         hint: { rerun: true },
@@ -111,7 +110,7 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
     if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, request.names);
     return formed;
   };
-  return withSwarmAccess(ws, operation, request.names);
+  return withSwarmAccess(ws, operation, ws.choice.dryRun ? [] : request.names);
 }
 
 /** The survey of machines that have never been in a swarm. */

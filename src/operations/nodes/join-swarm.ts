@@ -30,6 +30,7 @@ import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../hosts/foreign-joiners.ts';
 import { compressNames } from '../../range/compress.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
+import { endWithPreview } from '../preview.ts';
 
 export interface JoinSwarmRequest {
   /** The manager to join through. If it is unreachable, the other managers are tried. */
@@ -68,12 +69,10 @@ interface Planned extends Preview {
   readonly managers: readonly string[];
 }
 
-/** Throws `unknown_machine`, `refused`, `no_swarm`, and `config` for machines that have no path to each other. */
-export function previewJoin(ws: Workspace, request: JoinSwarmRequest): Promise<Preview> {
-  return withSwarmAccess(ws, (access, { store }) => planFor(ws, access, store, request));
-}
-
-/** Joins the machines and returns their outcomes in order. Throws like {@link previewJoin}. */
+/**
+ * Joins the machines and returns their outcomes in order. Throws `unknown_machine`, `refused`, `no_swarm`, and `config`
+ * for machines that have no path to each other.
+ */
 export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
   const action = () => withLease(ws, (leased) => join(leased, request));
   return withHooks(ws, joinHookTargets(ws, request.names), action, (outcomes) => outcomeError(outcomes, 'joined'));
@@ -84,6 +83,8 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
     const { swarm } = access;
     const planned = await planFor(ws, access, store, request);
     const { steps, survey, network, machines } = planned;
+    if (ws.choice.dryRun) endWithPreview(ws, { steps, network });
+
     const joined: Outcome<Joined>[] = [];
     await ws.during('join', 'joining nodes', machines.length, (report) => {
       const actions = {
@@ -99,7 +100,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       confirmManagers({ ...access, report }, joined),
     );
   };
-  return withSwarmAccess(ws, action, request.names);
+  return withSwarmAccess(ws, action, ws.choice.dryRun ? [] : request.names);
 }
 
 /** Returns the actions for the join steps. Each machine's outcome is appended to `joined`. */

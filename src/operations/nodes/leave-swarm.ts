@@ -9,7 +9,6 @@ import { leaveSteps } from '../../planning/swarm/leave-steps.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { readOnly } from '../../workspace/read-only.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -21,10 +20,11 @@ import { inspectMachines } from '../volumes/inspect.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
 import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
+import { endWithPreview } from '../preview.ts';
 
 /** Throws `unknown_machine` if a name is neither a machine nor a node. */
-export function previewLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Preview> {
-  return withSwarmAccess(readOnly(ws), async ({ swarm }, { store }) => {
+function previewLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Preview> {
+  return withSwarmAccess(ws, async ({ swarm }, { store }) => {
     await requireKnown(swarm, Object.keys(store.state.machines), names);
     await guardForeignSwarm(ws, names, options);
     return { steps: leaveSteps(names, await swarm.census(), await stepsAround(ws, names, options)) };
@@ -37,6 +37,8 @@ export async function leaveSwarm(
   names: readonly string[],
   options: EvacuationOptions,
 ): Promise<Outcome<Left>[]> {
+  if (ws.choice.dryRun) endWithPreview(ws, await previewLeave(ws, names, options));
+
   const cluster = ws.cluster();
   await withSwarm(ws, cluster, async (swarm) => {
     await requireKnown(swarm, Object.keys(cluster.state.machines), names);

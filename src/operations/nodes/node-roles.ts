@@ -11,16 +11,15 @@ import { changeRoles, guardLoss, requireNodes, type RoleChange } from '../../swa
 import { dataRefusal, judgeImpacts, refusedWarning } from '../../planning/volumes/guard.ts';
 import { updateFirewalls } from '../../workspace/network/network-plan.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { warnAboutMovedData } from '../tasks/evacuate.ts';
-import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance, WITHOUT_WAITING } from '../load-balancers/maintenance.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
+import { endWithPreview } from '../preview.ts';
 
 const NODE_CONCURRENCY = 20;
 
@@ -47,10 +46,17 @@ export function changeNodeRoles(
   return withLeasedSwarm(workspace, async (ws, swarm) => {
     await requireNodes(swarm, names);
     const { refusal, warnings } = await assessRoleChange(ws, operation, names, force);
+    if (operation === 'demote') await guardLoss(swarm, 'demote', names, force);
+    if (ws.choice.dryRun)
+      endWithPreview(ws, {
+        steps: roleSteps(operation, names, await swarm.census()),
+        warnings: refusal === null ? warnings : [refusedWarning(refusal)],
+        refused: refusal !== null,
+      });
+
     if (refusal !== null) throw refusal;
     for (const warning of warnings) ws.tell('work_moves', warning);
     if (operation === 'promote') await updateFirewalls(ws, { managers: names });
-    if (operation === 'demote') await guardLoss(swarm, 'demote', names, force);
     const title = operation === 'promote' ? 'promoting' : 'demoting';
     const survey = await swarm.census();
     const steps = roleSteps(operation, names, survey);
@@ -90,25 +96,6 @@ function roleSteps(operation: RoleChange, names: readonly string[], { voters, re
       operation === 'promote' ? { as: 'manager', gains: [name] } : { loses: [name] },
     );
   return list.steps;
-}
-
-/** What {@link changeNodeRoles} would do. Throws as it does, except that the data guard's refusal is returned. */
-export function previewRoles(
-  ws: Workspace,
-  operation: RoleChange,
-  names: readonly string[],
-  force: boolean,
-): Promise<Preview> {
-  return withSwarm(ws, ws.cluster(), async (swarm) => {
-    await requireNodes(swarm, names);
-    if (operation === 'demote') await guardLoss(swarm, 'demote', names, force);
-    const { refusal, warnings } = await assessRoleChange(ws, operation, names, force);
-    return {
-      steps: roleSteps(operation, names, await swarm.census()),
-      warnings: refusal === null ? warnings : [refusedWarning(refusal)],
-      refused: refusal !== null,
-    };
-  });
 }
 
 /** A refusal if Swarm would evict a stateful task, unless `force`, and warnings about other evictions. */

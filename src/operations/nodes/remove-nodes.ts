@@ -50,13 +50,13 @@ export async function removeNodes(
     ...options,
     force: request.force === true,
   });
-  if (changed.done && request.keep !== true) await clearExistingHosts(ws, request.names);
+  if (request.keep !== true) await clearExistingHosts(ws, request.names);
   return awaitPromoted(ws, changed);
 }
 
 export async function awaitPromoted(ws: Workspace, changed: ChangeResult): Promise<ChangeResult> {
   const promoted = changed.steps.flatMap((step) => (step.do === 'promote' ? step.on : []));
-  if (changed.done) await awaitDockerManagers(ws, promoted);
+  await awaitDockerManagers(ws, promoted);
   return changed;
 }
 

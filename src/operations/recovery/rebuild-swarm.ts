@@ -41,6 +41,7 @@ import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { askWitnesses, confirmRecovery } from './ask-witnesses.ts';
 import { VALID_MS } from './probe-machines.ts';
+import { endWithPreview } from '../preview.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
 const POLL = { everyMs: 500, maxAttempts: 6 } as const;
@@ -68,7 +69,7 @@ interface PlannedRebuild {
 }
 
 /** Throws `unknown_machine`, `no_swarm`, `refused`, `no_survivor`. */
-export async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<Preview> {
+async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<Preview> {
   const replacements = await planReplacements(ws, request);
   return withSwarmAccess(ws, async (access, { store }) => {
     const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
@@ -78,7 +79,9 @@ export async function previewRebuild(ws: Workspace, request: RebuildRequest): Pr
 }
 
 /** Rebuilds the swarm after confirmation, if it needs a rebuild. Throws as {@link previewRebuild} does. */
-export function rebuildSwarm(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
+export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
+  if (ws.choice.dryRun) endWithPreview(ws, await previewRebuild(ws, request));
+
   return withLease(ws, (leased) => rebuild(leased, request), { allowWithoutQuorum: true, restoresQuorum: true });
 }
 

@@ -16,7 +16,6 @@ import { readBackupState, resultsOf, updateBackupState } from '../../swarm/backu
 import { formerManagers } from '../../planning/recovery/recreate-plan.ts';
 import { awaitStarted } from '../../swarm/volumes/volume-services.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { readOnly } from '../../workspace/read-only.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -50,6 +49,7 @@ import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
 import { declaredAddresses } from '../load-balancers/find-balancers.ts';
 import { startController, savedClusterOf, restoredCredentials, kindsToRestore } from './restore-resources.ts';
 import { restoreRecords } from '../resources/copied-records.ts';
+import { endWithPreview } from '../preview.ts';
 
 export interface ClusterRestoreRequest extends BackupChoice, RestoreTarget {
   /** How long the services and balancers may take to become healthy, ms. */
@@ -85,12 +85,12 @@ export async function restoreClusterFolder(ws: Workspace, choice: BackupChoice):
 }
 
 /** The dry run. */
-export async function previewClusterRestore(ws: Workspace, request: ClusterRestoreRequest): Promise<Preview> {
+async function previewClusterRestore(ws: Workspace, request: ClusterRestoreRequest): Promise<Preview> {
   const inputs = await readRestoreInputs(ws, request);
   if (!request.isNewest) await checkLatest(ws, request, inputs);
   return withScratchFolder(ws, async (on) => {
     await recreateFolder(on, inputs, request);
-    const { steps, verdict } = await prepareRestore(readOnly(on), inputs.backup, targetOf(request, inputs));
+    const { steps, verdict } = await prepareRestore(on, inputs.backup, targetOf(request, inputs));
     ws.tell('backup_note', `Using backup ${inputs.entry.manifest.id} in ${inputs.destination.to}`);
     return { steps, warnings: [...verdict.warnings, ...(await describeRestore(on, inputs))] };
   });
@@ -119,6 +119,8 @@ export async function restoreClusterAndNodes(
   ws: Workspace,
   request: ClusterRestoreRequest,
 ): Promise<RestoredCluster & { readonly nodes: Restored }> {
+  if (ws.choice.dryRun) endWithPreview(ws, await previewClusterRestore(ws, request));
+
   const inputs = await readRestoreInputs(ws, request);
   if (!request.isNewest) await checkLatest(ws, request, inputs);
   const { destination, entry, backup, setup } = inputs;

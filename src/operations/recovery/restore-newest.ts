@@ -3,22 +3,9 @@ import { BeltError, cmd } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import {
-  type ClusterRestoreRequest,
-  previewClusterRestore,
-  restoreClusterAndNodes,
-  restoreClusterFolder,
-} from './restore-cluster.ts';
-import type { Preview } from '../preview.ts';
+import { type ClusterRestoreRequest, restoreClusterAndNodes, restoreClusterFolder } from './restore-cluster.ts';
 import { newerFile, newestCatalogBackup } from './newest-backup.ts';
-import {
-  previewRestore,
-  type Restored,
-  type RestoreRequest,
-  restoreFailure,
-  restoreFolder,
-  restoreSwarm,
-} from './restore-swarm.ts';
+import { type Restored, type RestoreRequest, restoreFailure, restoreFolder, restoreSwarm } from './restore-swarm.ts';
 
 /** The default of `belt backup restore --timeout`. */
 const HEALTHY_MS = 600_000;
@@ -57,13 +44,6 @@ function requireTarget({ create, managers }: RestoreRequest): void {
       'Specify either the machines that become managers, or --create to recreate the lost ones',
       { hint: cmd`belt swarm restore latest --create` },
     );
-}
-
-/** The dry run. */
-export async function previewNewest(ws: Workspace, request: RestoreRequest): Promise<Preview> {
-  requireTarget(request);
-  const chosen = await chooseFormat(ws, request);
-  return 'id' in chosen ? previewClusterRestore(ws, chosen) : previewRestore(ws, chosen);
 }
 
 /** Restores the swarm after confirmation. Throws `usage`, and `refused` while a manager answers. */

@@ -12,7 +12,6 @@ import { clusterExists } from '../../state/cluster.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { type Restored as RestoredSwarm, RestoreWork } from '../../swarm/recovery/restore.ts';
-import { readOnly } from '../../workspace/read-only.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
@@ -39,6 +38,7 @@ import { checkSshAccess } from './ssh-access.ts';
 import { formatHint } from '../../hint.ts';
 import { cacheFacts } from '../../workspace/facts/learn.ts';
 import { confirmRecovery } from './ask-witnesses.ts';
+import { endWithPreview } from '../preview.ts';
 
 export interface Restored extends RestoredSwarm {
   readonly volumes: readonly VolumeOutcome[];
@@ -54,11 +54,11 @@ export interface RestoreRequest extends OpenOptions, RestoreTarget {
 }
 
 /** The dry run. A lost cluster folder is recreated in a temporary directory, so that the project does not change. */
-export async function previewRestore(ws: Workspace, request: RestoreRequest): Promise<Preview> {
+async function previewRestore(ws: Workspace, request: RestoreRequest): Promise<Preview> {
   const preview = async (on: Workspace): Promise<Preview> => {
     const { backup, file } = await openBackup(on, request);
     const volumes = await findVolumes(on, backup, { ...request, found: file });
-    const { steps, verdict } = await prepareRestore(readOnly(on), backup, request);
+    const { steps, verdict } = await prepareRestore(on, backup, request);
     ws.tell('backup_note', `Using ${file} (${backup.agents.takenAt})`);
     return { steps, warnings: [...verdict.warnings, ...volumeLines(volumes), ...restoreWarnings(backup, volumes)] };
   };
@@ -89,6 +89,8 @@ export async function restoreSwarm(
   ws: Workspace,
   request: RestoreRequest,
 ): Promise<{ readonly restored: Restored; readonly file: string; readonly takenAt: string }> {
+  if (ws.choice.dryRun) endWithPreview(ws, await previewRestore(ws, request));
+
   const { backup, digest, file } = await openBackup(ws, request);
   const volumes = await findVolumes(ws, backup, { ...request, found: file });
   return { restored: await restoreBackup(ws, backup, request, digest, volumes), file, takenAt: backup.agents.takenAt };

@@ -16,7 +16,7 @@ import { buildStack } from './stack-file.ts';
 import { resolveImages } from './stack-images.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
-import { checkHooks, type HookTargets, withHooks } from '../../workspace/hooks.ts';
+import { withHooks } from '../../workspace/hooks.ts';
 import { prepareImages } from './build-images.ts';
 import { withinTimeout } from './deadline.ts';
 import { renderFiles } from './render-stack.ts';
@@ -27,7 +27,7 @@ import { protectBuilds } from '../keys/ignore-files.ts';
 import { refuseStackWithKeys } from '../keys/stack-files.ts';
 import { warnOfStoredKeys } from '../keys/stored-images.ts';
 
-export interface DeployOptions extends Pick<ReleaseOptions, 'dryRun' | 'healthyMs' | 'rollback' | 'onPlan'> {
+export interface DeployOptions extends Pick<ReleaseOptions, 'healthyMs' | 'rollback' | 'onPlan'> {
   /** The limit for the whole command, including a build and a rollback. Waits for load balancers extend the default. */
   readonly timeoutMs: number | undefined;
 }
@@ -39,13 +39,6 @@ export interface ProjectOptions {
   readonly acceptChanges?: boolean;
 }
 
-/** Hooks run outside the lease, so that they can run belt themselves. */
-function hooked<T>(ws: Workspace, happening: HookTargets, dryRun: boolean, act: () => Promise<T>): Promise<T> {
-  if (!dryRun) return withHooks(ws, happening, act);
-  checkHooks(ws, happening);
-  return act();
-}
-
 /** Deploys a Compose project. Throws `config` before anything changes, and `failed` with the causes after a rollback. */
 export function deployStack(
   whole: Workspace,
@@ -53,7 +46,8 @@ export function deployStack(
   choice: DeployOptions & ProjectOptions,
 ): Promise<Deployment> {
   requireEngines(whole);
-  const { dryRun, build, pull = false, acceptChanges = false } = choice;
+  const { dryRun = false } = whole.choice;
+  const { build, pull = false, acceptChanges = false } = choice;
   return withinTimeout(whole, choice, async (unleased, deadline) => {
     const [project, nodes] = await Promise.all([
       readCompose(unleased, compose),
@@ -70,7 +64,8 @@ export function deployStack(
     requireGranted(whole, stack);
     for (const warning of [...checked.warnings, ...(await closedPortWarnings(unleased, checked.file))])
       unleased.tell('stack_warning', warning);
-    return hooked(unleased, { deploy: [stack] }, dryRun, async () => {
+    // Hooks run outside the lease, so that they can run belt themselves.
+    return withHooks(unleased, { deploy: [stack] }, async () => {
       // A prompt or a build can take long, so they run before the lease is taken.
       const loaded = { ...project, outputs: await runSecretCommands(unleased, project) };
       if (loaded.outputs.size > 0)
@@ -126,7 +121,7 @@ export function rollBackStack(
   checkStackName(stack);
   requireGranted(whole, stack);
   return withinTimeout(whole, choice, (unleased, deadline) =>
-    hooked(unleased, { rollback: [stack] }, choice.dryRun, () =>
+    withHooks(unleased, { rollback: [stack] }, () =>
       runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
         const target = rollbackTarget(stack, await readReleases(swarm, stack), number);
         const { grant } = target;

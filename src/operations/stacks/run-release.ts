@@ -46,7 +46,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { awaitCapacity, hasScalingGroups, CAPACITY_WAITS_MAX, CapacityNeeded } from './missing-capacity.ts';
 
 export interface ReleaseOptions {
-  readonly dryRun: boolean;
   readonly healthyMs: number;
   readonly rollback: boolean;
   readonly deadline: Deadline;
@@ -81,7 +80,8 @@ export async function runRelease(
   options: ReleaseOptions,
   prepare: (ws: Workspace, swarm: Swarm) => Promise<ReleaseRequest>,
 ): Promise<Deployment> {
-  const { dryRun, deadline } = options;
+  const { deadline } = options;
+  const { dryRun = false } = unleased.choice;
   let request: ReleaseRequest | undefined;
   let shown: StackPlan | undefined;
   let capacityWaits = CAPACITY_WAITS_MAX;

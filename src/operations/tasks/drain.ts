@@ -26,6 +26,7 @@ import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
 import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { endWithPreview } from '../preview.ts';
 
 /** How long `activate` waits for a load balancer's health check before it warns, ms. EC2 starts checking after 3 min. */
 const HEALTHY_MS = 330_000;
@@ -37,7 +38,7 @@ export interface AvailabilityChange {
 }
 
 /** What {@link drain} would do. Throws `unknown_machine`. */
-export function planToDrain(
+function planToDrain(
   ctx: Workspace,
   names: readonly string[],
   surge: boolean,
@@ -58,7 +59,7 @@ export function planToDrain(
 }
 
 /** Drains nodes until their tasks run elsewhere. Rejects with `unknown_machine` first, or `unplaced` or `timeout`. */
-export function drain(
+export async function drain(
   ws: Workspace,
   names: readonly string[],
   {
@@ -67,6 +68,8 @@ export function drain(
     moveVolumes = false,
   }: Pick<DrainOptions, 'timeoutMs' | 'surge'> & { readonly moveVolumes?: boolean } = { timeoutMs: DRAIN_MS },
 ): Promise<AvailabilityChange[]> {
+  if (ws.choice.dryRun) endWithPreview(ws, await planToDrain(ws, names, surge, moveVolumes));
+
   return withLeasedSwarm(ws, async (ctx, swarm) => {
     await revertAbandonedSurges(swarm, names, ctx.ports.now());
     if (moveVolumes) await requireNodes(swarm, names).then(() => evacuateNodes(ctx, names, timeoutMs));

@@ -17,7 +17,6 @@ export interface RebalanceResult {
 }
 
 export interface RebalanceOptions {
-  readonly dryRun: boolean;
   /** The time limit for each service, ms. */
   readonly timeoutMs: number;
 }
@@ -28,15 +27,13 @@ export function rebalance(
   names: readonly string[],
   options: RebalanceOptions,
 ): Promise<RebalanceResult[]> {
-  return options.dryRun
-    ? rebalanceSkewed(ws, names, options)
-    : withLease(ws, (leased) => rebalanceSkewed(leased, names, options));
+  return withLease(ws, (leased) => rebalanceSkewed(leased, names, options));
 }
 
 function rebalanceSkewed(
   ws: WorkspaceView,
   names: readonly string[],
-  { dryRun, timeoutMs }: RebalanceOptions,
+  { timeoutMs }: RebalanceOptions,
 ): Promise<RebalanceResult[]> {
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const { nodes } = await swarm.cluster('cluster.nodes', {});
@@ -50,7 +47,7 @@ function rebalanceSkewed(
       throw new BeltError('usage', `Service ${unknown} not found`, { hint: cmd`belt docker service ls` });
     const skewed = skewedServices(workload, names);
     const due = skewed.filter(({ why }) => why === null);
-    if (!dryRun && due.length > 0)
+    if (!ws.choice.dryRun && due.length > 0)
       await ws.during('change', 'rebalancing services', due.length, async (report) => {
         for (const [done, { service }] of due.entries()) {
           report({ done });

@@ -11,22 +11,24 @@ import { powerMachines } from '../machines/power-machines.ts';
 import { restartNodes } from './upgrade-nodes.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { restartWarnings } from '../volumes/restart-holds.ts';
+import { type Preview, endWithPreview } from '../preview.ts';
 
 /** Uses a rolling restart for several managers or with `drain`. With only `force`, restarts all at once. */
-export function restartMachines(
+export async function restartMachines(
   ws: Workspace,
   names: readonly string[],
-  { force, drain, dryRun = false }: EvacuationOptions & { readonly dryRun?: boolean },
+  { force, drain }: EvacuationOptions,
 ): Promise<ChangeResult | Outcome[]> {
   const cluster = ws.cluster();
   const known = cluster.exists ? agentCache(cluster.files).managers : [];
   const managers = known.filter(({ name }) => names.includes(name));
-  if (drain || (!force && managers.length > 1)) return restartNodes(ws, names, drain, dryRun, force);
-  return dryRun ? previewRestart(ws, names, force) : powerMachines(ws, 'reboot', names, { force, drain: false });
+  if (drain || (!force && managers.length > 1)) return restartNodes(ws, names, drain, force);
+  if (ws.choice.dryRun) endWithPreview(ws, await previewRestart(ws, names, force));
+  return powerMachines(ws, 'reboot', names, { force, drain: false });
 }
 
 /** The plan for restarting all of `names` at once. Throws `unknown_machine`, and `refused` if quorum would be lost. */
-async function previewRestart(ws: Workspace, names: readonly string[], force: boolean): Promise<ChangeResult> {
+async function previewRestart(ws: Workspace, names: readonly string[], force: boolean): Promise<Preview> {
   const cluster = ws.cluster();
   await requireMachines(ws, cluster, names);
   await guardQuorum(ws, cluster, names, 'stop', force);
@@ -36,5 +38,5 @@ async function previewRestart(ws: Workspace, names: readonly string[], force: bo
     survey.voters.map(({ name }) => name),
     survey.reachable,
   ).add('reboot', names, 'all at once');
-  return { steps: list.steps, warnings: restartWarnings(await inspectMachines(ws, names), 'reboot'), done: false };
+  return { steps: list.steps, warnings: restartWarnings(await inspectMachines(ws, names), 'reboot') };
 }

@@ -66,13 +66,13 @@ export async function upgradeNodes(
   const changed = await changeNodes(
     ws,
     async (changeContext) => {
-      if (!options.dryRun && request.size !== null)
+      if (!ws.choice.dryRun && request.size !== null)
         await startInterruptedResizes(ws, changeContext.open, request.names);
       return prepareUpgrade(ws, request, await awaitRecovery(ws, changeContext, request.names), round);
     },
     { ...options, force: request.force, allowQuorumLoss: request.allowQuorumLoss === true },
   );
-  if (request.agent && changed.done && ws.cluster().state.hasController === true)
+  if (request.agent && ws.cluster().state.hasController === true)
     await (await import('../controller/install-controller.ts')).upgradeController(ws, request.names);
   return changed;
 }
@@ -108,11 +108,10 @@ export function restartNodes(
   ws: Workspace,
   names: readonly string[],
   drain: boolean,
-  dryRun = false,
   force = false,
 ): Promise<ChangeResult> {
   const request = { ...NO_CHANGES, names, reboot: true, drain, parallel: '100%', healthyForMs: RESTARTED_MS };
-  return upgradeNodes(ws, { ...request, allowQuorumLoss: force || ws.choice.allowQuorumLoss === true }, { dryRun });
+  return upgradeNodes(ws, { ...request, allowQuorumLoss: force || ws.choice.allowQuorumLoss === true }, {});
 }
 
 /** Parses `--parallel` as a number or a percentage of `workers`. Throws `usage`. */

@@ -30,6 +30,7 @@ import { tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { syncData } from './sync-data.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
+import { endWithPreview } from '../preview.ts';
 
 export interface MoveOptions {
   /** The limit for a service to stop or start, ms. */
@@ -41,21 +42,22 @@ export interface MoveOptions {
 export function moveVolume(
   ws: Workspace,
   request: MoveRequest,
-  { dryRun, timeoutMs }: { readonly dryRun: boolean; readonly timeoutMs: number },
+  { timeoutMs }: { readonly timeoutMs: number },
 ): Promise<MovePlan> {
   requireVolumeName(request.volume);
   const run = (own: Workspace): Promise<MovePlan> =>
     withVolumeAccess(own, async (access) => {
-      const view = await (dryRun ? readVolumeView(access) : syncData(own, access));
+      const view = await syncData(own, access);
       const plan = planMove(request, view);
-      if (dryRun) return { ...plan, steps: withQuorum(plan.steps, await access.swarm.survey()) };
+      if (own.choice.dryRun)
+        endWithPreview(own, { steps: withQuorum(plan.steps, await access.swarm.survey()), warnings: plan.warnings });
       if (plan.steps.length === 0) return plan;
       await own.during('copy', `Moving volume ${request.volume} to ${plan.to}`, null, (report) =>
         runMove(own, access, plan, view, { timeoutMs, report: (note) => report({ note }) }),
       );
       return plan;
     });
-  return dryRun ? run(ws) : withLease(ws, run);
+  return withLease(ws, run);
 }
 
 function withQuorum(steps: readonly Step[], { voters, reachable }: Survey): Step[] {

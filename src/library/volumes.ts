@@ -1,0 +1,53 @@
+/** `belt volume move`. */
+import * as v from 'valibot';
+
+import { moveVolume as move } from '../operations/volumes/move-volume.ts';
+import { parseDuration } from '../workspace/duration.ts';
+import { readName } from '../workspace/ranges.ts';
+import type { Workspace } from '../workspace/workspace.ts';
+import { on, preview } from './call.ts';
+import type { Preview } from './preview.ts';
+import { readRequest, TEXT } from './request.ts';
+import type { Workplace } from './workplace.ts';
+
+export interface MoveVolumeRequest {
+  readonly volume: string;
+  /** The node that receives the volume. */
+  readonly to: string;
+  /** The node that has the copy to move. Default: the node that the volume is used on. */
+  readonly from?: string;
+  /** The limit for a service to stop or start. Default: `10m`. */
+  readonly timeout?: string;
+}
+
+export interface MoveVolumeResult {
+  /** The volume, and the other volumes of its services. */
+  readonly volumes: readonly string[];
+  readonly from: string;
+  readonly to: string;
+  readonly services: readonly string[];
+  /** False if the volumes were already on that node. */
+  readonly changed: boolean;
+}
+
+const MOVE = { volume: TEXT, to: TEXT, from: v.optional(TEXT), timeout: v.optional(TEXT, '10m') };
+
+async function runMove(ws: Workspace, request: MoveVolumeRequest): Promise<MoveVolumeResult> {
+  const { volume, to, from, timeout } = readRequest(MOVE, request);
+  const node = (name: string): string => readName(ws, name, 'specify one node');
+  const timeoutMs = parseDuration(timeout, 'timeout');
+
+  const plan = await move(ws, { volume, to: node(to), from: from && node(from) }, { timeoutMs });
+  const services = plan.services.map(({ name }) => name);
+  return { volumes: plan.volumes, from: plan.from, to: plan.to, services, changed: plan.steps.length > 0 };
+}
+
+/** Moves a volume and its services to another node, and keeps the old copy. Repeat an interrupted call to resume it. */
+export function moveVolume(place: Workplace, request: MoveVolumeRequest): Promise<MoveVolumeResult> {
+  return on(place, 'volume move', (ws) => runMove(ws, request));
+}
+
+/** The dry run of {@link moveVolume}. */
+export function previewVolumeMove(place: Workplace, request: MoveVolumeRequest): Promise<Preview> {
+  return preview(place, 'volume move', (ws) => runMove(ws, request));
+}
