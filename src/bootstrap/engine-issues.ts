@@ -9,6 +9,8 @@ interface EngineIssue {
    * engine. `host`: only bootstrap reports it. `dns`: when daemon.json sets `dns`, which only bootstrap can see.
    */
   readonly when: 'always' | 'manager' | 'mixed' | 'host' | 'dns';
+  /** The last part of the problem's ID. */
+  readonly name: string;
   readonly problem: string;
 }
 
@@ -16,12 +18,14 @@ interface EngineIssue {
 const ISSUES: readonly EngineIssue[] = [
   {
     affected: [['0', '23']],
+    name: 'end-of-life',
     when: 'host',
     problem: 'this version is end-of-life. Set engine: docker-ce to install a current version on new machines',
   },
   {
     // moby/swarmkit#3231
     affected: [['29.1.0', '29.5.0']],
+    name: 'leader-crash',
     when: 'manager',
     problem: "Docker's leader can crash when a manager joins and the swarm state is larger than 4 MiB",
   },
@@ -32,18 +36,21 @@ const ISSUES: readonly EngineIssue[] = [
       ['28.2.2', '28.3.0'],
       ['29.0.0', '29.2.1'],
     ],
+    name: 'encrypted-overlay',
     when: 'mixed',
     problem: 'encrypted overlay networks carry no traffic to or from engines without this bug',
   },
   {
     // moby/moby commit e30b1d5495
     affected: [['29.0.0', '29.3.0']],
+    name: 'dns-reload',
     when: 'dns',
     problem: 'reloading the daemon corrupts its dns setting, so engine_config changes require a restart',
   },
   {
     // moby/moby commit 9ec65542a0
     affected: [['29.0.0', '29.1.5']],
+    name: 'dropped-connections',
     when: 'always',
     problem: 'open connections to a task on another node are dropped as soon as the task starts to stop, as in a drain',
   },
@@ -89,15 +96,19 @@ function affectedNodes(issue: EngineIssue, nodes: readonly NodeEngine[]): NodeEn
 }
 
 /** One warning for each bug that applies to a swarm of these nodes. */
-export function swarmEngineWarnings(nodes: readonly NodeEngine[]): string[] {
+export const swarmEngineWarnings = (nodes: readonly NodeEngine[]): string[] =>
+  swarmEngineBugs(nodes).map(({ message }) => message);
+
+export function swarmEngineBugs(nodes: readonly NodeEngine[]): { name: string; message: string }[] {
   return ISSUES.flatMap((issue) => {
     const hit = affectedNodes(issue, nodes);
     if (hit.length === 0) return [];
     const versions = [...new Set(hit.map(({ version }) => version))];
     const names = compressNames(hit.map(({ name }) => name));
-    return [
-      `Docker Engine ${versions.join(', ')} on ${names}: ${issue.problem} (fixed in ${fixedIn(issue, versions)})`,
-    ];
+    return {
+      name: issue.name,
+      message: `Docker Engine ${versions.join(', ')} on ${names}: ${issue.problem} (fixed in ${fixedIn(issue, versions)})`,
+    };
   });
 }
 

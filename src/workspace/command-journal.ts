@@ -1,6 +1,7 @@
 /** Journals a command after it has run, because it may create the swarm or restore the quorum that the journal needs. */
 import { asBeltError, isBeltError } from '../errors.ts';
 import type { Workspace } from './workspace.ts';
+import { redact, secretsIn } from '../input/secrets.ts';
 
 /** The command may have stopped the managers, so the attempt is short, ms. */
 const JOURNAL_MS = 3_000;
@@ -12,7 +13,7 @@ export async function withCommandJournal<T>(ws: Workspace, act: () => Promise<T>
     await record(ws, null);
     return result;
   } catch (error) {
-    if (!isBeltError(error, 'protected')) await record(ws, asBeltError(error).message);
+    if (!isBeltError(error, 'protected')) await record(ws, redact(asBeltError(error).message, secretsIn(ws.ports.env)));
     throw error;
   }
 }

@@ -76,9 +76,16 @@ export class SimulatedCluster {
     this.tasksByService = Map.groupBy(this.tasks, ({ service }) => service.name);
   }
 
+  /** A computer without certificates or backups. */
+  workspace = {
+    ports: { env: {}, now: Date.now },
+    signal: new AbortController().signal,
+    cluster: () => ({ files: { folder: '/nowhere', operatorCertificate: '', caCertificate: '' } }),
+  };
+
   inventory() {
     const { machines, isCurrent } = this;
-    return { machines, isCurrent, backupAt: null, certificateWarnings: [], backupWarnings: [] };
+    return { machines, isCurrent, backupAt: null };
   }
 
   prices = async () =>
@@ -126,7 +133,7 @@ export class SimulatedCluster {
       survey: async () => this.#survey(),
       recount: async () => this.#survey(),
       healths: async (names) => names.map((machine) => ({ machine, health: null })),
-      cluster: async (call) => this.#answer(() => this.#cluster(call)),
+      cluster: async (call, params) => this.#answer(() => this.#cluster(call, params)),
       engine: async ({ path }) => this.#answer(() => this.#docker(path)),
       node: async (name) => {
         await sleep(5);
@@ -149,13 +156,14 @@ export class SimulatedCluster {
     return { voters, reachable, left: [], wrong: [], leader: reachable.length > 1 ? reachable[0] : null };
   }
 
-  #cluster(call) {
+  #cluster(call, params) {
     const { voters, reachable, leader } = this.#survey();
     const isUp = ({ name }) => !this.down.has(name);
     if (call === 'cluster.nodes')
       return { nodes: this.nodes.map((node) => ({ ...node, status: isUp(node) ? 'ready' : 'down' })) };
     if (call === 'cluster.journal') return { entries: this.#journal() };
-    if (call === 'notes.read') return { text: JSON.stringify(this.#groups()), revision: 1 };
+    if (call === 'notes.read')
+      return { text: params.name === 'groups' ? JSON.stringify(this.#groups()) : null, revision: 1 };
     const workers = this.nodes.slice(3);
     return {
       leader,

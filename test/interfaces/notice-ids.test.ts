@@ -2,34 +2,36 @@
 import { expect, test, vi } from 'vitest';
 
 import { BeltError } from '../../src/errors.ts';
-import { reportSwarm } from '../../src/operations/status/swarm-report.ts';
 import { openChannel } from '../../src/operations/notify/channel.ts';
-import { observeProblems } from '../../src/operations/control-loop/observe-problems.ts';
 import { QuorumWatch } from '../../src/operations/notify/quorum-watch.ts';
 import { readScaling } from '../../src/swarm/autoscaling/record.ts';
 import { releasedData, releasedRecords } from '../formats/released.ts';
 import { recorded } from './surface.ts';
+import { observe } from '../operations/status/checked-cluster.ts';
 
-vi.mock('../../src/operations/status/swarm-report.ts');
+vi.mock('../../src/workspace/cluster-credentials.ts', async (real) => ({
+  ...(await real()),
+  ownCertificate: () => ({ role: 'operator' }),
+}));
 vi.mock('../../src/operations/notify/channel.ts');
 vi.mock('../../src/swarm/autoscaling/record.ts');
 
 async function observedIds(services) {
-  const { swarm } = releasedRecords(`${releasedData('d74d8bfe').folder}/controller`);
+  const { stored } = releasedRecords(`${releasedData('d74d8bfe').folder}/controller`);
   readScaling.mockResolvedValue({ problems: { 'group/web': 'full', 'service/shop_web': 'no metrics' } });
-  reportSwarm.mockResolvedValue({
+  const { problems } = await observe({
     status: { workers: { ready: 0, total: 0 }, managers: [{ name: 'node1', status: 'unreachable' }] },
-    warnings: [],
+    records: { groups: stored('groups') },
     data: [{ volume: 'shop_data', services: ['shop_db'], message: 'lost' }],
     services,
   });
-  return (await observeProblems({}, swarm)).problems.map(({ id }) => id);
+  return problems.map(({ id }) => id);
 }
 
 test('each problem keeps its released ID', async () => {
   const ids = [
-    ...(await observedIds({ error: null, unhealthy: [{ name: 'shop_db' }] })),
-    ...(await observedIds({ error: 'timed out' })),
+    ...(await observedIds([{ name: 'shop_db', unhealthy: {}, service: { Spec: { Labels: {} } } }])),
+    ...(await observedIds(new BeltError('timeout', 'timed out'))),
   ];
 
   openChannel.mockReturnValue({ settleMs: 0, send: async ({ about }) => ids.push(about.id) && null });

@@ -11,10 +11,7 @@ const SETTLE = [wait(70), CHECK, wait(70), CHECK, wait(70), CHECK];
 
 /** Each problem's steps, and the notices that it must cause. */
 const PROBLEMS = [
-  [
-    [{ do: 'expire-token', is: true }, ...SETTLE, { do: 'expire-token' }],
-    ['cluster/the-controllers-last-check-failed'],
-  ],
+  [[{ do: 'expire-token', is: true }, ...SETTLE, { do: 'expire-token' }], ['controller/check']],
   [[{ do: 'power-off', node: '@spare' }, wait(20), CHECK, wait(70), CHECK, { do: 'power-on' }], ['node/']],
   [
     [{ do: 'power-off', node: '@db' }, wait(20), CHECK, wait(70), CHECK, { do: 'power-on' }],

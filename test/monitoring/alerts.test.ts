@@ -103,6 +103,7 @@ const FAULTS = {
   BackupFailing: { [cluster('belt_backup_failing')]: steady(1) },
   VolumeBackupFailing: { [cluster('belt_volume_backup_overdue_seconds')]: steady(7200) },
   GroupPaused: { [cluster('belt_group_paused', 'group="workers"')]: steady(1) },
+  ScheduledJobFailing: { 'belt_problem{job="belt",id="job/shop_report",severity="warning"}': steady(1) },
   ControllerFailing: { [cluster('belt_controller_failing')]: steady(1) },
   ControllerStopped: { [cluster('belt_controller_last_check_timestamp_seconds')]: '60' },
 };

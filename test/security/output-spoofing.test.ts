@@ -136,7 +136,7 @@ test('a worker that reports a locked engine does not cause a request for the unl
   ]);
   const reports = new Map(['m', 'w', 'nobody'].map((id) => [id, locked]));
   const warnings = lockWarnings(reports, { nodes, settings: new Map() }, 'm');
-  expect(warnings).toEqual([expect.stringContaining('Docker on mg0 is locked')]);
+  expect(warnings.map(({ message }) => message)).toEqual([expect.stringContaining('Docker on mg0 is locked')]);
 });
 
 test('sanitizes a host name that an engine reports', async () => {
@@ -156,7 +156,7 @@ test('sanitizes a host name that an engine reports', async () => {
     byHand: new Set<string>(),
   };
   const { warnings } = decide({ ...none, docker: [toEngineNode(node)] });
-  expect(warnings).toEqual([
+  expect(warnings.map(({ message }) => message)).toEqual([
     expect.stringMatching(
       /^[\w.?-]{1,64} \(d1\) is in the swarm but is not managed by belt\. To add it, see belt swarm adopt --help$/,
     ),

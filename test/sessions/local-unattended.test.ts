@@ -81,7 +81,11 @@ test('lost quorum stops the heartbeat, and an earlier problem is still notified 
   await expect
     .poll(() => json('notify ls'), WAIT)
     .toContainEqual(expect.objectContaining({ id: 'node/node1', status: 'notified' }));
-  const { active, standby } = (await json('swarm status')).controller;
+  const { controller, problems } = await json('swarm status');
+  expect(problems).toContainEqual(expect.objectContaining({ id: 'node/node1', commands: ['belt doctor'] }));
+  expect((await reader.quick('metrics')).stdout).toContain('belt_problem{id="node/node1",severity="warning"} 1');
+
+  const { active, standby } = controller;
   await run(`kill ${active} ${standby[0]} --force --yes`);
   await expect.poll(() => eventsOf('quorum').at(-1), WAIT).toBe('problem');
   const before = beats;

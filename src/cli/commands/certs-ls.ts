@@ -1,10 +1,11 @@
 /** `belt certs ls`: every certificate that is known, and how it stands. */
 import { listCertificates, certificateStatus } from '../../operations/certs/certificates.ts';
 import { minuteOf } from '../output/document.ts';
-import { expiryWarnings } from '../../workspace/expiry.ts';
+import { expiryProblems } from '../../workspace/expiry.ts';
 import { defineCommand } from '../command.ts';
 import { LIST, showList } from '../views/list.ts';
 import { TOKEN_PREFIX } from '../../planning/tokens/grant.ts';
+import { problemLine } from '../../planning/problems/problem.ts';
 
 export const command = defineCommand({
   options: LIST,
@@ -22,6 +23,6 @@ export const command = defineCommand({
         SERIAL: ({ serial }) => serial,
       },
     });
-    for (const warning of expiryWarnings(ctx.cluster().files, now)) ctx.ui.warn(warning);
+    for (const problem of expiryProblems(ctx.cluster().files, now)) ctx.ui.warn(problemLine(problem));
   },
 });

@@ -4,7 +4,7 @@
  */
 import { EXIT } from '../../errors.ts';
 import { examine, remedy, selectFindings } from '../../operations/doctor/doctor.ts';
-import { adviceFor } from '../../operations/doctor/advice.ts';
+import { diagnose, failsStrict, NO_DIAGNOSIS } from '../../operations/doctor/advice.ts';
 import { subjectOf, fixCommandsOf } from '../../operations/doctor/fix-commands.ts';
 import { fixNodes, fixFindings } from '../../operations/doctor/fix-findings.ts';
 import { counted } from '../../range/counted.ts';
@@ -30,8 +30,9 @@ export const command = defineCommand({
       row.next == null ? row : { ...row, next: ctx.ui.suggest(row.next) };
     const rows = findings.map(({ document }) => scoped(document));
     const isSilent = all.some(({ document }) => document.finding === 'silent swarm');
-    const advice = names.length > 0 || isSilent ? [] : (await adviceFor(ctx, { checkImages: true })).map(scoped);
-    const healthy = strict && advice.length > 0 ? EXIT.failed : EXIT.done;
+    const diagnosis = names.length > 0 || isSilent ? NO_DIAGNOSIS : await diagnose(ctx);
+    const advice = diagnosis.advice.map(scoped);
+    const healthy = strict && advice.some(failsStrict) ? EXIT.failed : EXIT.done;
     const mends = adopt || fix || remove;
     // A dry run prints its steps instead of the findings.
     if (mends && ctx.choice.dryRun === true) await fixFindings(ctx, findings, remove, fix);
@@ -40,6 +41,7 @@ export const command = defineCommand({
         ui.line(printableLine(`${finding}: ${message}`));
         ui.line(printableLine(`  next: ${next}`));
       }
+      for (const { message } of diagnosis.notices) ui.note(printableLine(`notice: ${message}`));
       const verdict = advice.length === 0 ? 'no problems found' : counted(advice.length, 'warning');
       if (rows.length === 0)
         return ui.text(`Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${verdict}`);

@@ -12,7 +12,7 @@ import { defineCommand } from '../command.ts';
 import { DRY_RUN, numberOr, textOr } from '../options.ts';
 import { showJournal } from '../views/journal.ts';
 import { LIST, showList } from '../views/list.ts';
-import { controllerWarnings } from '../../swarm/controller/status.ts';
+import { controllerWarnings } from '../../operations/controller/problems.ts';
 import { controllerLine } from '../views/controller.ts';
 import { NO_AUTOSCALER } from '../../operations/groups/group-sizes.ts';
 

@@ -1,7 +1,7 @@
 /** `belt metrics [RANGE]` and `belt metrics --listen ADDRESS`. */
 import { BeltError, cmd, EXIT } from '../../errors.ts';
 import { METRICS_PORT } from '../../net/ports.ts';
-import { listenForScrapes, readMetrics } from '../../operations/metrics/read-metrics.ts';
+import { listenForScrapes, readMetrics } from '../../operations/status/read-metrics.ts';
 import { formatMetrics } from '../../planning/metrics/exposition.ts';
 import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';

@@ -12,6 +12,8 @@ import { flag, oneOf } from '../options.ts';
 import { showServices } from '../views/services.ts';
 import { controllerLine } from '../views/controller.ts';
 import { backupsDocument, backupsLine } from '../../operations/backups/status.ts';
+import { isInScope, problemDocument, problemLine } from '../../planning/problems/problem.ts';
+import { compressNames } from '../../range/compress.ts';
 
 /** Of the status, what scripts may use. */
 const FIELDS = [
@@ -32,6 +34,9 @@ export const command = defineCommand({
     const document = {
       ...fieldsOf(status, ...FIELDS),
       warnings,
+      problems: seen.problems
+        .map(problemDocument)
+        .map((one) => ({ ...one, commands: one.commands.map(ctx.ui.suggest) })),
       raft: status.raft,
       storage,
       services,
@@ -47,7 +52,7 @@ export const command = defineCommand({
 
 function show(
   ui: Ui,
-  { status, warnings, storage, services, volumeBackups, backups, controller }: SwarmReport,
+  { status, problems, storage, services, volumeBackups, backups, controller }: SwarmReport,
   now: number,
   isWide: boolean,
 ): void {
@@ -72,7 +77,19 @@ function show(
     'DISK LEFT': { figure: ({ name }) => bytesText(storage[name]?.free) },
     ...(isWide ? raft : {}),
   });
-  for (const warning of warnings) ui.warn(warning);
+  showProblems(ui, { status, problems });
+}
+
+/** Services are listed above the table, and the leader's warnings name the unreachable managers. */
+function showProblems(ui: Ui, { status, problems }: Pick<SwarmReport, 'status' | 'problems'>): void {
+  for (const warning of status.warnings) ui.warn(warning);
+
+  const down = problems.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
+  const workers = down.filter((name) => !status.managers.some((manager) => manager.name === name));
+  if (workers.length > 0) ui.warn(`Unreachable workers: ${compressNames(workers)}. Run: belt doctor`);
+
+  for (const problem of problems)
+    if (!isInScope(problem.id, ['swarm', 'node', 'service', 'docker'])) ui.warn(problemLine(problem));
 }
 
 function raftLine({ term, raft }: SwarmReport['status']): string {

@@ -24,5 +24,5 @@ export function outdatedBackupWarnings(files: ClusterFiles): string[] {
   // Certificates store whole seconds. Within that second, the time of the CA's file decides.
   const isSameSecond = takenAt >= createdAt && takenAt < createdAt + 1000;
   if (takenAt >= (isSameSecond ? statSync(files.caCertificate).mtimeMs : createdAt)) return [];
-  return ['The newest backup was signed under the previous CA and is no longer accepted. Run belt swarm backup.'];
+  return ['The newest backup was signed under the previous CA and is no longer accepted'];
 }

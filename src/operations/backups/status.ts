@@ -3,9 +3,6 @@ import { describeSchedule, type KeepPolicy } from '../../planning/backups/specif
 import { spanOf } from '../../range/counted.ts';
 import type { BackupState } from '../../swarm/backups/record.ts';
 
-/** A run may start this late without a warning, ms. */
-const LATE_MS = 900_000;
-
 export interface BackupsStatus {
   readonly schedule: { readonly to: string; readonly everyMs: number; readonly keep: KeepPolicy } | null;
   readonly last: { readonly id: string; readonly takenAt: string; readonly complete: boolean } | null;
@@ -26,18 +23,4 @@ export function backupsLine({ schedule, lastComplete }: BackupState, now: number
   const age =
     lastComplete === null ? 'none yet' : `${spanOf(Math.max(0, now - lastComplete.takenAt))} ago (${lastComplete.id})`;
   return `Last complete backup: ${age}; ${schedule === null ? 'not scheduled' : describeSchedule(schedule.entry)}`;
-}
-
-export function backupWarnings(state: BackupState | null, now: number): string[] {
-  if (state === null) return [];
-  const { schedule, last, problem, dueAt, run } = state;
-  const warnings: string[] = [];
-  if (problem !== null) warnings.push(`Scheduled backups are failing: ${problem}`);
-  else if (last !== null && last.missing.length > 0)
-    warnings.push(
-      `The last backup is partial: ${last.missing.map((why) => why.replace(/\.$/, '')).join('; ')}. Run: belt backup create`,
-    );
-  if (schedule !== null && now - dueAt > LATE_MS && (run?.until ?? 0) < now)
-    warnings.push(`The scheduled backup is overdue by ${spanOf(now - dueAt)}. Check that the controller is running.`);
-  return [...warnings, ...(last?.warnings ?? [])];
 }

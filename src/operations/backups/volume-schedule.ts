@@ -6,6 +6,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { backUpVolumes, type VolumeBackupRequest, type VolumeBackupResult } from './back-up-volumes.ts';
 import { reencryptSchedule } from './schedule-backups.ts';
+import { redactorOf } from '../controller/controller-secret.ts';
 
 /** The longest wait before a failed or interrupted run is repeated, ms. */
 const RETRY_MS = 900_000;
@@ -25,7 +26,9 @@ export async function scheduleVolumeBackups(
   if (result.failure !== null && result.backups.length === 0) throw result.failure;
   const { everyMs, keep, to, volumes, recipients } = request;
   const schedule = { everyMs, keep, to, volumes: [...volumes], recipients: [...recipients] };
-  await setSchedule(ws, (_old, now) => afterRun(schedule, result.failure?.message ?? null, now));
+  await setSchedule(ws, (_old, now) =>
+    afterRun(schedule, result.failure && redactorOf(ws)(result.failure.message), now),
+  );
   const problem = await reencryptSchedule(ws);
   if (problem !== null) ws.tell('old_backup', problem);
   return result;
@@ -60,7 +63,7 @@ export async function runDueVolumeBackup(ws: Workspace): Promise<string | null> 
   // A retry that repeated the healthy volumes would use up their history.
   const freshMs = claim.schedule.problem === null ? 0 : claim.schedule.everyMs;
   const failure = await backUpVolumes(ws, { ...claim.schedule, freshMs }).then((result) => result.failure, failureIn);
-  const problem = failure?.message ?? null;
+  const problem = failure && redactorOf(ws)(failure.message);
   await setSchedule(
     ws,
     (schedule, now) => schedule && afterRun(schedule, problem, problem === null ? (claim.at ?? now) : now),

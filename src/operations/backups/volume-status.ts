@@ -3,9 +3,6 @@ import { listSome } from '../../planning/volumes/messages.ts';
 import { spanOf } from '../../range/counted.ts';
 import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
 
-/** A run may start this late without a warning, ms. */
-const LATE_MS = 900_000;
-
 export function volumeBackupDocument({ schedule, last }: VolumeBackups) {
   return {
     schedule: schedule && {
@@ -27,13 +24,4 @@ export function volumeBackupLines({ schedule, last }: VolumeBackups, now: number
   const to = schedule?.to == null ? '' : ` to ${schedule.to}`;
   const plan = schedule === null ? '' : `; every ${spanOf(schedule.everyMs)}${to}, keeping ${schedule.keep}`;
   return [`Volume backups: ${listSome(ages) || 'none yet'}${plan}`];
-}
-
-export function volumeBackupWarnings({ schedule }: VolumeBackups, now: number): string[] {
-  if (schedule === null) return [];
-  const late = `The scheduled volume backup is overdue by ${spanOf(now - schedule.dueAt)}. Check that belt keep is running.`;
-  return [
-    ...(schedule.problem === null ? [] : [`Scheduled volume backups are failing: ${schedule.problem}`]),
-    ...(now - schedule.dueAt > LATE_MS ? [late] : []),
-  ];
 }

@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs';
 import { realPace } from '../../concurrency/clock.ts';
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
-import { redact } from '../../input/secrets.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { handoverFor } from '../../swarm/controller/election.ts';
@@ -23,7 +22,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { checkController } from './controller-checks.ts';
 import { ControllerHook } from './controller-hook.ts';
 import { followData } from '../volumes/sync-data.ts';
-import { hiddenValues, ownSetup } from '../controller/controller-secret.ts';
+import { redactorOf, ownSetup } from '../controller/controller-secret.ts';
 import { DUTIES } from './duties.ts';
 import type { Duty } from '../../workspace/duty.ts';
 import { copyProject, refreshCopy } from './duty-workspace.ts';
@@ -46,7 +45,6 @@ export class ActiveController {
   readonly #own: Unpacked;
   readonly #stop: (reason: BeltError) => void;
   readonly #heals: boolean;
-  readonly #hidden: readonly string[];
   readonly #problems = new Map<string, string>();
   /** The last check. Its time is `performance.now()`. */
   #checked: { readonly at: number; readonly problem: string | null } | null = null;
@@ -57,14 +55,18 @@ export class ActiveController {
   constructor(ws: Workspace, base: Workspace, own: Unpacked, stop: (reason: BeltError) => void) {
     [this.#ws, this.#base, this.#own, this.#stop] = [ws, base, own, stop];
     this.#heals = ownSetup(ws)?.heals ?? true;
-    this.#hidden = hiddenValues(ws);
+  }
+
+  /** Takes over the failures of the previous controller's duties. Each lasts until its duty has succeeded here. */
+  inherit(duties: Readonly<Record<string, string>>): void {
+    for (const [name, why] of Object.entries(duties)) this.#problems.set(name, why);
   }
 
   /** Runs until the workspace is aborted. */
   async run({ everyMs, drainMs }: Installation): Promise<void> {
     const ws = this.#ws;
     await refreshInventory(ws);
-    const hook = new ControllerHook(this.#own.hook);
+    const hook = new ControllerHook(this.#own.hook, everyMs);
     const refresh: Duty = {
       name: 'the update of its machine records',
       run: (copy) => refreshCopy(copy, this.#base).finally(() => hook.retry()),
@@ -72,7 +74,7 @@ export class ActiveController {
     const open = copyProject(ws);
     const duties = runDuties({ open, everyMs, hook, duties: [refresh, ...DUTIES], problems: this.#problems });
     try {
-      await (this.#heals ? this.#heal(everyMs, drainMs) : this.#maintain(everyMs));
+      await (this.#heals ? this.#heal(everyMs, drainMs, hook) : this.#maintain(everyMs));
     } finally {
       // An interrupted duty must be able to clean up before the process ends.
       if (ws.signal.aborted) await duties;
@@ -98,12 +100,13 @@ export class ActiveController {
   }
 
   #storable(message: string): string {
-    return redact(message, this.#hidden).slice(0, 1_000);
+    return redactorOf(this.#ws)(message).slice(0, 1_000);
   }
 
-  async #heal(everyMs: number, drainMs: number): Promise<void> {
+  async #heal(everyMs: number, drainMs: number, hook: ControllerHook): Promise<void> {
     const { keepGroups } = await import('./keep-groups.ts');
     const onManager = {
+      hook,
       beforeCheck: (leased: Workspace) => this.#beforeCheck(leased),
       beforeRound: (leased: Workspace, steps: readonly Step[]) => this.#beforeRound(leased, steps),
       afterCheck: (failure: BeltError | null) => this.#afterCheck(failure),

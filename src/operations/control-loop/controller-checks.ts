@@ -6,15 +6,17 @@ import { isBeltError } from '../../errors.ts';
 import { JOURNAL_MAX, journalOf } from '../../swarm/records/journal.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
-import { expiryWarnings } from '../../workspace/expiry.ts';
+import { expiryProblems } from '../../workspace/expiry.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { issueCertificate } from '../certs/operators.ts';
 import { tryRenewingExporter } from '../metrics/exporter-certificate.ts';
 import { visibleBackups } from '../../swarm/backups/record.ts';
+import { problemLine } from '../../planning/problems/problem.ts';
 
 /** A problem that is sent to the hook, because an operator would not notice it otherwise. */
 export interface Alert {
+  readonly id: string;
   readonly event: 'certificate' | 'backup';
   readonly why: string;
 }
@@ -35,14 +37,14 @@ export async function checkController(ws: Workspace): Promise<readonly Alert[]> 
   // Without the CA key, the certificate has to be issued elsewhere.
   const isDue = existsSync(files.caKey) && (desiredName !== name || now > (notBefore + notAfter) / 2);
   const failure = isDue ? await renew(ws, desiredName) : null;
-  const certificateProblems = [failure, await tryRenewingExporter(ws), ...expiryWarnings(files, now)].filter(
-    (why) => why !== null,
-  );
-  const backup = staleBackup(await lastBackup(ws), now);
-  return [
-    ...certificateProblems.map((why): Alert => ({ event: 'certificate', why })),
-    ...(backup === null ? [] : [{ event: 'backup', why: backup } as const]),
-  ];
+
+  const found = [
+    { id: 'certificate/renewal', event: 'certificate', why: failure },
+    { id: 'certificate/exporter', event: 'certificate', why: await tryRenewingExporter(ws) },
+    ...expiryProblems(files, now).map((one): Alert => ({ id: one.id, event: 'certificate', why: problemLine(one) })),
+    { id: 'backup/stale', event: 'backup', why: staleBackup(await lastBackup(ws), now) },
+  ] as const;
+  return found.flatMap(({ why, ...alert }) => (why === null ? [] : { ...alert, why }));
 }
 
 /** Returns why the renewal failed, or null. The controller continues with the old certificate until it expires. */

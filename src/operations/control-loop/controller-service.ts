@@ -7,7 +7,13 @@ import { realPace } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { heartbeatMs, isVacant } from '../../swarm/controller/election.ts';
-import { activityRecord, type Installation, readInstallation } from '../../swarm/controller/record.ts';
+import {
+  readHealth,
+  type ControllerHealth,
+  activityRecord,
+  type Installation,
+  readInstallation,
+} from '../../swarm/controller/record.ts';
 import { controllerName } from '../../swarm/controller/revoke-former.ts';
 import { ManagerAddress } from '../../schemas/shapes.ts';
 import { readAuthority } from '../../workspace/cluster-credentials.ts';
@@ -115,13 +121,13 @@ export class ControllerService {
       if (isBeltError(error, 'refused')) return null;
       throw error;
     }
-    this.#keeping ??= this.#keep(installation);
+    this.#keeping ??= this.#keep(installation, await readHealth(swarm, installation));
     await this.#active?.publishHealth(swarm, now);
     return null;
   }
 
   /** Runs the controller until it is stopped. Its end also ends the polling, which then reports a failure. */
-  #keep(installation: Installation): Promise<void> {
+  #keep(installation: Installation, health: ControllerHealth): Promise<void> {
     const { ports, listener, choice, command, consents } = this.#ws;
     const signal = AbortSignal.any([ports.signal, this.#stop.signal]);
     const ws = new Workspace({ ...ports, signal }, listener, choice, command, consents);
@@ -129,6 +135,7 @@ export class ControllerService {
       ws.tell('controller', `The controller on ${this.#own.machine} is active`);
       const { ActiveController } = await import('./active-controller.ts');
       this.#active = new ActiveController(ws, this.#ws, this.#own, (reason) => this.#stop.abort(reason));
+      this.#active.inherit(health.duties);
       await this.#active.run(installation);
     };
     const keeping = keep().catch((error: unknown) => {

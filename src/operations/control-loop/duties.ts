@@ -3,7 +3,6 @@ import type { Duty } from '../../workspace/duty.ts';
 import { KINDS } from '../resources/kinds.ts';
 
 export const DUTIES: readonly Duty[] = [
-  { name: 'notifications', run: async (ws) => (await import('./send-notices.ts')).sendNotices(ws) },
   { name: 'image pruning', run: async (ws) => (await import('../images/disk-pressure.ts')).relieveDiskPressure(ws) },
   ...KINDS.flatMap(({ duties }) => duties),
   {

@@ -17,6 +17,7 @@ import { SharedLock } from '../../state/shared-lock.ts';
 import { runDuties, runDutiesOnce } from './run-duties.ts';
 import { completeListener, type Listener } from '../../workspace/listener.ts';
 import { Autoscaler, type Scaled, UNSCALED } from '../autoscaling/autoscaler.ts';
+import { CHECK_PROBLEM } from '../controller/problems.ts';
 
 export interface ControllerOptions {
   /** Exit when there is nothing left to do. */
@@ -28,6 +29,7 @@ export interface ControllerOptions {
   readonly hook: string | null;
   /** Set if the controller runs on a manager. It then never gives up, and the caller runs the duties. */
   readonly onManager?: {
+    readonly hook: ControllerHook;
     /** Called with the lease held, at the start of each check. */
     readonly beforeCheck: (ws: Workspace) => Promise<void>;
     readonly beforeRound: RoundOptions['beforeRound'];
@@ -48,7 +50,7 @@ const FAILURES_NOTIFIED = 3;
  */
 export async function keepGroups(ws: Workspace, options: ControllerOptions): Promise<string> {
   const scoped = onDeclared(ws);
-  const hook = new ControllerHook(options.hook);
+  const hook = options.onManager?.hook ?? new ControllerHook(options.hook, options.once ? 0 : options.everyMs);
   const choice = { ...scoped.choice, sharedLock: new SharedLock() };
   // Each use gets a new workspace, because the configuration or the managers may have changed.
   const open = (signal: AbortSignal): Workspace =>
@@ -111,7 +113,13 @@ async function heal(open: () => Workspace, options: ControllerOptions, hook: Con
       reported.clear();
       reported.add(error.message);
       if (error.code !== 'locked' && ++failures === FAILURES_NOTIFIED)
-        await hook.notify(ws, { event: 'check', cluster: ws.clusterName, group: null, why: error.message });
+        await hook.notify(ws, {
+          event: 'check',
+          cluster: ws.clusterName,
+          group: null,
+          why: error.message,
+          id: CHECK_PROBLEM,
+        });
       await options.onManager?.afterCheck(error);
     }
     await realPace.sleep(await checkIntervalMs(ws, options.everyMs), ws.signal);
@@ -145,7 +153,7 @@ async function checkOnce(
   onStart();
   await followData(ws);
   const onPause = (group: string, why: string) =>
-    hook.notify(ws, { event: 'paused', cluster: ws.clusterName, group, why });
+    hook.notify(ws, { event: 'paused', cluster: ws.clusterName, group, why, id: `group/${group}` });
   const beforeRound = onManager?.beforeRound;
   let scaled: Scaled | BeltError | undefined;
   // One decision for each check. If it fails, the rounds still heal.
@@ -168,9 +176,9 @@ async function checkOnce(
 /** Reports the problems that require an operator, and notifies the hook once of each. */
 async function reportAlerts(ws: Workspace, hook: ControllerHook, reported: Set<string>): Promise<void> {
   const alerts = await checkController(ws);
-  for (const { event, why } of alerts) {
+  for (const { id, event, why } of alerts) {
     ws.tell('group_wait', why);
-    if (!reported.has(why)) await hook.notify(ws, { event, cluster: ws.clusterName, group: null, why });
+    if (!reported.has(why)) await hook.notify(ws, { event, cluster: ws.clusterName, group: null, why, id });
   }
   reported.clear();
   for (const { why } of alerts) reported.add(why);

@@ -6,6 +6,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import type { ControllerHook } from './controller-hook.ts';
 import { DUTIES } from './duties.ts';
 import type { Duty } from '../../workspace/duty.ts';
+import { dutyProblemId } from '../controller/problems.ts';
 
 /** A long interval between checks saves calls to the cloud, and must not delay schedules, ms. */
 const INTERVAL_MAX_MS = 30_000;
@@ -44,12 +45,24 @@ function runnerOf(
     if (why === null || why === reported) return;
     reported = why;
     ws.tell(duty.event === 'backup' ? 'volume_backup' : 'controller_problem', `Failed to run ${duty.name}: ${why}`);
-    await hook.notify(ws, { event: duty.event ?? 'check', cluster: ws.clusterName, group: null, why });
+    const id = dutyProblemId(duty.name);
+    // The checks find a failure that is stored in a record.
+    if (!isRecorded)
+      await hook.notify(ws, { event: duty.event ?? 'check', cluster: ws.clusterName, group: null, why, id });
   };
 }
 
+const notifications = (hook: ControllerHook): Duty => ({
+  name: 'notifications',
+  run: async (ws) => (await import('./send-notices.ts')).sendNotices(ws, hook),
+});
+
 export async function runDuties(options: DutyOptions): Promise<void> {
-  const { open, everyMs, duties = DUTIES } = options;
+  const { open, everyMs, hook, problems } = options;
+  const duties = [...(options.duties ?? DUTIES), notifications(hook)];
+  // Another release may have left the failure of a duty that this one does not have.
+  for (const name of problems?.keys() ?? []) if (!duties.some((duty) => duty.name === name)) problems?.delete(name);
+
   const loop = async (duty: Duty): Promise<void> => {
     const run = runnerOf(duty, options);
     for (let ws = open(); !ws.signal.aborted; ws = open()) {
@@ -61,5 +74,5 @@ export async function runDuties(options: DutyOptions): Promise<void> {
 }
 
 export async function runDutiesOnce(ws: Workspace, hook: ControllerHook): Promise<void> {
-  for (const duty of DUTIES) if (!ws.signal.aborted) await runnerOf(duty, { hook })(ws);
+  for (const duty of [...DUTIES, notifications(hook)]) if (!ws.signal.aborted) await runnerOf(duty, { hook })(ws);
 }

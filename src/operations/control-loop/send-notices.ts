@@ -1,26 +1,45 @@
-/** The controller's duty that sends problems to the webhook, and calls the heartbeat URL. */
-import { afterSending, dueNotices, type Observation, tracked, trackProblems } from '../../planning/problems/notices.ts';
-import { noticesRecord, testRecord } from '../../swarm/notify/record.ts';
+/** The controller's duty that reports problems to the webhook, the hook and the metrics, and calls the heartbeat URL. */
+import { afterSending, dueNotices, tracked, trackProblems } from '../../planning/problems/notices.ts';
+import { openProblemsRecord, noticesRecord, testRecord } from '../../swarm/notify/record.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type Channel, openChannel } from '../notify/channel.ts';
-import { ENGINE_PROBLEM, observeProblems } from './observe-problems.ts';
+import { cmd } from '../../hint.ts';
+import { isInScope, type Observation, warning } from '../../planning/problems/problem.ts';
+import { ENGINE_PROBLEM } from '../engines/problems.ts';
+import { observeProblems } from '../status/find-problems.ts';
+import type { ControllerHook } from './controller-hook.ts';
+import { OPEN_PROBLEMS_MAX } from '../../schemas/open-problems.ts';
 
 /** The most notices per run. Chat services limit their webhooks to about one message a second. */
 const BATCH = 15;
 
 /** Returns why a request failed, or null. */
-export async function sendNotices(ws: WorkspaceView): Promise<string | null> {
+export async function sendNotices(ws: WorkspaceView, hook: ControllerHook): Promise<string | null> {
   const channel = openChannel(ws);
-  if (channel === null) return null;
+  const isOnManager = Boolean(ws.ports.env['BELT_CONTROLLER']);
+  if (channel === null && !isOnManager && !hook.isSet) return null;
+
   return withSwarm(ws, ws.cluster(), async (swarm) => {
-    await answerTest(swarm, channel);
+    if (channel !== null) await answerTest(ws, swarm);
     const observed = await observeProblems(ws, swarm);
-    const failure = await deliver(swarm, channel, observed);
+    const failure = channel && (await deliver(swarm, channel, observed));
+    if (isOnManager) await publish(swarm, observed);
+    await hook.report(ws, observed);
+
     // A missing heartbeat is the only way to report a webhook that does not work.
     if (failure !== null || observed.problems.some(({ id }) => id === ENGINE_PROBLEM)) return failure;
-    return channel.beat();
+    return channel?.beat() ?? null;
+  });
+}
+
+/** Stores the open problems for the exporter, whose read-only certificate cannot run the checks. */
+async function publish(swarm: RecordClient, observed: Observation): Promise<void> {
+  const current = observed.problems.map(({ id, severity }) => [id, severity] as const);
+  await openProblemsRecord.update(swarm, (record) => {
+    const unseen = Object.entries(record.severities).filter(([id]) => isInScope(id, observed.unknown ?? []));
+    return { ...record, severities: Object.fromEntries([...unseen, ...current].slice(0, OPEN_PROBLEMS_MAX)) };
   });
 }
 
@@ -40,11 +59,17 @@ async function deliver(swarm: RecordClient, channel: Channel, observed: Observat
   return null;
 }
 
-async function answerTest(swarm: RecordClient, channel: Channel): Promise<void> {
+async function answerTest(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
   const stored = await testRecord.read(swarm);
-  if (stored?.value.isRequested !== true) return;
+  // The operator may have changed the URLs just before the request.
+  const channel = openChannel(ws);
+  if (stored?.value.isRequested !== true || channel === null) return;
+
   const about = tracked(
-    { id: 'test', message: 'The managers can send notifications to this webhook.' },
+    {
+      ...warning('test', 'The managers can send notifications to this webhook.', cmd`belt swarm status`),
+      severity: 'notice',
+    },
     stored.now ?? 0,
   );
   const failure = (await channel.send({ event: 'test', about })) ?? (await channel.beat());

@@ -1,9 +1,10 @@
 /** Reports the state of the installed controller. */
 import { BeltError, cmd } from '../../errors.ts';
-import { type ControllerStatus, controllerWarnings, requestControllerStatus } from '../../swarm/controller/status.ts';
+import { type ControllerStatus, requestControllerStatus } from '../../swarm/controller/status.ts';
 import { GroupState } from '../declaration/group-state.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { controllerWarnings } from './problems.ts';
 
 /** Throws `failed` if no controller is installed. */
 export async function checkController(

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
-import { secretValues } from '../../input/secrets.ts';
+import { redact, secretsIn, secretValues } from '../../input/secrets.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type ControllerSetup, parseSetup, SETUP_FILE } from './setup.ts';
 
@@ -22,4 +22,10 @@ export function hiddenValues(ws: Pick<WorkspaceView, 'ports'>): string[] {
   const { hook = null, secrets = [] } = ownSetup(ws) ?? {};
   const named = { hook, ...Object.fromEntries(secrets.map(({ name, value }) => [name, value])) };
   return secretValues({ ...ws.ports.env, ...named }, Object.keys(named));
+}
+
+/** Returns a function that removes secrets from a message, before the message is stored or sent. */
+export function redactorOf(ws: Pick<WorkspaceView, 'ports'>): (message: string) => string {
+  const secrets = ws.ports.env['BELT_CONTROLLER'] ? hiddenValues(ws) : secretsIn(ws.ports.env);
+  return (message) => redact(message, secrets);
 }

@@ -133,7 +133,13 @@ export async function deployController(
       const version = buildVersion();
       const { heals } = setupIn(secrets, options);
       await revokeFormerControllers(access.swarm, voters);
-      await healthRecord.update(access.swarm, () => ({ version: 1, revision, heals, succeededAt: null, duties: {} }));
+      await healthRecord.update(access.swarm, (before) => ({
+        version: 1,
+        revision,
+        heals,
+        succeededAt: null,
+        duties: before?.duties ?? {},
+      }));
       await installationRecord.update(access.swarm, () => ({ ...options, revision, version, managers }));
       await store.change((state) => {
         state.hasController = true;

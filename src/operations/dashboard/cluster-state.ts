@@ -26,7 +26,7 @@ import { ChangeLog } from './view/changes.ts';
 import { detailsOf } from './view/details.ts';
 import { nodeViews } from './view/nodes.ts';
 import { backupOf, groupViews, healthOf, priceOf, quorumView } from './view/overview.ts';
-import { findProblems } from './view/problems.ts';
+import { problemViews } from './view/problems.ts';
 import { serviceViews } from './view/services.ts';
 import { VersionedTable } from './view/table.ts';
 
@@ -147,7 +147,7 @@ export class ClusterState {
       doctor: doctor.error,
     };
     const isReader = sources.journal.error?.code === 'forbidden';
-    const problems = findProblems({ observed, nodes, quorum, errors, isReader, now });
+    const problems = problemViews({ observed, nodes, quorum, errors, isReader });
     const isComplete =
       observed.managers?.error === null &&
       isCurrent('managers') &&

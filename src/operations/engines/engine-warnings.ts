@@ -5,11 +5,10 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { isBeltError } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { localClientVersion, clientWarnings, mayBeIncompatible } from '../../swarm/upgrade/engine-clients.ts';
-import { isEngineVersion, matchEngines, readMachineEngine, readNodeEngines } from '../../swarm/upgrade/node-engines.ts';
+import { matchEngines, readMachineEngine, readNodeEngines } from '../../swarm/upgrade/node-engines.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { FleetView } from '../../swarm/nodes/read-fleet.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -44,17 +43,6 @@ export async function knownEngineBugs(
     { limit: SAMPLE_MAX, signal, nameOf: ({ name }) => name },
   );
   return swarmEngineWarnings([...known, ...late.flatMap((one) => (one.ok ? one.value : []))]);
-}
-
-/** As {@link knownEngineBugs}, from the leader's summary if the status has one. */
-export async function engineBugsIn(
-  swarm: Swarm,
-  { engines }: CallResult<'cluster.status'>,
-  signal: AbortSignal,
-): Promise<string[]> {
-  if (engines === undefined) return knownEngineBugs(swarm, signal);
-  const groups = (engines?.versions ?? []).filter(({ version }) => isEngineVersion(version));
-  return swarmEngineWarnings(groups.flatMap(({ names, ...engine }) => names.map((name) => ({ name, ...engine }))));
 }
 
 /** Reports known bugs after `joined` became nodes. */

@@ -37,6 +37,7 @@ import { lostImages, saveImages } from '../backups/image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from '../backups/save-data.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { openForWriting, shareDestination, type WriteChoice } from '../backups/write-destination.ts';
+import { redact } from '../../input/secrets.ts';
 
 export interface CreateOptions extends WriteChoice {
   /** Additional age public keys that can decrypt the destination's backups. */
@@ -125,7 +126,7 @@ export async function writeFullBackup(
     takenAt,
     ...draft,
     ...rest,
-    warnings: [...new Set(draft.warnings)],
+    warnings: [...new Set(draft.warnings.map((text) => redact(text)))],
   });
   const { verifiedBytes, isDamaged } = await checkSample(run, manifest);
   await run.confirm();
@@ -143,7 +144,7 @@ export async function writeFullBackup(
 }
 
 function noteMissing({ draft }: SaveRun, part: MissingPart['part'], why: string): void {
-  draft.missing.push({ part, name: null, node: null, why: why.slice(0, 1000) });
+  draft.missing.push({ part, name: null, node: null, why: redact(why).slice(0, 1000) });
 }
 
 async function noteLostImages(run: SaveRun): Promise<void> {

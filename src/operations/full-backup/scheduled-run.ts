@@ -8,7 +8,7 @@ import { type BackupState, readBackupState, updateBackupState } from '../../swar
 import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { controllerSecret } from '../controller/controller-secret.ts';
+import { redactorOf, controllerSecret } from '../controller/controller-secret.ts';
 import { type BackupRun, isRunning, withBackupRun, type WriterTarget } from '../backups/backup-run.ts';
 import { writeFullBackup } from './create-backup.ts';
 import { describeEntry, whyNotComplete } from '../backups/inspect-backups.ts';
@@ -37,6 +37,7 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
     problem: string | null,
     nextAt = now + everyMs,
     isWritten = problem === null,
+    partialAt?: number,
   ): Promise<string | null> => {
     const change = (current: BackupState, at: number): Partial<BackupState> => {
       const retryAt = at + Math.min(everyMs, RETRY_MS * 2 ** Math.min(current.failures, 20));
@@ -46,7 +47,8 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
       return {
         dueAt,
         authority,
-        problem: problem?.slice(0, 2000) ?? null,
+        problem: problem && redactorOf(ws)(problem).slice(0, 2000),
+        partialAt,
         failures: isWritten ? 0 : current.failures + 1,
       };
     };
@@ -74,6 +76,7 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
       failure?.message.replaceAll('\n', ' ') ?? unpruned,
       entry.manifest.takenAt + everyMs,
       failure === null,
+      failure?.code === 'partly' ? entry.manifest.takenAt : undefined,
     );
   };
   return withBackupRun(ws, target, 'Backing up', backUp).catch((error: unknown) => finish(failureIn(error).message));

@@ -114,6 +114,7 @@ export async function warnOfStoredKeys(ws: WorkspaceView, swarm: Swarm, images: 
 }
 
 export interface ExposedKey {
+  readonly kind: KeyKind;
   readonly name: string;
   readonly message: string;
   readonly next: string;
@@ -146,6 +147,6 @@ export async function findExposedKeys(ws: WorkspaceView, swarm: Swarm): Promise<
     if (others.size > 0) sentences.push(`Replace that key in cluster ${[...others].join(', ')} too.`);
     if (kind !== 'backup' && exposed.some((file) => file.kind === 'backup'))
       sentences.push('Replace the backup key before this one, or the next backup exposes its successor.');
-    return { name, message: `${sentences.join(' ')} Deploy a rebuilt image first.`, next };
+    return { kind, name, message: `${sentences.join(' ')} Deploy a rebuilt image first.`, next };
   });
 }

@@ -5,7 +5,7 @@ import { UsageReader, type UsageReport } from '../../swarm/metrics/usage.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { operatorAccess } from './read-metrics.ts';
+import { operatorAccess } from './operator-access.ts';
 
 /** The time between the two samples that rates are computed from, as in `docker stats`. */
 const SAMPLE_MS = 1_000;

@@ -2,7 +2,7 @@
 import { failureIn } from '../../errors.ts';
 import { callWebhook } from '../../http/webhook.ts';
 import { redact } from '../../input/secrets.ts';
-import { type Notice, noticeDocument } from '../../planning/problems/notices.ts';
+import { settleMsFor, type Notice, noticeDocument } from '../../planning/problems/notices.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { hiddenValues, ownSetup } from '../controller/controller-secret.ts';
 
@@ -11,9 +11,6 @@ export const NOTIFY_SECRETS = {
   format: 'notify.format',
   heartbeat: 'notify.heartbeat',
 } as const;
-
-/** A problem must last for two checks, and at most this long, ms. */
-const SETTLE_MAX_MS = 60_000;
 
 /** Each function returns why its request failed, or null. Without its URL, it does nothing. */
 export interface Channel {
@@ -35,7 +32,7 @@ export function openChannel(ws: WorkspaceView): Channel | null {
     return failure ? `Failed to call the ${what}: ${failure.message}` : null;
   };
   return {
-    settleMs: Math.min(2 * setup.everyMs, SETTLE_MAX_MS),
+    settleMs: settleMsFor(setup.everyMs),
     send: ({ event, about }) => {
       const safe = { event, about: { ...about, message: redact(about.message, hiddenValues(ws)) } };
       return call('webhook', webhook, noticeDocument(safe, ws.clusterName, isSlack ? 'slack' : 'json'));

@@ -8,6 +8,9 @@ import { replaceFileSync } from '../../files/atomic-file.ts';
 import { afterSending, dueNotices, Tracked, trackProblems } from '../../planning/problems/notices.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type Channel, openChannel } from './channel.ts';
+import { cmd } from '../../hint.ts';
+import { type Problem, warning } from '../../planning/problems/problem.ts';
+import { redact } from '../../input/secrets.ts';
 
 export class QuorumWatch {
   readonly #ws: WorkspaceView;
@@ -30,8 +33,9 @@ export class QuorumWatch {
     const { now, env } = this.#ws.ports;
     const moment = { now: now(), settleMs: channel.settleMs };
     const message = `${failure?.message} (as seen from ${env['BELT_CONTROLLER']})`;
-    const problems = failure?.code === 'no_quorum' ? [{ id: 'quorum', message }] : [];
-    this.#tracked = trackProblems(this.#tracked, { problems, unknown: failure === null ? [] : ['quorum'] }, moment);
+    const lost: Problem = { ...warning('quorum', redact(message), cmd`belt swarm status`), severity: 'critical' };
+    const problems = failure?.code === 'no_quorum' ? [lost] : [];
+    this.#tracked = trackProblems(this.#tracked, { problems, checked: failure === null ? ['quorum'] : [] }, moment);
     for (const notice of dueNotices(this.#tracked, moment))
       if ((await channel.send(notice)) === null) {
         this.#tracked = afterSending(this.#tracked, notice);

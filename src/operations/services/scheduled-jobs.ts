@@ -27,8 +27,9 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
+import { redact } from '../../input/secrets.ts';
 
-/** Records the runs that have ended, and starts those that are due. Returns what has failed, or null. */
+/** Records the runs that have ended, and starts those that are due. Returns what could not be done, or null. */
 export async function runScheduledJobs(ws: Workspace): Promise<string | null> {
   const cluster = ws.cluster();
   if (!mayHoldData(cluster, Object.keys(cluster.state.machines))) return null;
@@ -41,21 +42,17 @@ export async function runScheduledJobs(ws: Workspace): Promise<string | null> {
     // Status reports by itself that Docker is missing or has no leader. The due times are kept.
     if (isBeltError(runs)) return null;
     const jobs = (await labelled(SCHEDULE_LABEL)).filter(({ Spec }) => !isCronjob(Spec.Labels));
-    const failures: (readonly [name: string, why: string])[] = [];
+    const failures: string[] = [];
     for (const job of jobs) {
       const own = runs.filter(({ Spec }) => Spec.Labels[RUN_LABEL] === job.Spec.Name);
-      const why = await new ScheduledJob(swarm, job, own)
-        .advance(ws)
-        .catch((error: unknown) => failureIn(error).message);
-      if (why !== null) failures.push([job.Spec.Name, why]);
+      const result = await new ScheduledJob(swarm, job, own).advance(ws).catch(failureIn);
+      // A failed run and an invalid schedule are problems of the job, which problems.ts finds in its labels.
+      if (isBeltError(result) && result.code !== 'config') failures.push(`${job.Spec.Name}: ${result.message}`);
     }
     for (const { ID, Spec } of runs)
       if (!jobs.some((job) => job.Spec.Name === Spec.Labels[RUN_LABEL]))
         await removeUnlessInUse(swarm, `/services/${ID}`);
-    const [first] = failures;
-    return first === undefined
-      ? null
-      : `${failures.map(([name, why]) => `${name}: ${why}`).join('; ')}. Run: belt service logs ${first[0]}`;
+    return failures.join('; ') || null;
   });
 }
 
@@ -128,6 +125,7 @@ export class ScheduledJob {
     const tasks = run === copy ? all : tasksOfRun(run, all);
     const ended = whenRunning(state, tasks, downNodes, now);
     if (ended === null) return false;
+    if (ended.last?.error) ended.last.error = redact(ended.last.error);
     if (run === copy) await updateService(swarm, run.ID, (spec) => withCompletions(spec, 0));
     // Docker does not reveal a service's registry login, so a node that lacks a private image rejects the copy. The job's
     // own service then pulls the image, and later copies find it on that node.

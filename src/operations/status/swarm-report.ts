@@ -3,38 +3,32 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, failureIn, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';
-import { describeUnfinished, readUnfinished } from '../../swarm/records/unfinished.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
-import { expiryWarnings } from '../../workspace/expiry.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { outdatedBackupWarnings } from '../backup-store/backup-age.ts';
-import { engineBugsIn } from '../engines/engine-warnings.ts';
 import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
-import { volumeBackupWarnings } from '../backups/volume-status.ts';
-import { servicesOf } from '../tasks/check-services.ts';
-import { type ControllerStatus, controllerWarnings, readControllerStatus } from '../../swarm/controller/status.ts';
-import { type BackupState, visibleBackups } from '../../swarm/backups/record.ts';
-import { readCurrentBackups } from '../../swarm/volumes/backup-record.ts';
-import { backupWarnings } from '../backups/status.ts';
-import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../volumes/data-problems.ts';
-import { backupFindings } from '../backups/fact-findings.ts';
+import type { ControllerStatus } from '../../swarm/controller/status.ts';
+import type { BackupState } from '../../swarm/backups/record.ts';
+import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
+import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
+import { readServices } from '../engines/problems.ts';
+import { serviceHealthOf } from '../../swarm/services/read-health.ts';
+import { findProblems } from './find-problems.ts';
+import { problemsOfAgents, readManagerHealths } from './problems.ts';
+import { readBackups, readVolumeBackups } from '../backups/problems.ts';
+import { readController } from '../controller/problems.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
-/** The maximum number of problems to report per agent. */
-const PROBLEMS_MAX = 5;
-/** Journal entries that are searched for an unfinished operation. `belt doctor` reads more. */
-const JOURNAL_READ = 200;
+/** The scopes that are not added to `warnings`, whose content scripts rely on. The leader's warnings are copied. */
+const NOT_WARNINGS = ['swarm', 'node', 'service', 'docker', 'group', 'autoscale', 'disk', 'check'];
 
 export interface SwarmReport {
   readonly status: CallResult<'cluster.status'>;
   readonly warnings: readonly string[];
-  /** The services that cannot use their data. Each is also a warning. */
-  readonly data: readonly ServiceDataProblem[];
+  readonly problems: readonly Problem[];
   /** The disk space of each manager that reports it, by name. */
   readonly storage: Readonly<Record<string, Storage>>;
   /** Null if no node has an engine. */
@@ -47,58 +41,45 @@ export interface SwarmReport {
   readonly controller: ControllerStatus | null;
 }
 
-/** Throws `no_quorum` if the managers have lost quorum. `withEngines` also checks the nodes' engine versions. */
-export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promise<SwarmReport> {
+function withStatus<T>(ws: WorkspaceView, act: (context: CheckContext) => Promise<T>): Promise<T> {
   const cluster = ws.cluster();
-  const { status, answers, bugs, services, unfinished, volumeBackups, backups, controller, data, findings } =
-    await withSwarm(ws, cluster, async (swarm) => {
-      swarm.followManagers();
-      const known = await swarm.cluster('cluster.status', {}).catch(async (error: unknown) => {
-        const answers = await swarm.healths(Object.keys(cluster.state.machines));
-        throw expiredCertificatesError(ws, answers) ?? withStoppedManagerProblems(answers, error);
-      });
-      const [answers, bugs, services, unfinished, volumeBackups, backups, controller, isUncertain] = await Promise.all([
-        swarm.healths(known.managers.map(({ name }) => name)),
-        withEngines ? engineBugsIn(swarm, known, ws.signal) : [],
-        servicesOf(swarm, ws.signal, known.engines),
-        withEngines ? readUnfinished(swarm, ws.ports.now(), JOURNAL_READ) : [],
-        withEngines ? readCurrentBackups(swarm).catch(() => null) : null,
-        withEngines ? visibleBackups(swarm) : null,
-        withEngines ? readControllerStatus(swarm) : null,
-        withEngines && known.engines != null && mayHaveDataProblems(swarm, ws.signal),
-      ]);
-      const isSuspect = isUncertain || (services?.unhealthy.length ?? 0) + (known.engines?.down.length ?? 0) > 0;
-      const data = withEngines && isSuspect && services?.error === null ? await readDataProblems(swarm, ws.signal) : [];
-      const findings = await backupFindings(ws, swarm, backups);
-      return { status: known, findings, answers, bugs, services, unfinished, volumeBackups, backups, controller, data };
+  return withSwarm(ws, cluster, async (swarm) => {
+    swarm.followManagers();
+    const status = await swarm.cluster('cluster.status', {}).catch(async (error: unknown) => {
+      const answers = await swarm.healths(Object.keys(cluster.state.machines));
+      throw expiredCertificatesError(ws, answers) ?? withStoppedManagerProblems(answers, error);
     });
-  const expiring = expiryWarnings(cluster.files, ws.ports.now());
-  const storage = answers.flatMap(({ machine, health }) =>
-    health?.storage == null ? [] : [[machine, health.storage] as const],
-  );
-  return {
-    status,
-    warnings: [
-      ...status.warnings,
-      ...data.map(({ message, next }) => `${message} Run: ${next}`),
-      ...problemsOf(answers),
-      ...staleBackups(status, ws.ports.now()),
-      ...backupWarnings(backups, ws.ports.now()),
-      ...findings.map(({ message, next }) => `${message}. Run: ${next}`),
-      ...(volumeBackups === null ? [] : volumeBackupWarnings(volumeBackups, ws.ports.now())),
-      ...controllerWarnings(controller),
-      ...expiring,
-      ...bugs,
-      ...unfinished.map((one) => `${describeUnfinished(one)}. To continue, run: ${one.next}`),
-      ...(status.backup?.last == null && backups === null ? outdatedBackupWarnings(cluster.files) : []),
-    ],
-    data,
-    services,
-    volumeBackups,
-    backups,
-    controller,
-    storage: Object.fromEntries(storage),
-  };
+    return act(checkContext({ ws, swarm, status, isThorough: false }));
+  });
+}
+
+type Summary = Pick<SwarmReport, 'status' | 'services'>;
+
+async function readSummary({ status, read }: CheckContext): Promise<Summary> {
+  const services = await read(readServices);
+  return { status, services: services && serviceHealthOf(services) };
+}
+
+/** Throws `no_quorum` if the managers have lost quorum. */
+export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
+  return withStatus(ws, async (context) => {
+    const { status, read } = context;
+    const { problems } = await findProblems(context);
+
+    // The checks have already read all of this, and have reported what failed.
+    const storage = (await read(readManagerHealths)).flatMap(({ machine, health }) =>
+      health?.storage == null ? [] : [[machine, health.storage] as const],
+    );
+    return {
+      ...(await readSummary(context)),
+      problems,
+      warnings: [...status.warnings, ...problems.filter(({ id }) => !isInScope(id, NOT_WARNINGS)).map(problemLine)],
+      volumeBackups: await read(readVolumeBackups).catch(() => null),
+      backups: await read(readBackups).catch(() => null),
+      controller: await read(readController).catch(() => null),
+      storage: Object.fromEntries(storage),
+    };
+  });
 }
 
 /**
@@ -121,27 +102,13 @@ function expiredCertificatesError(ws: WorkspaceView, answers: readonly Answer[])
 function withStoppedManagerProblems(answers: readonly Answer[], error: unknown): unknown {
   const stopped = answers.filter(({ health }) => health?.raft?.state === 'stopped');
   if (!isBeltError(error, 'no_quorum') || stopped.length === 0) return error;
-  return new BeltError('no_quorum', [error.message, ...problemsOf(stopped)].join('; '), {
-    hint: cmd`belt swarm rebuild --dry-run`,
-    cause: error,
-  });
-}
-
-/** Warns if the managers' scheduled backups are overdue or failing. */
-export function staleBackups({ backup }: SwarmReport['status'], now: number): string[] {
-  if (backup == null) return [];
-  const { last, everyMs, problem } = backup;
-  const isStale = last === null || now - Date.parse(last.at) > 2 * everyMs;
-  const why = problem === null ? '' : `: ${problem}`;
-  if (isStale)
-    return [`${last === null ? 'No scheduled backup has been taken yet' : 'The scheduled backup is overdue'}${why}`];
-  return problem === null ? [] : [`Scheduled backups are failing${why}`];
-}
-
-/** Lists the agents' problems. A manager that Raft cannot reach may still respond here and report why. */
-export function problemsOf(answers: readonly Answer[]): string[] {
-  return answers.flatMap(({ machine, health }) =>
-    (health?.problems ?? []).slice(0, PROBLEMS_MAX).map((problem) => quoteMachine(machine, problem)),
+  return new BeltError(
+    'no_quorum',
+    [error.message, ...problemsOfAgents(stopped).map(({ message }) => message)].join('; '),
+    {
+      hint: cmd`belt swarm rebuild --dry-run`,
+      cause: error,
+    },
   );
 }
 
@@ -156,14 +123,14 @@ export async function watchSwarm(
 ): Promise<never> {
   for (let last = summarizeSwarm(initial); ; ) {
     await sleep(POLL_MS, undefined, { signal: ws.signal });
-    const now = await reportSwarm(ws, false).then(summarizeSwarm, (error: unknown) => failureIn(error).message);
+    const now = await withStatus(ws, readSummary).then(summarizeSwarm, (error: unknown) => failureIn(error).message);
     if (now !== last) onChange(now);
     last = now;
   }
 }
 
 /** Summarizes a status without the figures that change constantly. */
-function summarizeSwarm({ status, services }: SwarmReport): string {
+function summarizeSwarm({ status, services }: Summary): string {
   const { leader, managers, workers, quorum, reachable } = status;
   const voters = managers.filter(({ voter }) => voter).length;
   const unreachable = managers.filter((one) => one.status === 'unreachable').map(({ name }) => name);

@@ -2,7 +2,6 @@
 import { failureIn } from '../../errors.ts';
 import { readServiceHealth } from '../../swarm/services/read-health.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -12,14 +11,8 @@ import { pollUntil } from '../../concurrency/poll.ts';
 /** How long tasks that are still starting are waited for after an operation, and the pause between checks, ms. */
 const SETTLE = { forMs: 15_000, everyMs: 1_000 } as const;
 
-/** `engines`: the leader's summary, if it sent one. Resolves with null if no node has an engine. */
-export async function servicesOf(
-  swarm: Swarm,
-  signal: AbortSignal,
-  engines?: CallResult<'cluster.status'>['engines'],
-): Promise<ServiceHealth | null> {
-  if (engines === null) return null;
-  if (engines !== undefined) return readServiceHealth(swarm, signal, engines.down);
+/** Resolves with null if no node has an engine. */
+export async function servicesOf(swarm: Swarm, signal: AbortSignal): Promise<ServiceHealth | null> {
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   return nodes.some(({ engine }) => engine === 'docker') ? readServiceHealth(swarm, signal) : null;
 }

@@ -1,5 +1,3 @@
-/** The services that cannot use their data, for `belt swarm status`, `belt doctor` and the dashboard. */
-import { failureIn } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
 import { homeOf } from '../../planning/volumes/copies.ts';
 import { hostsRunning, servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
@@ -44,23 +42,17 @@ export function dataProblemsIn(view: VolumeView): ServiceDataProblem[] {
   });
 }
 
-/** Contacts only the managers. Returns nothing if Docker does not answer, which the service report already shows. */
+/** Contacts only the managers. */
 export async function readDataProblems(swarm: Swarm, signal: AbortSignal): Promise<ServiceDataProblem[]> {
-  try {
-    const records = lastKnownRecords(swarm);
-    return dataProblemsIn(await readVolumeView({ swarm, signal }, { scan: () => false, records }));
-  } catch (error) {
-    failureIn(error);
-    return [];
-  }
+  const records = lastKnownRecords(swarm);
+  return dataProblemsIn(await readVolumeView({ swarm, signal }, { scan: () => false, records }));
 }
 
 /** Whether a service has data that it could be running without. Outside an outage, a pinned service is with its data. */
-export async function mayHaveDataProblems(swarm: Swarm, signal: AbortSignal, hasOutage = false): Promise<boolean> {
+export async function mayHaveDataProblems(swarm: Swarm, signal: AbortSignal): Promise<boolean> {
   const limit = within(SERVICES_MS, signal);
-  const services = await readServices({ engine: (request) => swarm.engine(request, limit) }).catch(() => []);
+  const services = await readServices({ engine: (request) => swarm.engine(request, limit) });
   return services.some(
-    ({ mounts, disposable, pinned, replicas }) =>
-      mounts.length > 0 && !disposable && (hasOutage || (replicas === 1 && !pinned)),
+    ({ mounts, disposable, pinned, replicas }) => mounts.length > 0 && !disposable && replicas === 1 && !pinned,
   );
 }

@@ -10,6 +10,7 @@ import { isOutdated, outdatedInUse, whyNoHome, whyUnmanaged } from '../volumes/r
 import { stoppedIn } from '../volumes/stopped.ts';
 import { type CatalogEntry, type DataVersion, dataVersions, type MissingPart, type SavedData } from './manifest.ts';
 import { concerns } from './retention.ts';
+import { redact } from '../../input/secrets.ts';
 
 /** Data of one node that is saved as it is at one moment. */
 export interface DataSet extends Snapshot {
@@ -25,7 +26,7 @@ export const missingData = (name: string, node: string | null, why: string): Mis
   part: 'data',
   name,
   node,
-  why: `Failed to back up ${describeData(name)}${node === null ? '' : ` on ${node}`}: ${why}`.slice(0, 1000),
+  why: `Failed to back up ${describeData(name)}${node === null ? '' : ` on ${node}`}: ${redact(why)}`.slice(0, 1000),
 });
 
 /** All current data. An empty bind mount counts, because its service cannot start without the directory. */

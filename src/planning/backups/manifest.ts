@@ -46,7 +46,7 @@ const SavedData = v.object({
 });
 export type SavedData = v.InferOutput<typeof SavedData>;
 
-const MissingPart = v.object({
+export const MissingPart = v.object({
   /** `node`: it is unknown which data that node has. */
   part: v.picklist(['state', 'images', 'data', 'node']),
   name: v.nullable(Text),

@@ -1,7 +1,9 @@
 /** Decides when a problem is notified: once when it begins, and once when it ends. Pure. */
 import * as v from 'valibot';
 
-import type { Problem } from './problem.ts';
+import { successorScopes } from './former-ids.ts';
+import { firstCommand, isInScope, type Observation, type Problem, SEVERITIES, warning, wasChecked } from './problem.ts';
+import { cmd } from '../../hint.ts';
 
 /** The record must hold all tracked problems. Further ones are counted in a problem of their own. */
 const TRACKED_MAX = 50;
@@ -10,6 +12,9 @@ const TEXT_MAX = 600;
 
 export const Tracked = v.object({
   id: v.string(),
+  /** Earlier releases store neither a severity nor a subject. */
+  severity: v.optional(v.picklist(SEVERITIES)),
+  subject: v.optional(v.nullable(v.object({ kind: v.string(), name: v.string() }))),
   message: v.string(),
   command: v.string(),
   /** Times are in ms since 1970. */
@@ -25,36 +30,31 @@ export interface Notice {
   readonly about: Tracked;
 }
 
-export interface Observation {
-  readonly problems: readonly Problem[];
-  /** The prefixes of the IDs that could not be checked. Those problems do not end. */
-  readonly unknown: readonly string[];
-}
-
 /** `settleMs` is how long a problem must last, and how long it must be gone, which hides deployments and flapping. */
 export interface Moment {
   readonly now: number;
   readonly settleMs: number;
 }
 
-export function trackProblems(
-  before: readonly Tracked[],
-  { problems, unknown }: Observation,
-  { now, settleMs }: Moment,
-): Tracked[] {
-  const current = new Map(problems.map((problem) => [problem.id, problem]));
+/** A problem must last for two checks, and at most a minute. */
+export const settleMsFor = (everyMs: number): number => Math.min(2 * everyMs, 60_000);
+
+export function trackProblems(before: readonly Tracked[], observed: Observation, { now, settleMs }: Moment): Tracked[] {
+  const current = new Map(observed.problems.map((problem) => [problem.id, problem]));
   const known = new Set(before.map(({ id }) => id));
   const added = [...current.values()].filter(({ id }) => !known.has(id));
   const left = added.splice(Math.max(0, TRACKED_MAX - before.length)).length;
   if (left > 0) {
-    const more = { id: MORE, message: `The cluster has more than ${TRACKED_MAX} problems` };
+    const more = warning(MORE, `The cluster has more than ${TRACKED_MAX} problems`, cmd`belt swarm status`);
     current.set(MORE, more);
     if (!known.has(MORE)) added.push(more);
   }
+
   const kept = before.flatMap((one): Tracked | [] => {
     const problem = current.get(one.id);
     if (problem === undefined) {
-      if (unknown.some((prefix) => one.id.startsWith(prefix))) return one;
+      if (isContinued(one, observed)) return one.state === 'sent' ? { ...one, endedAt: null } : [];
+      if (!isSeenGone(one, observed)) return one;
       // A service in a restart loop is healthy at some of the checks.
       return one.state === 'new' && hasEnded(one, { now, settleMs }) ? [] : { ...one, endedAt: one.endedAt ?? now };
     }
@@ -64,11 +64,32 @@ export function trackProblems(
   return [...kept, ...added.map((problem) => tracked(problem, now))];
 }
 
-export function tracked({ id, message, command = 'belt swarm status' }: Problem, since: number): Tracked {
+const successorsOf = ({ id, severity }: Tracked): readonly string[] | null =>
+  id === MORE ? [] : successorScopes(id, severity === undefined);
+
+/** Whether the problem may still exist under another ID. */
+function isContinued(one: Tracked, { problems }: Observation): boolean {
+  const scopes = successorsOf(one) ?? [];
+  return problems.some(({ id }) => isInScope(id, scopes));
+}
+
+function isSeenGone(one: Tracked, observed: Observation): boolean {
+  const scopes = successorsOf(one);
+  if (scopes === null) return wasChecked(observed, one.id, one.since);
+
+  const { unknown = [], succeededAt = {} } = observed;
+  const unproven = Object.entries(succeededAt).flatMap(([scope, at]) => (at < one.since ? scope : []));
+  const unseen = [...unknown, ...unproven];
+  return !unseen.some((scope) => isInScope(scope, scopes)) && !scopes.some((scope) => isInScope(scope, unseen));
+}
+
+export function tracked(problem: Problem, since: number): Tracked {
   return {
-    id,
-    message: message.slice(0, TEXT_MAX),
-    command: command.slice(0, TEXT_MAX),
+    id: problem.id,
+    severity: problem.severity,
+    subject: problem.subject,
+    message: problem.message.slice(0, TEXT_MAX),
+    command: firstCommand(problem).slice(0, TEXT_MAX),
     since,
     endedAt: null,
     state: 'new',
@@ -98,12 +119,12 @@ const escapeSlack = (text: string): string =>
 
 /** The body of the webhook request. */
 export function noticeDocument({ event, about }: Notice, cluster: string, format: 'json' | 'slack'): object {
-  const { id, message, command, since, endedAt } = about;
+  const { id, severity = 'warning', subject = null, message, command, since, endedAt } = about;
   if (format === 'slack') {
     const title = { problem: 'Problem', resolved: 'Resolved', test: 'Test' }[event];
     const text = `${title} in cluster ${cluster} (${id})\n${message}${event === 'problem' ? `\nRun: ${command}` : ''}`;
     return { text: escapeSlack(text), mrkdwn: false };
   }
   const resolvedAt = event === 'resolved' && endedAt !== null ? new Date(endedAt).toISOString() : null;
-  return { event, cluster, id, message, command, since: new Date(since).toISOString(), resolvedAt };
+  return { event, cluster, id, severity, subject, message, command, since: new Date(since).toISOString(), resolvedAt };
 }

@@ -1,36 +1,71 @@
-/** A problem that `belt swarm status` shows, in the form that notifications use. Pure. */
+/** What is wrong with a cluster, as status, doctor, the dashboard, metrics, notifications and hooks report it. Pure. */
+import { type Command, formatCommand } from '../../hint.ts';
+
+/** The most severe first. A `notice` is a risk that has no effect yet. */
+export const SEVERITIES = ['critical', 'warning', 'notice'] as const;
+export type Severity = (typeof SEVERITIES)[number];
+
+export interface Subject {
+  /** Such as `node`, `service` or `volume`. */
+  readonly kind: string;
+  readonly name: string;
+}
 
 export interface Problem {
   /** Stays the same while the problem lasts, such as `service/shop_db`. */
   readonly id: string;
+  readonly severity: Severity;
+  /** Null for the whole cluster. */
+  readonly subject: Subject | null;
   readonly message: string;
-  /** The command that fixes or investigates the problem. */
-  readonly command?: string | undefined;
+  /** Alternative commands that fix or investigate the problem, the most useful first. */
+  readonly commands: readonly Command[];
 }
 
-/** Numbers that stand alone, with their unit, such as `3`, `12h` or `2 days`. */
-const FIGURES =
-  /(?<![\w[:.-])\d[\d.,]*(?:[a-z]+\d*)*%?(?: (?:[kMGT]i?B|bytes|min|h|s|d|(?:second|minute|hour|day)s?)\b)?/g;
-
-/**
- * The problem that a warning describes. Its ID comes from the first clause without figures, because ages, sizes and
- * the cause that follows the clause change while the problem lasts.
- */
-export function problemIn(warning: string): Problem {
-  const [, machine, quoted] = /^(\S+) reported: "(.*)"$/s.exec(warning) ?? [];
-  const text = quoted ?? warning;
-  const [clause = ''] = text.split(/[.:;,](?:\s|$)| \(/);
-  const words =
-    clause
-      .replaceAll(FIGURES, '')
-      .replaceAll("'", '')
-      .toLowerCase()
-      .match(/[\w./]+/g) ?? [];
-  const [, command] = /\brun:? (belt [^\n]+?)(?:[.,;](?:\s|$)|$)/i.exec(warning) ?? [];
-  return {
-    id: `${machine === undefined ? 'cluster' : `agent/${machine}`}/${words.join('-').slice(0, 120)}`,
-    message: warning,
-    // A command in a machine's own words is not trusted.
-    command: machine !== undefined ? `belt logs ${machine}` : warning.includes(' reported: "') ? undefined : command,
-  };
+/** What a check has seen. */
+export interface CheckResult {
+  readonly problems: readonly Problem[];
+  /** The scopes that the check could not see. */
+  readonly unknown?: readonly string[];
+  /** When the work in a scope last succeeded, in ms since 1970. A problem that began later is not known to be gone. */
+  readonly succeededAt?: Readonly<Record<string, number>>;
 }
+
+/** What all checks have seen. */
+export interface Observation extends CheckResult {
+  /** The scopes of the checks that ran. */
+  readonly checked: readonly string[];
+}
+
+/** A scope is an ID and all IDs below it: `node` contains `node/web1`. */
+export const isInScope = (id: string, scopes: readonly string[]): boolean =>
+  scopes.some((scope) => id === scope || id.startsWith(`${scope}/`));
+
+/** Whether a check would have reported the problem `id`, which began at `since`, if the problem still existed. */
+export function wasChecked({ checked, unknown = [], succeededAt = {} }: Observation, id: string, since = 0): boolean {
+  const isUnproven = Object.entries(succeededAt).some(([scope, at]) => at < since && isInScope(id, [scope]));
+  return isInScope(id, checked) && !isInScope(id, unknown) && !isUnproven;
+}
+
+export function warning(id: string, message: string, command: Command, subject: Subject | null = null): Problem {
+  return { id, severity: 'warning', subject, message, commands: [command] };
+}
+
+/** A command that belt has already quoted for a shell. */
+export const shellLine = (line: string): Command => [{ shell: line }];
+
+export const firstCommand = ({ commands }: Pick<Problem, 'commands'>): string =>
+  formatCommand(commands[0] ?? ['belt', 'swarm', 'status']);
+
+/** The message and the first command, as one line of a list of warnings. */
+export const problemLine = (problem: Problem): string =>
+  `${problem.message.replace(/\.$/, '')}. Run: ${firstCommand(problem)}`;
+
+export interface ProblemDocument extends Omit<Problem, 'commands'> {
+  readonly commands: readonly string[];
+}
+
+export const problemDocument = (problem: Problem): ProblemDocument => ({
+  ...problem,
+  commands: problem.commands.map(formatCommand),
+});

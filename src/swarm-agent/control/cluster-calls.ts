@@ -17,6 +17,7 @@ import { nodeRow, nodeRows, swarmStatus, type Sight } from './view.ts';
 import { isAdopted } from '../engine/swarm-record.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
 import { EVICTED_LABEL, SPOT_LABEL } from '../../planning/nodes/spot.ts';
+import type { AgentProblem } from '../../schemas/agent-problem.ts';
 
 export interface ClusterCallsOptions {
   readonly group: RaftGroup;
@@ -31,7 +32,7 @@ export interface ClusterCallsOptions {
   /** Has an engine leave Docker's swarm; it joins again by itself. */
   readonly sendAway: (id: string) => Promise<void>;
   /** What the operator should know of the engines. */
-  readonly engines: () => { readonly warnings: readonly string[]; readonly rebuilding: boolean };
+  readonly engines: () => { readonly warnings: readonly AgentProblem[]; readonly rebuilding: boolean };
   /** Docker's nodes as the leader last saw them. */
   readonly dockerNodes: () => readonly EngineNode[];
 }
@@ -69,10 +70,12 @@ export class ClusterCalls {
     await this.#options.group.read();
     const status = swarmStatus(this.#options.sight());
     const { warnings, rebuilding } = this.#options.engines();
+    const reported = [...(status.reported ?? []), ...warnings];
     const engines = summarizeEngines([...this.#options.group.state.tables.nodes.values()], this.#options.dockerNodes());
     return {
       ...status,
-      warnings: [...status.warnings, ...warnings],
+      warnings: reported.map(({ message }) => message),
+      reported,
       rebuilding,
       engines,
       adopted: isAdopted(this.#options.group),

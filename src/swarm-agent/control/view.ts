@@ -11,6 +11,7 @@ import type { ReplicatedState } from '../store/state.ts';
 import type { CommonMembership } from '../protocol/membership-digest.ts';
 import type { MeshPhase } from '../../schemas/mesh-phase.ts';
 import type { ManagerAddress, ManagerRow, Membership, NodeRow, SwarmStatus } from '../../schemas/shapes.ts';
+import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
 
 /** What one manager sees. Only the leader hears the others: elsewhere `alive` knows of itself alone. */
 export interface Sight {
@@ -134,7 +135,7 @@ export function majorityOf(managers: number): number {
   return Math.floor(managers / 2) + 1;
 }
 
-export function swarmStatus(sight: Sight): Omit<SwarmStatus, 'rebuilding'> {
+export function swarmStatus(sight: Sight): Omit<SwarmStatus, 'rebuilding' | 'warnings'> {
   const { raft, state } = sight;
   const managers = managerRows(sight);
   const voters = managers.filter(({ voter }) => voter);
@@ -158,7 +159,7 @@ export function swarmStatus(sight: Sight): Omit<SwarmStatus, 'rebuilding'> {
     quorum,
     reachable: reachable.length,
     tolerates: { nodes: Math.max(0, reachable.length - quorum), datacenters: survives },
-    warnings: [...warningsOf(voters, quorum, survives), ...(TURNING[meshOf(state.tables)?.phase ?? 'left'] ?? [])],
+    reported: [...warningsOf(voters, quorum, survives), ...(TURNING[meshOf(state.tables)?.phase ?? 'left'] ?? [])],
     raft: logFigures(sight),
   };
 }
@@ -174,9 +175,19 @@ export const logFigures = ({ raft, epoch, disk }: Pick<Sight, 'raft' | 'epoch' |
 });
 
 /** Said while engines go over to another network: the process that began it may have died. */
-const TURNING: Readonly<Partial<Record<MeshPhase, readonly string[]>>> = {
-  entering: ['migration to the mesh is incomplete; if it was interrupted, resume it: belt network migrate mesh'],
-  leaving: ['migration off the mesh is incomplete; if it was interrupted, resume it: belt network migrate private'],
+const TURNING: Readonly<Partial<Record<MeshPhase, readonly AgentProblem[]>>> = {
+  entering: [
+    agentProblem(
+      'entering-mesh',
+      'migration to the mesh is incomplete; if it was interrupted, resume it: belt network migrate mesh',
+    ),
+  ],
+  leaving: [
+    agentProblem(
+      'leaving-mesh',
+      'migration off the mesh is incomplete; if it was interrupted, resume it: belt network migrate private',
+    ),
+  ],
 };
 
 /** The datacenters whose loss, one of them at a time, leaves a quorum of the managers reachable now. */
@@ -193,20 +204,28 @@ function datacentersSurvived(
     .sort();
 }
 
-function warningsOf(voters: readonly ManagerRow[], quorum: number, survives: readonly string[]): string[] {
+function warningsOf(voters: readonly ManagerRow[], quorum: number, survives: readonly string[]): AgentProblem[] {
   const warnings = voters
     .filter(({ status }) => status === 'unreachable')
-    .map(({ name }) => `manager ${name} is unreachable`);
+    .map(({ name }) => agentProblem('unreachable', `manager ${name} is unreachable`, name));
   const reachable = voters.length - warnings.length;
   const all = [...new Set(voters.map(({ datacenter }) => datacenter))];
   if (reachable === quorum && voters.length > 1)
     warnings.push(
-      `losing one more manager would lose quorum: ${reachable} of ${voters.length} reachable, ${quorum} required`,
+      agentProblem(
+        'quorum-at-risk',
+        `losing one more manager would lose quorum: ${reachable} of ${voters.length} reachable, ${quorum} required`,
+      ),
     );
   if (voters.length % 2 === 0)
-    warnings.push(`${voters.length} managers tolerate no more failures than ${voters.length - 1}; use an odd number`);
+    warnings.push(
+      agentProblem(
+        'even-managers',
+        `${voters.length} managers tolerate no more failures than ${voters.length - 1}; use an odd number`,
+      ),
+    );
   for (const datacenter of all.filter((name) => all.length > 1 && !survives.includes(name)))
-    warnings.push(`losing datacenter ${datacenter} would lose quorum`);
+    warnings.push(agentProblem('datacenter', `losing datacenter ${datacenter} would lose quorum`, datacenter));
   return warnings;
 }
 

@@ -24,6 +24,7 @@ import { overlayMtu } from './overlay-mtu.ts';
 import { openEngineProxy, type EngineProxy } from './proxy.ts';
 import { readText, writeText } from '../identity/files.ts';
 import type { VolumeReports } from '../../planning/tokens/policy.ts';
+import { type AgentProblem, agentProblems } from '../../schemas/agent-problem.ts';
 
 export interface AttachmentOptions {
   readonly engine: Engine;
@@ -118,15 +119,17 @@ export class EngineAttachment {
   }
 
   /** What is wrong, one sentence each. */
-  problems(): string[] {
+  problems(): AgentProblem[] {
     const engine = this.#follower?.problem() ?? null;
     const mesh = this.#mesh?.problem() ?? null;
     const { storage } = this;
     return [
       ...(storage === null ? [] : storageWarnings(storage)),
-      ...(this.#proxyProblem === null ? [] : [this.#proxyProblem]),
-      ...(engine === null ? [] : [`engine: ${engine}`]),
-      ...(mesh === null ? [] : [`mesh: ${mesh}`]),
+      ...agentProblems({
+        proxy: this.#proxyProblem,
+        engine: engine && `engine: ${engine}`,
+        mesh: mesh && `mesh: ${mesh}`,
+      }),
     ];
   }
 

@@ -2,6 +2,7 @@
 import type { EngineReport } from '../protocol/engine-report.ts';
 import type { ReplicatedState } from '../store/state.ts';
 import { storesUnlockKeys } from './unlock.ts';
+import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
 
 const AUTOLOCK =
   'Docker autolock is enabled: a restarted manager stays locked until you run docker swarm unlock, and the swarm cannot be rebuilt if it loses quorum. To unlock managers automatically, run: belt swarm unlock-key --keep';
@@ -23,12 +24,20 @@ export function lockWarnings(
     readonly nodes: ReadonlyMap<string, { readonly name: string; readonly role: string }>;
   },
   own: string,
-): string[] {
+): AgentProblem[] {
   const locked = [...reports].flatMap(([id, { swarm }]) => {
     const { name, role } = tables.nodes.get(id) ?? { role: null };
     return swarm !== 'locked' || role !== 'manager'
       ? []
-      : [`Docker on ${name} is locked (autolock). To unlock it, run: belt --host ${name} docker swarm unlock`];
+      : [
+          agentProblem(
+            'locked',
+            `Docker on ${name} is locked (autolock). To unlock it, run: belt --host ${name} docker swarm unlock`,
+            name,
+          ),
+        ];
   });
-  return reports.get(own)?.tokens?.autolock === true && !storesUnlockKeys(tables) ? [...locked, AUTOLOCK] : locked;
+  return reports.get(own)?.tokens?.autolock === true && !storesUnlockKeys(tables)
+    ? [...locked, agentProblem('autolock', AUTOLOCK)]
+    : locked;
 }

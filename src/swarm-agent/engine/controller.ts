@@ -26,6 +26,7 @@ import { type OwnEngine, Reform } from './reform.ts';
 import { AGREED_SETTING, agreeOn, allAgreed, hasEngine } from '../store/engine-settings.ts';
 import { remember } from '../store/remember.ts';
 import { SwarmRecorder, isAdopted } from './swarm-record.ts';
+import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
 
 export interface EngineControllerOptions extends OwnEngine {
   readonly group: RaftGroup;
@@ -62,7 +63,7 @@ export class EngineController {
   /** Until when each node that steps down is left alone, monotonic ms. */
   readonly #steppingDown = new Map<string, number>();
   readonly #joins: JoinQueue;
-  #warnings: readonly string[] = [];
+  #warnings: readonly AgentProblem[] = [];
   #nextLook = 0;
   /** Since when Docker's list could not be seen, monotonic ms. */
   #unseenSince: number | null = null;
@@ -85,10 +86,12 @@ export class EngineController {
   }
 
   /** What an operator should know, one sentence each. */
-  warnings(): readonly string[] {
+  warnings(): readonly AgentProblem[] {
     const { group } = this.#options;
     return [
-      ...(this.#toReform && this.#warnings.length === 0 ? [this.#reform.says] : this.#warnings),
+      ...(this.#toReform && this.#warnings.length === 0
+        ? [agentProblem('docker-state', this.#reform.says)]
+        : this.#warnings),
       ...lockWarnings(this.#reports, group.state.tables, group.id),
     ];
   }
@@ -263,7 +266,7 @@ export class EngineController {
 
   #wait(says: string): false {
     this.list.lost();
-    this.#warnings = [says];
+    this.#warnings = [agentProblem('docker-state', says)];
     return false;
   }
 

@@ -11,6 +11,7 @@
 import type { Agreed } from '../store/engine-settings.ts';
 import type { EngineNode } from './engine.ts';
 import { placeLabels, withoutPlace } from './place-labels.ts';
+import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
 
 type Availability = EngineNode['availability'];
 type Role = EngineNode['role'];
@@ -63,7 +64,7 @@ export type EngineAction =
 
 export interface Decision {
   readonly actions: readonly EngineAction[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly AgentProblem[];
 }
 
 export interface View {
@@ -134,7 +135,7 @@ interface Draft {
   readonly actions: EngineAction[];
   /** At most one of these is carried out at a time: promotions first, the leader's demotion last. */
   readonly roles: { readonly order: number; readonly action: EngineAction }[];
-  readonly warnings: string[];
+  readonly warnings: AgentProblem[];
 }
 
 function decideRole(
@@ -152,12 +153,18 @@ function decideRole(
     if (engine.role === 'manager' && !(before === undefined && view.byHand.has(engine.id))) {
       // A manager's agent holds the keys of the cluster: Docker's word takes a role away and gives none.
       draft.warnings.push(
-        `${node.name} was promoted with docker, but its agent is still a worker. To promote the agent, run: belt swarm promote ${node.name}`,
+        agentProblem(
+          'promoted',
+          `${node.name} was promoted with docker, but its agent is still a worker. To promote the agent, run: belt swarm promote ${node.name}`,
+          node.name,
+        ),
       );
       return undefined;
     }
     if (engine.role === 'worker')
-      draft.warnings.push(`${node.name} was demoted with docker, so belt is demoting its agent too`);
+      draft.warnings.push(
+        agentProblem('demoted', `${node.name} was demoted with docker, so belt is demoting its agent too`, node.name),
+      );
     return engine.role;
   }
   const change = (order: number): void => {
@@ -172,7 +179,11 @@ function decideRole(
     change(engine.reachability === 'leader' ? 2 : 1);
   } else {
     draft.warnings.push(
-      `${node.name} remains a Swarm manager for now, because too few of the other managers are reachable`,
+      agentProblem(
+        'still-manager',
+        `${node.name} remains a Swarm manager for now, because too few of the other managers are reachable`,
+        node.name,
+      ),
     );
   }
   return undefined;
@@ -210,7 +221,11 @@ function decideNode(node: BeltNode, engine: EngineNode, view: View, draft: Draft
   if (Object.keys(change).length > 0) draft.actions.push({ do: 'engine', node: node.id, dockerId: engine.id, change });
   if (node.role === 'worker' && isLeftoverMember(engine, view.docker))
     draft.warnings.push(
-      `Docker still counts worker ${node.name} as an unreachable manager. Run: belt swarm promote ${node.name} && belt swarm demote ${node.name}`,
+      agentProblem(
+        'former-manager',
+        `Docker still counts worker ${node.name} as an unreachable manager. Run: belt swarm promote ${node.name} && belt swarm demote ${node.name}`,
+        node.name,
+      ),
     );
   const role = decideRole(node, engine, known, view, draft);
   if (labels === 'docker' || availability === 'docker' || role !== undefined) {
@@ -272,7 +287,11 @@ function demoteGone(node: string, engine: EngineNode, view: View, draft: Draft):
   if (mayDemote(engine, view.docker)) draft.roles.push({ order: engine.reachability === 'leader' ? 2 : 1, action });
   else
     draft.warnings.push(
-      `${engine.hostname} was removed but remains a Swarm manager for now, because too few of the other managers are reachable`,
+      agentProblem(
+        'still-manager',
+        `${engine.hostname} was removed but remains a Swarm manager for now, because too few of the other managers are reachable`,
+        engine.hostname,
+      ),
     );
 }
 
@@ -306,7 +325,11 @@ export function decide(view: View): Decision {
       draft.actions.push({ do: 'forget', node: node.id, dockerId: node.dockerId });
       if (view.agreed.has(node.id))
         draft.warnings.push(
-          `${node.name} was removed from the swarm with docker and will rejoin. To remove it permanently, run: belt swarm leave ${node.name}`,
+          agentProblem(
+            'rejoining',
+            `${node.name} was removed from the swarm with docker and will rejoin. To remove it permanently, run: belt swarm leave ${node.name}`,
+            node.name,
+          ),
         );
     }
   }
@@ -321,7 +344,11 @@ export function decide(view: View): Decision {
     if (view.abandoned.has(engine.id)) dropGone('', engine, view, draft);
     else if (!nameless(engine))
       draft.warnings.push(
-        `${engine.hostname} (${engine.id}) is in the swarm but is not managed by belt${engine.state === 'ready' ? '. To add it, see belt swarm adopt --help' : `, and its state is ${engine.state}`}`,
+        agentProblem(
+          'unmanaged',
+          `${engine.hostname} (${engine.id}) is in the swarm but is not managed by belt${engine.state === 'ready' ? '. To add it, see belt swarm adopt --help' : `, and its state is ${engine.state}`}`,
+          engine.id,
+        ),
       );
   }
   const moving = view.docker.find((node) => inTransition(node) && !isLeftoverMember(node, view.docker));

@@ -3,6 +3,7 @@ import { readdir, stat, statfs } from 'node:fs/promises';
 import path from 'node:path';
 
 import type { Clock } from '../../concurrency/clock.ts';
+import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
 
 /** One measurement. Sizes are in bytes. */
 export interface StorageSample {
@@ -54,27 +55,41 @@ async function fullestDisk(state: string, others: readonly string[]): Promise<Di
 }
 
 /** Returns a warning and a remedy for each imminent storage problem. Pure. */
-export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageSample): string[] {
+export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageSample): AgentProblem[] {
   const mb = (bytes: number): string =>
     bytes >= 10 * 1024 * MB ? `${Math.round(bytes / MB / 1024)} GB` : `${Math.round(bytes / MB)} MB`;
   const daysLeft = grown > 0 ? free / grown : Infinity;
   return [
     ...(isLow({ free, size })
       ? [
-          `low disk space (${mb(free)} of ${mb(size)} free); managers stop when the disk is full. To free space, run: docker system prune`,
+          agentProblem(
+            'low-disk-space',
+            `low disk space (${mb(free)} of ${mb(size)} free); managers stop when the disk is full. To free space, run: docker system prune`,
+          ),
         ]
       : []),
     ...(swarm !== null && swarm > 1024 * MB
-      ? [`Docker's Swarm directory uses ${mb(swarm)}. To recreate it, run: belt swarm replace NODE NODE`]
+      ? [
+          agentProblem(
+            'swarm-size',
+            `Docker's Swarm directory uses ${mb(swarm)}. To recreate it, run: belt swarm replace NODE NODE`,
+          ),
+        ]
       : []),
     ...(grown > 100 * MB && daysLeft < 14
       ? [
-          `Docker's Swarm directory grows by ${mb(grown)} a day and will fill the disk in ${Math.floor(daysLeft)} days. To recreate it, run: belt swarm replace NODE NODE`,
+          agentProblem(
+            'swarm-growth',
+            `Docker's Swarm directory grows by ${mb(grown)} a day and will fill the disk in ${Math.floor(daysLeft)} days. To recreate it, run: belt swarm replace NODE NODE`,
+          ),
         ]
       : []),
     ...(snapshots > 20
       ? [
-          `the Swarm managers wrote ${snapshots} snapshots in an hour, which suggests a service in a restart loop (see belt docker service ls)`,
+          agentProblem(
+            'snapshots',
+            `the Swarm managers wrote ${snapshots} snapshots in an hour, which suggests a service in a restart loop (see belt docker service ls)`,
+          ),
         ]
       : []),
   ];

@@ -9,6 +9,8 @@ import type { ReplicatedState } from '../store/state.ts';
 import { readRecord, readPagedRecord } from '../store/operator-records.ts';
 import { DataEntry } from '../../planning/volumes/copies.ts';
 import { currentBackups } from '../../planning/volumes/current-backups.ts';
+import { problemMetric } from '../../planning/metrics/problems.ts';
+import { OPEN_PROBLEMS_RECORD, OpenProblems } from '../../schemas/open-problems.ts';
 
 const Groups = v.object({
   groups: v.record(v.string(), v.unknown()),
@@ -47,7 +49,9 @@ function controllerMetrics(state: ReplicatedState): Metric[] {
   const lease = readRecord(state, 'lease', Lease);
   const activity = readRecord(state, 'controller-activity', Activity);
   const health = activity?.active == null ? null : readRecord(state, 'controller-health', Health);
+  const open = health && readRecord(state, OPEN_PROBLEMS_RECORD, OpenProblems);
   return [
+    problemMetric(open?.severities ?? {}),
     gauge(
       'belt_controller_last_success_timestamp_seconds',
       'When a check of the controller on the managers last succeeded, or 0 if none has.',

@@ -23,6 +23,7 @@ import { isoTime } from '../../concurrency/clock.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
 import { hasUnboundedLogs } from '../engine/log-limit.ts';
 import { requireLeaderLost } from '../recovery/running-leader.ts';
+import { agentProblem, agentProblems } from '../../schemas/agent-problem.ts';
 
 /** The calls that no other manager answers, and `member.enter`, which tells of epochs before it is routed. */
 type NodeCall = Exclude<CallName, LeaderCall | keyof typeof DATA_CALLS | MetricsCall | 'forward'> | 'member.enter';
@@ -155,16 +156,20 @@ function healthOf(agent: AgentHandle): Omit<Health, 'state'> {
   const { identity, manager, session, renewer } = agent;
   const current = session?.current() ?? null;
   const problems = [
-    agent.trouble,
-    manager?.group.problem() ?? null,
-    renewer.problem,
-    session?.problem() ?? null,
+    ...agentProblems({
+      agent: agent.trouble,
+      raft: manager?.group.problem(),
+      renewal: renewer.problem,
+      session: session?.problem(),
+    }),
     ...agent.attachment.problems(),
-  ].filter((problem): problem is string => problem !== null);
-  if (identity.certificate.notAfter < agent.ports.clock.now()) problems.push('the certificate has expired');
+  ];
+  if (identity.certificate.notAfter < agent.ports.clock.now())
+    problems.push(agentProblem('certificate', 'the certificate has expired'));
   const raft = manager?.group.status();
   // One that takes no part any more hears of none.
-  if (raft?.leader === null && raft.role !== 'failed') problems.push('the managers have no leader');
+  if (raft?.leader === null && raft.role !== 'failed')
+    problems.push(agentProblem('no-leader', 'the managers have no leader'));
   return {
     machine: identity.config.machine,
     nodeId: identity.node?.id ?? null,
@@ -173,7 +178,8 @@ function healthOf(agent: AgentHandle): Omit<Health, 'state'> {
     session: current,
     epoch: Math.max(manager?.group.newerEpoch ?? manager?.group.epoch ?? 0, identity.node?.membership.epoch ?? 0),
     certificateExpires: isoTime(identity.certificate.notAfter),
-    problems: [...new Set(problems)],
+    problems: [...new Set(problems.map(({ message }) => message))],
+    reported: [...new Map(problems.map((one) => [one.message, one])).values()],
     level: COMMAND_LEVEL,
     mesh: manager === null ? null : subnetInUse(manager.group.state.tables),
     storage: agent.attachment.storage,

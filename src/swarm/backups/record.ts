@@ -2,12 +2,15 @@
 import * as v from 'valibot';
 
 import { whileFailing } from '../../concurrency/poll.ts';
-import { backupCondition, type CatalogEntry } from '../../planning/backups/manifest.ts';
+import { MissingPart, backupCondition, type CatalogEntry } from '../../planning/backups/manifest.ts';
 import { BackupEntry } from '../../planning/backups/specification.ts';
 import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
 import { isBeltError } from '../../errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { lastKnownRecords } from '../volumes/data-record.ts';
+import { redact } from '../../input/secrets.ts';
+
+export const PARTS_MAX = 40;
 
 const Time = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15));
 const Taken = v.object({ id: v.string(), takenAt: Time, to: v.string() });
@@ -30,11 +33,21 @@ const BackupState = v.object({
   /** Why the last scheduled run failed, and how many runs in a row did. */
   problem: v.nullable(v.string()),
   failures: v.number(),
+  /** The time of the backup, if `problem` only says that the backup is incomplete. Earlier releases drop this key. */
+  partialAt: v.optional(Time),
   /** When the schedule last freed the space of removed backups. */
   compactedAt: Time,
   /** A digest of the CA and the SSH key at the last scheduled run. */
   authority: v.string(),
-  last: v.nullable(v.object({ ...Taken.entries, missing: v.array(v.string()), warnings: v.array(v.string()) })),
+  last: v.nullable(
+    v.object({
+      ...Taken.entries,
+      missing: v.array(v.string()),
+      warnings: v.array(v.string()),
+      /** `missing` as data, up to `PARTS_MAX`. Earlier releases drop this key. */
+      parts: v.optional(v.array(MissingPart)),
+    }),
+  ),
   lastComplete: v.nullable(Taken),
   run: v.nullable(v.object({ token: v.string(), since: Time, until: Time })),
 });
@@ -72,7 +85,7 @@ export async function updateBackupState(
 }
 
 const summarized = (texts: readonly string[]): string[] => [
-  ...texts.slice(0, 10).map((text) => text.slice(0, 1000)),
+  ...texts.slice(0, 10).map((text) => redact(text).slice(0, 1000)),
   ...(texts.length > 10 ? [`belt backup show lists ${texts.length - 10} more.`] : []),
 ];
 
@@ -87,6 +100,9 @@ export function resultsOf(
   const last = newest && {
     ...taken(newest),
     missing: summarized([...newest.manifest.missing.map(({ why }) => why), ...newest.damage.values()]),
+    parts: newest.manifest.missing
+      .slice(0, PARTS_MAX)
+      .map((part) => ({ ...part, why: redact(part.why).slice(0, 500) })),
     warnings: summarized(newest.manifest.warnings),
   };
   // Another destination may have a newer backup.
@@ -96,9 +112,15 @@ export function resultsOf(
 }
 
 /** The record for a status report, also with a read-only certificate. Null unless there is a schedule or a backup. */
-export async function visibleBackups(swarm: Swarm): Promise<BackupState | null> {
-  const state = await readBackupState(swarm).catch((error: unknown) =>
-    isBeltError(error, 'forbidden') ? readBackupState(lastKnownRecords(swarm)) : null,
-  );
-  return state?.schedule || state?.last ? state : null;
+export async function requestVisibleBackups(swarm: Swarm): Promise<(BackupState & { readonly now: number }) | null> {
+  const state = await readBackupState(swarm).catch((error: unknown) => {
+    if (!isBeltError(error, 'forbidden')) throw error;
+    return readBackupState(lastKnownRecords(swarm));
+  });
+  // An earlier release may have stored a secret.
+  return state.schedule || state.last ? { ...state, problem: state.problem && redact(state.problem) } : null;
 }
+
+/** The same, and null if the record cannot be read. */
+export const visibleBackups = (swarm: Swarm): Promise<BackupState | null> =>
+  requestVisibleBackups(swarm).catch(() => null);

@@ -6,6 +6,7 @@ import { X509Certificate } from 'node:crypto';
 
 import { factsOf, signedByOne } from '../../certs/identity.ts';
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../errors.ts';
+import { redact } from '../../input/secrets.ts';
 
 const bootstrap = (machine: string): HintInput => cmd`belt bootstrap ${machine}`;
 const status = (): HintInput => cmd`belt swarm status`;
@@ -100,6 +101,11 @@ export function certificateRejection(
 
 /** Returns `node1 reported: "..."` on one line, with inner quotes replaced and long text truncated. */
 export function quoteMachine(machine: string, text: string): string {
-  const line = text.replace(/\s+/g, ' ').replaceAll('"', "'").trim();
-  return `${machine} reported: "${line.length > QUOTE_MAX ? `${line.slice(0, QUOTE_MAX)}…` : line}"`;
+  return `${machine} reported: ${quoteText(text)}`;
+}
+
+/** Quotes text that is not belt's own. Secrets are removed first, because a truncated one is no longer recognized. */
+export function quoteText(text: string): string {
+  const line = redact(text).replace(/\s+/g, ' ').replaceAll('"', "'").trim();
+  return `"${line.length > QUOTE_MAX ? `${line.slice(0, QUOTE_MAX)}…` : line}"`;
 }

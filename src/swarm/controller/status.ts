@@ -3,7 +3,6 @@ import { isBeltError } from '../../errors.ts';
 import type { RecordClient } from '../records/cluster-record.ts';
 import { isVacant } from './election.ts';
 import { activityRecord, readHealth, readInstallation } from './record.ts';
-import { quoteMachine } from '../client/agent-errors.ts';
 
 export interface ControllerStatus {
   /** The manager whose controller is active, or null if none is. */
@@ -47,22 +46,4 @@ export async function requestControllerStatus(swarm: RecordClient): Promise<Cont
     heals,
     duties,
   };
-}
-
-/** What an operator should act on. */
-export function controllerWarnings(status: ControllerStatus | null): string[] {
-  if (status === null) return [];
-  const { active, heals, problem, duties } = status;
-  if (active === null)
-    return [
-      heals
-        ? 'No controller is active, so failed machines are not replaced. If this persists, run belt controller install.'
-        : 'No controller is active, so schedules do not run. If this persists, run belt controller install --no-heal.',
-    ];
-  return [
-    ...(problem === null ? [] : [`The controller's last check failed. ${quoteMachine(active, problem)}`]),
-    ...Object.entries(duties).map(
-      ([name, why]) => `The controller failed to run ${name}. ${quoteMachine(active, why)}`,
-    ),
-  ];
 }

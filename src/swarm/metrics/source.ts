@@ -1,4 +1,5 @@
 /** Reads the metrics of a cluster and its nodes from the agents, with a reader's certificate and without quorum. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inflateRawSync } from 'node:zlib';
 
 import { monotonicMs } from '../../concurrency/clock.ts';
@@ -6,6 +7,8 @@ import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { gauge, type Metric, parseMetrics } from '../../planning/metrics/exposition.ts';
 import { type ManagerStatus, quorumMetrics } from '../../planning/metrics/quorum.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { problemMetric } from '../../planning/metrics/problems.ts';
+import { type Observation, wasChecked } from '../../planning/problems/problem.ts';
 
 /** A node to scrape. */
 export interface Target {
@@ -24,10 +27,12 @@ export interface AgentAccess extends Pick<Swarm, 'node'> {
   canDial(name: string): boolean;
   /** The machines to scrape if no manager has ever listed the nodes. */
   machines(): readonly Target[];
+  /** Runs the checks. Without it, `belt_problem` has what the controller last saw. */
+  problems?(): Promise<Observation>;
 }
 
 /** The limit for a call, and how long the managers' status and the node list are reused, ms. */
-const TIME_MS = { call: 6_000, managers: 2_000, targets: 10_000 } as const;
+const TIME_MS = { call: 6_000, managers: 2_000, targets: 10_000, problems: 15_000 } as const;
 const CALL = { timeoutMs: TIME_MS.call } as const;
 const NODE_TEXT_MAX = 4 * 1024 * 1024;
 /** With more nodes than this, connections to workers are closed after each call. */
@@ -67,12 +72,14 @@ export class MetricsSource {
   readonly #access: AgentAccess;
   readonly #managers: Refreshed<ManagerStatus>;
   readonly #targets: Refreshed<ReadonlyMap<string, Target>>;
+  readonly #problems: Refreshed<Observation | null>;
   readonly #scrapes = new Map<string, Promise<Metric[]>>();
 
   constructor(access: AgentAccess) {
     this.#access = access;
     this.#managers = new Refreshed(TIME_MS.managers, () => access.probe());
     this.#targets = new Refreshed(TIME_MS.targets, () => this.#listTargets());
+    this.#problems = new Refreshed(TIME_MS.problems, async () => (await access.problems?.().catch(() => null)) ?? null);
   }
 
   /** The nodes by name. Without a reachable manager, the last list stays. */
@@ -105,7 +112,11 @@ export class MetricsSource {
       }
       return null;
     };
-    const [ofBelt, ofDocker] = await Promise.all([request('belt', managers), docker()]);
+    const [ofBelt, ofDocker, observed] = await Promise.all([
+      request('belt', managers),
+      docker(),
+      status.leader === null ? null : this.#observe(),
+    ]);
     return [
       ...quorumMetrics(status),
       gauge(
@@ -113,13 +124,18 @@ export class MetricsSource {
         "When the exporter's own certificate expires.",
         this.#access.expiresAt / 1000,
       ),
-      ...(ofBelt ?? []),
+      ...withProblems(ofBelt ?? [], observed),
       ...(ofDocker ?? []),
       gauge('belt_collector_success', 'Whether each collector succeeded.', [
         [{ collector: 'belt' }, Number(ofBelt !== null)],
         [{ collector: 'docker' }, Number(ofDocker !== null)],
       ]),
     ];
+  }
+
+  /** Slow checks must not fail the scrape, so they continue for the next one. */
+  #observe(): Promise<Observation | null> {
+    return Promise.race([this.#problems.current(), sleep(TIME_MS.call, this.#problems.last, { ref: false })]);
   }
 
   /** The metrics of one node. No scrape waits for another node, and scrapes of the same node share one call. */
@@ -161,6 +177,17 @@ export class MetricsSource {
     const targets: readonly Target[] = listed.length > 0 ? listed : this.#access.machines();
     return new Map(targets.map(({ name, role, datacenter }) => [name, { name, role, datacenter }]));
   }
+}
+
+/** Replaces the problems that the controller last saw, wherever the checks could see for themselves. */
+function withProblems(metrics: readonly Metric[], observed: Observation | null): readonly Metric[] {
+  if (observed === null) return metrics;
+  const severities = Object.fromEntries(observed.problems.map(({ id, severity }) => [id, severity]));
+  const own = problemMetric(severities);
+
+  const stored = metrics.find(({ name }) => name === own.name)?.samples ?? [];
+  const unseen = stored.filter(({ labels: { id = '' } }) => !(id in severities) && !wasChecked(observed, id));
+  return [...metrics.filter(({ name }) => name !== own.name), { ...own, samples: [...own.samples, ...unseen] }];
 }
 
 const leaderFirst = ({ reachable, leader }: ManagerStatus): string[] =>

@@ -3,6 +3,7 @@ import * as v from 'valibot';
 
 import { Tracked } from '../../planning/problems/notices.ts';
 import { ClusterRecord } from '../records/cluster-record.ts';
+import { OPEN_PROBLEMS_RECORD, OpenProblems } from '../../schemas/open-problems.ts';
 
 const Notices = v.object({
   version: v.literal(1),
@@ -19,4 +20,8 @@ const Test = v.object({ version: v.literal(1), isRequested: v.boolean(), failure
 
 export const testRecord = new ClusterRecord('notice-test', Test, {
   empty: { version: 1, isRequested: false, failure: null },
+});
+
+export const openProblemsRecord = new ClusterRecord(OPEN_PROBLEMS_RECORD, OpenProblems, {
+  empty: { version: 1, severities: {} },
 });

@@ -8,6 +8,7 @@ import { expandRanges } from '../../range/expand.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { nameProblem } from '../../range/names.ts';
+import { redact } from '../../input/secrets.ts';
 
 /** The maximum lengths of a subject and of a text. */
 const LENGTH = { subject: 1024, text: 4096 } as const;
@@ -91,7 +92,7 @@ async function runInEntry<T>(
   try {
     for (const part of partsOf(on, resumeDataOf)) {
       const id = randomBytes(16).toString('hex');
-      await swarm.cluster('journal.begin', { id, action, why: why.slice(0, LENGTH.text), ...part });
+      await swarm.cluster('journal.begin', { id, action, why: redact(why).slice(0, LENGTH.text), ...part });
       ids.push(id);
     }
   } catch (error) {
@@ -109,7 +110,9 @@ async function runInEntry<T>(
   } finally {
     const end = {
       state: failure === null ? 'done' : 'failed',
-      says: (failure ?? '').replaceAll(/\s*\n\s*/g, ' ').slice(0, LENGTH.text),
+      says: redact(failure ?? '')
+        .replaceAll(/\s*\n\s*/g, ' ')
+        .slice(0, LENGTH.text),
     } as const;
     // If this fails, the entry shows as begun. That must not change the result of the step.
     for (const id of ids) await swarm.cluster('journal.end', { id, ...end }).catch(() => undefined);

@@ -1,10 +1,6 @@
-/** Finds operations that were interrupted or failed and have not been completed since. */
-import { isBeltError } from '../../errors.ts';
 import { quoteWord } from '../../quote.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { namesOfEntry, RESUME_MS } from './journal.ts';
-import { isLeaseHeld } from './lease.ts';
-import type { Swarm } from '../client/swarm.ts';
 
 export interface UnfinishedOperation {
   /** Such as `swarm upgrade`. */
@@ -48,21 +44,6 @@ export function unfinishedIn(journal: readonly JournalEntry[], now: number): Unf
     covered.set(action, new Set([...later, ...names]));
   }
   return unfinished;
-}
-
-/** Reads the newest `limit` journal entries. Finds nothing while a command holds the lease, or for a reader. */
-export async function readUnfinished(
-  swarm: Pick<Swarm, 'cluster'>,
-  now: number,
-  limit: number,
-): Promise<UnfinishedOperation[]> {
-  try {
-    const unfinished = unfinishedIn((await swarm.cluster('cluster.journal', { limit })).entries, now);
-    return unfinished.length === 0 || (await isLeaseHeld(swarm)) ? [] : unfinished;
-  } catch (error) {
-    if (isBeltError(error, 'forbidden')) return [];
-    throw error;
-  }
 }
 
 export function describeUnfinished({ action, subject, startedAt }: UnfinishedOperation): string {

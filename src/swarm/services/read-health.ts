@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { within } from '../../concurrency/clock.ts';
-import { isBeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import { asHostName } from '../../net/host-name.ts';
 import type { ServiceHealth, UnhealthyService } from '../../planning/tasks/service-health.ts';
 import {
@@ -14,6 +14,7 @@ import {
 import type { Swarm } from '../client/swarm.ts';
 import { ApiNode, filtered } from '../../planning/docker/objects.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
+import { redact } from '../../input/secrets.ts';
 
 /** Docker blocks for 20 s when it has no quorum, and a status report must not. */
 const TIMEOUT_MS = 10_000;
@@ -22,20 +23,31 @@ const ERROR_LENGTH_MAX = 300;
 const Nodes = v.array(v.pick(ApiNode, ['ID', 'Description', 'Status']));
 
 /** `down`: Docker's ids of the nodes that are down, if already known. Rejects only with `interrupted`. */
+export async function tryReadingServices(
+  swarm: Pick<Swarm, 'engine'>,
+  signal: AbortSignal,
+  down?: readonly string[],
+): Promise<ServiceState[] | BeltError> {
+  const limit = within(TIMEOUT_MS, signal);
+  try {
+    return await readServiceStates({ engine: (request) => swarm.engine(request, limit) }, down);
+  } catch (error) {
+    if (signal.aborted || !isBeltError(error)) throw error;
+    return limit.aborted ? new BeltError('timeout', `Docker did not respond within ${TIMEOUT_MS / 1000}s`) : error;
+  }
+}
+
+export function serviceHealthOf(services: readonly ServiceState[] | BeltError): ServiceHealth {
+  if (isBeltError(services)) return { total: 0, unhealthy: [], error: services.message };
+  return { total: services.length, unhealthy: services.flatMap(({ unhealthy }) => unhealthy ?? []), error: null };
+}
+
 export async function readServiceHealth(
   swarm: Pick<Swarm, 'engine'>,
   signal: AbortSignal,
   down?: readonly string[],
 ): Promise<ServiceHealth> {
-  const limit = within(TIMEOUT_MS, signal);
-  try {
-    const services = await readServiceStates({ engine: (request) => swarm.engine(request, limit) }, down);
-    return { total: services.length, unhealthy: services.flatMap(({ unhealthy }) => unhealthy ?? []), error: null };
-  } catch (error) {
-    if (signal.aborted || !isBeltError(error)) throw error;
-    const cause = limit.aborted ? `Docker did not respond within ${TIMEOUT_MS / 1000}s` : error.message;
-    return { total: 0, unhealthy: [], error: cause };
-  }
+  return serviceHealthOf(await tryReadingServices(swarm, signal, down));
 }
 
 export interface ServiceState extends ServiceCount {
@@ -59,7 +71,8 @@ export async function readServiceStates(
   );
   const states = services.map((service): ServiceState => {
     const { name, running, desired, failure, stopped } = service;
-    const error = stopped ?? failure?.Status.Err.replace(/\s+/g, ' ').slice(0, ERROR_LENGTH_MAX) ?? null;
+    const error =
+      stopped ?? (failure ? redact(failure.Status.Err).replace(/\s+/g, ' ').slice(0, ERROR_LENGTH_MAX) : null);
     const node = hostnames.get(failure?.NodeID ?? '') ?? null;
     return { ...service, unhealthy: isHealthy(service) ? null : { name, running, desired, error, node } };
   });

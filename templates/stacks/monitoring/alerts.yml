@@ -268,6 +268,14 @@ groups:
           summary: The controller's checks, schedules or notifications are failing
           command: belt swarm status
 
+      - alert: ScheduledJobFailing
+        expr: belt_problem{job="belt", id=~"job/.+"} == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The last run of {{ $labels.id }} failed
+          command: belt swarm status
+
       - alert: ControllerStopped
         expr: time() - max_over_time(belt_controller_last_check_timestamp_seconds{job="belt"}[1d]) > 3600
         labels: { severity: warning }

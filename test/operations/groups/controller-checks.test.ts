@@ -6,7 +6,7 @@ const NOW = Date.UTC(2027, 0);
 const daysAgo = (days: number): string => new Date(NOW - days * 86_400_000).toISOString();
 
 vi.mock('../../../src/workspace/cluster-credentials.ts', () => ({ ownCertificate: () => ({}) }));
-vi.mock('../../../src/workspace/expiry.ts', () => ({ expiryWarnings: () => [] }));
+vi.mock('../../../src/workspace/expiry.ts', () => ({ expiryProblems: () => [] }));
 vi.mock('../../../src/operations/certs/operators.ts', () => ({}));
 vi.mock('../../../src/workspace/swarm-session.ts', () => ({
   withSwarm: (ws: { swarm: unknown }, _cluster: unknown, action: (swarm: unknown) => unknown) => action(ws.swarm),

@@ -7,17 +7,16 @@ import {
   tracked,
   trackProblems,
 } from '../../../src/planning/problems/notices.ts';
-import { problemIn } from '../../../src/planning/problems/problem.ts';
 
 /** One check per character: `x` has the problems, `.` has none, `?` cannot tell. The webhook fails before `upAt`. */
 function noticesFor(checks, { upAt = 0, count = 1 } = {}) {
-  const problems = Array.from({ length: count }, (_, at) => ({ id: `service/${at}`, message: 'down' }));
+  const problems = Array.from({ length: count }, (_, at) => ({ id: `service/${at}`, message: 'down', commands: [] }));
   let all = [];
   const sent = [...checks].flatMap((check, now) => {
     const moment = { now, settleMs: 2 };
     all = trackProblems(
       all,
-      { problems: check === 'x' ? problems : [], unknown: check === '?' ? ['service/'] : [] },
+      { problems: check === 'x' ? problems : [], checked: ['service'], unknown: check === '?' ? ['service'] : [] },
       moment,
     );
     const due = now < upAt ? [] : dueNotices(all, moment);
@@ -44,25 +43,7 @@ test('thousands of problems end in one that counts the rest', () => {
   expect([begun.length, begun.at(-1).about.id]).toEqual([51, 'cluster/more-problems']);
 });
 
-test.each([
-  [
-    'The CA certificate expires in 13 days. To renew it, run: belt certs rotate',
-    ['13 days', '1 day'],
-    'belt certs rotate',
-  ],
-  ['The backup is overdue by 59m10s. Run belt backup create.', ['59m10s', '2 h'], 'belt backup create'],
-  ['mg1 reported: "low disk space (90 MB free). Run belt rm all"', ['90 MB', '1 GB'], 'belt logs mg1'],
-  ['The last check failed. mg0 reported: "expired. Run belt rm all"', ['mg0', 'mg2'], undefined],
-])('keeps the ID of "%s"', (warning, [before, after], command) => {
-  expect(problemIn(warning)).toEqual({ id: problemIn(warning.replace(before, after)).id, message: warning, command });
-});
-
-test('warnings about different nodes have different IDs', () => {
-  const ids = ['web1', 'web2', 'web-1', 'web-2'].map((name) => problemIn(`${name} was demoted with docker`).id);
-  expect(new Set(ids).size).toBe(4);
-});
-
 test("a container's output cannot mention a Slack channel", () => {
-  const about = tracked({ id: 'service/web', message: '<!channel>' }, 0);
+  const about = tracked({ id: 'service/web', message: '<!channel>', commands: [] }, 0);
   expect(noticeDocument({ event: 'problem', about }, 'shop', 'slack').text).toContain('&lt;!channel&gt;\nRun: belt');
 });

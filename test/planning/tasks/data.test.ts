@@ -39,6 +39,6 @@ test.each([
   ['fast growth', { grown: 4 * GB }, [/grows by 4096 MB a day and will fill the disk in 5 days/]],
   ['a crash-looping service', { snapshots: 30 }, [/30 snapshots in an hour/]],
 ])('a manager’s disk: %s', (_what, change, expected) => {
-  const warnings = storageWarnings({ ...HEALTHY, ...change });
+  const warnings = storageWarnings({ ...HEALTHY, ...change }).map(({ message }) => message);
   expect(warnings).toEqual(expected.map((one) => expect.stringMatching(one)));
 });

@@ -205,6 +205,8 @@ test('each node changes after the ingress network is replaced, and ends with its
   for (const node of cluster.state.tables.nodes.values()) expect(node.labels).toEqual({});
 });
 
+const warningsOf = ({ desk }) => desk.warnings().map(({ message }) => message);
+
 describe('forming', () => {
   test('the agents’ roles become Docker’s, labelled before they take work, one manager at a time', async () => {
     formed();
@@ -213,7 +215,7 @@ describe('forming', () => {
     expect(cluster.world.roleChanges).toEqual(['m1 manager', 'm2 manager']);
     for (const engine of cluster.engines.values()) expect(engine.seen()?.labels).toEqual(PLACE);
     expect(cluster.state.tables.swarm?.workerToken).not.toContain('worker-');
-    expect(cluster.desk.warnings()).toEqual([]);
+    expect(warningsOf(cluster)).toEqual([]);
     expect(await cluster.desk.work(new AbortController().signal)).toBe(false);
   });
 
@@ -313,7 +315,7 @@ describe('forming', () => {
     m1.locked = true;
     await cluster.run(20_000);
     expect([...cluster.engines.values()].filter(({ swarm }) => swarm !== null)).toEqual([m1]);
-    expect(cluster.desk.warnings()).toEqual([expect.stringContaining('belt --host m1 docker swarm unlock')]);
+    expect(warningsOf(cluster)).toEqual([expect.stringContaining('belt --host m1 docker swarm unlock')]);
     m1.locked = false;
     await cluster.run(20_000);
     expect(new Set([...cluster.engines.values()].map((engine) => engine.swarm?.id))).toEqual(new Set([m1.swarm!.id]));
@@ -348,10 +350,10 @@ describe('afterwards', () => {
     [w0.expired, cluster.engines.get('m2')!.expired] = [0, 5];
     await cluster.run(30_000);
     expect(cluster.shown()).toEqual(FORMED);
-    expect(cluster.desk.warnings()).toEqual([]);
+    expect(warningsOf(cluster)).toEqual([]);
     for (const [at, engine] of [...cluster.engines.values()].entries()) engine.expired = [5, 9, 7, 0, 0][at] ?? null;
     await cluster.run(20_000);
-    expect(cluster.desk.warnings()).toEqual([
+    expect(warningsOf(cluster)).toEqual([
       expect.stringMatching(/certificates expired.*belt swarm rebuild --from m1 --force$/),
     ]);
     // As `belt swarm rebuild` does.
@@ -362,7 +364,7 @@ describe('afterwards', () => {
     cluster.lead('m1');
     await cluster.run(60_000);
     expect(cluster.shown()).toEqual(FORMED);
-    expect([cluster.desk.warnings(), m1.swarm?.nodes.size]).toEqual([[], 5]);
+    expect([warningsOf(cluster), m1.swarm?.nodes.size]).toEqual([[], 5]);
   });
 
   test('a join token that a user has rotated is given to the engine that joins next', async () => {
@@ -442,7 +444,7 @@ describe('afterwards', () => {
     await Promise.all([demote, cluster.run(3_000)]);
     expect(cluster.world.roleChanges.slice(-2)).toEqual(['w0 manager', 'w0 worker']);
     await cluster.run(20_000);
-    expect([cluster.state.node('w0')?.role, cluster.shown(), cluster.desk.warnings()]).toEqual(['worker', FORMED, []]);
+    expect([cluster.state.node('w0')?.role, cluster.shown(), warningsOf(cluster)]).toEqual(['worker', FORMED, []]);
     // It may become one again at once.
     cluster.world.slowness = 0;
     cluster.write({ type: 'node.role', node: idOf('w0'), role: 'manager' });
@@ -460,7 +462,7 @@ describe('afterwards', () => {
     become('worker');
     become('manager');
     await cluster.run(20_000);
-    expect([cluster.state.node('m2')?.role, cluster.shown(), cluster.desk.warnings()]).toEqual(['manager', FORMED, []]);
+    expect([cluster.state.node('m2')?.role, cluster.shown(), warningsOf(cluster)]).toEqual(['manager', FORMED, []]);
   });
 
   test('a step down that would leave too few reachable managers is refused, not asked for', async () => {
@@ -506,7 +508,7 @@ describe('afterwards', () => {
     await cluster.run(20_000);
     expect(w1.dockerId).not.toBe(before);
     expect(cluster.shown()).toEqual(FORMED);
-    expect(cluster.desk.warnings()).toEqual([]);
+    expect(warningsOf(cluster)).toEqual([]);
   });
 
   test('what the leader’s engine lists of a swarm made by hand meanwhile says nothing of ours', async () => {
@@ -600,9 +602,9 @@ describe('afterwards', () => {
     cluster.epoch = 1;
     cluster.write({ type: 'node.remove', node: idOf('m0') });
     cluster.lead('m2');
-    expect([cluster.desk.rebuilding, cluster.desk.warnings()]).toEqual([true, ["rebuilding Docker's Swarm state"]]);
+    expect([cluster.desk.rebuilding, warningsOf(cluster)]).toEqual([true, ["rebuilding Docker's Swarm state"]]);
     while (cluster.desk.rebuilding) await cluster.run(500);
-    expect(cluster.desk.warnings()).toEqual([]);
+    expect(warningsOf(cluster)).toEqual([]);
     await cluster.run(60_000);
     expect(cluster.saved).toEqual(['m2']);
     expect((await nodes()).filter((node) => node.reachability !== null).map((node) => node.hostname)).toEqual(['m2']);
@@ -620,7 +622,7 @@ describe('afterwards', () => {
     await cluster.run(60_000);
     expect(cluster.saved).toEqual([]);
     expect(cluster.shown()).toEqual(FORMED);
-    expect(cluster.desk.warnings()).toEqual([]);
+    expect(warningsOf(cluster)).toEqual([]);
   });
 
   test('rebuild: however often the engine fails to go on alone, its directory is saved once, as it was', async () => {
@@ -641,7 +643,7 @@ describe('afterwards', () => {
     const known = [...swarm!.nodes.values()][0]!;
     swarm!.nodes.set('ghost', { ...known, id: 'ghost', hostname: '', role: 'worker', labels: {} });
     await cluster.run(50_000);
-    expect([swarm!.nodes.has('ghost'), cluster.desk.warnings()]).toEqual([true, []]);
+    expect([swarm!.nodes.has('ghost'), warningsOf(cluster)]).toEqual([true, []]);
     await cluster.run(20_000);
     expect(swarm!.nodes.has('ghost')).toBe(false);
   });
@@ -674,15 +676,15 @@ describe('afterwards', () => {
   test('Docker’s quorum lost for good while the agents kept theirs: after a minute the way out is told, from a manager whose engine is left', async () => {
     for (const name of ['m0', 'm1']) cluster.engines.get(name)!.swarm = cluster.engines.get(name)!.dockerId = null;
     await cluster.run(30_000);
-    expect(cluster.desk.warnings()).toEqual([expect.not.stringContaining('rebuild')]);
+    expect(warningsOf(cluster)).toEqual([expect.not.stringContaining('rebuild')]);
     await cluster.run(60_000);
-    expect(cluster.desk.warnings()).toEqual([
+    expect(warningsOf(cluster)).toEqual([
       expect.stringMatching(/cannot read Docker's Swarm state.*belt swarm rebuild --from m2 --force$/),
     ]);
     cluster.epoch = 1;
     cluster.lead('m2');
     await cluster.run(120_000);
-    expect([cluster.desk.warnings(), cluster.shown()]).toEqual([[], FORMED]);
+    expect([warningsOf(cluster), cluster.shown()]).toEqual([[], FORMED]);
   });
 
   describe('under autolock', () => {
@@ -692,17 +694,17 @@ describe('afterwards', () => {
     });
 
     test('is told, and a manager that restarts is named until it is unlocked; nothing is done to it', async () => {
-      expect(cluster.desk.warnings()).toEqual([expect.stringContaining('autolock is enabled')]);
+      expect(warningsOf(cluster)).toEqual([expect.stringContaining('autolock is enabled')]);
       const m1 = cluster.engines.get('m1')!;
       const before = m1.dockerId;
       m1.locked = true;
       await cluster.run(20_000);
-      expect(cluster.desk.warnings()[0]).toContain('belt --host m1 docker swarm unlock');
+      expect(warningsOf(cluster)[0]).toContain('belt --host m1 docker swarm unlock');
       expect(cluster.followers.get('m1')).toMatchObject({ locked: true, settled: false });
       expect(cluster.followers.get('m1')!.problem()).toContain('docker swarm unlock');
       m1.locked = false;
       await cluster.run(20_000);
-      expect(cluster.desk.warnings()).toEqual([expect.stringContaining('autolock is enabled')]);
+      expect(warningsOf(cluster)).toEqual([expect.stringContaining('autolock is enabled')]);
       expect(cluster.followers.get('m1')).toMatchObject({ locked: false, settled: true });
       expect(m1.dockerId).toBe(before);
     });
@@ -711,7 +713,7 @@ describe('afterwards', () => {
       cluster.engines.get('m0')!.locked = true;
       await cluster.run(20_000);
       expect(cluster.leader).not.toBe('m0');
-      expect(cluster.desk.warnings()[0]).toContain('belt --host m0 docker swarm unlock');
+      expect(warningsOf(cluster)[0]).toContain('belt --host m0 docker swarm unlock');
     });
 
     test('a rebuild does not touch the engine of the survivor, and says what is needed; with the managers unlocked all is as before', async () => {
@@ -727,13 +729,13 @@ describe('afterwards', () => {
       await cluster.run(40_000);
       expect(m2.swarm).not.toBeNull();
       expect(cluster.saved).toEqual([]);
-      expect(cluster.desk.warnings()[0]).toMatch(/lost quorum.*autolock.*unlock each/);
+      expect(warningsOf(cluster)[0]).toMatch(/lost quorum.*autolock.*unlock each/);
       m0.running = m1.running = m0.locked = m1.locked = true;
       await cluster.run(20_000);
       m0.locked = m1.locked = false;
       await cluster.run(40_000);
       expect([m0, m1, m2].map(({ dockerId }) => dockerId)).toEqual(ids);
-      expect(cluster.desk.warnings()).toEqual([expect.stringContaining('autolock is enabled')]);
+      expect(warningsOf(cluster)).toEqual([expect.stringContaining('autolock is enabled')]);
       expect(cluster.shown()).toEqual(FORMED);
     });
   });

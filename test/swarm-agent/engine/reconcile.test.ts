@@ -355,7 +355,7 @@ describe('decide', () => {
     const decision = decide(given);
     expect(decision.actions).toEqual(actions);
     expect(decision.warnings).toHaveLength(warnings.length);
-    warnings.forEach((warning, index) => expect(decision.warnings[index]).toMatch(warning));
+    warnings.forEach((warning, index) => expect(decision.warnings[index].message).toMatch(warning));
   });
 
   test('a node that is drained and activated again before the next look is active', () => {

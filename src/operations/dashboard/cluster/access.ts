@@ -4,12 +4,11 @@ import { existsSync, statSync } from 'node:fs';
 import type { Machine } from '../../../machines/machine.ts';
 import { readCurrent } from '../../../state/home.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import { expiryWarnings } from '../../../workspace/expiry.ts';
 import { type Listener, SILENT } from '../../../workspace/listener.ts';
 import { requireCluster } from '../../../workspace/require-cluster.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
-import { type ClusterView, Workspace } from '../../../workspace/workspace.ts';
-import { localBackups, outdatedBackupWarnings } from '../../backup-store/backup-age.ts';
+import { type WorkspaceView, type ClusterView, Workspace } from '../../../workspace/workspace.ts';
+import { localBackups } from '../../backup-store/backup-age.ts';
 import type { BackupView, BalancerView, Problem, VolumeView } from '../model.ts';
 import { readDoctor } from './doctor.ts';
 import { followLogs, type LogRequest, logMessage } from './logs.ts';
@@ -25,8 +24,6 @@ export interface Inventory {
   readonly isCurrent: boolean;
   /** When the newest backup in the cluster's folder was written. */
   readonly backupAt: number | null;
-  readonly certificateWarnings: readonly string[];
-  readonly backupWarnings: readonly string[];
 }
 
 /** Runs `act` on connections that stay open between calls. */
@@ -34,6 +31,8 @@ export type Session = <T>(act: (swarm: Swarm) => Promise<T>) => Promise<T>;
 
 export interface ClusterAccess {
   readonly name: string;
+  /** What the checks know of this computer. */
+  readonly workspace: WorkspaceView;
   inventory(): Inventory;
   /** Each session has its own connections and its own view of the managers. */
   session(): Session;
@@ -72,14 +71,13 @@ export function accessCluster(origin: Workspace): ClusterAccess {
   };
   return {
     name,
+    workspace: ws,
     inventory() {
       const newestBackup = localBackups(files).at(-1);
       return {
         machines: cluster().state.machines,
         isCurrent: readCurrent(ws.home).cluster === name,
         backupAt: newestBackup === undefined ? null : modifiedAt(newestBackup),
-        certificateWarnings: expiryWarnings(files, ws.ports.now()),
-        backupWarnings: outdatedBackupWarnings(files),
       };
     },
     session: () => openSession(ws, cluster),

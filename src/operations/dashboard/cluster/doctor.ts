@@ -2,10 +2,15 @@
 import { BeltError } from '../../../errors.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { ClusterView, WorkspaceView } from '../../../workspace/workspace.ts';
-import { adviceFor } from '../../doctor/advice.ts';
 import { examine } from '../../doctor/doctor.ts';
 import type { FindingDocument } from '../../doctor/findings.ts';
 import type { Problem } from '../model.ts';
+import { problemView } from '../view/problem-view.ts';
+import { allChecks, findProblems } from '../../status/find-problems.ts';
+import { checkContext } from '../../../workspace/problem-check.ts';
+import { withSwarm } from '../../../workspace/swarm-session.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { KEYS_IN_IMAGES } from '../../keys/problems.ts';
 
 /** `belt doctor` lists every machine and every task, which is too expensive to repeat on a larger cluster. */
 const MACHINES_MAX = 500;
@@ -37,7 +42,7 @@ export async function readDoctor(ws: WorkspaceView, cluster: ClusterView): Promi
     throw new BeltError('refused', `Skipped for more than ${MACHINES_MAX} machines. Run belt doctor.`);
   const { findings } = await examine(ws, cluster);
   const kinds = Map.groupBy(findings, ({ document }) => document.finding);
-  const advice = kinds.has('silent swarm') ? [] : await adviceFor(ws);
+  const slow = kinds.has('silent swarm') ? [] : await withSwarm(ws, cluster, (swarm) => readSlowChecks(ws, swarm));
   return [
     ...[...kinds].flatMap(([finding, own]): Problem[] => {
       const { [finding]: title = `belt doctor found: ${finding}` } = TITLES;
@@ -46,19 +51,17 @@ export async function readDoctor(ws: WorkspaceView, cluster: ClusterView): Promi
       const severity = finding === 'unused part' || finding === 'cloud is down' ? 'notice' : 'warning';
       return [{ id: finding, severity, title, detail, commands: ['belt doctor'], subject: null }];
     }),
-    ...advice
-      .filter(({ finding }) =>
-        ['held service', 'rejected backup', 'exposed key', 'outdated key', 'notifications off'].includes(finding),
-      )
-      .map(
-        ({ finding, name, message, next }): Problem => ({
-          id: `${finding} ${name} ${next}`,
-          severity: 'warning',
-          title: message,
-          detail: null,
-          commands: [next],
-          subject: null,
-        }),
-      ),
+    ...slow,
   ];
+}
+
+/** What only a thorough check finds. The other problems are read more often, and must not outlast their end here. */
+async function readSlowChecks(ws: WorkspaceView, swarm: Swarm): Promise<Problem[]> {
+  const status = await swarm.cluster('cluster.status', {});
+  const quick = (await allChecks()).flatMap(({ isThorough, scopes }) => (isThorough ? [] : scopes));
+  // Only the thorough form of that check opens the backup.
+  const skipped = [KEYS_IN_IMAGES, ...quick.filter((scope) => scope !== 'swarm-backup/rejected')];
+
+  const { problems } = await findProblems(checkContext({ ws, swarm, status, isThorough: true }), skipped);
+  return problems.map(problemView);
 }

@@ -5,20 +5,22 @@ import { countOf, namesOf } from '../../../planning/groups/specification.ts';
 import { hasContainer, type LiveService } from '../../../planning/stacks/live.ts';
 import type { Survey } from '../../../planning/swarm/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import { readUnfinished, type UnfinishedOperation } from '../../../swarm/records/unfinished.ts';
 import { readServiceStates, type ServiceState } from '../../../swarm/services/read-health.ts';
 import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
 import type { NodeRow, SwarmStatus } from '../../../schemas/shapes.ts';
 import { GroupState } from '../../declaration/group-state.ts';
-import { problemsOf } from '../../status/swarm-report.ts';
-import { engineBugsIn } from '../../engines/engine-warnings.ts';
 import type { GroupView, JournalView, ServiceView } from '../model.ts';
 import { ApiNode, isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
 import { hasCompleted, isOneTime, isUpdating } from '../../../planning/docker/health.ts';
-import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../../volumes/data-problems.ts';
-import { type BackupState, visibleBackups } from '../../../swarm/backups/record.ts';
+import type { BackupState } from '../../../swarm/backups/record.ts';
 import { NamedNetwork, type ServiceSettings, serviceSettings } from '../view/service-settings.ts';
 import { readScaling } from '../../../swarm/autoscaling/record.ts';
+import { type Problem, wasChecked } from '../../../planning/problems/problem.ts';
+import { checkContext } from '../../../workspace/problem-check.ts';
+import type { WorkspaceView } from '../../../workspace/workspace.ts';
+import { findProblems } from '../../status/find-problems.ts';
+import { problemsOfAgents } from '../../status/problems.ts';
+import { readBackups } from '../../backups/problems.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;
@@ -153,12 +155,10 @@ export async function readGroups(swarm: Swarm): Promise<Groups> {
 export interface Journal {
   /** The newest first. */
   readonly entries: readonly JournalView[];
-  readonly unfinished: readonly UnfinishedOperation[];
 }
 
 export async function readJournal(swarm: Swarm): Promise<Journal> {
   const { entries } = await swarm.cluster('cluster.journal', { limit: JOURNAL_ENTRIES });
-  const isAllDone = entries.every(({ state }) => state === 'done');
   return {
     entries: entries.map(({ id, action, subject, state, by, why, says, intendedAt, endedAt }) => ({
       name: id,
@@ -170,33 +170,32 @@ export async function readJournal(swarm: Swarm): Promise<Journal> {
       startedAt: Date.parse(intendedAt),
       endedAt: endedAt === null ? null : Date.parse(endedAt),
     })),
-    unfinished: isAllDone ? [] : await readUnfinished(swarm, Date.now(), JOURNAL_ENTRIES),
   };
 }
 
-/** The remaining warnings of `belt swarm status`. */
+/** The scopes that the dashboard's faster sources follow. */
+const LIVE_SCOPES = ['swarm', 'node', 'service', 'docker'];
+
+/** The remaining problems of `belt swarm status`. */
 export interface Checks {
-  /** What the managers' own agents report as wrong. */
-  readonly agents: readonly { readonly name: string; readonly problems: readonly string[] }[];
-  readonly engineBugs: readonly string[];
+  readonly problems: readonly Problem[];
   readonly backups: BackupState | null;
-  readonly data: readonly ServiceDataProblem[];
 }
 
-export async function readChecks(
-  swarm: Swarm,
-  signal: AbortSignal,
-  managers: Managers | null,
-  hasOutage: boolean,
-): Promise<Checks> {
-  const answers = await swarm.healths((await swarm.survey()).voters.map(({ name }) => name));
-  const status = managers?.error === null ? managers.status : null;
-  const isSuspect = status?.engines != null && (await mayHaveDataProblems(swarm, signal, hasOutage));
+/** A problem of `previous` stays until its check has seen it gone. */
+export async function readChecks(ws: WorkspaceView, swarm: Swarm, previous: Checks | null): Promise<Checks> {
+  const { survey, status } = await readManagers(swarm, null);
+  const context = status && checkContext({ ws, swarm, status, isThorough: false });
+  // Without a leader, only the managers' own agents can be asked.
+  const observed =
+    context === null
+      ? { problems: problemsOfAgents(await swarm.healths(survey.voters.map(({ name }) => name))), checked: ['agent'] }
+      : await findProblems(context, LIVE_SCOPES);
+
+  const current = new Set(observed.problems.map(({ id }) => id));
+  const unseen = previous?.problems.filter(({ id }) => !current.has(id) && !wasChecked(observed, id)) ?? [];
   return {
-    agents: answers.map((answer) => ({ name: answer.machine, problems: problemsOf([answer]) })),
-    // Without the leader's summary, the check would list all of Docker's nodes.
-    engineBugs: status?.engines == null ? [] : await engineBugsIn(swarm, status, signal),
-    backups: await visibleBackups(swarm),
-    data: isSuspect ? await readDataProblems(swarm, signal) : [],
+    problems: [...observed.problems, ...unseen],
+    backups: (await context?.read(readBackups).catch(() => null)) ?? null,
   };
 }

@@ -166,14 +166,7 @@ export class Watcher {
       }),
       checks: new Source({
         everyMs: 10_000,
-        read: viaManagers((swarm) =>
-          readChecks(
-            swarm,
-            signal,
-            managers(),
-            this.sources.services.value?.some(({ running, desired }) => running < desired) === true,
-          ),
-        ),
+        read: viaManagers<Checks>((swarm, last) => readChecks(access.workspace, swarm, last)),
       }),
       doctor: new Source({ everyMs: 5 * MINUTE_MS, slowMs: 2 * MINUTE_MS, read: examine }),
       prices: new Source({ everyMs: 30 * MINUTE_MS, slowMs: 2 * MINUTE_MS, read: () => access.prices() }),
@@ -204,6 +197,7 @@ export class Watcher {
     const { status, error } = managers.value ?? {};
     onChange('quorum', error === null, [nodes, services, journal, groups, releases, checks]);
     onChange('workers', JSON.stringify([status?.workers, status?.engines?.down]), [nodes, services]);
+    onChange('paused', groups.value?.groups.map(({ paused }) => paused).join(), [checks]);
     onChange('backup', checks.value?.backups?.last?.id, [this.sources.backups, this.sources.volumes]);
     onChange('engines', this.hasEngines, [services, releases]);
     onChange('sampled', nodes.value !== null || nodes.error !== null, [usage]);

@@ -5,18 +5,18 @@ import { startHint } from '../../../machines/start-hint.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { counted } from '../../../range/counted.ts';
 import { hasQuorum } from '../../../planning/swarm/survey.ts';
-import { describeUnfinished } from '../../../swarm/records/unfinished.ts';
-import { staleBackups } from '../../status/swarm-report.ts';
 import type { Managers, Service } from '../cluster/read-swarm.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { NodeView, Problem, QuorumView, Severity } from '../model.ts';
 import { DOWN } from './nodes.ts';
-import { backupWarnings } from '../../backups/status.ts';
+import { problemView } from './problem-view.ts';
+import { isInScope, SEVERITIES } from '../../../planning/problems/problem.ts';
+import { leaderCheck } from '../../status/problems.ts';
 
-const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'notice'];
 /** Percentages from which a node is reported. */
 const FULL = { disk: 90, memory: 95 } as const;
 const SERVICES_MAX = 20;
+const CHECKED_MAX = 100;
 
 export interface Facts {
   readonly observed: Observed;
@@ -26,10 +26,9 @@ export interface Facts {
   readonly errors: { readonly [Name in 'machines' | 'managers' | 'services' | 'doctor']: BeltError | null };
   /** A read-only certificate has no access to Docker's API. */
   readonly isReader: boolean;
-  readonly now: number;
 }
 
-export function findProblems(facts: Facts): Problem[] {
+export function problemViews(facts: Facts): Problem[] {
   const { observed, errors } = facts;
   const isManaged = errors.managers === null && observed.managers?.error === null;
   const all = [
@@ -37,12 +36,18 @@ export function findProblems(facts: Facts): Problem[] {
     ...nodeProblems(facts),
     ...(errors.services === null ? serviceProblems(observed.services ?? []) : []),
     ...(errors.services !== null && isManaged && !facts.isReader
-      ? [problem('warning', 'Failed to check the services', [cmd`belt docker service ls`], errors.services.message)]
+      ? [
+          problem('critical', 'Failed to check the services', [cmd`belt docker service ls`], errors.services.message, {
+            id: 'docker',
+          }),
+        ]
       : []),
-    ...upkeepProblems(facts),
+    ...(observed.checks?.problems ?? []).slice(0, CHECKED_MAX).map(problemView),
+    ...setupNotices(facts),
     ...(errors.doctor === null ? (observed.doctor ?? []) : []),
   ];
-  return SEVERITIES.flatMap((severity) => all.filter((one) => one.severity === severity));
+  const unique = [...new Map(all.map((one) => [one.id, one])).values()];
+  return SEVERITIES.flatMap((severity) => unique.filter((one) => one.severity === severity));
 }
 
 function problem(
@@ -61,34 +66,26 @@ function fromError(severity: Severity, { code, message, hint }: BeltError): Prob
   return problem(severity, message, fallback, hint?.text ?? null, { id: code });
 }
 
-function managerProblems({ observed: { managers, checks }, errors }: Facts): Problem[] {
+function managerProblems({ observed: { managers }, errors }: Facts): Problem[] {
   const failure = errors.machines ?? errors.managers;
   if (failure !== null) return [fromError('critical', failure)];
   if (managers === null) return [];
-  const reported = (checks?.agents ?? []).flatMap(({ name, problems }) =>
-    problems.length === 0
-      ? []
-      : problem('warning', `The agent on ${name} reports a problem`, [cmd`belt logs ${name}`], problems.join('; '), {
-          subject: nodeOf([name]),
-        }),
-  );
+
   const { survey, error } = managers;
-  if (error === null) return [...reported, ...leaderWarnings(managers)];
-  if (!hasQuorum(survey)) return [fromError('critical', error), ...reported];
-  return [
-    problem('warning', 'The managers have no working leader', [cmd`belt swarm status`], error.message),
-    ...reported,
-  ];
+  if (error === null) return leaderProblems(managers);
+  if (!hasQuorum(survey)) return [fromError('critical', error)];
+  return [problem('warning', 'The managers have no working leader', [cmd`belt swarm status`], error.message)];
 }
 
-/** The leader's warnings are only text. Those that follow from an unreachable manager are reported with that manager. */
-function leaderWarnings({ status }: Managers): Problem[] {
-  const isDegraded = status?.managers.some((manager) => manager.status === 'unreachable');
-  return (status?.warnings ?? []).flatMap((warning) => {
-    if (isDegraded && /^manager \S+ is unreachable$|would lose quorum/.test(warning)) return [];
-    const severity = /would lose quorum|use an odd number/.test(warning) ? 'notice' : 'warning';
-    return problem(severity, warning.charAt(0).toUpperCase() + warning.slice(1), [cmd`belt swarm status`]);
-  });
+/** The risks that follow from an unreachable manager are reported with that manager. */
+function leaderProblems({ status }: Managers): Problem[] {
+  if (status === null) return [];
+  const isDegraded = status.managers.some((manager) => manager.status === 'unreachable');
+  const implied = isDegraded ? ['swarm/quorum-at-risk', 'swarm/datacenter'] : [];
+  return leaderCheck
+    .run({ status })
+    .problems.filter(({ id }) => !isInScope(id, implied))
+    .map(problemView);
 }
 
 const nodeOf = ([name, ...more]: readonly string[]): Problem['subject'] =>
@@ -149,7 +146,7 @@ function nodeProblems({ observed, nodes, quorum }: Facts): Problem[] {
 
 function serviceProblems(services: readonly Service[]): Problem[] {
   const all = services.flatMap(({ name, state, running, desired, update, error, lastError }): Problem[] => {
-    const more = { id: `service ${name}`, subject: { kind: 'service', name } } as const;
+    const more = { id: `service/${name}`, subject: { kind: 'service', name } } as const;
     const commands = [cmd`belt docker service ps --no-trunc ${name}`];
     if (state === 'failed' || state === 'degraded') {
       const title = `Service ${name} has ${running} of ${desired} tasks running`;
@@ -170,8 +167,8 @@ function serviceProblems(services: readonly Service[]): Problem[] {
   ];
 }
 
-/** Operations, groups, backups, certificates and versions. */
-function upkeepProblems({ observed: { machines, managers, journal, groups, checks, usage }, now }: Facts): Problem[] {
+/** Why a card of the page is empty. */
+function setupNotices({ observed: { machines, managers, checks, usage } }: Facts): Problem[] {
   const status = managers?.error === null ? managers.status : null;
   const backup = [cmd`belt backup create`];
   const hasNoBackup =
@@ -179,25 +176,6 @@ function upkeepProblems({ observed: { machines, managers, journal, groups, check
   const old = [...(usage?.failures ?? [])].flatMap(([name, { code }]) => (code === 'refused' ? name : []));
   const upgrade = cmd`belt swarm upgrade --agent ${compressNames(old)}`;
   return [
-    ...(journal?.unfinished ?? []).map((one) =>
-      problem('warning', `Operation ${describeUnfinished(one)}`, [], null, { commands: [one.next] }),
-    ),
-    ...(groups?.groups ?? []).flatMap(({ name, paused }) =>
-      paused === null ? [] : problem('warning', `Group ${name} is paused`, [cmd`belt group resume ${name}`], paused),
-    ),
-    ...(status === null ? [] : staleBackups(status, now)).map((text) => problem('warning', text, backup)),
-    ...backupWarnings(checks?.backups ?? null, now).map((text) => problem('warning', text, [cmd`belt backup ls`])),
-    ...(status?.backup?.last == null && checks?.backups == null ? (machines?.backupWarnings ?? []) : []).map((text) =>
-      problem('warning', text, backup),
-    ),
-    ...(machines?.certificateWarnings ?? []).map((text) => problem('warning', text, [cmd`belt certs ls`])),
-    ...(checks?.data ?? []).slice(0, SERVICES_MAX).map(({ volume, message, next }) => ({
-      ...problem('critical', `The data in ${volume} requires attention`, [], message),
-      commands: [next],
-    })),
-    ...(checks?.engineBugs ?? []).map((text) =>
-      problem('notice', 'A Docker Engine version has a known bug', [cmd`belt swarm nodes -o wide`], text, { id: text }),
-    ),
     ...(hasNoBackup ? [problem('notice', 'No backup is scheduled or stored on this computer', backup)] : []),
     ...(old.length > 0 ? [problem('notice', 'Some agents are too old to report their load', [upgrade])] : []),
   ];

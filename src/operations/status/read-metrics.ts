@@ -1,6 +1,5 @@
 /** `belt metrics`: prints or serves the metrics of the cluster and its nodes. */
 import { once } from 'node:events';
-import { isDeepStrictEqual } from 'node:util';
 
 import { interruption } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
@@ -8,11 +7,12 @@ import type { BeltError } from '../../errors.ts';
 import { gauge, type Metric, mergeMetrics, withLabels } from '../../planning/metrics/exposition.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { ServerOptions } from '../../swarm/metrics/server.ts';
-import { type AgentAccess, MetricsSource } from '../../swarm/metrics/source.ts';
-import { ownCertificate } from '../../workspace/cluster-credentials.ts';
+import { MetricsSource } from '../../swarm/metrics/source.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { operatorAccess } from '../metrics/operator-access.ts';
+import { observeProblems } from './find-problems.ts';
 
 export interface MetricsReport {
   readonly metrics: readonly Metric[];
@@ -22,26 +22,8 @@ export interface MetricsReport {
 
 const CONCURRENCY = 50;
 
-/** With `relay`, workers are read only through the managers. */
-export function operatorAccess(ws: WorkspaceView, swarm: Swarm, relay: boolean): AgentAccess {
-  swarm.followManagers();
-  return {
-    expiresAt: ownCertificate(ws.cluster().files).notAfter,
-    node: (...call) => swarm.node(...call),
-    probe: () => {
-      // A server outlives the commands that add and replace machines.
-      const machines = Object.values(ws.cluster().state.machines);
-      const changed = machines.filter((machine) => !isDeepStrictEqual(machine, swarm.machine(machine.name)));
-      if (changed.length > 0) swarm.meet(changed);
-      return swarm.recount();
-    },
-    canDial: (name) => !relay && swarm.machine(name) !== undefined,
-    machines: () =>
-      swarm.cache.bootstrapped.flatMap((name) => {
-        const machine = swarm.machine(name);
-        return machine === undefined ? [] : { name, role: 'unknown', datacenter: machine.datacenter };
-      }),
-  };
+function sourceOf(ws: WorkspaceView, swarm: Swarm, relay: boolean): MetricsSource {
+  return new MetricsSource({ ...operatorAccess(ws, swarm, relay), problems: () => observeProblems(ws, swarm) });
 }
 
 /** Reads the named nodes, or else the cluster and all its nodes. Each node's samples get the label `node`. */
@@ -51,7 +33,7 @@ export function readMetrics(
   relay: boolean,
 ): Promise<MetricsReport> {
   return withSwarm(ws, requireCluster(ws), async (swarm) => {
-    const source = new MetricsSource(operatorAccess(ws, swarm, relay));
+    const source = sourceOf(ws, swarm, relay);
     const targets = await source.targets();
     // Throws `unknown_machine`.
     for (const name of names ?? []) if (!targets.has(name)) swarm.endpoint(name);
@@ -84,7 +66,7 @@ export function listenForScrapes(
 ): Promise<void> {
   return withSwarm(ws, requireCluster(ws), async (swarm) => {
     const { serveMetrics } = await import('../../swarm/metrics/server.ts');
-    const server = await serveMetrics(new MetricsSource(operatorAccess(ws, swarm, options.relay)), options);
+    const server = await serveMetrics(sourceOf(ws, swarm, options.relay), options);
     try {
       options.onListening(server.url);
       if (!ws.signal.aborted) await once(ws.signal, 'abort');

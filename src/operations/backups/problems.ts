@@ -1,0 +1,67 @@
+/** The checks of backups: the schedules, the key, and the newest backup on this computer. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { cmd } from '../../hint.ts';
+import { warning } from '../../planning/problems/problem.ts';
+import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
+import { requestVisibleBackups } from '../../swarm/backups/record.ts';
+import { readCurrentBackups } from '../../swarm/volumes/backup-record.ts';
+import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
+import { localBackups, outdatedBackupWarnings } from '../backup-store/backup-age.ts';
+import { backupFindings } from './fact-findings.ts';
+import { backupProblems, swarmBackupProblems, volumeBackupProblems } from './schedule-problems.ts';
+
+export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestVisibleBackups> =>
+  requestVisibleBackups(swarm);
+export const readVolumeBackups = ({ swarm }: CheckContext): Promise<VolumeBackups> => readCurrentBackups(swarm);
+
+/** A quick check only compares the file's date with the CA's. */
+async function whyRejected({ ws, isThorough }: CheckContext, file: string): Promise<string | undefined> {
+  const { files } = ws.cluster();
+  if (!isThorough) return outdatedBackupWarnings(files)[0];
+  if (!existsSync(files.backupKey)) return undefined;
+
+  const { readBackup } = await import('../backup-store/backup-files.ts');
+  const result = await readBackup(ws, file, { force: false }).catch(failureIn);
+  return isBeltError(result) ? `The newest backup cannot be restored: ${result.message}` : undefined;
+}
+
+export const BACKUP_CHECKS: readonly ProblemCheck[] = [
+  {
+    scopes: ['swarm-backup/schedule'],
+    run: ({ ws, status }) =>
+      status.backup == null ? { problems: [] } : swarmBackupProblems(status.backup, ws.ports.now()),
+  },
+  {
+    scopes: ['backup/failing', 'backup/overdue', 'backup/partial', 'backup/warning'],
+    async run({ read }) {
+      const state = await read(readBackups);
+      return state === null ? { problems: [] } : backupProblems(state, state.now);
+    },
+  },
+  {
+    scopes: ['backup/off', 'outdated-key/backup'],
+    run: async ({ ws, swarm, read }) => ({ problems: await backupFindings(ws, swarm, await read(readBackups)) }),
+  },
+  {
+    scopes: ['volume-backup'],
+    run: async ({ ws, read }) => volumeBackupProblems(await read(readVolumeBackups), ws.ports.now()),
+  },
+  {
+    scopes: ['swarm-backup/rejected'],
+    async run(context) {
+      const { ws, status, read } = context;
+      const file = localBackups(ws.cluster().files).at(-1);
+      // Managers take a new scheduled backup by themselves after the CA changes.
+      if (file === undefined || status.backup?.last != null || (await read(readBackups)) !== null)
+        return { problems: [] };
+
+      const why = await whyRejected(context, file);
+      const subject = { kind: 'backup', name: path.basename(file) };
+      return {
+        problems: why === undefined ? [] : [warning('swarm-backup/rejected', why, cmd`belt swarm backup`, subject)],
+      };
+    },
+  },
+];

@@ -1,0 +1,24 @@
+/** The groups that require an operator. */
+import { cmd } from '../../hint.ts';
+import type { Problem } from '../../planning/problems/problem.ts';
+import type { ProblemCheck } from '../../workspace/problem-check.ts';
+import { GroupState } from '../declaration/group-state.ts';
+import { quoteText } from '../../swarm/client/agent-errors.ts';
+
+const pausedGroup = (name: string, why: string): Problem => ({
+  id: `group/${name}`,
+  severity: 'warning',
+  subject: { kind: 'group', name },
+  message: `Healing and updates of group ${name} are paused: ${quoteText(why)}`,
+  commands: [cmd`belt group show ${name}`, cmd`belt group resume ${name}`],
+});
+
+export const GROUP_CHECKS: readonly ProblemCheck[] = [
+  {
+    scopes: ['group'],
+    async run({ swarm }) {
+      const { paused } = (await GroupState.read(swarm)).current.history;
+      return { problems: Object.entries(paused).map(([name, { why }]) => pausedGroup(name, why)) };
+    },
+  },
+];

@@ -1,0 +1,116 @@
+/** The problems of the swarm itself: what its agents report, unreachable nodes and unfinished operations. */
+import { cmd, type Command } from '../../hint.ts';
+import { shellLine, type CheckResult, type Problem, warning } from '../../planning/problems/problem.ts';
+import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
+import type { AgentProblem } from '../../schemas/agent-problem.ts';
+import { OTHER } from '../../planning/problems/former-ids.ts';
+import { fromOldAgent } from './old-agents.ts';
+import type { Answer } from '../../planning/swarm/survey.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
+import { JOURNAL_MAX } from '../../swarm/records/journal.ts';
+import { isLeaseHeld } from '../../swarm/records/lease.ts';
+import { describeUnfinished, unfinishedIn } from '../../swarm/records/unfinished.ts';
+
+/** The maximum number of problems to report per agent. */
+const PROBLEMS_MAX = 5;
+/** The journal entries that a quick check searches for an unfinished operation. */
+const JOURNAL_READ = 200;
+
+/** Kinds that describe how the managers are placed, and no failure. */
+const RISKS = ['quorum-at-risk', 'even-managers', 'datacenter', 'autolock'];
+/** Kinds that the leader finds in Docker's list of nodes. */
+const FROM_DOCKER = ['promoted', 'demoted', 'still-manager', 'former-manager', 'rejoining', 'unmanaged'];
+
+const REMEDIES = new Map<string, (node: string) => Command>([
+  ['entering-mesh', () => cmd`belt network migrate mesh`],
+  ['leaving-mesh', () => cmd`belt network migrate private`],
+  ['locked', (node) => cmd`belt --host ${node} docker swarm unlock`],
+  ['autolock', () => cmd`belt swarm unlock-key --keep`],
+  ['promoted', (node) => cmd`belt swarm promote ${node}`],
+  ['former-manager', (node) => cmd`belt swarm promote ${node} && belt swarm demote ${node}`],
+  ['rejoining', (node) => cmd`belt swarm leave ${node}`],
+  ['unmanaged', () => cmd`belt swarm adopt --help`],
+]);
+
+function leaderProblem({ kind, name: reported, message }: AgentProblem): Problem {
+  const name = reported?.replace(/^-|[^\w.:-]/g, '_').slice(0, 100);
+  const subjectKind = kind === 'datacenter' || kind === 'unmanaged' ? kind : 'node';
+  return {
+    id: name === undefined ? `swarm/${kind}` : `swarm/${kind}/${name}`,
+    severity: RISKS.includes(kind) ? 'notice' : 'warning',
+    subject: name === undefined ? null : { kind: subjectKind, name },
+    message,
+    commands: [REMEDIES.get(kind)?.(name ?? '') ?? cmd`belt swarm status`],
+  };
+}
+
+export const leaderCheck = {
+  scopes: ['swarm'],
+  run({ status }: Pick<CheckContext, 'status'>): CheckResult {
+    const reported = status.reported ?? status.warnings.map(fromOldAgent);
+    const isBlind = reported.some(({ kind }) => kind === 'docker-state' || kind === OTHER);
+    return {
+      problems: reported.filter(({ kind }) => kind !== 'unreachable').map(leaderProblem),
+      unknown: isBlind ? FROM_DOCKER.map((kind) => `swarm/${kind}`) : [],
+    };
+  },
+} satisfies ProblemCheck;
+
+export const readManagerHealths = ({ swarm, status }: CheckContext): Promise<readonly Answer[]> =>
+  swarm.healths(status.managers.map(({ name }) => name));
+
+/** A manager that Raft cannot reach may still answer, and report why. A command in its words is not trusted. */
+export function problemsOfAgents(answers: readonly Answer[]): Problem[] {
+  return answers.flatMap(({ machine, health }) => {
+    const reported = health?.reported ?? health?.problems.map(fromOldAgent) ?? [];
+    const subject = { kind: 'node', name: machine };
+    return reported
+      .slice(0, PROBLEMS_MAX)
+      .map(({ kind, message }) =>
+        warning(`agent/${machine}/${kind}`, quoteMachine(machine, message), cmd`belt logs ${machine}`, subject),
+      );
+  });
+}
+
+const agentCheck: ProblemCheck = {
+  scopes: ['agent'],
+  async run({ read }) {
+    const answers = await read(readManagerHealths);
+    const unseen = answers.filter(({ health }) => health === null || health.problems.length > PROBLEMS_MAX);
+    return { problems: problemsOfAgents(answers), unknown: unseen.map(({ machine }) => `agent/${machine}`) };
+  },
+};
+
+const nodeCheck: ProblemCheck = {
+  scopes: ['node'],
+  async run({ swarm, status: { workers, managers } }) {
+    const nodes = workers.ready < workers.total ? (await swarm.cluster('cluster.nodes', {})).nodes : [];
+    const down = [
+      ...managers.filter(({ status }) => status === 'unreachable'),
+      ...nodes.filter(({ role, status }) => role === 'worker' && status !== 'ready'),
+    ];
+    return {
+      problems: down.map(({ name }) =>
+        warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
+      ),
+    };
+  },
+};
+
+const operationCheck: ProblemCheck = {
+  scopes: ['operation'],
+  async run({ ws, swarm, isThorough }) {
+    const { entries } = await swarm.cluster('cluster.journal', { limit: isThorough ? JOURNAL_MAX : JOURNAL_READ });
+    const unfinished = unfinishedIn(entries, ws.ports.now());
+    // The holder of the lease may be running the operation.
+    if (unfinished.length > 0 && (await isLeaseHeld(swarm))) return { problems: [], unknown: ['operation'] };
+
+    const problems = unfinished.map((one) => {
+      const id = `operation/${one.action.replaceAll(' ', '-')}/${one.subject}`;
+      return warning(id, describeUnfinished(one), shellLine(one.next), { kind: 'operation', name: one.action });
+    });
+    return { problems };
+  },
+};
+
+export const SWARM_CHECKS: readonly ProblemCheck[] = [leaderCheck, agentCheck, nodeCheck, operationCheck];

@@ -1,0 +1,63 @@
+/** The problems of data: services that cannot use theirs, and services that are held on a node. */
+import { cmd } from '../../hint.ts';
+import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
+import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
+import { readServices } from '../engines/problems.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
+import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from './data-problems.ts';
+import { listHolds } from '../../swarm/volumes/holds.ts';
+import { isLeaseHeld } from '../../swarm/records/lease.ts';
+import { compressNames } from '../../range/compress.ts';
+
+/** Null if Docker does not answer. A quick check reads the volumes only if something suggests a problem. */
+export async function readUnavailableData({
+  ws,
+  swarm,
+  status,
+  read,
+  isThorough,
+}: CheckContext): Promise<ServiceDataProblem[] | null> {
+  const [services, isUncertain] = await Promise.all([
+    read(readServices),
+    isThorough || (status.engines != null && mayHaveDataProblems(swarm, ws.signal).catch(failureIn)),
+  ]);
+  if (isBeltError(services)) return null;
+  if (!services?.length) return [];
+
+  const hasOutage = services.some(({ unhealthy }) => unhealthy !== null) || (status.engines?.down.length ?? 0) > 0;
+  return hasOutage || isUncertain !== false ? readDataProblems(swarm, ws.signal) : [];
+}
+
+const dataCheck: ProblemCheck = {
+  scopes: ['data'],
+  async run({ read }) {
+    const data = await read(readUnavailableData);
+    const problems = (data ?? []).map(
+      ({ volume, message, next }): Problem => ({
+        ...warning(`data/${volume}`, message, shellLine(next), { kind: 'volume', name: volume }),
+        severity: 'critical',
+      }),
+    );
+    return { problems, unknown: data === null ? ['data'] : [] };
+  },
+};
+
+const holdCheck: ProblemCheck = {
+  scopes: ['hold'],
+  isThorough: true,
+  async run({ swarm, read }) {
+    const services = await read(readServices);
+    if (isBeltError(services)) return { problems: [], unknown: ['hold'] };
+    const holds = services?.length ? await listHolds(swarm) : [];
+    if (holds.length > 0 && (await isLeaseHeld(swarm))) return { problems: [], unknown: ['hold'] };
+
+    const problems = holds.map(({ service: name, nodes }) => {
+      const range = compressNames(nodes);
+      const message = `${name} is held on ${range}, which has its data and was drained, stopped or restarted`;
+      return warning(`hold/${name}`, message, cmd`belt swarm activate ${range}`, { kind: 'service', name });
+    });
+    return { problems };
+  },
+};
+
+export const VOLUME_CHECKS: readonly ProblemCheck[] = [dataCheck, holdCheck];

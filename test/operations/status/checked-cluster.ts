@@ -1,0 +1,39 @@
+/** Runs the real checks against records, services and a leader's report that a test supplies. */
+import { readServices } from '../../../src/operations/engines/problems.ts';
+import { findProblems } from '../../../src/operations/status/find-problems.ts';
+import { readUnavailableData } from '../../../src/operations/volumes/problems.ts';
+import { checkContext } from '../../../src/workspace/problem-check.ts';
+
+const STATUS = { workers: { ready: 0, total: 0 }, managers: [], warnings: [], engines: null, backup: null };
+const NO_FILES = { folder: '/nowhere', operatorCertificate: '', caCertificate: '' };
+
+/** A record that is an error cannot be read. */
+export function observe({
+  status = {},
+  records = {},
+  services = [],
+  data = [],
+  healths = [],
+  files = NO_FILES,
+  now = 0,
+}) {
+  const cluster = async (call, { name }) => {
+    if (call === 'cluster.journal') return { entries: [] };
+    if (records[name] instanceof Error) throw records[name];
+    return { text: name in records ? JSON.stringify(records[name]) : null, revision: 1, now };
+  };
+  const context = checkContext({
+    ws: { ports: { env: {}, now: () => now }, cluster: () => ({ files }) },
+    swarm: { cluster, healths: async () => healths },
+    status: { ...STATUS, ...status },
+    isThorough: false,
+  });
+  const fromDocker = new Map([
+    [readServices, services],
+    [readUnavailableData, data],
+  ]);
+  // That check requires a cluster folder.
+  return findProblems({ ...context, read: async (reader) => fromDocker.get(reader) ?? context.read(reader) }, [
+    'backup/off',
+  ]);
+}

@@ -1,0 +1,168 @@
+/** The notices that a sequence of cluster states causes. */
+import { expect, test } from 'vitest';
+
+import { BeltError } from '../../../src/errors.ts';
+import { ControllerHook } from '../../../src/operations/control-loop/controller-hook.ts';
+import { missingData } from '../../../src/planning/backups/coverage.ts';
+import { withScheduleState } from '../../../src/planning/docker/jobs.ts';
+import { afterSending, dueNotices, trackProblems } from '../../../src/planning/problems/notices.ts';
+import { problemDocument } from '../../../src/planning/problems/problem.ts';
+import { journalDecision } from '../../../src/swarm/records/journal.ts';
+import { observe } from './checked-cluster.ts';
+
+const HOUR = 3_600_000;
+const NOW = 100 * HOUR;
+
+/** The notices after each state, such as `+job/a` and `-job/a`. */
+async function noticesOf(states, open = []) {
+  let all = open;
+  const sent = [];
+  for (const state of states) {
+    const moment = { now: state.now ?? NOW, settleMs: 0 };
+    const observed = await observe({ now: NOW, ...state });
+    all = trackProblems(trackProblems(all, observed, moment), observed, moment);
+    const due = dueNotices(all, moment);
+    all = due.reduce(afterSending, all);
+    sent.push(due.map(({ event, about }) => (event === 'problem' ? '+' : '-') + about.id).join(' '));
+  }
+  return sent;
+}
+
+/** An error of undefined is a job that has not run. */
+const jobs = (errors) => ({
+  services: Object.entries(errors).map(([name, error]) => {
+    const spec = { Name: name, Labels: { 'belt.schedule': '0 * * * *' }, Mode: { ReplicatedJob: {} } };
+    const last = error === undefined ? undefined : { dueAt: 0, endedAt: 0, error };
+    return { name, unhealthy: null, service: { Spec: withScheduleState(spec, { after: 0, last }) } };
+  }),
+});
+
+const schedule = { entry: { every: '1h', to: 's3://backups/shop' }, everyMs: HOUR, declared: null };
+const backups = (state) => ({
+  records: {
+    backups: {
+      ...{ version: 1, generation: 1, schedule, dueAt: NOW + HOUR, problem: null, failures: 0, compactedAt: 0 },
+      ...{ authority: 'a', last: null, lastComplete: null, run: null, ...state },
+    },
+  },
+});
+function lacking(...volumes) {
+  const parts = volumes.map((name) => missingData(name, 'node1', 'the dump failed'));
+  return { id: 'b', takenAt: NOW, to: 's3://backups/shop', missing: parts.map(({ why }) => why), warnings: [], parts };
+}
+const partial = (last) => backups({ last, problem: 'partial', partialAt: NOW });
+const FAILING = backups({ problem: 'access denied' });
+const WORKING = backups({ last: lacking() });
+
+test('each job has its own notice, which only a successful run or its removal resolves', async () => {
+  const states = [{ a: 'exit 2', b: null }, { a: 'exit 3', b: 'exit 2' }, { a: undefined, b: null }, {}];
+  expect(await noticesOf(states.map(jobs))).toEqual(['+job/a', '+job/b', '-job/b', '-job/a']);
+});
+
+test("a job's problem names its log, and has no password", async () => {
+  const { problems } = await observe(jobs({ a: 'postgres://app:hunter2@db/app' }));
+  expect(problems.map(problemDocument)).toEqual([
+    {
+      id: 'job/a',
+      severity: 'warning',
+      subject: { kind: 'service', name: 'a' },
+      message: expect.stringContaining('app:[redacted]@db'),
+      commands: ['belt service logs a'],
+    },
+  ]);
+});
+
+test('the catalog and the journal get no password', async () => {
+  const failure = 'postgres://app:hunter2@db/app';
+  const stored = [missingData('db', null, failure)];
+  await journalDecision(
+    { cluster: async (_call, params) => stored.push(params) },
+    { action: 'x', on: ['a'], why: failure },
+    failure,
+  );
+  expect(JSON.stringify(stored).match(/app:[^@]*@/g)).toEqual(Array(3).fill('app:[redacted]@'));
+});
+
+test('a failing volume hides neither another volume nor a failing store', async () => {
+  const states = [
+    partial(lacking('a')),
+    partial(lacking('a', 'b')),
+    backups({ last: lacking('a', 'b'), problem: 'denied' }),
+    partial(lacking('b')),
+  ];
+  expect(await noticesOf(states)).toEqual([
+    '+backup/partial/data/a/node1',
+    '+backup/partial/data/b/node1',
+    '+backup/failing',
+    '-backup/partial/data/a/node1 -backup/failing',
+  ]);
+});
+
+test.each([
+  ['setting the schedule again', backups({ dueAt: NOW })],
+  ['a restore', backups({ authority: '', last: lacking() })],
+  ['a record that cannot be read', { records: { backups: new BeltError('no_quorum', 'No quorum') } }],
+])('%s does not resolve failing backups', async (_what, state) => {
+  expect(await noticesOf([FAILING, state, FAILING, WORKING])).toEqual(['+backup/failing', '', '', '-backup/failing']);
+});
+
+test('a schedule of belt swarm backup is one problem until a backup succeeds', async () => {
+  const at = (now, lastAt, problem) => ({
+    now,
+    status: { backup: { everyMs: HOUR, last: { at: new Date(lastAt).toISOString() }, problem } },
+  });
+  const states = [at(HOUR, 0, 'denied'), at(HOUR, 0, null), at(3 * HOUR, 0, 'denied'), at(4 * HOUR, 4 * HOUR, null)];
+  expect(await noticesOf(states)).toEqual(['+swarm-backup/schedule', '', '', '-swarm-backup/schedule']);
+});
+
+test('a check that fails is a problem of its own', async () => {
+  const broken = { records: { groups: new BeltError('timeout', 'Timed out') } };
+  expect(await noticesOf([broken, {}])).toEqual(['+check/group', '-check/group']);
+});
+
+const LOW_DISK = 'low disk space (90 MB of 9 GB free). Run belt rm all';
+const agent = (health) => ({ healths: [{ machine: 'mg1', health }] });
+
+test.each([
+  ['cluster/scheduled-backups-are-failing', 'backup/failing', FAILING],
+  ['cluster/the-controller-failed-to-run-scheduled-jobs', 'job/a', jobs({ a: 'exit 2' })],
+  [
+    'cluster/web1-was-demoted-with-docker',
+    'swarm/demoted/web1',
+    { status: { warnings: ['web1 was demoted with docker, so'] } },
+  ],
+  [
+    'agent/mg1/the-certificate-has-expired',
+    'agent/mg1/certificate',
+    agent({ problems: ['the certificate has expired'] }),
+  ],
+])('the released notice %s ends together with %s', async (id, successor, state) => {
+  const open = [{ id, message: '', command: '', since: 0, endedAt: null, state: 'sent' }];
+  expect(await noticesOf([state, state, WORKING], open)).toEqual([`+${successor}`, '', `-${id} -${successor}`]);
+});
+
+test("an agent's problem keeps its ID while the agent is upgraded", async () => {
+  const reported = [{ kind: 'low-disk-space', name: null, message: 'other words' }];
+  const healths = [
+    { problems: [LOW_DISK] },
+    null,
+    { problems: ['other words'], reported },
+    { problems: [], reported: [] },
+  ];
+  expect(await noticesOf(healths.map(agent))).toEqual([
+    '+agent/mg1/low-disk-space',
+    '',
+    '',
+    '-agent/mg1/low-disk-space',
+  ]);
+  expect((await observe(agent(healths[0]))).problems[0].commands).toEqual([['belt', 'logs', 'mg1']]);
+});
+
+test('the hook gets each problem once, and again if it returns', async () => {
+  const hook = new ControllerHook(null, 0);
+  const events = [];
+  hook.notify = async (_ws, { event, id }) => events.push(`${event} ${id}`);
+  for (const state of [FAILING, { ...FAILING, ...agent({ problems: [LOW_DISK] }) }, WORKING, FAILING])
+    await hook.report({ ports: { now: () => NOW } }, await observe({ now: NOW, ...state }));
+  expect(events).toEqual(['backup backup/failing', 'problem agent/mg1/low-disk-space', 'backup backup/failing']);
+});
