@@ -394,6 +394,7 @@ export const BOUNDED: Readonly<Record<string, string>> = {
   'src/concurrency/fan-out.ts': 'the sliding window itself',
   'src/concurrency/run-all.ts': 'the sliding window itself',
   'drivers/registry.ts': 'the drivers there are',
+  'src/operations/status/find-problems.ts': 'the fixed list of checks',
   'src/swarm-agent/control/route.ts': 'the managers of a swarm',
   'src/swarm-agent/recovery/rejoin.ts': 'the managers of a swarm',
   'src/swarm-agent/engine/change-nodes.ts': 'a slice of fixed size',
@@ -418,6 +419,7 @@ export const honestTypes: Rule = ({ path, text }) =>
 
 /** Where others' words, which have no code, are read once and get a reason, and where texts are laid out. */
 const READS_WORDS: readonly RegExp[] = [
+  /^src\/operations\/status\/old-agents\.ts$/,
   /^drivers\/\w+\/errors\.ts$/,
   /^src\/ssh\/(channel|client)\.ts$/,
   /^src\/swarm\/client\/agent-errors\.ts$/,

@@ -4,6 +4,7 @@ import type { ResourceKind } from '../declaration/resource-kind.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readBackupState, backupsRecord } from '../../swarm/backups/record.ts';
 import { volumeBackupsRecord, readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
+import { BACKUP_CHECKS } from './problems.ts';
 
 const declared = () => import('./declared-schedule.ts');
 const resumption = () => import('./resume-schedules.ts');
@@ -60,4 +61,5 @@ export const backupSchedules: ResourceKind = {
       run: async (ws) => (await import('./schedule-backups.ts')).reencryptSchedule(ws),
     },
   ],
+  problems: BACKUP_CHECKS,
 };

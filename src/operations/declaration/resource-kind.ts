@@ -15,6 +15,7 @@ import type { Sections } from '../../config/sections.ts';
 import type { Settings } from '../../config/settings.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
+import type { ProblemCheck } from '../../workspace/problem-check.ts';
 
 export interface ResourceKind {
   /** A plural noun for messages, such as `load balancers`. */
@@ -38,6 +39,8 @@ export interface ResourceKind {
   /** Its rows in `planning/tokens/record-rules.ts`. Agents deny a deploy token every other record. */
   readonly token: Partial<typeof RECORD_RULES> | null;
   readonly duties: readonly Duty[];
+  /** Its checks, which everything that reports problems runs. */
+  readonly problems: readonly ProblemCheck[];
 }
 
 export interface KindInput {

@@ -36,4 +36,5 @@ export const loadBalancers: ResourceKind = {
     ),
   token: { 'load-balancers': 'read' },
   duties: [],
+  problems: [],
 };

@@ -1,20 +1,22 @@
 /** Notifications as a resource kind. Their duty reads the problems of every kind, so it is above the table. */
 import type { ResourceKind } from '../declaration/resource-kind.ts';
-import { testRecord, noticesRecord } from '../../swarm/notify/record.ts';
+import { openProblemsRecord, testRecord, noticesRecord } from '../../swarm/notify/record.ts';
+import { NOTIFY_CHECKS } from './problems.ts';
 
 export const notifications: ResourceKind = {
   name: 'notifications',
   // `notify` is an ordinary setting, which the plan shows. Its URLs are secrets, which no cluster file may contain.
   schema: null,
-  records: [noticesRecord, testRecord],
+  records: [noticesRecord, testRecord, openProblemsRecord],
   plan: null,
   apply: { finish: async ({ ws }) => (await import('./notify-settings.ts')).applyNotifySettings(ws) },
   describe: null,
-  backup: { omits: [testRecord] },
+  backup: { omits: [testRecord, openProblemsRecord] },
   restore: null,
   removal: null,
   detach: async (_ws, swarm) =>
     (await noticesRecord.read(swarm))?.value.isEnabled ? ['Notifications and the heartbeat end.'] : [],
   token: null,
   duties: [],
+  problems: NOTIFY_CHECKS,
 };

@@ -25,8 +25,9 @@ import { KEY_CHECKS } from '../keys/problems.ts';
 import { DISK_CHECKS } from '../images/problems.ts';
 import { BACKUP_CHECKS } from '../backups/problems.ts';
 import { NOTIFY_CHECKS } from '../notify/problems.ts';
+import { KINDS } from '../resources/kinds.ts';
 
-const CHECKS: readonly ProblemCheck[] = [
+export const CHECKS: readonly ProblemCheck[] = [
   ...SWARM_CHECKS,
   ...VOLUME_CHECKS,
   ...ENGINE_CHECKS,
@@ -37,13 +38,8 @@ const CHECKS: readonly ProblemCheck[] = [
   ...CERTIFICATE_CHECKS,
   ...KEY_CHECKS,
   ...DISK_CHECKS,
-  ...BACKUP_CHECKS,
-  ...NOTIFY_CHECKS,
+  ...KINDS.flatMap(({ problems }) => problems),
 ];
-
-export async function allChecks(): Promise<ProblemCheck[]> {
-  return [...CHECKS];
-}
 
 /** A reader's certificate and an older agent cannot answer every check. Lost quorum is reported once, elsewhere. */
 const EXPECTED_FAILURES: readonly string[] = ['forbidden', 'bad_request', 'no_quorum'];
@@ -63,7 +59,7 @@ async function runCheck(check: ProblemCheck, context: CheckContext): Promise<Che
 
 /** Returns the problems without secrets, the most severe first. `skipped` has the scopes of checks to leave out. */
 export async function findProblems(context: CheckContext, skipped: readonly string[] = []): Promise<Observation> {
-  const checks = (await allChecks()).filter(
+  const checks = CHECKS.filter(
     ({ isThorough, scopes }) => (context.isThorough || !isThorough) && !isInScope(scopes[0], skipped),
   );
   const results = await Promise.all(checks.map((check) => runCheck(check, context)));

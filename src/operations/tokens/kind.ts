@@ -21,4 +21,5 @@ export const deployTokens: ResourceKind = {
   duties: [
     { name: 'rollouts for deploy tokens', run: async (ws) => (await import('./rollout-duty.ts')).runTokenRollout(ws) },
   ],
+  problems: [],
 };

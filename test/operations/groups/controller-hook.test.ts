@@ -18,7 +18,7 @@ test('delivers missed events once after the hook recovers', async () => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());
   const hook = new ControllerHook(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
-  const ws = { tell: (_code: string, message: string) => void output.push(message) };
+  const ws = { ports: { env: {} }, tell: (_code: string, message: string) => void output.push(message) };
   const pause = (group: string) => hook.notify(ws, { event: 'paused', cluster: 'shop', group, why: 'unhealthy' });
   await pause('web');
   await pause('db');

@@ -6,7 +6,7 @@ import { examine } from '../../doctor/doctor.ts';
 import type { FindingDocument } from '../../doctor/findings.ts';
 import type { Problem } from '../model.ts';
 import { problemView } from '../view/problem-view.ts';
-import { allChecks, findProblems } from '../../status/find-problems.ts';
+import { CHECKS, findProblems } from '../../status/find-problems.ts';
 import { checkContext } from '../../../workspace/problem-check.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
@@ -58,7 +58,7 @@ export async function readDoctor(ws: WorkspaceView, cluster: ClusterView): Promi
 /** What only a thorough check finds. The other problems are read more often, and must not outlast their end here. */
 async function readSlowChecks(ws: WorkspaceView, swarm: Swarm): Promise<Problem[]> {
   const status = await swarm.cluster('cluster.status', {});
-  const quick = (await allChecks()).flatMap(({ isThorough, scopes }) => (isThorough ? [] : scopes));
+  const quick = CHECKS.flatMap(({ isThorough, scopes }) => (isThorough ? [] : scopes));
   // Only the thorough form of that check opens the backup.
   const skipped = [KEYS_IN_IMAGES, ...quick.filter((scope) => scope !== 'swarm-backup/rejected')];
 
