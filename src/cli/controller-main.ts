@@ -40,7 +40,9 @@ function logListener(): Listener {
 async function run(signal: AbortSignal): Promise<number> {
   const [mode, installed = '', work = ''] = process.argv.slice(3);
   const { BELT_ROOT: root = '', BELT_MACHINE: _id, BELT_ADDRESS: _address, ...inherited } = process.env;
-  const own = unpackSecrets({ root, installed, work }, readFileSync(0, 'utf8').trim(), process.env['PATH'] ?? '');
+  const paths = { root, installed, work };
+  const key = readFileSync(0, 'utf8').trim();
+  const own = unpackSecrets(paths, key, process.env['PATH'] ?? '');
   // Drivers and their SDKs read the process's own environment.
   Object.assign(process.env, own.env);
   process.chdir(own.cwd);
@@ -57,6 +59,8 @@ async function run(signal: AbortSignal): Promise<number> {
     return EXIT.done;
   }
   const { ControllerService } = await import('../operations/control-loop/controller-service.ts');
+  const { SecretsWatch } = await import('../operations/control-loop/secrets-watch.ts');
+  void new SecretsWatch(ws, paths, key, () => hidden.push(...hiddenValues(ws))).run();
   return (await new ControllerService(ws, own, root).run()) === 'uninstalled' ? UNINSTALLED : EXIT.done;
 }
 

@@ -10,6 +10,20 @@ case $action in
     [ -s "$R/var/lib/belt/pki/seal.key" ] || { echo 'this machine is not a manager' >&2; exit 1; }
     { echo controller; cat "$R/var/lib/belt/pki/seal.key"; } | sha256sum | cut -c1-64 ;;
   secrets) cat "$home/secrets" ;;
+  # The running controller loads the new file, and then writes its digest to `loaded`. One that does not is restarted.
+  configure)
+    gzip -d >"$home/secrets.new"
+    sync "$home/secrets.new"
+    mv "$home/secrets.new" "$home/secrets"
+    digest=$(sha256sum <"$home/secrets" | cut -c1-64)
+    tries=0
+    while [ $tries -lt 150 ] && "$home/control" running; do
+      if grep -qs "$digest" "$R/var/cache/belt-controller/loaded"; then exit 0; fi
+      tries=$((tries + 1))
+      sleep 0.2
+    done
+    "$home/control" stop
+    "$home/control" start ;;
   revision) if [ -x "$home/control" ] && "$home/control" running; then cat "$home/revision"; fi ;;
   pack) tar -czf - -C "$home" . | base64 ;;
   stage)

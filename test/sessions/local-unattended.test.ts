@@ -1,6 +1,6 @@
 /** A `local` cluster without a cluster file: notifications, a removed manager, the SSH key, and a reader. */
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -57,7 +57,6 @@ test('the managers send a test, and no output has the URL', TIMEOUT, async () =>
   await site.done('create 512mb mg[0:2] node1');
   await site.done('swarm form 3/1 mg[0:2]');
   await site.done('swarm join mg0 node1');
-  await run(`certs operator viewer --role reader --out ${reader.folder}/.belt/default`);
   expect((await site.quick('notify enable')).code).toBe(2);
   const declined = await site.quick(
     `keep --install --no-heal --env TOKEN=hunter2 --hook ${env.BELT_NOTIFY_WEBHOOK}`,
@@ -74,6 +73,20 @@ test('the managers send a test, and no output has the URL', TIMEOUT, async () =>
   expect((await run('controller logs --tail 1')).stdout.trim().split('\n')).toEqual([expect.stringMatching(/\w/)]);
   expect(notices).toContainEqual(expect.objectContaining({ event: 'test', login: `Basic ${btoa('ops:hunter2')}` }));
   expect(declined.stderr + failed.stderr).not.toMatch(/hunter2|s3cret/);
+});
+
+test('a new URL and a new CA reach the running controller', TIMEOUT, async () => {
+  // Each process of the controller has a folder of its own.
+  const processes = () => ['mg0', 'mg1', 'mg2'].map((name) => readdirSync(`${rootOf(name)}/run/belt-controller`));
+  const before = processes();
+
+  await run('notify enable --yes', { BELT_NOTIFY_WEBHOOK: `http://new:word@127.0.0.1:${server.address().port}/new` });
+  expect(notices.findLast(({ event }) => event === 'test').login).toBe(`Basic ${btoa('new:word')}`);
+
+  expect((await run('certs rotate')).stderr).not.toContain('Failed');
+  await run('notify test');
+  expect(processes()).toEqual(before);
+  await run(`certs operator viewer --role reader --out ${reader.folder}/.belt/default`);
 });
 
 test('lost quorum stops the heartbeat, and an earlier problem is still notified once', TIMEOUT, async () => {

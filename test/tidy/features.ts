@@ -1,7 +1,7 @@
 /** The order of the folders in `src/operations/`. A folder imports only earlier ones, so they cannot form a cycle. */
 import type { Rule } from './rules.ts';
 
-const SHARED = ['engines', 'hosts', 'keys', 'backup-store', 'declaration', 'remote', 'certs', 'controller'];
+const SHARED = ['engines', 'hosts', 'keys', 'backup-store', 'declaration', 'remote', 'controller', 'certs'];
 const FEATURES = [
   ...['notify', 'network', 'load-balancers', 'volumes', 'images', 'tasks', 'nodes', 'machines', 'upgrade', 'docker'],
   ...['groups', 'autoscaling', 'stacks', 'services', 'tokens', 'metrics', 'backups'],

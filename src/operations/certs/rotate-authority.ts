@@ -28,6 +28,8 @@ import { CA_PASSPHRASE, issueOperator } from '../../workspace/new-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { addRetired } from '../backup-store/backup-trust.ts';
 import { endWithPreview } from '../preview.ts';
+import { nextFiles, readNextAuthority } from '../../workspace/next-authority.ts';
+import { tryUpdatingController } from '../controller/install-controller.ts';
 
 type Status = CallResult<'ca.status'>;
 const LOOK_MS = 300;
@@ -57,8 +59,13 @@ async function rotate(ctx: Workspace, timeoutMs: number, report: Report): Promis
     return Promise.resolve(made);
   });
   const ask: Ask = (act) => asEither(ctx, next, () => withSwarm(ctx, ctx.cluster(), act));
-  const deadline = performance.now() + timeoutMs;
   const steps = await ask(planFor);
+
+  // A controller that has both CAs follows the rotation by itself, even if this command is interrupted.
+  const problem = await tryUpdatingController(ctx);
+  if (problem !== null) ctx.tell('controller_problem', problem);
+
+  const deadline = performance.now() + timeoutMs;
   let status = await ask((swarm) =>
     swarm.cluster('ca.rotate', { certificate: next.certificate, key: exportKey(next) }),
   );
@@ -186,18 +193,15 @@ function briefly(ctx: Workspace, act: (open: { readonly files: ClusterFiles }) =
 function nextAuthority(ctx: WorkspaceView, files: ClusterFiles, clusterId: string): Authority {
   const passphrase = ctx.ports.env[CA_PASSPHRASE] || undefined;
   const [certificate, key] = nextFiles(files);
-  if (existsSync(certificate) && existsSync(key))
-    return loadAuthority(readFileSync(certificate, 'utf8'), readFileSync(key, 'utf8'), passphrase);
+  const begun = readNextAuthority(files, passphrase);
+  if (begun !== null) return begun;
+
   const current = readPem(readFileSync(files.caCertificate, 'utf8'));
   const generation = Number(/CN=belt CA (\d+)/.exec(current.subject)?.[1] ?? 1) + 1;
   const next = createAuthority(clusterId, ctx.ports.now(), generation);
   replaceFileSync(key, exportKey(next, passphrase));
   replaceFileSync(certificate, next.certificate);
   return next;
-}
-
-function nextFiles(files: ClusterFiles): [certificate: string, key: string] {
-  return [`${files.caCertificate}.next`, `${files.caKey}.next`];
 }
 
 /** The roots the operator's side trusts, the signing one first. */

@@ -23,6 +23,7 @@ import { Workspace } from '../../workspace/workspace.ts';
 import type { Unpacked } from '../controller/manager-workspace.ts';
 import type { ActiveController } from './active-controller.ts';
 import { QuorumWatch } from '../notify/quorum-watch.ts';
+import { nextFiles } from '../../workspace/next-authority.ts';
 
 /** `restart`: start over as a standby, which also releases the memory of the active controller. */
 export type ServiceEnd = 'restart' | 'uninstalled';
@@ -43,8 +44,8 @@ export class ControllerService {
   #pollMs = FIRST_POLL_MS;
   #keeping: Promise<void> | null = null;
   #active: ActiveController | null = null;
-  /** Whether the cluster lists this process's certificate. */
-  #isRecorded = false;
+  /** The last certificate of this process that the cluster lists. */
+  #recorded = '';
 
   constructor(ws: Workspace, own: Unpacked, root: string) {
     [this.#ws, this.#own, this.#root] = [ws, own, root];
@@ -62,8 +63,9 @@ export class ControllerService {
     try {
       while (!signal.aborted && this.#isManager() && (this.#keeping !== null || performance.now() < STANDBY_MS)) {
         let isRefused = false;
+        const certificate = readFileSync(files.operatorCertificate, 'utf8');
         try {
-          const end = await withSwarm(ws, ws.cluster(), (swarm) => this.#poll(swarm));
+          const end = await withSwarm(ws, ws.cluster(), (swarm) => this.#poll(swarm, certificate));
           if (end !== null) return end;
           lastError = '';
           await quorum.observe(null);
@@ -76,7 +78,8 @@ export class ControllerService {
         }
         await realPace.sleep(this.#pollMs, signal).catch(() => undefined);
         // A new certificate lets the controller find out whether its node is still a manager.
-        if (isRefused) break;
+        const isRotating = nextFiles(files).every(existsSync);
+if (isRefused && !isRotating && certificate === readFileSync(files.operatorCertificate, 'utf8')) break;
       }
       return 'restart';
     } finally {
@@ -95,19 +98,19 @@ export class ControllerService {
   }
 
   /** Sends a heartbeat if this controller is active, or may become it. Returns null to continue. */
-  async #poll(swarm: Swarm): Promise<ServiceEnd | null> {
+  async #poll(swarm: Swarm, certificate: string): Promise<ServiceEnd | null> {
     const { machine, revision } = this.#own;
     const installation = await readInstallation(swarm);
     const stored = await activityRecord.read(swarm);
     if (installation === null || stored === null) return 'uninstalled';
     const { id } = this.#node();
-    if (!this.#isRecorded || installation.managers[machine] !== id) {
+    if (this.#recorded !== certificate || installation.managers[machine] !== id) {
       // A manager that was removed while it was off still has its key.
       const { managers } = await swarm.cluster('cluster.status', {});
       if (!managers.some((manager) => manager.id === id)) return 'uninstalled';
     }
-    if (!this.#isRecorded) await swarm.recordOwn();
-    this.#isRecorded = true;
+    if (this.#recorded !== certificate) await swarm.recordOwn();
+    this.#recorded = certificate;
     this.#pollMs = heartbeatMs(installation.everyMs);
     const { value: activity, now = 0 } = stored;
     const isEligible = installation.revision === revision && Object.hasOwn(installation.managers, machine);

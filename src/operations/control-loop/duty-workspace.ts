@@ -8,10 +8,11 @@ import { readInstallation } from '../../swarm/controller/record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import { dutiesFolder } from '../controller/manager-workspace.ts';
 
 /** Copies the project, which must not be locked. Returns a function that opens a new workspace in the copy. */
 export function copyProject({ ports, listener, command, consents }: Workspace): () => Workspace {
-  const cwd = path.join(ports.cwd, '..', 'duties');
+  const cwd = dutiesFolder(ports.cwd);
   cpSync(ports.cwd, cwd, { recursive: true });
   const choice = { sharedLock: new SharedLock() };
   return () => new Workspace({ ...ports, cwd }, listener, choice, command, consents);

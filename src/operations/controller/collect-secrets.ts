@@ -21,6 +21,8 @@ import { storeAccess } from '../backup-store/store-access.ts';
 import { readRetired } from '../backup-store/backup-trust.ts';
 import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
+import { readNextAuthority } from '../../workspace/next-authority.ts';
+import { CA_PASSPHRASE } from '../../workspace/new-cluster.ts';
 
 export interface SecretsRequest {
   /** `NAME` or `NAME=VALUE` of further environment variables. */
@@ -51,11 +53,13 @@ const base64 = (content: string | Buffer): string => Buffer.from(content).toStri
 export function clusterKeys(ws: WorkspaceView, access: SwarmAccess): ControllerSecrets['files'] {
   const { name, files, state } = ws.cluster();
   if (!existsSync(files.sshKey)) throw noSshKey(files.sshKey);
+  const next = readNextAuthority(files, ws.ports.env[CA_PASSPHRASE] || undefined);
   const content = {
     'state.json': encodeState({ ...state, machines: {}, orders: {}, hostKeys: {}, removals: {}, resizing: [] }),
     'ca.crt': access.roots,
     'retired-cas.json': JSON.stringify({ version: 1, retired: readRetired(files) }),
     'ca.key': exportKey(access.authority),
+    ...(next && { 'ca.crt.next': next.certificate, 'ca.key.next': exportKey(next) }),
     ssh_key: readFileSync(files.sshKey),
     'ssh_key.pub': readFileSync(files.sshPublicKey),
   };

@@ -1,5 +1,6 @@
 /** Copies a revision of the controller to the managers, and reads the installed one. */
 import { randomBytes } from 'node:crypto';
+import { gzipSync } from 'node:zlib';
 
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { areConnected } from '../../planning/network/place.ts';
@@ -25,6 +26,7 @@ import { clusterKeys } from './collect-secrets.ts';
 import { type Program, packController } from './program.ts';
 import { setupIn } from './setup.ts';
 import { revokeFormerControllers } from '../../swarm/controller/revoke-former.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 
 /** The controller's check may be running, and is worth waiting for, ms. */
 export const LEASE = { waitMs: 120_000 } as const;
@@ -64,11 +66,17 @@ export interface Installed {
   readonly secrets: ControllerSecrets;
 }
 
+/** The reachable managers that have the controller, sorted by name. */
+async function holdersOf(ws: Workspace, { managers }: Installation): Promise<MachineRecord[]> {
+  const { reached } = await managersOf(ws);
+  return reached.filter(({ name }) => Object.hasOwn(managers, name)).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
 /** Returns null if the controller is not installed. Throws `failed` if no reachable manager has it. */
 export async function readInstalled(ws: Workspace): Promise<Installed | null> {
   const installation = await withSwarm(ws, ws.cluster(), readInstallation);
   if (installation === null) return null;
-  const holders = (await managersOf(ws)).reached.filter(({ name }) => Object.hasOwn(installation.managers, name));
+  const holders = await holdersOf(ws, installation);
   return withSwarmAccess(ws, async (access) => {
     let why = '';
     for (const machine of holders) {
@@ -87,6 +95,39 @@ export async function readInstalled(ws: Workspace): Promise<Installed | null> {
       hint: cmd`belt controller install`,
     });
   });
+}
+
+/** Adds this directory's keys and the configuration to the secrets, and encrypts them with the managers' key. */
+async function encryptFor(ws: Workspace, access: SwarmAccess, manager: MachineRecord, { secrets, config }: { readonly secrets: ControllerSecrets; readonly config: string }): Promise<string> {
+  const folder = `project/.belt/${ws.clusterName}`;
+  const { [`${folder}/ca.crt.next`]: _certificate, [`${folder}/ca.key.next`]: _key, ...kept } = secrets.files;
+  const files = { ...kept, ...clusterKeys(ws, access), [`${folder}/config.yml`]: Buffer.from(config).toString('base64') };
+  return encryptSecrets({ ...secrets, files }, await onManager(access, manager, 'key'));
+}
+
+/**
+ * Whether the running controllers can load new secrets. Another version may not know how. A manager that missed them
+ * must not become active later, which only a new revision prevents.
+ */
+export async function canReconfigure(ws: Workspace, installation: Installation): Promise<boolean> {
+  if (installation.version !== buildVersion()) return false;
+  const { voters, away } = await managersOf(ws);
+  const health = await withSwarm(ws, ws.cluster(), (swarm) => healthRecord.read(swarm));
+  return away.length === 0 && health?.value?.revision === installation.revision && voters.every(({ name, id }) => installation.managers[name] === id);
+}
+
+/** Replaces only the secrets, and returns the managers once their controllers have loaded them. Requires the lease. */
+export async function reconfigureController(ws: Workspace, { installation, secrets }: Installed): Promise<string[]> {
+  const holders = await holdersOf(ws, installation);
+  const names = holders.map(({ name }) => name);
+
+  await withSwarmAccess(ws, async (access) => {
+    const encrypted = await encryptFor(ws, access, holders[0] as MachineRecord, { secrets, config: installation.config });
+    // gzip's checksum rejects a truncated upload. A rerun compares with the first manager, so that one changes last.
+    for (const machine of holders.toReversed()) await onManager(access, machine, 'configure', gzipSync(encrypted));
+    await journalDecision(access.swarm, { action: 'controller update', on: names, why: 'new settings or keys' });
+  });
+  return names;
 }
 
 /** Uploads and verifies a new revision on every reachable manager before any of them switches to it. */
@@ -112,14 +153,8 @@ export async function deployController(
     const planned = await planCluster(ws, { ...store.state, hasController: true });
     refusePlan(planned.plan);
     await ws.during('copy', 'installing the controller', null, async (report) => {
-      const key = await onManager(access, reached[0] as MachineRecord, 'key');
-      const config = Buffer.from(options.config).toString('base64');
-      const files = {
-        ...secrets.files,
-        ...clusterKeys(ws, access),
-        [`project/.belt/${ws.clusterName}/config.yml`]: config,
-      };
-      const archive = await packController(program, revision, encryptSecrets({ ...secrets, files }, key));
+      const encrypted = await encryptFor(ws, access, reached[0] as MachineRecord, { secrets, config: options.config });
+      const archive = await packController(program, revision, encrypted);
       try {
         report({ note: 'uploading' });
         await onAll('stage', archive);

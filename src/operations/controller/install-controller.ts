@@ -15,9 +15,9 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { filesAt, testStore } from '../backup-store/store-access.ts';
 import { GroupState } from '../declaration/group-state.ts';
 import { collectSecrets } from './collect-secrets.ts';
-import { readProgram } from './program.ts';
+import { type Program, readProgram } from './program.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { deployController, LEASE, managersOf, readInstalled, requireRoutes } from './deploy-controller.ts';
+import { canReconfigure, reconfigureController, deployController, LEASE, managersOf, readInstalled, requireRoutes } from './deploy-controller.ts';
 import {
   changedSecrets,
   changedSetup,
@@ -102,16 +102,21 @@ export async function upgradeController(ws: Workspace, upgraded: readonly string
   if (upgraded.some((name) => Object.hasOwn(current.managers, name))) await updateController(ws);
 }
 
-/** Gives the installed controller this belt's program and this directory's keys, and keeps its credentials. */
+/** Gives the installed controller `changes` and this directory's keys, and this belt's program if it has another. */
 export async function updateController(ws: Workspace, changes: readonly SecretChange[] = []): Promise<void> {
-  const program = await ws.during('look', 'packing belt', null, ws.ports.controllerProgram ?? readProgram);
+  const pack = (): Promise<Program> => ws.during('look', 'packing belt', null, ws.ports.controllerProgram ?? readProgram);
+  const current = await withSwarm(ws, ws.cluster(), readInstallation);
+  if (current === null) return;
+  // Packing can take a minute, so it precedes the lease.
+  const program = (await canReconfigure(ws, current)) ? null : await pack();
+
   const update = async (leased: Workspace): Promise<void> => {
     const installed = await readInstalled(leased);
     if (installed === null) return;
     const { installation, secrets } = installed;
     const setup = setupIn(secrets, installation);
     const changed = withSetup(secrets, { ...setup, secrets: changedSecrets(setup.secrets, changes) });
-    const names = await deployController(leased, program, installation, changed);
+    const names = (await canReconfigure(leased, installation)) ? await reconfigureController(leased, { installation, secrets: changed }) : await deployController(leased, program ?? (await pack()), installation, changed);
     ws.tell('controller', `Updated the controller on ${compressNames(names)}`);
   };
   await withLease(ws, update, LEASE);
@@ -164,10 +169,10 @@ export function uninstallController(here: Workspace): Promise<string[]> {
   return withLease(here, uninstall, LEASE);
 }
 
-/** Gives the controller the new CA after a rotation. Returns why that failed, or null. */
+/** Gives the controller this directory's CAs, before and after a rotation. Returns why that failed, or null. */
 export async function tryUpdatingController(ws: Workspace): Promise<string | null> {
   try {
-    if ((await withSwarm(ws, ws.cluster(), readInstallation)) !== null) await updateController(ws);
+    await updateController(ws);
     return null;
   } catch (error) {
     if (!isBeltError(error) || ws.signal.aborted) throw error;

@@ -31,6 +31,9 @@ export const OWN_FOLDER = '{controller}';
 /** In the controller's project: the drivers of the groups, one per line. Missing unless the groups select them. */
 export const DRIVERS_FILE = 'drivers';
 
+/** The duties' copy of the project. */
+export const dutiesFolder = (project: string): string => path.join(project, '..', 'duties');
+
 /** Throws if the secrets cannot be decrypted with `key`. */
 export function unpackSecrets({ root, installed, work }: ManagerPaths, key: string, search: string): Unpacked {
   const secrets = decryptSecrets(readFileSync(path.join(installed, 'secrets'), 'utf8'), key);

@@ -14,8 +14,15 @@ export type Program = ReadonlyMap<string, Buffer>;
 
 const BUILD_MS = 600_000;
 
-/** Reads the installed package. In a clone, it builds the command line first. */
+let program: Program | undefined;
+
+/** Reads the installed package once. In a clone, it builds the command line first. */
 export async function readProgram(): Promise<Program> {
+  program ??= await collectProgram();
+  return program;
+}
+
+async function collectProgram(): Promise<Program> {
   const root = packageRoot();
   const files = new Map<string, Buffer>([
     ['package.json', await readFile(path.join(root, 'package.json'))],

@@ -14,13 +14,12 @@ import { redact } from '../../input/secrets.ts';
 
 export class QuorumWatch {
   readonly #ws: WorkspaceView;
-  readonly #channel: Channel | null;
   /** Holds the problem that was sent, so that a restarted controller still resolves it. */
   readonly #file: string | null;
   #tracked: readonly Tracked[];
 
   constructor(ws: WorkspaceView) {
-    [this.#ws, this.#channel] = [ws, openChannel(ws)];
+    this.#ws = ws;
     const cache = ws.ports.env['XDG_CACHE_HOME'];
     this.#file = cache ? path.join(cache, 'quorum-notice.json') : null;
     this.#tracked = this.#file === null ? [] : readSent(this.#file);
@@ -28,7 +27,7 @@ export class QuorumWatch {
 
   /** Takes the result of one call to the managers. An undelivered notice is retried after the next call. */
   async observe(failure: BeltError | null): Promise<void> {
-    const channel = this.#channel;
+    const channel = openChannel(this.#ws);
     if (channel === null) return;
     const { now, env } = this.#ws.ports;
     const moment = { now: now(), settleMs: channel.settleMs };

@@ -11,6 +11,7 @@ import type { SwarmAccess } from '../client/access.ts';
 const ACTIONS = {
   key: 'read the encryption key',
   secrets: "read the controller's secrets",
+  configure: "update the controller's secrets",
   revision: 'check the controller',
   pack: 'copy the controller',
   stage: 'upload the controller',

@@ -1,7 +1,7 @@
 /** The controller's files on the managers. Its process is not simulated: `belt keep --once` runs with its setup. */
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 
-import { unpackTar } from 'modern-tar';
+import { packTar, unpackTar } from 'modern-tar';
 
 import { decryptSecrets } from '../../../src/swarm/controller/secrets.ts';
 import { clock } from '../runtime/clock.ts';
@@ -24,6 +24,12 @@ export async function manageController(machine, action, stdin) {
     machine.staged = { pack: stdin.toString('base64') };
     for (const { header, data } of await unpackTar(gunzipSync(stdin)))
       machine.staged[header.name] = Buffer.from(data).toString();
+  }
+  if (action === 'configure') {
+    const secrets = gunzipSync(stdin).toString();
+    const files = Object.entries({ revision: machine.controller.revision, secrets });
+    const archive = await packTar(files.map(([name, body]) => ({ header: { name, size: body.length, mtime: new Date(0) }, body })));
+    machine.controller = { ...machine.controller, secrets, pack: gzipSync(archive).toString('base64') };
   }
   if (action === 'activate') machine.controller = machine.staged;
   if (action === 'remove') delete machine.controller;
