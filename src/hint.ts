@@ -56,6 +56,9 @@ export function quoted(word: string): string {
   return /^[A-Za-z0-9_@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
 
+/** Marks text that is not belt's own. After a colon, the output leaves the commands in it as they are. */
+export const quotation = (text: string): string => `"${text.replaceAll('"', "'")}"`;
+
 /** Prints a command for a POSIX shell. Placeholders that were not filled in are printed in capitals. */
 export function formatCommand(command: Command): string {
   const format = (one: Argument): string =>

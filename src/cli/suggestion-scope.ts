@@ -4,15 +4,22 @@ import type { Selection } from '../workspace/workspace.ts';
 
 /** A value in shell quotes or an escaped character, which both stay as they are, or the program name. */
 const PROGRAM = /\\.|(?<!\w)'[^'\n]*'|(?<![\w./-])belt((?: --[a-z-]+ \S+)*) ([a-z][\w-]*)(?=( [a-z][a-z-]*)?)/g;
+/** Text of a user, machine or container, which messages put in double quotes after a colon, or on lines after `|`. */
+const QUOTATION = /(: "[^"]*"|^ *\| .*$)/m;
 /** A command up to its end, in a shell line or in a sentence. */
 const COMMAND = /^(?:(?<!\w)'[^'\n]*'|(?! (?:&&|\||--|#|belt) |[.,;] ).)*/;
 /** These commands name their cluster themselves, or use none. */
 const UNSCOPED = /^(cluster (new|ls|use|import|rm)|use|topology|completion)$/;
 const TAKES_FILE = /^(plan|apply)$/;
 
-/** Adds `--cluster` and `-f` to each belt command in `text` that lacks them. `paths` lists all commands. */
-export function withSelection(text: string, { cluster, file }: Selection, paths: ReadonlySet<string>): string {
-  if (cluster === undefined && file === undefined) return text;
+/** Adds `--cluster` and `-f` to belt's own commands in `text`, and never to a quotation. `paths` lists all commands. */
+export function withSelection(text: string, selection: Selection, paths: ReadonlySet<string>): string {
+  if (selection.cluster === undefined && selection.file === undefined) return text;
+  // Every second part is a quotation.
+  return text.split(QUOTATION).map((part, at) => (at % 2 === 0 ? completed(part, selection, paths) : part)).join('');
+}
+
+function completed(text: string, { cluster, file }: Selection, paths: ReadonlySet<string>): string {
   return text.replace(PROGRAM, (match, flags: string | undefined, word: string, second: string = '', at: number) => {
     const path = [word + second, word].find((one) => paths.has(one));
     if (flags === undefined || path === undefined || UNSCOPED.test(path)) return match;

@@ -33,6 +33,9 @@ test.each([
   'belt cluster ls',
   'belt cannot read the file. It is not a belt backup.',
   'cd /opt/belt ls',
+  'web: paused: "do not run belt apply today"',
+  'mg0 reported: "run belt rm web1"',
+  'Last log lines:\n  | run belt apply',
   String.raw`echo 'run belt ls' 'it'\''s belt ls'`,
 ])('leaves %s unchanged', (text) => {
   expect(withSelection(text, { cluster: 'test' }, PATHS)).toBe(text);

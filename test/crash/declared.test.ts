@@ -132,7 +132,7 @@ test('groups are paused, scaled, rolled back, resized manually and removed', { t
   // The requested count is saved in the file, and applied after the group is resumed.
   expect(await site.quick('group scale web=2 --yes')).toMatchObject({
     code: 5,
-    stderr: expect.stringMatching(/web: paused: closed\nnext: belt group resume web\n$/) as string,
+    stderr: expect.stringMatching(/web: paused: "closed"\nnext: belt group resume web\n$/) as string,
   });
   expect(file()).toContain('count: 2');
   expect(await site.quick('group resume web')).toMatchObject({ code: 0, stdout: 'web: resumed\n' });
@@ -161,7 +161,7 @@ test('groups are paused, scaled, rolled back, resized manually and removed', { t
   await site.done('group pause web --why closed');
   expect(await site.quick('group rm web --yes')).toMatchObject({
     code: 5,
-    stderr: expect.stringMatching(/web: paused: closed\nnext: belt group resume web\n$/) as string,
+    stderr: expect.stringMatching(/web: paused: "closed"\nnext: belt group resume web\n$/) as string,
   });
   expect(await site.quick('group resume web')).toMatchObject({ code: 0 });
   expect(await site.quick('apply --yes')).toMatchObject({ code: 0 });

@@ -48,7 +48,7 @@ export const show = defineCommand({
     const { wanted, ready, old, names, paused, replaced, specification } = shown;
     ctx.ui.report(shown, (ui) => {
       ui.text(`${name}: ${ready} of ${wanted} ready, ${old} outdated (${compressNames(names)})`);
-      if (paused !== null) ui.text(`Paused: ${paused}`);
+      if (paused !== null) ui.line(`Paused: ${paused}`);
       ui.text(`Recent automatic replacements: ${replaced} (budget: ${specification.heal.budget})`);
       for (const [key, value] of Object.entries(specification)) ui.line(`  ${key}: ${JSON.stringify(value)}`);
     });

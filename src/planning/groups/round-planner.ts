@@ -17,6 +17,7 @@ import {
 import { isPlain, plainHealth } from './setup-state.ts';
 import type { Amounts } from './prices.ts';
 import { regionOf } from './regions.ts';
+import { quotation } from '../../hint.ts';
 
 /** The steps to run next, in order. The state is observed again afterwards. */
 export interface Round {
@@ -153,7 +154,7 @@ export class RoundPlanner {
   }
 
   #reportPause(group: string, why: string): void {
-    this.wait(group, `paused: ${why}`, null, `belt group resume ${group}`);
+    this.wait(group, `paused: ${quotation(why)}`, null, `belt group resume ${group}`);
   }
 
   pause({ name }: Group, why: string): void {

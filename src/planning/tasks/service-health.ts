@@ -1,4 +1,5 @@
 /** Which services run fewer tasks than they should, and how that is reported. Pure. */
+import { quotation } from '../../hint.ts';
 
 /** A service that is below its replica count. */
 export interface UnhealthyService {
@@ -22,7 +23,7 @@ const LISTED_MAX = 20;
 
 /** `web: 0/2 tasks running, last error on node1: "No such image"`. */
 export function describeService({ name, running, desired, error, node }: UnhealthyService): string {
-  const cause = error === null ? '' : `, last error${node === null ? '' : ` on ${node}`}: "${error}"`;
+  const cause = error === null ? '' : `, last error${node === null ? '' : ` on ${node}`}: ${quotation(error)}`;
   return `${name}: ${running}/${desired} tasks running${cause}`;
 }
 

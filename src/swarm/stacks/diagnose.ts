@@ -8,6 +8,7 @@ import type { LiveTask } from '../../planning/stacks/live.ts';
 import type { ServiceProblem } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { demultiplex, openEngineStream } from '../services/engine-stream.ts';
+import { quotation } from '../../hint.ts';
 
 const UNHEALTHY = 'the health check failed';
 const DIAGNOSIS_MS = 8_000;
@@ -82,7 +83,7 @@ function stateLines({ State, HostConfig }: v.InferOutput<typeof Container>): str
     ...(mayBeOom ? [`It was killed, probably because it ran out of memory${limit}`] : []),
     ...(check === undefined
       ? []
-      : [`Health check (exit code ${check.ExitCode}): ${oneLine(check.Output) || 'no output'}`]),
+      : [`Health check (exit code ${check.ExitCode}): ${check.Output.trim() === '' ? 'no output' : quotation(oneLine(check.Output))}`]),
   ];
 }
 
