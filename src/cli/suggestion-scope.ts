@@ -16,7 +16,10 @@ const TAKES_FILE = /^(plan|apply)$/;
 export function withSelection(text: string, selection: Selection, paths: ReadonlySet<string>): string {
   if (selection.cluster === undefined && selection.file === undefined) return text;
   // Every second part is a quotation.
-  return text.split(QUOTATION).map((part, at) => (at % 2 === 0 ? completed(part, selection, paths) : part)).join('');
+  return text
+    .split(QUOTATION)
+    .map((part, at) => (at % 2 === 0 ? completed(part, selection, paths) : part))
+    .join('');
 }
 
 function completed(text: string, { cluster, file }: Selection, paths: ReadonlySet<string>): string {

@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 
-import { createAuthority, exportKey, loadAuthority, readPem, type Authority } from '../../certs/authority.ts';
+import { createAuthority, exportKey, readPem, type Authority } from '../../certs/authority.ts';
 import { signedByOne, splitPem } from '../../certs/identity.ts';
 import { realPace } from '../../concurrency/clock.ts';
 import { whileFailing } from '../../concurrency/poll.ts';

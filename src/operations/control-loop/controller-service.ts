@@ -79,7 +79,7 @@ export class ControllerService {
         await realPace.sleep(this.#pollMs, signal).catch(() => undefined);
         // A new certificate lets the controller find out whether its node is still a manager.
         const isRotating = nextFiles(files).every(existsSync);
-if (isRefused && !isRotating && certificate === readFileSync(files.operatorCertificate, 'utf8')) break;
+        if (isRefused && !isRotating && certificate === readFileSync(files.operatorCertificate, 'utf8')) break;
       }
       return 'restart';
     } finally {

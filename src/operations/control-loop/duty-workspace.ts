@@ -1,6 +1,5 @@
 /** The duties' copy of the controller's project. Healing locks the original, and has changes that are not shared yet. */
 import { cpSync, readFileSync } from 'node:fs';
-import path from 'node:path';
 
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { SharedLock } from '../../state/shared-lock.ts';

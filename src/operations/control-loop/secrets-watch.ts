@@ -47,7 +47,8 @@ export class SecretsWatch {
         this.#load();
         await this.#followRotation();
       } catch (error) {
-        if (!ws.signal.aborted) ws.tell('controller_problem', `Failed to load the controller's secrets: ${asBeltError(error).message}`);
+        if (!ws.signal.aborted)
+          ws.tell('controller_problem', `Failed to load the controller's secrets: ${asBeltError(error).message}`);
       }
     }
   }
@@ -79,8 +80,12 @@ export class SecretsWatch {
   async #followRotation(): Promise<void> {
     const files = this.#files;
     if (!nextFiles(files).every(existsSync)) return;
-    const status = await withSwarm(this.#ws, this.#ws.cluster(), (swarm) => swarm.cluster('ca.status', {})).catch(failureIn);
-    const isTrusted = isBeltError(status) ? status.code === 'certificate' : ['reissue', 'retire'].includes(status.phase);
+    const status = await withSwarm(this.#ws, this.#ws.cluster(), (swarm) => swarm.cluster('ca.status', {})).catch(
+      failureIn,
+    );
+    const isTrusted = isBeltError(status)
+      ? status.code === 'certificate'
+      : ['reissue', 'retire'].includes(status.phase);
     const next = isTrusted ? readNextAuthority(files, undefined) : null;
     if (next === null) return;
 

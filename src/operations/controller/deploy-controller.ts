@@ -98,10 +98,19 @@ export async function readInstalled(ws: Workspace): Promise<Installed | null> {
 }
 
 /** Adds this directory's keys and the configuration to the secrets, and encrypts them with the managers' key. */
-async function encryptFor(ws: Workspace, access: SwarmAccess, manager: MachineRecord, { secrets, config }: { readonly secrets: ControllerSecrets; readonly config: string }): Promise<string> {
+async function encryptFor(
+  ws: Workspace,
+  access: SwarmAccess,
+  manager: MachineRecord,
+  { secrets, config }: { readonly secrets: ControllerSecrets; readonly config: string },
+): Promise<string> {
   const folder = `project/.belt/${ws.clusterName}`;
   const { [`${folder}/ca.crt.next`]: _certificate, [`${folder}/ca.key.next`]: _key, ...kept } = secrets.files;
-  const files = { ...kept, ...clusterKeys(ws, access), [`${folder}/config.yml`]: Buffer.from(config).toString('base64') };
+  const files = {
+    ...kept,
+    ...clusterKeys(ws, access),
+    [`${folder}/config.yml`]: Buffer.from(config).toString('base64'),
+  };
   return encryptSecrets({ ...secrets, files }, await onManager(access, manager, 'key'));
 }
 
@@ -113,7 +122,11 @@ export async function canReconfigure(ws: Workspace, installation: Installation):
   if (installation.version !== buildVersion()) return false;
   const { voters, away } = await managersOf(ws);
   const health = await withSwarm(ws, ws.cluster(), (swarm) => healthRecord.read(swarm));
-  return away.length === 0 && health?.value?.revision === installation.revision && voters.every(({ name, id }) => installation.managers[name] === id);
+  return (
+    away.length === 0 &&
+    health?.value?.revision === installation.revision &&
+    voters.every(({ name, id }) => installation.managers[name] === id)
+  );
 }
 
 /** Replaces only the secrets, and returns the managers once their controllers have loaded them. Requires the lease. */
@@ -122,7 +135,10 @@ export async function reconfigureController(ws: Workspace, { installation, secre
   const names = holders.map(({ name }) => name);
 
   await withSwarmAccess(ws, async (access) => {
-    const encrypted = await encryptFor(ws, access, holders[0] as MachineRecord, { secrets, config: installation.config });
+    const encrypted = await encryptFor(ws, access, holders[0] as MachineRecord, {
+      secrets,
+      config: installation.config,
+    });
     // gzip's checksum rejects a truncated upload. A rerun compares with the first manager, so that one changes last.
     for (const machine of holders.toReversed()) await onManager(access, machine, 'configure', gzipSync(encrypted));
     await journalDecision(access.swarm, { action: 'controller update', on: names, why: 'new settings or keys' });

@@ -17,7 +17,15 @@ import { GroupState } from '../declaration/group-state.ts';
 import { collectSecrets } from './collect-secrets.ts';
 import { type Program, readProgram } from './program.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { canReconfigure, reconfigureController, deployController, LEASE, managersOf, readInstalled, requireRoutes } from './deploy-controller.ts';
+import {
+  canReconfigure,
+  reconfigureController,
+  deployController,
+  LEASE,
+  managersOf,
+  readInstalled,
+  requireRoutes,
+} from './deploy-controller.ts';
 import {
   changedSecrets,
   changedSetup,
@@ -116,7 +124,9 @@ export async function updateController(ws: Workspace, changes: readonly SecretCh
     const { installation, secrets } = installed;
     const setup = setupIn(secrets, installation);
     const changed = withSetup(secrets, { ...setup, secrets: changedSecrets(setup.secrets, changes) });
-    const names = (await canReconfigure(leased, installation)) ? await reconfigureController(leased, { installation, secrets: changed }) : await deployController(leased, program ?? (await pack()), installation, changed);
+    const names = (await canReconfigure(leased, installation))
+      ? await reconfigureController(leased, { installation, secrets: changed })
+      : await deployController(leased, program ?? (await pack()), installation, changed);
     ws.tell('controller', `Updated the controller on ${compressNames(names)}`);
   };
   await withLease(ws, update, LEASE);

@@ -7,7 +7,7 @@ import type { BeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { afterSending, dueNotices, Tracked, trackProblems } from '../../planning/problems/notices.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type Channel, openChannel } from './channel.ts';
+import { openChannel } from './channel.ts';
 import { cmd } from '../../hint.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import { redact } from '../../input/secrets.ts';

@@ -23,8 +23,6 @@ import { CONTROLLER_CHECKS } from '../controller/problems.ts';
 import { CERTIFICATE_CHECKS } from '../certs/problems.ts';
 import { KEY_CHECKS } from '../keys/problems.ts';
 import { DISK_CHECKS } from '../images/problems.ts';
-import { BACKUP_CHECKS } from '../backups/problems.ts';
-import { NOTIFY_CHECKS } from '../notify/problems.ts';
 import { KINDS } from '../resources/kinds.ts';
 
 export const CHECKS: readonly ProblemCheck[] = [

@@ -83,7 +83,9 @@ function stateLines({ State, HostConfig }: v.InferOutput<typeof Container>): str
     ...(mayBeOom ? [`It was killed, probably because it ran out of memory${limit}`] : []),
     ...(check === undefined
       ? []
-      : [`Health check (exit code ${check.ExitCode}): ${check.Output.trim() === '' ? 'no output' : quotation(oneLine(check.Output))}`]),
+      : [
+          `Health check (exit code ${check.ExitCode}): ${check.Output.trim() === '' ? 'no output' : quotation(oneLine(check.Output))}`,
+        ]),
   ];
 }
 
