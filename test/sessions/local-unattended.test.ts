@@ -120,7 +120,7 @@ test('a manager that was removed while it was off loses its access', TIMEOUT, as
   await run('start mg1');
   await expect.poll(() => existsSync(`${rootOf('mg1')}/opt/belt/controller`), WAIT).toBe(false);
   const certificates = (await json('certs ls')).filter(({ name }) => name === 'controller.mg1');
-  expect(certificates.filter(({ revoked, revokedAt }) => !(revoked || revokedAt))).toEqual([]);
+  expect(certificates.filter(({ caDropped, revokedAt }) => !(caDropped || revokedAt))).toEqual([]);
 });
 
 test('the SSH key is replaced everywhere, and the controller keeps its webhook', TIMEOUT, async () => {

@@ -27,16 +27,23 @@ function runnerOf(
   { hook, problems }: Pick<DutyOptions, 'hook' | 'problems'>,
 ): (ws: Workspace) => Promise<void> {
   let reported: string | null = null;
+  let wasRefused = false;
   return async (ws) => {
     let why: string | null;
     let isRecorded = false;
     try {
       why = clusterExists(ws.home, ws.clusterName) ? await duty.run(ws) : null;
       isRecorded = duty.recordsFailures === true;
+      wasRefused = false;
     } catch (error) {
       const { code, message } = asBeltError(error);
       // Lost quorum is reported once for the whole cluster.
       if (ws.signal.aborted || code === 'no_quorum' || code === 'locked') return;
+      // The CA may have been replaced during this run. The next run then has a new certificate.
+      if (code === 'certificate' && ws.ports.env['BELT_CONTROLLER'] && !wasRefused) {
+        wasRefused = true;
+        return;
+      }
       why = message;
     }
     if (why === null || isRecorded) problems?.delete(duty.name);
