@@ -112,7 +112,8 @@ export async function upgradeController(ws: Workspace, upgraded: readonly string
 
 /** Gives the installed controller `changes` and this directory's keys, and this belt's program if it has another. */
 export async function updateController(ws: Workspace, changes: readonly SecretChange[] = []): Promise<void> {
-  const pack = (): Promise<Program> => ws.during('look', 'packing belt', null, ws.ports.controllerProgram ?? readProgram);
+  const pack = (): Promise<Program> =>
+    ws.during('look', 'packing belt', null, ws.ports.controllerProgram ?? readProgram);
   const current = await withSwarm(ws, ws.cluster(), readInstallation);
   if (current === null) return;
   // Packing can take a minute, so it precedes the lease.

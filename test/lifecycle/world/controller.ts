@@ -28,7 +28,9 @@ export async function manageController(machine, action, stdin) {
   if (action === 'configure') {
     const secrets = gunzipSync(stdin).toString();
     const files = Object.entries({ revision: machine.controller.revision, secrets });
-    const archive = await packTar(files.map(([name, body]) => ({ header: { name, size: body.length, mtime: new Date(0) }, body })));
+    const archive = await packTar(
+      files.map(([name, body]) => ({ header: { name, size: body.length, mtime: new Date(0) }, body })),
+    );
     machine.controller = { ...machine.controller, secrets, pack: gzipSync(archive).toString('base64') };
   }
   if (action === 'activate') machine.controller = machine.staged;
