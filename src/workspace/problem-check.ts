@@ -3,9 +3,12 @@ import type { CheckResult } from '../planning/problems/problem.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import type { CallResult } from '../swarm-agent/protocol/calls.ts';
 import type { WorkspaceView } from './workspace.ts';
+import { type ClusterFiles, clusterFiles } from '../state/cluster.ts';
 
 export interface CheckContext {
   readonly ws: WorkspaceView;
+  /** Unlike `ws.cluster()`, this does not read the state again. */
+  readonly files: ClusterFiles;
   readonly swarm: Swarm;
   /** The leader's report. */
   readonly status: CallResult<'cluster.status'>;
@@ -24,10 +27,11 @@ export interface ProblemCheck {
   run(context: CheckContext): CheckResult | Promise<CheckResult>;
 }
 
-export function checkContext(given: Omit<CheckContext, 'read'>): CheckContext {
+export function checkContext(given: Omit<CheckContext, 'read' | 'files'>): CheckContext {
   const results = new Map<unknown, Promise<unknown>>();
   const context: CheckContext = {
     ...given,
+    files: clusterFiles(given.ws.home, given.ws.clusterName),
     read<T>(reader: (context: CheckContext) => Promise<T>): Promise<T> {
       if (!results.has(reader)) results.set(reader, reader(context));
       return results.get(reader) as Promise<T>;

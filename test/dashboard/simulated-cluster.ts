@@ -80,7 +80,8 @@ export class SimulatedCluster {
   workspace = {
     ports: { env: {}, now: Date.now },
     signal: new AbortController().signal,
-    cluster: () => ({ files: { folder: '/nowhere', operatorCertificate: '', caCertificate: '' } }),
+    home: { folder: '/nowhere' },
+    clusterName: 'shop',
   };
 
   inventory() {

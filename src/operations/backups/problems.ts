@@ -17,8 +17,7 @@ export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestV
 export const readVolumeBackups = ({ swarm }: CheckContext): Promise<VolumeBackups> => readCurrentBackups(swarm);
 
 /** A quick check only compares the file's date with the CA's. */
-async function whyRejected({ ws, isThorough }: CheckContext, file: string): Promise<string | undefined> {
-  const { files } = ws.cluster();
+async function whyRejected({ ws, files, isThorough }: CheckContext, file: string): Promise<string | undefined> {
   if (!isThorough) return outdatedBackupWarnings(files)[0];
   if (!existsSync(files.backupKey)) return undefined;
 
@@ -51,8 +50,8 @@ export const BACKUP_CHECKS: readonly ProblemCheck[] = [
   {
     scopes: ['swarm-backup/rejected'],
     async run(context) {
-      const { ws, status, read } = context;
-      const file = localBackups(ws.cluster().files).at(-1);
+      const { files, status, read } = context;
+      const file = localBackups(files).at(-1);
       // Managers take a new scheduled backup by themselves after the CA changes.
       if (file === undefined || status.backup?.last != null || (await read(readBackups)) !== null)
         return { problems: [] };

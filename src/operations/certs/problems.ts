@@ -3,5 +3,5 @@ import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import { expiryProblems } from '../../workspace/expiry.ts';
 
 export const CERTIFICATE_CHECKS: readonly ProblemCheck[] = [
-  { scopes: ['certificate'], run: ({ ws }) => ({ problems: expiryProblems(ws.cluster().files, ws.ports.now()) }) },
+  { scopes: ['certificate'], run: ({ ws, files }) => ({ problems: expiryProblems(files, ws.ports.now()) }) },
 ];

@@ -26,12 +26,11 @@ export async function readServices({
 
 const dockerCheck: ProblemCheck = {
   scopes: [ENGINE_PROBLEM],
-  async run({ ws, read, isThorough }) {
+  async run({ files, read, isThorough }) {
     const services = await read(readServices);
     if (!isBeltError(services)) return { problems: [] };
     // A read-only certificate has no access to Docker. `belt doctor --strict` must not pass without having looked.
-    if (!isThorough && ownCertificate(ws.cluster().files).role === 'reader')
-      return { problems: [], unknown: [ENGINE_PROBLEM] };
+    if (!isThorough && ownCertificate(files).role === 'reader') return { problems: [], unknown: [ENGINE_PROBLEM] };
 
     const message = `Failed to check the services: ${services.message}`;
     return { problems: [{ ...warning(ENGINE_PROBLEM, message, cmd`belt docker service ls`), severity: 'critical' }] };

@@ -5,7 +5,6 @@ import { readUnavailableData } from '../../../src/operations/volumes/problems.ts
 import { checkContext } from '../../../src/workspace/problem-check.ts';
 
 const STATUS = { workers: { ready: 0, total: 0 }, managers: [], warnings: [], engines: null, backup: null };
-const NO_FILES = { folder: '/nowhere', operatorCertificate: '', caCertificate: '' };
 
 /** A record that is an error cannot be read. */
 export function observe({
@@ -14,7 +13,7 @@ export function observe({
   services = [],
   data = [],
   healths = [],
-  files = NO_FILES,
+
   now = 0,
 }) {
   const cluster = async (call, { name }) => {
@@ -23,7 +22,7 @@ export function observe({
     return { text: name in records ? JSON.stringify(records[name]) : null, revision: 1, now };
   };
   const context = checkContext({
-    ws: { ports: { env: {}, now: () => now }, cluster: () => ({ files }) },
+    ws: { ports: { env: {}, now: () => now }, home: { folder: '/nowhere' }, clusterName: 'shop' },
     swarm: { cluster, healths: async () => healths },
     status: { ...STATUS, ...status },
     isThorough: false,

@@ -32,3 +32,13 @@ test("operators' records become metrics, also when they are compressed", () => {
 test('an invalid record costs only its own metrics', () => {
   expect(metricsOf({ groups: '~not deflated', lease: '{' })).toContain('belt_backup_last_success_timestamp_seconds 0');
 });
+
+test("the controller's open problems are exported until it is uninstalled", () => {
+  const withActive = (active) =>
+    metricsOf({
+      'controller-activity': JSON.stringify({ active, problem: null }),
+      'controller-health': JSON.stringify({ heals: false, succeededAt: 0, duties: {} }),
+      'open-problems': JSON.stringify({ version: 1, severities: { 'job/a': 'warning' } }),
+    }).filter((line) => line.startsWith('belt_problem'));
+  expect([withActive('mg0'), withActive(null)]).toEqual([['belt_problem{id="job/a",severity="warning"} 1'], []]);
+});
