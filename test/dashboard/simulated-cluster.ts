@@ -136,7 +136,8 @@ export class SimulatedCluster {
       healths: async (names) => names.map((machine) => ({ machine, health: null })),
       cluster: async (call, params) => this.#answer(() => this.#cluster(call, params)),
       engine: async ({ path }) => this.#answer(() => this.#docker(path)),
-      node: async (name) => {
+      node: async (name, call) => {
+        if (call === 'node.data-record') throw new BeltError('forbidden', 'The data record is not simulated');
         await sleep(5);
         if (this.down.has(name)) throw new BeltError('unreachable', `${name} is unreachable`, { machine: name });
         return overWire({ text: this.#metrics(name) });

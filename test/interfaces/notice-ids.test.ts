@@ -30,7 +30,7 @@ async function observedIds(services) {
 
 test('each problem keeps its released ID', async () => {
   const ids = [
-    ...(await observedIds([{ name: 'shop_db', unhealthy: {}, service: { Spec: { Labels: {} } } }])),
+    ...(await observedIds([{ name: 'shop_db', unhealthy: { error: null }, service: { Spec: { Labels: {} } } }])),
     ...(await observedIds(new BeltError('timeout', 'timed out'))),
   ];
 

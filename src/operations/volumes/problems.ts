@@ -22,7 +22,7 @@ export async function readUnavailableData({
     isThorough || (status.engines != null && mayHaveDataProblems(swarm, ws.signal).catch(failureIn)),
   ]);
   if (isBeltError(services)) return null;
-  if (!services?.length) return [];
+  if (!services?.some(({ service }) => service.Spec.TaskTemplate.ContainerSpec?.Mounts?.length)) return [];
 
   const hasOutage = services.some(({ unhealthy }) => unhealthy !== null) || (status.engines?.down.length ?? 0) > 0;
   return hasOutage || isUncertain !== false ? readDataProblems(swarm, ws.signal) : [];
