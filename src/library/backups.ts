@@ -30,7 +30,8 @@ import {
   whyNotComplete,
 } from '../operations/backups/inspect-backups.ts';
 import { pruneDestination, removeBackupsById } from '../operations/backups/prune-backups.ts';
-import { type ClusterRestoreRequest, restoreCluster } from '../operations/recovery/restore-cluster.ts';
+import { restoreCluster } from '../operations/recovery/restore-cluster.ts';
+import type { ClusterRestoreRequest } from '../operations/recovery/cluster-tasks.ts';
 import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backups/schedule.ts';
 import { restoreSavedData } from '../operations/recovery/restore-volume.ts';
 import { BackupEntry, KeepPolicy } from '../planning/backups/specification.ts';

@@ -19,6 +19,7 @@ import type { Ui } from '../output/ui.ts';
 import { BACKUP_FORCE, BACKUP_FROM, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
+import { abandonRestore } from '../../operations/recovery/restore-record.ts';
 
 export const restore = defineCommand({
   positionals: { id: 'optional' },
@@ -34,6 +35,7 @@ export const restore = defineCommand({
     volume: text('Restore only this volume or bind mount, into the running cluster'),
     node: text("With --volume: node to restore on (default: the volume's node)"),
     overwrite: flag('With --volume: replace existing data, and keep it under another name'),
+    abandon: flag('End an unfinished restore of the cluster, or of --volume, instead of completing it'),
     ...ALLOW_SPLIT_BRAIN,
     ...BACKUP_FORCE,
     timeout: textOr('10m', 'Longest wait for services to stop, or to become healthy'),
@@ -54,6 +56,14 @@ export const restore = defineCommand({
       if (args[name] && !args[required]) throw new BeltError('usage', `--${name} requires --${required}`);
     const [one, other] = (['volume', 'create', 'managers', 'folder-only'] as const).filter((name) => args[name]);
     if (other !== undefined) throw new BeltError('usage', `--${one} cannot be used with --${other}`);
+    if (args.abandon) {
+      if ((one ?? 'volume') !== 'volume') throw new BeltError('usage', `--abandon cannot be used with --${one}`);
+      const abandoned = await abandonRestore(ctx, volume);
+      return ctx.ui.report({ abandoned }, (ui) =>
+        ui.line(abandoned ? 'Ended the restore' : 'No restore is unfinished'),
+      );
+    }
+
     const choice = {
       ...(await readDestination(ctx, args)),
       id,
@@ -65,7 +75,7 @@ export const restore = defineCommand({
       const node = args.node === undefined ? undefined : readName(ctx, args.node, 'specify one node');
       const restored = await restoreSavedData(ctx, { ...choice, volume, node, overwrite });
       return ctx.ui.report(restored, (ui) => {
-        ui.line(`${volume}: restored on ${restored.node} from the backup of ${restored.takenAt}`);
+        ui.line(`${volume}: restored on ${restored.node} from the backup of ${restored.savedAt}`);
         if (restored.replaced !== null) ui.note(`The previous data is kept in ${restored.replaced}.`);
       });
     }
@@ -91,9 +101,9 @@ export const restore = defineCommand({
 
 function showRestored(
   ui: Ui,
-  { backup, volumes, services, balancers, controller, schedule }: Omit<RestoredCluster, 'failure'>,
+  { backup, already, volumes, services, balancers, controller, schedule }: Omit<RestoredCluster, 'failure'>,
 ): void {
-  ui.text(`Restored cluster ${backup.cluster} from backup ${backup.id}`);
+  ui.text(`${already ? 'Continued the restore of' : 'Restored'} cluster ${backup.cluster} from backup ${backup.id}`);
   for (const { volume, node, status, takenAt } of volumes)
     if (status !== 'failed')
       ui.text(

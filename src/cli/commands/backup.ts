@@ -4,6 +4,7 @@ import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { takeFullBackup } from '../../operations/full-backup/create-backup.ts';
 import {
+  type ListedBackup,
   type BackupDescription,
   verifyEntry,
   chooseEntry,
@@ -37,14 +38,19 @@ export const create = defineCommand({
   options: {
     ...DRY_RUN,
     to: text("Directory or s3://BUCKET/PREFIX (default: the schedule's, or the last one used)"),
+    name: text('Name of the backup, which is then kept until it is removed'),
     ...BACKUP_STORE,
     ...RECIPIENT,
     ...NEW_KEY,
     cold: flag('Stop Docker on one manager during the copy instead of pausing it, for very large swarms'),
     full: flag('Upload everything again, instead of building on earlier backups'),
   },
-  examples: ['belt backup create', 'belt backup create --to s3://backups/shop', 'belt backup create --to /mnt/safe'],
-  async run(ctx, { to, recipient = [], full, cold, ...store }) {
+  examples: [
+    'belt backup create',
+    'belt backup create --to s3://backups/shop',
+    'belt backup create --name before-upgrade',
+  ],
+  async run(ctx, { to, recipient = [], full, cold, name, ...store }) {
     keepHeapSmall();
     const { entry, ...figures } = await takeFullBackup(ctx, {
       ...(await readDestination(ctx, { ...store, from: to })),
@@ -52,6 +58,7 @@ export const create = defineCommand({
       newKey: store['new-key'],
       full,
       cold,
+      name,
     });
     const backup = describeEntry(entry);
     ctx.ui.report({ ...backup, ...figures }, (ui) => {
@@ -73,10 +80,20 @@ function throwUnlessComplete(ctx: Context, backup: BackupDescription): void {
 const backupSummary = ({ id, status, nodes, services, images, data }: BackupDescription): string =>
   `${id}: ${status} backup of ${counted(nodes, 'node')}, ${counted(services ?? 0, 'service')}, ${counted(images.length, 'image')} and ${counted(data.length, 'volume')}`;
 
+function describeRelease({ stack, release, deploying }: BackupDescription['releases'][number]): string {
+  return `${stack} ${release ?? 'none'}${deploying === null ? '' : ` (deploying ${deploying})`}`;
+}
+
+function notesOf({ name, held, abandoned }: ListedBackup): string {
+  const undone = abandoned.length === 0 ? null : `undone: ${listSome([...new Set(abandoned)])}`;
+  return [name ?? held, undone].filter((note) => note !== null).join('; ');
+}
+
 export const ls = defineCommand({
   options: { ...BACKUP_FROM, ...LIST },
   examples: ['belt backup ls', 'belt backup ls --from s3://backups/shop --identity backup.key'],
   async run(ctx, args) {
+    keepHeapSmall();
     const choice = await readDestination(ctx, args);
     await showList(ctx, args, await describeBackupsIn(ctx, choice), {
       name: ({ id }) => id,
@@ -87,6 +104,8 @@ export const ls = defineCommand({
         VOLUMES: { figure: ({ data }) => data.length },
         DATA: { figure: ({ data }) => formatBytes(data.reduce((sum, { bytes }) => sum + bytes, 0)) },
         ADDED: { figure: ({ addedBytes }) => formatBytes(addedBytes) },
+        RELEASES: ({ releases }) => listSome(releases.map(describeRelease)),
+        NOTES: notesOf,
       },
       wide: { IMAGES: { figure: ({ images }) => images.length }, PROBLEM: ({ problems }) => problems[0] ?? '' },
     });
@@ -106,15 +125,18 @@ export const show = defineCommand({
     const backup = describeEntry(entry);
     ctx.ui.report({ ...backup, location: destination.store.location }, (ui) => {
       ui.line(backupSummary(backup));
+      if (backup.name !== null) ui.line(`Name: ${backup.name}`);
       ui.line(`Cluster: ${backup.cluster}`);
       ui.line(`Taken: ${backup.takenAt}`);
       ui.line(`Location: ${destination.store.location}`);
+      if (backup.releases.length > 0) ui.text(`Releases: ${backup.releases.map(describeRelease).join(', ')}`);
       if (backup.images.length > 0) ui.text(`Images: ${[...new Set(backup.images)].join(', ')}`);
       if (backup.data.length > 0)
         ui.table(backup.data, {
           DATA: ({ name }) => name,
           NODE: ({ node }) => node,
           SIZE: { figure: ({ bytes }) => formatBytes(bytes) },
+          'AS OF': ({ savedAt }) => savedAt,
           FORMAT: ({ format }) => format,
         });
       for (const line of [...backup.problems, ...backup.warnings]) ui.warn(line);

@@ -4,7 +4,7 @@
  */
 import { BeltError, cmd } from '../../errors.ts';
 import { restoreNewest, restoreNewestFolder } from '../../operations/recovery/restore-newest.ts';
-import type { Restored } from '../../operations/recovery/restore-swarm.ts';
+import type { Restored } from '../../operations/recovery/run-restore.ts';
 import { compressNames } from '../../range/compress.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';

@@ -35,6 +35,8 @@ import { protectProject } from '../keys/ignore-files.ts';
 import { noteFacts, publishFacts, requestKeys } from '../../workspace/facts/publish.ts';
 import type { KindRun } from './plan-kinds.ts';
 import { planKinds, kindRuns } from './plan-kinds.ts';
+import { refuseDuringRestore } from '../../workspace/unfinished-restore.ts';
+import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -68,6 +70,9 @@ export async function applyGroups(
   // Stored with the first round, so that the groups stay paused if the plan is declined.
   resumeGroups();
   const observation = await observe(ctx);
+  if (observation.observed.voters.length === 0) await refuseNewSwarm(ctx.ws);
+  else await withSwarm(ctx.ws, ctx.ws.cluster(), (swarm) => refuseDuringRestore(ctx.ws, swarm));
+
   const kinds = await planKinds(ctx, observation.observed);
   const plan = await planObserved(ctx, observation, request.force, kinds);
   show(plan);

@@ -19,6 +19,8 @@ import type { FileStore } from '../../files/file-store.ts';
 import { isVolumeName } from '../../planning/volumes/locate.ts';
 import { filesAt, isStoreUrl } from './store-access.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import type { DataHistory } from '../../planning/backups/history.ts';
+import type { RestoreMark } from '../../planning/backups/history.ts';
 
 export interface StoredBackup extends BackupName {
   /** The location of the archive. */
@@ -55,14 +57,29 @@ export async function storedVolumes(ws: WorkspaceView, to: string | null): Promi
   return (await store.list('')).map(({ name }) => name.slice(0, -1)).filter(isVolumeName);
 }
 
-/** The complete backups of a volume in one destination. Throws `failed` if that cannot be read. */
-export async function listBackups(ws: WorkspaceView, to: string | null, volume: string): Promise<StoredBackup[]> {
+/** A restore is an empty file next to the archives. Like deleting an archive, forging one only selects an older backup. */
+export const markFile = ({ at, from, node }: RestoreMark): string => `${at}_${from}_${node ?? ''}.restored`;
+
+function parseMark(name: string, file: string): RestoreMark[] {
+  const [, at, from, node] = /^(\d{1,15})_(\d{1,15})_([\w.-]*)\.restored$/.exec(file) ?? [];
+  return at === undefined ? [] : [{ name, node: node || null, at: Number(at), from: Number(from) }];
+}
+
+/** The complete backups of a volume in one destination, and its restores. Throws `failed` if that cannot be read. */
+export async function listBackups(
+  ws: WorkspaceView,
+  to: string | null,
+  volume: string,
+): Promise<{ readonly backups: StoredBackup[]; readonly history: DataHistory }> {
   if (to !== null && !isStoreUrl(to) && !existsSync(to)) throw new BeltError('failed', `Directory ${to} not found`);
   const folder = folderOf(ws, to, volume);
-  return (await (await filesAt(ws, folder)).list('')).flatMap(({ name: file }) => {
+  const files = await (await filesAt(ws, folder)).list('');
+
+  const backups = files.flatMap(({ name: file }) => {
     const name = parseName(file);
     return name?.suffix === MANIFEST_SUFFIX ? [{ ...name, file: `${folder}/${baseName(name)}${ARCHIVE_SUFFIX}` }] : [];
   });
+  return { backups, history: files.flatMap(({ name }) => parseMark(volume, name)) };
 }
 
 const Destinations = v.object({ version: v.literal(1), destinations: v.array(v.string()) });

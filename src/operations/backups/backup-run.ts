@@ -12,6 +12,7 @@ import { Workspace } from '../../workspace/workspace.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import { filesAt } from '../backup-store/store-access.ts';
+import { refuseDuringRestore } from '../../workspace/unfinished-restore.ts';
 
 export interface BackupRun {
   /** Aborted if the claim or the destination is lost. */
@@ -21,6 +22,7 @@ export interface BackupRun {
   /** The record when the run began, and the leader's time then. */
   readonly state: BackupState;
   readonly startedAt: number;
+  readonly elapsedMs: () => number;
   readonly report: (note: string) => void;
   /** Throws unless the run may still change the destination. */
   readonly confirm: () => Promise<void>;
@@ -58,7 +60,9 @@ export function withBackupRun<T>(
     );
     const destination = { ...target, store };
     const state = await claim(ws, token, report);
-    let renewedAt = performance.now();
+    const claimedAt = performance.now();
+    const elapsedMs = (): number => performance.now() - claimedAt;
+    let renewedAt = claimedAt;
     const confirm = async (): Promise<void> => {
       const { run } = await withSwarm(own, own.cluster(), (swarm) =>
         updateBackupState(swarm, ({ run: held }, now) =>
@@ -80,7 +84,7 @@ export function withBackupRun<T>(
     try {
       await claimDestination(destination, state.generation);
       return await withVolumeAccess(own, (nodes) =>
-        act({ ws: own, nodes, destination, state, startedAt: state.run?.since ?? 0, report, confirm }),
+        act({ ws: own, nodes, destination, state, startedAt: state.run?.since ?? 0, elapsedMs, report, confirm }),
       );
     } finally {
       clearInterval(timer);
@@ -96,6 +100,8 @@ export function withBackupRun<T>(
 
 async function claim(ws: Workspace, token: string, report: (note: string) => void): Promise<BackupState> {
   const attempt = async (swarm: Swarm): Promise<BackupState | null> => {
+    // A backup of a half-restored cluster would become `latest`.
+    await refuseDuringRestore(ws, swarm);
     const state = await updateBackupState(swarm, (before, now) =>
       isRunning(before, now)
         ? {}

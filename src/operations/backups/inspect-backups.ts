@@ -3,6 +3,9 @@ import { BeltError, failureIn } from '../../errors.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { cmd } from '../../hint.ts';
 import {
+  isBackupName,
+  dataVersions,
+  type SavedRelease,
   BACKUP_ID,
   backupCondition,
   type BackupCondition,
@@ -38,6 +41,8 @@ import {
 } from '../backup-store/destination.ts';
 import { resultsOf, updateBackupState, visibleBackups } from '../../swarm/backups/record.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
+import { stateMoment, isOnLine, currentEntries } from '../../planning/backups/history.ts';
+import { heldBackups } from '../../planning/backups/retention.ts';
 
 export interface ChosenBackup {
   readonly destination: OpenDestination;
@@ -46,7 +51,7 @@ export interface ChosenBackup {
 }
 
 export interface BackupChoice extends DestinationChoice {
-  /** An ID or `latest`. */
+  /** An ID, a name or `latest`. */
   readonly id: string;
   /** Accept a backup that is damaged, or whose signer is no longer trusted. */
   readonly force?: boolean | undefined;
@@ -54,6 +59,7 @@ export interface BackupChoice extends DestinationChoice {
 
 export interface BackupDescription {
   readonly id: string;
+  readonly name: string | null;
   readonly cluster: string;
   readonly takenAt: string;
   readonly status: BackupCondition;
@@ -69,7 +75,11 @@ export interface BackupDescription {
     readonly bytes: number;
     readonly format: 'restic' | 'archive';
     readonly file: string;
+    /** The data includes no write after this time. */
+    readonly savedAt: string;
   }[];
+  /** Each stack's release. `deploying` was under way during the backup. */
+  readonly releases: readonly Pick<SavedRelease, 'stack' | 'release' | 'deploying'>[];
   readonly addedBytes: number;
 }
 
@@ -77,6 +87,7 @@ export function describeEntry(entry: CatalogEntry): BackupDescription {
   const { id, cluster, takenAt, missing, warnings, nodes, services, images, data, addedBytes } = entry.manifest;
   return {
     id,
+    name: entry.manifest.name ?? null,
     cluster,
     takenAt: new Date(takenAt).toISOString(),
     status: backupCondition(entry),
@@ -85,13 +96,15 @@ export function describeEntry(entry: CatalogEntry): BackupDescription {
     nodes,
     services,
     images,
-    data: data.map(({ name, node, kb, content }) => ({
+    data: data.map(({ name, node, kb, content, savedAt = takenAt }) => ({
       name,
       node,
       bytes: kb * 1024,
       format: content.format,
       file: contentFile(content),
+      savedAt: new Date(savedAt).toISOString(),
     })),
+    releases: (entry.manifest.releases ?? []).map(({ stack, release, deploying }) => ({ stack, release, deploying })),
     addedBytes,
   };
 }
@@ -115,18 +128,33 @@ export function whyNotComplete({ id, status, problems }: BackupDescription): Bel
   );
 }
 
+export interface ListedBackup extends BackupDescription {
+  /** Why the retention policy does not apply for now. */
+  readonly held: string | null;
+  /** The data in it that a restore has abandoned, which `latest` therefore skips. */
+  readonly abandoned: readonly string[];
+}
+
 /** Newest first. */
-export async function describeBackupsIn(ws: WorkspaceView, choice: DestinationChoice): Promise<BackupDescription[]> {
+export async function describeBackupsIn(ws: WorkspaceView, choice: DestinationChoice): Promise<ListedBackup[]> {
   const destination = await openDestination(ws, choice).catch((error: unknown) =>
     isNotFound(error) ? null : Promise.reject(error),
   );
   if (destination === null) return [];
-  const { entries, unreadable } = await readBackupCatalog(destination);
+  const { entries, unreadable, history } = await readBackupCatalog(destination);
   for (const { id, error } of unreadable) ws.tell('backup_damaged', `Backup ${id} is unreadable: ${error.message}`);
-  return entries.map(describeEntry);
+
+  const held = heldBackups(entries, history);
+  return entries.map((entry) => ({
+    ...describeEntry(entry),
+    held: held.get(entry.manifest.id) ?? null,
+    abandoned: [stateMoment(entry), ...dataVersions([entry])].flatMap((one) =>
+      isOnLine(one, history) ? [] : one.name || 'cluster state',
+    ),
+  }));
 }
 
-/** `latest` is the newest backup that `isUsable` accepts. An unreadable newer one is an error, and is never skipped. */
+/** `latest` is the newest backup on the current line that `isUsable` accepts. An unreadable newer one is an error. */
 export async function chooseEntry(
   ws: WorkspaceView,
   choice: BackupChoice,
@@ -136,10 +164,14 @@ export async function chooseEntry(
   requireBackupId(id);
   const destination = await openDestination(ws, choice);
   const catalog = await readBackupCatalog(destination);
-  const entry =
-    id === 'latest'
-      ? (catalog.entries.find(isUsable) ?? catalog.entries[0])
-      : catalog.entries.find(({ manifest }) => manifest.id === id);
+  const { historyError } = catalog;
+  if (id === 'latest' && historyError !== null)
+    throw new BeltError(historyError.code, `Cannot tell which backup is the latest: ${historyError.message}`, {
+      hint: `Specify an ID. ${otherBackup(catalog)}`,
+    });
+
+  const line = currentEntries(catalog.entries, catalog.history);
+  const entry = id === 'latest' ? (line.find(isUsable) ?? line[0]) : findEntry(catalog, id);
   const broken = catalog.unreadable.find((one) =>
     id === 'latest' ? one.id > (entry?.manifest.id ?? '') : one.id === id,
   );
@@ -154,10 +186,13 @@ export async function chooseEntry(
   return { destination, catalog, entry };
 }
 
+export const findEntry = ({ entries }: BackupCatalog, idOrName: string): CatalogEntry | undefined =>
+  entries.find(({ manifest }) => manifest.id === idOrName || manifest.name === idOrName);
+
 export function requireBackupId(id: string): void {
-  if (id !== 'latest' && !BACKUP_ID.test(id))
+  if (id !== 'latest' && !BACKUP_ID.test(id) && !isBackupName(id))
     throw new BeltError('usage', `Invalid backup ID '${id.slice(0, 100)}'`, {
-      hint: 'Use latest, or an ID from belt backup ls. Specify a destination with --from.',
+      hint: 'Use latest, or an ID or name from belt backup ls. Specify a destination with --from.',
     });
 }
 

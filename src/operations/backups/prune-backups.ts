@@ -11,6 +11,7 @@ import type { DataRecord } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { counted } from '../../range/counted.ts';
 import {
+  type Destination,
   type BackupCatalog,
   damageMarker,
   inventoryFile,
@@ -31,8 +32,12 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type BackupRun, withBackupRun } from './backup-run.ts';
 import { type DestinationChoice, openDestination } from '../backup-store/destination.ts';
-import { requireBackupId } from './inspect-backups.ts';
+import { findEntry, requireBackupId } from './inspect-backups.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import { mergeHistories } from '../../planning/backups/history.ts';
+import { pendingMarks } from '../../planning/recovery/unfinished.ts';
+import { readRestores, readDataHistory } from '../../swarm/records/restores.ts';
 
 export interface PruneResult {
   readonly removed: readonly string[];
@@ -52,8 +57,8 @@ export function pruneDestination(
   choice: DestinationChoice,
   keep: KeepPolicy | undefined,
 ): Promise<PruneResult> {
-  return removeSelected(ws, choice, ({ entries }, record, { schedule }) =>
-    expiredBackups(entries, keep ?? schedule?.entry.keep ?? v.parse(KeepPolicy, {}), record),
+  return removeSelected(ws, choice, ({ entries, history }, record, { schedule }) =>
+    expiredBackups(entries, keep ?? schedule?.entry.keep ?? v.parse(KeepPolicy, {}), record, history),
   );
 }
 
@@ -61,14 +66,16 @@ export function pruneDestination(
 export function removeBackupsById(
   ws: Workspace,
   choice: DestinationChoice,
-  ids: readonly string[],
+  names: readonly string[],
 ): Promise<PruneResult> {
-  for (const id of ids) requireBackupId(id);
-  return removeSelected(ws, choice, ({ entries, files, unreadable }, record) => {
+  for (const id of names) requireBackupId(id);
+  return removeSelected(ws, choice, (catalog, record) => {
+    const { entries, files, unreadable, history } = catalog;
+    const ids = names.map((one) => findEntry(catalog, one)?.manifest.id ?? one);
     const unknown = ids.find((id) => !files.has(manifestFile(id)));
     if (unknown !== undefined)
       throw new BeltError('usage', `Backup ${unknown} not found`, { hint: cmd`belt backup ls` });
-    const reasons = [...irreplaceableBackups(entries, record)].flatMap(([id, why]) =>
+    const reasons = [...irreplaceableBackups(entries, record, history)].flatMap(([id, why]) =>
       ids.includes(id) ? `Backup ${id} is ${why}` : [],
     );
     for (const { id } of unreadable)
@@ -85,7 +92,7 @@ async function removeSelected(ws: Workspace, choice: DestinationChoice, select: 
   const planned = await withSwarm(ws, cluster, async (swarm) => {
     const state = await readBackupState(swarm);
     await requireOwner(destination.store, state.generation || state.now);
-    return select(await readBackupCatalog(destination), await readDataRecord(swarm), state);
+    return select(await catalogWithRestores(swarm, destination), await readDataRecord(swarm), state);
   });
   const steps = stepOn('prune', planned.length === 0 ? [] : [ws.clusterName], `remove backup ${planned.join(', ')}`);
   endDryRun(ws, steps);
@@ -102,13 +109,20 @@ async function removeSelected(ws: Workspace, choice: DestinationChoice, select: 
   );
 }
 
+/** The backup of an unfinished restore is protected like one that was restored. */
+async function catalogWithRestores(swarm: RecordClient, destination: Destination): Promise<BackupCatalog> {
+  const catalog = await readBackupCatalog(destination);
+  const pending = pendingMarks(await readRestores(swarm));
+  return { ...catalog, history: mergeHistories(catalog.history, await readDataHistory(swarm), pending) };
+}
+
 /** With `compacts`, restic also rewrites the repositories without the data that no snapshot uses. */
 export async function pruneIn(run: BackupRun, select: Selection, compacts: boolean): Promise<PruneResult> {
   const {
     destination,
     nodes: { swarm },
   } = run;
-  const catalog = await readBackupCatalog(destination);
+  const catalog = await catalogWithRestores(swarm, destination);
   const removed = select(catalog, await readDataRecord(swarm), run.state);
   await run.confirm();
   await eachOf(removed, (id) => destination.store.remove(manifestFile(id)), REQUEST_CONCURRENCY);

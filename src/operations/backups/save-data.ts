@@ -31,6 +31,8 @@ import { packedCopy, runDumps, withLocalCopy } from '../../swarm/volumes/local-c
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { BackupRun } from './backup-run.ts';
+import { marksOf, currentLine } from '../../planning/backups/history.ts';
+import { readRestores } from '../../swarm/records/restores.ts';
 
 /** A run that writes a backup. */
 export interface SaveRun extends BackupRun {
@@ -38,6 +40,8 @@ export interface SaveRun extends BackupRun {
   readonly catalog: BackupCatalog;
   /** Build on nothing that the destination already has. */
   readonly isFull: boolean;
+  /** The leader's time, but later than every restore so far, ms since 1970. */
+  readonly now: () => number;
   /** Collects the results. */
   readonly draft: BackupDraft;
 }
@@ -57,13 +61,14 @@ const NODE_CONCURRENCY = 2;
 /** The data of `resumed`, a partial backup, is not saved again. */
 export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogEntry | undefined): Promise<void> {
   const { draft, catalog } = run;
-  const { sets, missing } = coverData(view);
-  const versions = dataVersions(catalog.entries);
+  const { sets, missing } = coverData(view, (await readRestores(run.nodes.swarm)).data);
+  const versions = currentLine(dataVersions(catalog.entries), catalog.history);
   draft.missing.push(...missing);
   const due = sets.filter(({ host: { nodeId }, volumes }) => {
     const done = volumes.flatMap((name) => {
       const last = previousVersion({ name, nodeId, mount: null }, versions, view.record);
-      return last?.isIntact && last.id === resumed?.manifest.id && last.nodeId === nodeId ? last : [];
+      if (!last?.isIntact || last.id !== resumed?.manifest.id || last.nodeId !== nodeId) return [];
+      return marksOf(last, catalog.history).some(({ at }) => at >= last.savedAt) ? [] : last;
     });
     if (done.length === volumes.length) draft.data.push(...done);
     return done.length < volumes.length;
@@ -163,13 +168,14 @@ async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: rea
     `The data on ${node.name} is saved as full archives, because restic is unavailable. ${resticProblem}`,
   );
   await withLocalCopy(node, { ...set, volumes }, run.report, async () => {
+    const savedAt = run.now();
     for (const item of items)
       await attempt(run, set, [item.name], async () => {
         run.report(`archiving ${item.name}`);
         const file = `archives/${run.id}-${placeName(item, '')}${ARCHIVE_SUFFIX}`;
         const stored = await writeEncrypted(run.destination, file, packedCopy(node, item.source), item.kb * 1024);
         run.draft.addedBytes += stored.bytes;
-        run.draft.data.push({ ...item, content: { format: 'archive', ...stored } });
+        run.draft.data.push({ ...item, savedAt, content: { format: 'archive', ...stored } });
       });
   });
 }
@@ -225,6 +231,7 @@ async function saveWithRestic(
     });
   }
   await snapshots.take(targets);
+  const savedAt = run.now();
   draft.pausedMs = Math.max(draft.pausedMs, snapshots.pausedMs);
   for (const { item, place, repository, snapshot, failure } of targets)
     await attempt(run, set, [item.name], async () => {
@@ -235,6 +242,6 @@ async function saveWithRestic(
       await writeInventory(destination, place, repository);
       draft.addedBytes += repository.addedBytes;
       for (const check of repositoryChecks(place, snapshot, repository.files)) draft.checks.push(check);
-      draft.data.push({ ...item, content: { format: 'restic', repository: place, snapshot } });
+      draft.data.push({ ...item, savedAt, content: { format: 'restic', repository: place, snapshot } });
     });
 }

@@ -19,7 +19,7 @@ import { verifyBackup, type OpenBackup } from '../backup-store/backup-files.ts';
 import { clusterFromBackup } from '../recovery/cluster-from-backup.ts';
 import { rebuildFailure, rebuildSwarm } from '../recovery/rebuild-swarm.ts';
 import { removeCluster } from '../cluster/remove-cluster.ts';
-import { restoreBackup } from '../recovery/restore-swarm.ts';
+import { restoreBackup } from '../recovery/run-restore.ts';
 
 /** What the copy loses: all managers, the datacenter with the most managers, or all machines. */
 export const LOSSES = ['managers', 'datacenter', 'all'] as const;

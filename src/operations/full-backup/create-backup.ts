@@ -3,9 +3,11 @@ import { existsSync } from 'node:fs';
 import * as v from 'valibot';
 
 import { portableConfig } from '../../config/portable-config.ts';
-import { isBeltError } from '../../errors.ts';
+import { cmd, BeltError, isBeltError } from '../../errors.ts';
 import { missingData } from '../../planning/backups/coverage.ts';
 import {
+  isBackupName,
+  type SavedRelease,
   backupCondition,
   BackupManifest,
   type CatalogEntry,
@@ -15,7 +17,7 @@ import {
 } from '../../planning/backups/manifest.ts';
 import { type DataRecord, homeOf } from '../../planning/volumes/copies.ts';
 import type { VolumeView } from '../../planning/volumes/locate.ts';
-import { readBackupCatalog, writeManifest } from '../../swarm/backups/catalog.ts';
+import { addToHistory, type BackupCatalog, readBackupCatalog, writeManifest } from '../../swarm/backups/catalog.ts';
 import { markDamage } from '../../swarm/backups/damage-markers.ts';
 import { resultsOf, updateBackupState } from '../../swarm/backups/record.ts';
 import { findDamage, SAMPLE_BYTES_MAX, sampleOf, writeEncrypted } from '../../swarm/backups/stored-files.ts';
@@ -23,7 +25,7 @@ import { noSwarm } from '../../planning/swarm/survey.ts';
 import { packArchive } from '../../swarm/recovery/backup-archive.ts';
 import { signerIn, validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volumes/data-record.ts';
-import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import { type ObservedView, readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
@@ -37,6 +39,11 @@ import { lostImages, saveImages } from '../backups/image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from '../backups/save-data.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { openForWriting, shareDestination, type WriteChoice } from '../backups/write-destination.ts';
+import type { ReleaseFacts } from '../../planning/backups/migrations.ts';
+import { findEntry } from '../backups/inspect-backups.ts';
+import { readDataHistory } from '../../swarm/records/restores.ts';
+import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
+import { stacksUsing, savedReleases } from '../../planning/backups/migrations.ts';
 import { redact } from '../../input/secrets.ts';
 
 export interface CreateOptions extends WriteChoice {
@@ -46,6 +53,8 @@ export interface CreateOptions extends WriteChoice {
   readonly full: boolean;
   /** Stop the source engine, after confirmation, instead of freezing it. */
   readonly cold: boolean;
+  /** Keeps the backup until it is removed. */
+  readonly name?: string | undefined;
 }
 
 export interface CreatedBackup {
@@ -62,6 +71,11 @@ const DAY_MS = 86_400_000;
 /** A partial backup is a result. Throws if no backup was written. */
 export async function takeFullBackup(ws: Workspace, options: CreateOptions): Promise<CreatedBackup> {
   const { files } = requireCluster(ws);
+  const { name } = options;
+  if (name !== undefined && !isBackupName(name))
+    throw new BeltError('usage', `Invalid backup name '${name.slice(0, 100)}'`, {
+      hint: 'Use up to 63 letters, digits, ".", "_" and "-", starting with a letter. The name latest is reserved.',
+    });
   await validateRecipients(options.recipients);
   if (!(await hasSwarm(ws))) throw noSwarm();
   if (!existsSync(files.caKey)) throw missingCaKey(files);
@@ -79,20 +93,25 @@ export async function takeFullBackup(ws: Workspace, options: CreateOptions): Pro
   await refreshInventory(ws, 'shared');
   return withBackupRun(ws, destination, 'Backing up', async (run) => {
     await shareKey(destination, options.recipients);
-    const created = await writeFullBackup(run, { isFull: options.full, cold: options.cold, resumeMs: 0 });
+    const created = await writeFullBackup(run, { isFull: options.full, cold: options.cold, name, resumeMs: 0 });
     rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
     if (run.state.schedule === null) await shareDestination(ws, destination);
     return created;
   });
 }
 
+interface WriteOptions extends Partial<Pick<CreateOptions, 'cold' | 'name'>> {
+  readonly isFull: boolean;
+  readonly resumeMs: number;
+}
+
 /** If the newest backup is partial and younger than `resumeMs`, only the data that it lacks is saved. */
 export async function writeFullBackup(
   base: BackupRun,
-  { isFull, resumeMs, cold = false }: { readonly cold?: boolean; readonly isFull: boolean; readonly resumeMs: number },
+  { isFull, resumeMs, name, cold = false }: WriteOptions,
 ): Promise<CreatedBackup> {
   const { ws, nodes, destination, startedAt } = base;
-  const catalog = await readBackupCatalog(destination);
+  const catalog = await openCatalog(base, name);
   const [newest] = catalog.entries;
   const resumed =
     newest && backupCondition(newest) !== 'complete' && Math.abs(startedAt - newest.manifest.takenAt) < resumeMs
@@ -104,16 +123,14 @@ export async function writeFullBackup(
   );
   const takenAt = resumed?.manifest.takenAt ?? startedAt;
   const draft: BackupDraft = { data: [], missing: [], warnings: [], addedBytes: 0, checks: [], pausedMs: 0 };
-  const run = { ...base, id, catalog, isFull, draft };
+  const run = { ...base, id, catalog, isFull, draft, now: clockOf(base, catalog) };
+
   const view = await readVolumeView(nodes, { now: startedAt }).catch((error: unknown) => {
     if (!isBeltError(error, 'no_engine'))
       noteMissing(run, 'node', `Failed to list the data: ${partFailure(ws, error).message}`);
     return null;
   });
-  if (view !== null) {
-    await saveDataRecord(nodes.swarm, view);
-    await saveData(run, view, resumed);
-  }
+  const releases = view === null ? [] : await saveStacks(run, view, resumed);
   const {
     name: cluster,
     tag: { clusterId },
@@ -121,6 +138,8 @@ export async function writeFullBackup(
   const rest = await saveCluster(run, view, cold);
   const manifest = v.parse(BackupManifest, {
     id,
+    name,
+    releases,
     cluster,
     clusterId,
     takenAt,
@@ -141,6 +160,52 @@ export async function writeFullBackup(
   });
   await updateBackupState(nodes.swarm, (state) => resultsOf(destination.to, entries, state));
   return { to: destination.to, entry: entries[0] ?? written, verifiedBytes, pausedMs: draft.pausedMs };
+}
+
+/** Also gives the destination the restores that it lacks. Throws `refused` if a backup has the name. */
+async function openCatalog({ destination, nodes }: BackupRun, name: string | undefined): Promise<BackupCatalog> {
+  const catalog = await readBackupCatalog(destination);
+  const same = name === undefined ? undefined : findEntry(catalog, name);
+  if (same !== undefined)
+    throw new BeltError('refused', `Backup ${same.manifest.id} already has the name ${name}`, {
+      hint: {
+        commands: [cmd`belt backup show ${same.manifest.id}`],
+        text: 'Choose another name, or remove that backup.',
+      },
+    });
+
+  const marks = await readDataHistory(nodes.swarm);
+  if (marks.length === 0 && catalog.historyError === null) return catalog;
+  return { ...catalog, history: await addToHistory(destination, marks) };
+}
+
+function clockOf({ startedAt, elapsedMs }: BackupRun, { history }: BackupCatalog): () => number {
+  return () => Math.max(startedAt + Math.ceil(elapsedMs()), (history[0]?.at ?? 0) + 1);
+}
+
+/** Saves the data, and returns the releases that it belongs to. */
+async function saveStacks(
+  run: SaveRun,
+  view: ObservedView,
+  resumed: CatalogEntry | undefined,
+): Promise<SavedRelease[]> {
+  const { ws, nodes, draft } = run;
+  const readFacts = (): Promise<ReleaseFacts[]> =>
+    readReleaseFacts(nodes.swarm).catch((error: unknown) => {
+      draft.warnings.push(`Failed to read the releases: ${partFailure(ws, error).message}`.slice(0, 1000));
+      return [];
+    });
+
+  const before = await readFacts();
+  await saveDataRecord(nodes.swarm, view);
+  await saveData(run, view, resumed);
+
+  const releases = savedReleases(before, await readFacts());
+  for (const one of draft.data) {
+    const stacks = stacksUsing(one.name, view.workload);
+    one.releases ??= releases.filter(({ stack }) => stacks.includes(stack));
+  }
+  return releases;
 }
 
 function noteMissing({ draft }: SaveRun, part: MissingPart['part'], why: string): void {

@@ -14,6 +14,7 @@ import { writeFullBackup } from './create-backup.ts';
 import { describeEntry, whyNotComplete } from '../backups/inspect-backups.ts';
 import { pruneIn } from '../backups/prune-backups.ts';
 import { recordSchedule, STORE_SECRET } from '../backup-store/backup-facts.ts';
+import { readRestores } from '../../swarm/records/restores.ts';
 
 /** The first wait after a failure, which doubles up to the interval, ms. */
 const RETRY_MS = 120_000;
@@ -33,6 +34,9 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
   const authority = sha256Of(`${readRoots(files)[0]} ${clusterPublicKey(files)}`).slice(0, 16);
   const isDue = state.dueAt <= now || state.dueAt > now + everyMs || state.authority !== authority;
   if (!isDue || isRunning(state, now)) return null;
+  // Status reports the restore, and the backup stays due.
+  if ((await withSwarm(ws, ws.cluster(), readRestores)).cluster?.hasEnded === false) return null;
+
   const finish = async (
     problem: string | null,
     nextAt = now + everyMs,
@@ -84,7 +88,11 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
 
 async function applyRetention(run: BackupRun, keep: KeepPolicy, compacts: boolean): Promise<string | null> {
   try {
-    const { warnings } = await pruneIn(run, ({ entries }, record) => expiredBackups(entries, keep, record), compacts);
+    const { warnings } = await pruneIn(
+      run,
+      ({ entries, history }, record) => expiredBackups(entries, keep, record, history),
+      compacts,
+    );
     if (compacts && warnings.length === 0)
       await updateBackupState(run.nodes.swarm, (_state, now) => ({ compactedAt: now }));
     return warnings[0] ?? null;

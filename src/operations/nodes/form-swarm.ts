@@ -30,6 +30,7 @@ import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
+import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
 import { endWithPreview } from '../preview.ts';
 
@@ -122,6 +123,7 @@ async function planFor(
   store: StateStore,
   request: FormRequest,
 ): Promise<Planned> {
+  await refuseNewSwarm(ws);
   const leaving = await planReset(ws, access.swarm, request.anew ?? false);
   const machines = await requireMachines(ws, ws.cluster(store), request.names);
   const survey = leaving === null ? await access.swarm.survey() : EMPTY_SURVEY;

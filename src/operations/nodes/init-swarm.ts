@@ -14,6 +14,7 @@ import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
+import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
 
 /**
@@ -30,6 +31,7 @@ export async function initializeSwarm(
       hint: cmd`belt swarm form <topology> ${name}`,
     });
   if (ws.choice.dryRun) await requireMachines(ws, ws.cluster(), [name]);
+  await refuseNewSwarm(ws);
   await ruleOutSwarm(ws, 'form');
   await guardFirstManagers(ws, [name]);
   propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));

@@ -18,6 +18,8 @@ import type { DataSource } from './restore-copy.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import { readDecrypted } from '../backups/image-layers.ts';
 import { type BackupChoice, chooseEntry } from '../backups/inspect-backups.ts';
+import type { DataHistory } from '../../planning/backups/history.ts';
+import { mergeHistories, currentLine } from '../../planning/backups/history.ts';
 
 export function sourceOf(destination: OpenDestination, version: DataVersion): DataSource {
   const { store, to } = destination;
@@ -42,6 +44,10 @@ export function sourceOf(destination: OpenDestination, version: DataVersion): Da
     file: `${store.location}/${contentFile(content)}`,
     node: version.node,
     takenAt: version.takenAt,
+    savedAt: version.savedAt,
+    releases: version.releases,
+    command: ['backup', 'restore', id, '--from', to, '--volume', name],
+    destination,
     to,
     source,
     isFile,
@@ -90,16 +96,24 @@ export async function readSnapshot(
   }
 }
 
-/** The backup of one volume or bind mount. `latest` follows the current copy. Undefined if there is none. */
+/** The cluster's data, and the restores that the cluster knows. */
+export type HistoryView = VolumeView & { readonly history: DataHistory };
+
+/** The backup of one volume or bind mount. `latest` follows the current copy and its history. Undefined if there is none. */
 export async function findDataSource(
   ws: WorkspaceView,
   choice: BackupChoice,
   name: string,
   node: string | undefined,
-  view: VolumeView,
+  view: HistoryView,
 ): Promise<DataSource | undefined> {
   const { destination, catalog, entry } = await chooseEntry(ws, choice);
-  const versions = dataVersions(choice.id === 'latest' ? catalog.entries : [entry]).filter((one) => one.name === name);
+  const all = dataVersions(catalog.entries).filter((one) => one.name === name);
+  const versions =
+    choice.id === 'latest'
+      ? currentLine(all, mergeHistories(catalog.history, view.history))
+      : all.filter(({ id }) => id === entry.manifest.id);
+
   const recorded = view.record.get(name);
   const isPerNode = recorded?.perNode === true || !hasOneHome(name, view.workload);
   if (isPerNode && node === undefined)
@@ -112,10 +126,10 @@ export async function findDataSource(
       newest.find((one) => one.node === (home?.node ?? node)) ??
       newest[0]);
   if (version?.isIntact === false && choice.force !== true) {
-    const intact = dataVersions(catalog.entries).find((one) => one.lineage === version.lineage && one.isIntact);
+    const intact = currentLine(all, catalog.history).find((one) => one.lineage === version.lineage && one.isIntact);
     throw new BeltError('state_damaged', `Backup ${version.id} of ${describeData(name)} is damaged`, {
       hint: `${intact === undefined ? '' : `Backup ${intact.id} is intact. `}Pass --force to try the damaged one. Only verified data is restored.`,
     });
   }
-  return version && sourceOf(destination, version);
+  return version && { ...sourceOf(destination, version), newestAt: all[0]?.savedAt };
 }

@@ -13,6 +13,8 @@ import { archiveSource, type DataSource, findBackups } from './restore-copy.ts';
 import type { OpenOptions } from '../backup-store/backup-files.ts';
 import type { CatalogBackup } from './newest-backup.ts';
 import type { VolumeSource } from './restore-volumes.ts';
+import type { DataHistory } from '../../planning/backups/history.ts';
+import { currentLine } from '../../planning/backups/history.ts';
 
 export interface VolumeSourceOptions extends OpenOptions {
   /** The cluster backup as the operator named it, and the one that was found. */
@@ -52,7 +54,7 @@ export async function findVolumeSources(
   const sources: VolumeSource[] = [];
   const unreadable = new Set<string | null>();
   for (const volume of names) {
-    const found = await findBackups(ws, volume, destinations, unreadable);
+    const found = await findBackups(ws, volume, destinations, { unreadable, history: options.saved?.catalog.history });
     const pinned = agents.nodes.filter((one) => isPinned(one, volume));
     const known = listed.filter((copy) => copy.volume === volume);
     const lastRun = found
@@ -67,8 +69,9 @@ export async function findVolumeSources(
     for (const copy of own) {
       const stamp = included?.volumes.includes(copy) === true ? included.stamp : null;
       const exact = options.file.endsWith('.age') ? found.filter((one) => one.stamp === stamp) : [];
+      const isAbandoned = found.some((one) => one.stamp === stamp && !one.isCurrent);
       const newest = newestOrOwn(
-        exact.length > 0 ? exact : found.filter((one) => one.stamp >= (stamp ?? '')),
+        exact.length > 0 ? exact : found.filter((one) => one.isCurrent && (isAbandoned || one.stamp >= (stamp ?? ''))),
         copy.node,
         own.length === 1,
       );
@@ -94,25 +97,29 @@ function newerSavedData(
   stamp = '',
 ): VolumeSource['open'] {
   if (saved === undefined) return null;
-  const versions = dataVersions(saved.catalog.entries).filter(({ name }) => name === volume);
+  const { entries, history } = saved.catalog;
+  const versions = currentLine(
+    dataVersions(entries).filter(({ name }) => name === volume),
+    history,
+  );
   const wasOnly = (one: DataVersion): boolean => versions.every((other) => other === one || other.id !== one.id);
   const version = versions.find((one) => one.isIntact && (one.node === node || (isOnly && wasOnly(one))));
-  if (version === undefined || stampOf(version.takenAt) <= stamp) return null;
+  if (version === undefined || stampOf(version.savedAt) <= stamp) return null;
   return async () => sourceOf(saved.destination, version);
 }
 
 /** The newest archive of the same copy that was written after `version`, which is stored in the destination `to`. */
 export async function newerArchive(
   ws: WorkspaceView,
-  { backup, to }: { readonly backup: FullBackup; readonly to: string },
-  { name, node, takenAt }: DataVersion,
+  { backup, to, history }: { readonly backup: FullBackup; readonly to: string; readonly history: DataHistory },
+  { name, node, savedAt }: DataVersion,
   options: OpenOptions,
 ): Promise<DataSource | undefined> {
   if (!isVolumeName(name)) return undefined;
   const destinations = [null, to, ...(backup.folder?.volumeDestinations ?? []), ...knownDestinations(ws)];
-  const found = await findBackups(ws, name, destinations);
+  const found = await findBackups(ws, name, destinations, { history });
   const newest = newestBackup(
-    found.filter(({ stamp }) => stamp > stampOf(takenAt)),
+    found.filter(({ stamp, isCurrent }) => isCurrent && stamp > stampOf(savedAt)),
     node,
     false,
   );

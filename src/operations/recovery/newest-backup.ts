@@ -4,7 +4,7 @@ import path from 'node:path';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { formatCommand } from '../../hint.ts';
-import { BACKUP_ID } from '../../planning/backups/manifest.ts';
+import { timeOfId } from '../../planning/backups/manifest.ts';
 import { stampOf } from '../../planning/volumes/backups.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { isFolder } from '../../state/find-home.ts';
@@ -16,6 +16,7 @@ import { isStoreUrl, knownPlaces } from '../backup-store/store-access.ts';
 import { backupsFolder, findBackupFile, type OpenOptions, readBackup } from '../backup-store/backup-files.ts';
 import { type FoundBackup, stampIn } from '../backup-store/backup-locations.ts';
 import { laterDestinations } from '../backups/moved-schedule.ts';
+import { currentEntries } from '../../planning/backups/history.ts';
 
 /** A destination of `belt backup`, and its newest backup of the cluster's state. */
 export interface CatalogBackup {
@@ -49,10 +50,10 @@ function locationsFor(ws: WorkspaceView, { file, identity }: FileChoice): (strin
 async function newestAt(destination: OpenDestination): Promise<CatalogBackup | undefined> {
   const catalog = await readBackupCatalog(destination);
   const newest = newestOf([
-    ...catalog.entries
+    ...currentEntries(catalog.entries, catalog.history)
       .map(({ manifest }) => manifest)
       .filter(({ missing }) => missing.every(({ part }) => part !== 'state')),
-    ...catalog.unreadable.map(({ id }) => ({ id, takenAt: Date.parse(id.replace(BACKUP_ID, '$1-$2-$3T$4:$5:$6Z')) })),
+    ...catalog.unreadable.map(({ id }) => ({ id, takenAt: timeOfId(id) })),
   ]);
   return newest && { destination, catalog, id: newest.id, takenAt: newest.takenAt };
 }

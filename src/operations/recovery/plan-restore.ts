@@ -15,11 +15,13 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { planRecreation, namesIn, type Recreation, type RecreateOptions } from '../machines/recreate-machines.ts';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { ANSWER_MS, isStillValid, type Probe, probeMachines } from './probe-machines.ts';
-import { BeltError } from '../../errors.ts';
+import { isBeltError, failureIn, BeltError } from '../../errors.ts';
 import { quorumOf } from '../../planning/topology/quorum.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import type { RecoveryScope, RecoveryVerdict } from '../../planning/recovery/witnesses.ts';
 import { askWitnesses } from './ask-witnesses.ts';
+import { unfinishedRestores, restoreRefusal, NO_RESTORES } from '../../planning/recovery/unfinished.ts';
+import { readRestores } from '../../swarm/records/restores.ts';
 
 /** The machines to restore onto. Specify either `managers` or `create`. */
 export interface RestoreTarget extends RecreateOptions {
@@ -76,7 +78,10 @@ export async function prepareRestore(
     const managers = [{ name: first }, ...others.map((name) => ({ name }))] as const;
     const plan = planRestore({ backup: agents, clusterId: cluster.id, managers, answers, survey });
     // Only a leader can confirm which backup it was restored from.
-    if (answers.some(({ health }) => health?.raft != null)) await needSameRestore(swarm, plan.leader ?? first, backup);
+    if (answers.some(({ health }) => health?.raft != null))
+      await needSameRestore(swarm, plan.leader ?? first, backup).catch((error: unknown) =>
+        nameOtherRestore(swarm, error),
+      );
 
     const former = [...formerManagers(agents.nodes), ...survey.voters];
     const scope = {
@@ -95,6 +100,15 @@ export async function prepareRestore(
     const steps = restoreSteps(plan, { known, services: docker !== null, recreated: namesIn(recreation), bare });
     return { ...plan, steps, backup, recreation, bare, scope, verdict };
   });
+}
+
+/** If the managers are those of another unfinished restore, the operator must continue that one instead of rebuilding. */
+async function nameOtherRestore(swarm: Swarm, error: unknown): Promise<never> {
+  const restores = isBeltError(error, 'refused') ? await readRestores(swarm).catch(failureIn) : NO_RESTORES;
+  const [unfinished] = isBeltError(restores) ? [] : unfinishedRestores(restores);
+  throw unfinished === undefined
+    ? error
+    : restoreRefusal(unfinished, 'The managers are running, so another backup cannot replace them.');
 }
 
 /** Creating machines takes minutes. Throws `refused` if the former swarm has returned meanwhile. */

@@ -1,7 +1,7 @@
 /** Puts one backup into a volume on one node. The volume changes only after the whole backup has been verified. */
 
 import { BeltError, cmd, failureIn } from '../../errors.ts';
-import { parseName, stampOf } from '../../planning/volumes/backups.ts';
+import { timeOfStamp, parseName, stampOf } from '../../planning/volumes/backups.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import { damagedVolumeBackup, decrypt, readManifest } from '../../swarm/volumes/backup-archive.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
@@ -13,32 +13,50 @@ import type { SavedData } from '../../planning/backups/manifest.ts';
 import { readChecked } from '../../swarm/backups/stored-files.ts';
 import { unpackInto } from '../../swarm/volumes/local-copy.ts';
 import { readRetired, signatureTrust } from '../backup-store/backup-trust.ts';
+import type { DataHistory } from '../../planning/backups/history.ts';
+import type { OpenDestination } from '../backup-store/destination.ts';
+import type { RestoredFrom } from '../../swarm/volumes/restored-data.ts';
+import { mergeHistories, isOnLine } from '../../planning/backups/history.ts';
 
 /** One backup of a volume or bind mount, in any format. */
-export interface DataSource extends Pick<SavedData, 'node' | 'source' | 'isFile'> {
+export interface DataSource extends RestoredFrom, Pick<SavedData, 'source' | 'isFile' | 'releases'> {
   readonly file: string;
-  readonly to: string | null;
-  /** ms since 1970. */
-  readonly takenAt: number;
-  /** For an archive of `belt volume backup`: its size. */
-  readonly bytes?: number;
+  /** The arguments after `belt` that restore exactly this backup. */
+  readonly command: readonly string[];
+  /** For a backup of `belt backup`: where it is. */
+  readonly destination?: OpenDestination;
   /** Puts the verified data next to the current data, ready to be activated. Leaves nothing behind if that fails. */
   stage(node: NodeVolumes, report: (note: string) => void): Promise<void>;
 }
 
 const MANIFEST_BYTES_MAX = 1024 * 1024;
 
+export interface FoundArchive extends StoredBackup {
+  readonly to: string | null;
+  /** False if a restore has abandoned it. */
+  readonly isCurrent: boolean;
+}
+
+interface SearchOptions {
+  readonly unreadable?: Set<string | null>;
+  /** Restores that the destinations may not know. */
+  readonly history?: DataHistory | undefined;
+}
+
 /** The backups of a volume in all `destinations`. Warns about each one that is not in `unreadable` yet, and adds it. */
 export async function findBackups(
   ws: WorkspaceView,
   volume: string,
   destinations: readonly (string | null)[],
-  unreadable = new Set<string | null>(),
-): Promise<(StoredBackup & { readonly to: string | null })[]> {
+  { unreadable = new Set(), history = [] }: SearchOptions = {},
+): Promise<FoundArchive[]> {
   const found = [];
+  let marks = history;
   for (const to of new Set(destinations.filter((one) => !unreadable.has(one))))
     try {
-      found.push(...(await listBackups(ws, to, volume)).map((backup) => ({ ...backup, to })));
+      const listed = await listBackups(ws, to, volume);
+      found.push(...listed.backups.map((backup) => ({ ...backup, to })));
+      marks = mergeHistories(marks, listed.history);
     } catch (error) {
       ws.tell(
         'volume_backup',
@@ -46,7 +64,10 @@ export async function findBackups(
       );
       unreadable.add(to);
     }
-  return found;
+  return found.map((one) => ({
+    ...one,
+    isCurrent: isOnLine({ name: volume, node: one.node, savedAt: timeOfStamp(one.stamp) }, marks),
+  }));
 }
 
 /** Checks an archive's manifest. With `isListed`, the backup must be the one of `volume` that its location claims. */
@@ -78,7 +99,21 @@ export async function archiveSource(
       decrypt(readChecked(store, { file: archive, bytes, sha256 }, progress), identities, file),
     );
   };
-  return { file, to, node: origin, takenAt, bytes, source: volume, isFile: false, stage };
+  const command = ['volume', 'restore', volume, file];
+  const isForeign = manifest.volume !== volume;
+  return {
+    file,
+    to,
+    command,
+    isForeign,
+    node: origin,
+    takenAt,
+    savedAt: takenAt,
+    bytes,
+    source: volume,
+    isFile: false,
+    stage,
+  };
 }
 
 export const noVolumeBackup = (volume: string, where = ''): BeltError =>

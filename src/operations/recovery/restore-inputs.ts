@@ -1,6 +1,6 @@
 /** Chooses and opens what a restore or a drill reads. */
 import { BeltError } from '../../errors.ts';
-import { dataToRestore, type WantedData } from '../../planning/backups/coverage.ts';
+import { withBackupsOf, latestVersion, dataToRestore, type WantedData } from '../../planning/backups/coverage.ts';
 import { type CatalogEntry, dataVersions } from '../../planning/backups/manifest.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
@@ -17,6 +17,7 @@ import {
 import { chooseAcrossMoves } from '../backups/moved-schedule.ts';
 import { spanOf } from '../../range/counted.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { marksOf } from '../../planning/backups/history.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
@@ -47,19 +48,16 @@ export async function readRestoreInputs(
     );
   const at = catalog.entries.indexOf(entry);
   const record = new Map(state.backup.data?.map((one) => [one.name, one]));
-  // Backups that failed to save the state may still have newer data.
-  const newer =
-    choice.id === 'latest' ? dataVersions(catalog.entries.slice(0, at)).filter(({ isIntact }) => isIntact) : [];
-  const wanted = dataToRestore(entry, catalog.entries.slice(at + 1), record).map((one) => ({
-    ...one,
-    version: newer.find(({ lineage, name }) => lineage === one.version?.lineage && name === one.name) ?? one.version,
-  }));
-  return {
-    ...chosen,
-    ...state,
-    backup: choice.withoutServices ? { ...state.backup, docker: null } : state.backup,
-    wanted,
-  };
+  const own = dataToRestore(entry, catalog.entries.slice(at + 1), record, catalog.history);
+  const versions = dataVersions(catalog.entries);
+  const wanted =
+    choice.id === 'latest'
+      ? own.map((one) => ({ ...one, version: latestVersion(one, versions, catalog.history) }))
+      : own;
+
+  const data = withBackupsOf(wanted, [...record.values()], chosen.destination.to);
+  const docker = choice.withoutServices ? null : state.backup.docker;
+  return { ...chosen, ...state, backup: { ...state.backup, data, docker }, wanted };
 }
 
 /** A backup that is older than this many intervals of its schedule may not be the cluster's last one. */
@@ -75,9 +73,13 @@ function warnIfOld(ws: WorkspaceView, { manifest }: CatalogEntry, { setup: { sch
 }
 
 /** What a partial backup lacks, and what replaces it. */
-export function gapsOf({ entry, wanted }: RestoreInputs): string[] {
+export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
   const { id, missing } = entry.manifest;
   const others = wanted.flatMap(({ name, node, version }) => {
+    const [mark] = marksOf({ name, node }, catalog.history);
+    const isElsewhere = mark !== undefined && version?.id !== id && (version?.savedAt ?? -1) < mark.from;
+    if (isElsewhere)
+      return `The ${describeData(name)} was last restored from a backup that this destination lacks, so ${version === undefined ? 'its services stay stopped' : `it comes from the older backup ${version.id}`}.`;
     if (version === undefined) return `No backup has ${describeData(name)} on ${node}, so its services stay stopped.`;
     return version.id === id ? [] : `The ${describeData(name)} on ${node} comes from backup ${version.id}.`;
   });

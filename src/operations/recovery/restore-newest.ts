@@ -3,9 +3,11 @@ import { BeltError, cmd } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { type ClusterRestoreRequest, restoreClusterAndNodes, restoreClusterFolder } from './restore-cluster.ts';
+import { restoreClusterAndNodes, restoreClusterFolder } from './restore-cluster.ts';
+import type { ClusterRestoreRequest } from './cluster-tasks.ts';
 import { newerFile, newestCatalogBackup } from './newest-backup.ts';
-import { type Restored, type RestoreRequest, restoreFailure, restoreFolder, restoreSwarm } from './restore-swarm.ts';
+import { type RestoreRequest, restoreFolder, restoreSwarm } from './restore-swarm.ts';
+import { type Restored, restoreFailure } from './run-restore.ts';
 
 /** The default of `belt backup restore --timeout`. */
 const HEALTHY_MS = 600_000;

@@ -1,10 +1,9 @@
 /** `belt volume restore`: restores one volume into a running swarm. */
 import { BeltError, cmd } from '../../errors.ts';
 import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup, stampOf } from '../../planning/volumes/backups.ts';
-import { currentHome, hasOneHome, requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
+import { currentHome, hasOneHome, requireVolumeName } from '../../planning/volumes/locate.ts';
 import { planRestore, type RestorePlan } from '../../planning/volumes/restore.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
-import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import {
   awaitStarted,
   awaitPins,
@@ -16,7 +15,7 @@ import {
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { OpenOptions } from '../backup-store/backup-files.ts';
-import { knownDestinations, resolveLocation } from '../backup-store/volume-storage.ts';
+import { resolveLocation } from '../backup-store/volume-storage.ts';
 import { findBackups, noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
 import { syncData } from '../volumes/sync-data.ts';
@@ -26,8 +25,16 @@ import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { activateData, nameForReplaced } from '../../swarm/backups/node-data.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
-import { findDataSource } from './data-source.ts';
+import { type HistoryView, findDataSource } from './data-source.ts';
 import type { BackupChoice } from '../backups/inspect-backups.ts';
+import type { DataRestore } from '../../schemas/restores.ts';
+import type { LaterMigrations } from '../../planning/backups/migrations.ts';
+import { warnOfMigrations, publishHistory, archiveDestinations } from './after-restore.ts';
+import { updateRestores, readRestores, readDataHistory, endDataRestores } from '../../swarm/records/restores.ts';
+import { pendingMarks, isRestoreOf } from '../../planning/recovery/unfinished.ts';
+import { mergeHistories } from '../../planning/backups/history.ts';
+import { noteRestored } from '../../swarm/volumes/restored-data.ts';
+import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
 
 export interface VolumeRestoreRequest extends OpenOptions {
   readonly volume: string;
@@ -48,6 +55,10 @@ export interface RestoredVolume {
   readonly takenAt: string;
   /** The volume that has the replaced data. */
   readonly replaced: string | null;
+  /** The moment of the restored data. */
+  readonly savedAt: string;
+  /** The migrations that ran after that moment, by stack. */
+  readonly migrations: readonly LaterMigrations[];
 }
 
 /** Throws `refused` if the volume has data, `failed` without a backup, and `state_damaged` for a damaged one. */
@@ -64,10 +75,13 @@ export function restoreSavedData(ws: Workspace, request: DataRequest & BackupCho
   const volume = cleanPath(request.volume);
   if (!isBindPath(volume)) requireVolumeName(volume);
   return restoreFrom(ws, { ...request, volume }, async (leased, access, view) => {
-    const source = await findDataSource(leased, request, volume, node, view);
-    if (id === 'latest' && request.location === undefined && !isBindPath(volume)) {
+    const searchesAll = id === 'latest' && request.location === undefined && !isBindPath(volume);
+    const source = await findDataSource(leased, request, volume, node, view).catch((error: unknown) =>
+      searchesAll && isNotFound(error) ? undefined : Promise.reject(error),
+    );
+    if (searchesAll) {
       const { newest } = await newestArchive(leased, access, { ...request, backup: id }, view);
-      if (newest !== undefined && newest.stamp > stampOf(source?.takenAt ?? 0))
+      if (newest !== undefined && newest.stamp > stampOf(source?.savedAt ?? 0))
         return archiveSource(leased, newest, request, volume, true);
     }
     if (source !== undefined) return source;
@@ -82,41 +96,54 @@ export function restoreSavedData(ws: Workspace, request: DataRequest & BackupCho
 function restoreFrom(
   ws: Workspace,
   request: DataRequest,
-  choose: (ws: Workspace, access: VolumeAccess, view: VolumeView) => Promise<DataSource>,
+  choose: (ws: Workspace, access: VolumeAccess, view: HistoryView) => Promise<DataSource>,
 ): Promise<RestoredVolume> {
   const { volume } = request;
   return withLease(ws, (leased) =>
     withVolumeAccess(leased, async (access) => {
       const view = await syncData(leased, access, { names: [volume] });
-      const backup = await choose(leased, access, view);
-      const [file, takenAt] = [backup.file, new Date(backup.takenAt).toISOString()];
+      const { swarm } = access;
+      const history = mergeHistories(await readDataHistory(swarm), pendingMarks(await readRestores(swarm)));
+      const backup = await choose(leased, access, { ...view, history });
+      const savedAt = new Date(backup.savedAt).toISOString();
+
       const plan = planRestore({ ...request, origin: backup.node }, view);
       const { node, replaces } = plan;
       const services = plan.services.map(({ name }) => name);
       const kept = replaces ? ', and keep its current data in another volume' : '';
+      const migrations = warnOfMigrations(ws, volume, backup, { ...view, releases: await readReleaseFacts(swarm) });
       endDryRun(ws, [
         ...stepOn('suspend', services, 'stop the services'),
-        ...stepOn('restore', [node], `restore ${volume} from the backup of ${takenAt}${kept}`),
+        ...stepOn('restore', [node], `restore ${volume} from the backup of ${savedAt}${kept}`),
+        ...stepOn('update', [volume], 'record the restore, so that latest continues from this backup'),
         ...stepOn('resume', services, `start the services on ${node}`),
       ]);
-      const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${takenAt}?`;
+
+      const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${savedAt}?`;
       if (replaces) await leased.ask({ code: 'restore', message, default: false });
       const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
         withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
           execute(leased, access, plan, backup, { ...request, report: (note) => report({ note }) }),
         ),
       );
-      return { volume, node, file, takenAt, replaced };
+      return {
+        volume,
+        node,
+        file: backup.file,
+        takenAt: new Date(backup.takenAt).toISOString(),
+        savedAt,
+        replaced,
+        migrations,
+      };
     }),
   );
 }
 
 /** The copy's newest archive of `belt volume backup`, its node, and its last backup according to the data record. */
-async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
+async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: HistoryView) {
   const { volume, backup } = request;
-  const { schedule, last } = await readVolumeBackups(swarm);
-  const known = [null, ...knownDestinations(ws), schedule?.to ?? null, ...last.map(({ to }) => to)];
-  const found = await findBackups(ws, volume, backup === 'latest' ? known : [resolveLocation(ws, backup)]);
+  const destinations = backup === 'latest' ? await archiveDestinations(ws, swarm) : [resolveLocation(ws, backup)];
+  const found = (await findBackups(ws, volume, destinations, view)).filter(({ isCurrent }) => isCurrent);
   const node = request.node ?? currentHome(volume, view)?.name ?? null;
   const entry = view.record.get(volume);
   const anyNode = entry?.perNode !== true && hasOneHome(volume, view.workload);
@@ -129,7 +156,7 @@ async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: Vo
   return { newest, node, recorded };
 }
 
-async function chooseBackup(ws: Workspace, access: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
+async function chooseBackup(ws: Workspace, access: VolumeAccess, request: VolumeRestoreRequest, view: HistoryView) {
   const { volume, backup } = request;
   if (backup.endsWith(ARCHIVE_SUFFIX))
     return archiveSource(ws, { file: resolveLocation(ws, backup), to: null }, request, volume, false);
@@ -141,7 +168,7 @@ async function chooseBackup(ws: Workspace, access: VolumeAccess, request: Volume
     const saved = await findDataSource(ws, choice, volume, node ?? undefined, view).catch((error: unknown) =>
       isNotFound(error) ? undefined : Promise.reject(error),
     );
-    if (saved !== undefined && stampOf(saved.takenAt) > (newest?.stamp ?? '')) return saved;
+    if (saved !== undefined && stampOf(saved.savedAt) > (newest?.stamp ?? '')) return saved;
   }
   if (newest === undefined) throw noVolumeBackup(volume, backup === 'latest' ? '' : ` in ${backup}`);
   return archiveSource(ws, newest, request, volume, true);
@@ -168,26 +195,43 @@ async function execute(
     });
   const replaced = replaces ? await nameForReplaced(node, source, ws.ports.now()) : null;
   await backup.stage(node, report);
+
+  const copy = { volume, node: name, isHome: pins };
+  const isOwn = (entry: DataRestore): boolean => isRestoreOf(entry, copy);
+  const { data: earlier } = await readRestores(swarm);
+  const resume = [...backup.command, '--node', name, '--overwrite'];
+  const begun = { ...copy, from: backup.isForeign ? 0 : backup.savedAt, resume };
+  // A copy that a cluster restore still awaits keeps that entry too.
+  await updateRestores(swarm, ({ data }) => ({
+    data: [begun, ...data.filter((one) => !isOwn(one) || one.from === null)],
+  }));
+  let mayBeActive = false;
   try {
     report('stopping services');
     for (const service of services) await stopService(swarm, service, { pins: pins ? [volume] : [] });
+    mayBeActive = true;
     await activateData(node, backup, replaced ?? '', timeoutMs);
   } catch (error) {
     await tryUndo(ws, async (late) => {
       // The services require the pin label now. Without the current data here, they must keep waiting for it.
       if (pins && replaces && isHome) await pinVolumes(late, [volume], name);
       for (const service of services) await startService(late, service);
+      if (!mayBeActive) await updateRestores(late, () => ({ data: earlier }));
     });
     throw error;
   }
-  if (pins) {
-    await setHome(swarm, [volume], name, 'copied');
-    await awaitPins(swarm, [volume], name, wait);
-  }
+
+  if (pins) await setHome(swarm, [volume], name, 'restored');
+  await noteRestored(swarm, copy, backup);
+  if (pins) await awaitPins(swarm, [volume], name, wait);
+
   const started = [];
   for (const service of services)
-    if (await startService(swarm, service, (copy) => copy.volume === volume && (pins || copy.node === name)))
+    if (await startService(swarm, service, (one) => one.volume === volume && (pins || one.node === name)))
       started.push(service);
+  await publishHistory(ws, swarm, [volume], backup.isForeign ? undefined : backup.destination);
+  await endDataRestores(swarm, isOwn);
+
   await awaitStarted(
     swarm,
     started.filter((service) => starts.includes(service)),

@@ -19,17 +19,25 @@ import type { VolumeAccess } from '../volumes/volume-access.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
 import { eachOf } from '../../concurrency/fan-out.ts';
 import type { SavedData } from '../../planning/backups/manifest.ts';
-import { isBindPath } from '../../planning/volumes/copies.ts';
+import { describeData, isBindPath } from '../../planning/volumes/copies.ts';
 import { activateData, holdsData, nameForReplaced, markIfEmpty } from '../../swarm/backups/node-data.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { noteRestored, restoreDataRecord } from '../../swarm/volumes/restored-data.ts';
 import { type EarlyTransfers, NODE_CONCURRENCY } from './early-transfers.ts';
 import { holdDependents, startInOrder, type StartOrder } from './start-order.ts';
+import type { DataRestore } from '../../schemas/restores.ts';
+import type { ReleaseFacts } from '../../planning/backups/migrations.ts';
+import type { RestoreTask } from './restore-tasks.ts';
+import { updateRestores, readRestores, endDataRestores } from '../../swarm/records/restores.ts';
+import { isRestoreOf } from '../../planning/recovery/unfinished.ts';
+import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
+import { taskOn } from './restore-tasks.ts';
+import { warnOfMigrations } from './after-restore.ts';
 
 export interface VolumeOutcome extends VolumeCopy {
   /** `kept`: the node still had data, which is newer than the backup. */
   readonly status: 'restored' | 'kept' | 'failed';
-  /** The backup, for a restored volume. */
+  /** The moment of the data, for a restored volume. */
   readonly takenAt: string | null;
   /** For a failure: its cause, and the services that stay stopped. */
   readonly error: string | null;
@@ -42,6 +50,8 @@ export interface VolumeSource extends VolumeCopy {
   /** Whether it counts even if no service uses it. */
   readonly isRequired: boolean;
   readonly mount?: SavedData['mount'] | undefined;
+  /** The moment of its data, if that is known before the backup is opened. */
+  readonly savedAt?: number | undefined;
 }
 
 /** How long Docker's API may take to come up, and how long restored services may take to start, ms. */
@@ -66,6 +76,7 @@ export class VolumeRestore {
   readonly #startMs: number;
   #decisions: readonly CopyDecision[] = [];
   #workload = NO_WORK;
+  #releases: readonly ReleaseFacts[] | undefined;
   #order: StartOrder = new Map();
   /** The copies that are in place. */
   readonly #back: CopyDecision[] = [];
@@ -118,6 +129,12 @@ export class VolumeRestore {
     const read = () => whileFailing('unreachable', () => readWorkload(swarm), ENGINE, signal);
     if (this.#backup.docker !== null) this.#workload = await whileFailing('engine', read, ENGINE, signal);
     const { nodes } = await swarm.cluster('cluster.nodes', {});
+    const restores = await readRestores(swarm);
+    // In a rerun, data that the record no longer awaits is back, or an operator has started over without it.
+    const isAwaited = (copy: VolumeCopy): boolean =>
+      restores.cluster?.hasListedData !== true || restores.data.some((entry) => isRestoreOf(entry, copy));
+    for (const copy of this.#sources) if (!isAwaited(copy)) this.#empty.delete(copy);
+
     const targets = machines.map((name) => ({ name, isNode: false }));
     const hosts = [
       ...(await readData(swarm, targets, null, signal, this.#sources.map(({ volume }) => volume).filter(isBindPath))),
@@ -150,6 +167,8 @@ export class VolumeRestore {
       if (await isEmpty().catch((error: unknown) => failureIn(error) && false))
         this.#decisions = this.#decisions.with(at, { ...one, action: 'restore' });
     }
+
+    await this.#recordAwaited(swarm);
     for (const decision of this.#decisions) {
       const { volume, node, action, isHome } = decision;
       for (const service of action === 'keep' ? [] : this.#usersOf(decision))
@@ -157,6 +176,40 @@ export class VolumeRestore {
     }
     const stopped = this.#decisions.flatMap((one) => (one.action === 'keep' ? [] : this.#usersOf(one)));
     this.#order = await whileFailing('engine', () => holdDependents(swarm, this.#workload, stopped), ENGINE, signal);
+  }
+
+  #recordAwaited(swarm: Swarm): Promise<void> {
+    const entryOf = ({ volume, node, isHome }: CopyDecision): DataRestore => {
+      const overwrite = this.#empty.has(this.#sourceOf({ volume, node })) ? ['--overwrite'] : [];
+      return {
+        volume,
+        node,
+        isHome,
+        from: null,
+        resume: ['backup', 'restore', '--volume', volume, '--node', node, ...overwrite],
+      };
+    };
+    const awaited = this.#decisions.filter(({ action }) => action !== 'keep').map(entryOf);
+    return updateRestores(swarm, ({ cluster, data }) => ({
+      cluster: cluster && { ...cluster, hasListedData: true },
+      data: [...data, ...awaited.filter((copy) => !data.some((entry) => isRestoreOf(entry, copy)))],
+    }));
+  }
+
+  /** One step for each volume or bind mount. The transfers overlap, so each step ends when `done` does. */
+  tasks(done: RestoreTask['run']): RestoreTask[] {
+    const saved = this.#sources.filter(({ open }) => open !== null);
+    return [...Map.groupBy(saved, ({ volume }) => volume)].flatMap(([volume, copies]) => {
+      const savedAt = copies[0]?.savedAt;
+      const moment = savedAt === undefined ? '' : ` as of ${new Date(savedAt).toISOString()}`;
+      const why = `restore ${describeData(volume)}${moment} unless the node has data, and start its services`;
+      return taskOn(
+        'copy',
+        copies.map(({ node }) => node),
+        why,
+        done,
+      );
+    });
   }
 
   #sourceOf({ volume, node }: VolumeCopy): VolumeSource | undefined {
@@ -281,8 +334,12 @@ export class VolumeRestore {
     const services = this.#usersOf(decision);
     const mount = this.#sourceOf(decision)?.mount;
     const isWaiting = action !== 'keep' || services.some(({ labels }) => stoppedIn(labels) !== null);
-    if (isHome && isWaiting) await setHome(swarm, [volume], node, 'copied');
-    if (backup !== null) await noteRestored(swarm, decision, backup);
+    if (isHome && isWaiting) await setHome(swarm, [volume], node, 'restored');
+    if (backup !== null) {
+      await noteRestored(swarm, decision, backup);
+      this.#releases ??= await readReleaseFacts(swarm);
+      warnOfMigrations(ws, volume, backup, { workload: this.#workload, releases: this.#releases });
+    }
     if (mount && backup !== null && services.length === 0)
       ws.tell(
         'volume_backup',
@@ -291,7 +348,9 @@ export class VolumeRestore {
     if (mount) for (const service of services) await attachVolume(swarm, service, decision, mount.target);
     this.#back.push(decision);
     for (const service of services) if (!this.#order.has(service)) await this.#release(swarm, service);
-    const takenAt = backup && new Date(backup.takenAt).toISOString();
+    await endDataRestores(swarm, (entry) => isRestoreOf(entry, decision));
+
+    const takenAt = backup && new Date(backup.savedAt).toISOString();
     this.outcomes.push({
       volume,
       node,
@@ -323,7 +382,7 @@ export function volumeFailure(outcomes: readonly VolumeOutcome[]): BeltError | n
   });
   return new BeltError('partly', lines.join('\n'), {
     hint: {
-      commands: [cmd`belt volume restore --help`],
+      commands: [cmd`belt backup restore --help`],
       text: 'Restore the volume from another backup, or on another node. To start without it, run belt deploy --allow-data-loss.',
     },
   });

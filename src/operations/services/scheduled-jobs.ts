@@ -103,6 +103,8 @@ export class ScheduledJob {
   }
 
   async #start(state: ScheduleState): Promise<void> {
+    if (await waitsForStack(this.#swarm, this.#job.Spec)) return;
+
     const spec = await this.#claim(state);
     if (spec === null) return;
     const kept = pick(spec.Labels, [STACK_LABEL, 'belt.data']) as Record<string, string>;

@@ -26,6 +26,7 @@ import { trustedKeys, verifySignature } from './signed-images.ts';
 import { protectBuilds } from '../keys/ignore-files.ts';
 import { refuseStackWithKeys } from '../keys/stack-files.ts';
 import { warnOfStoredKeys } from '../keys/stored-images.ts';
+import { ROLLBACK } from '../../swarm/stacks/release-facts.ts';
 
 export interface DeployOptions extends Pick<ReleaseOptions, 'healthyMs' | 'rollback' | 'onPlan'> {
   /** The limit for the whole command, including a build and a rollback. Waits for load balancers extend the default. */
@@ -37,6 +38,7 @@ export interface ProjectOptions {
   readonly pull?: boolean;
   /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
   readonly acceptChanges?: boolean;
+  readonly rerunMigrations?: boolean | undefined;
 }
 
 /** Deploys a Compose project. Throws `config` before anything changes, and `failed` with the causes after a rollback. */
@@ -85,6 +87,7 @@ export function deployStack(
           stack,
           file: withResolved(file),
           objects,
+          rerunsMigrations: choice.rerunMigrations,
           isNameImplied: compose.name === undefined,
           imageVolumes: new Map(locals.map(({ service, image }) => [service, image.Config])),
           localImages: new Map(
@@ -159,8 +162,6 @@ export function rollBackStack(
     ),
   );
 }
-
-const ROLLBACK = 'roll back to release ';
 
 function rollbackTarget(stack: string, releases: readonly Release[], number: number | undefined): Release {
   const deployed = releases.filter(({ status }) => status === 'deployed');

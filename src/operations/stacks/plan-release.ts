@@ -26,6 +26,7 @@ import type { RenderedStack } from './render-stack.ts';
 import { serviceSpecs } from './service-specs.ts';
 import { checkUnapplied } from './unapplied-edits.ts';
 import type { ReleaseRequest } from './release-request.ts';
+import { checkRestores } from './restore-guard.ts';
 
 export interface StackPlan {
   readonly stack: string;
@@ -52,6 +53,8 @@ export interface PlannedRelease {
   /** The services that get a new specification. */
   readonly rendered: RenderedStack;
   readonly rollouts: ReadonlyMap<string, RolloutPlan>;
+  /** The data whose unfinished restore this release ends. */
+  readonly abandoned: readonly string[];
 }
 
 /** `resumed` is the ID of the release that this command has begun. Throws {@link JobsRunning} if it would stop a job. */
@@ -64,10 +67,11 @@ export async function planRelease(
 ): Promise<PlannedRelease> {
   const { stack, file, imageVolumes = new Map() } = request;
   const observedAt = performance.now();
-  const [before, releases, networks] = await Promise.all([
+  const [before, releases, networks, abandoned] = await Promise.all([
     observeStack(swarm, stack, new Set()),
     readReleases(swarm, stack),
     readList(swarm, filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] }), LiveNetwork),
+    checkRestores(ws, swarm, file),
   ]);
   if (resumed !== null && releases.at(-1)?.id !== resumed)
     throw new BeltError(
@@ -92,6 +96,9 @@ export async function planRelease(
   const absent = live.map(({ Spec }) => shortName(Spec)).filter((name) => !Object.hasOwn(file.services, name));
   const kept = absent.length === 0 ? [] : ((await request.keep?.(absent)) ?? []);
   const stale = new Map(live.flatMap((service) => whyStale(service, current, releases.at(-1))));
+  if (request.rerunsMigrations && resumed === null)
+    for (const [name, service] of Object.entries(file.services))
+      if (extensionOf(service).role === 'migration') stale.set(name, 'run again');
   const compared = await compareWithLive(ws, swarm, request, before);
   const diff = diffStack({ file, live, previous: current?.file ?? null, stale, kept, compared });
   const written = named({ changes: diff }, 'create', 'update');
@@ -170,6 +177,7 @@ export async function planRelease(
     waves,
     rendered,
     rollouts,
+    abandoned,
   };
 }
 

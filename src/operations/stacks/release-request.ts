@@ -19,6 +19,8 @@ export interface ReleaseRequest {
   /** The operator did not type the stack's name, so it may be that of another application in the same directory. */
   readonly isNameImplied?: boolean;
   readonly isRollback?: boolean;
+  /** Run the unchanged migrations too, because the data is older than they are. */
+  readonly rerunsMigrations?: boolean | undefined;
   /** For the history. By default, the changes are listed. */
   readonly description?: string;
   /** Of the services that `file` lacks, those that stay. */

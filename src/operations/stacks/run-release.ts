@@ -44,6 +44,7 @@ import { awaitJobs, JobsRunning, runningJobs } from './long-jobs.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { isDeepStrictEqual } from 'node:util';
 import { awaitCapacity, hasScalingGroups, CAPACITY_WAITS_MAX, CapacityNeeded } from './missing-capacity.ts';
+import { endDataRestores } from '../../swarm/records/restores.ts';
 
 export interface ReleaseOptions {
   readonly healthyMs: number;
@@ -192,6 +193,9 @@ class ReleaseRun {
           hint: { rerun: true, text: 'Rerun the command. Images that were built or uploaded are reused.' },
         },
       );
+    const { abandoned } = this.#planned;
+    if (abandoned.length > 0) await endDataRestores(swarm, ({ volume }) => abandoned.includes(volume));
+
     const last = releases.at(-1) ?? (await this.#recordExisting());
     const current = this.#current;
     const isSettled = !isChange && current !== undefined && (last === current || last?.status === 'rolled back');

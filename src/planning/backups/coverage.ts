@@ -1,15 +1,25 @@
 /** Decides which data a backup covers, and which version of it a restore uses. Versions are newest first. Pure. */
 import { itemsOf } from '../volumes/at-risk.ts';
 import { type Snapshot, snapshotRules } from '../volumes/backups.ts';
-import { type DataCopy, type DataRecord, describeData, homeOf } from '../volumes/copies.ts';
+import { type DataEntry, type DataCopy, type DataRecord, describeData, homeOf } from '../volumes/copies.ts';
 import { currentHome, servicesUsing, unmanagedNodes, type VolumeHost, type VolumeView } from '../volumes/locate.ts';
 import { formatBytes } from '../volumes/messages.ts';
 import type { DataItem } from '../volumes/model.ts';
 import { hasShrunk } from '../volumes/retention.ts';
 import { isOutdated, outdatedInUse, whyNoHome, whyUnmanaged } from '../volumes/rules.ts';
 import { stoppedIn } from '../volumes/stopped.ts';
-import { type CatalogEntry, type DataVersion, dataVersions, type MissingPart, type SavedData } from './manifest.ts';
+import {
+  timeOfId,
+  type CatalogEntry,
+  type DataVersion,
+  dataVersions,
+  type MissingPart,
+  type SavedData,
+} from './manifest.ts';
 import { concerns } from './retention.ts';
+import type { DataHistory } from './history.ts';
+import type { DataRestore } from '../../schemas/restores.ts';
+import { marksOf, currentLine } from './history.ts';
 import { redact } from '../../input/secrets.ts';
 
 /** Data of one node that is saved as it is at one moment. */
@@ -30,16 +40,21 @@ export const missingData = (name: string, node: string | null, why: string): Mis
 });
 
 /** All current data. An empty bind mount counts, because its service cannot start without the directory. */
-export function coverData(view: VolumeView): DataCoverage {
+export function coverData(view: VolumeView, restores: readonly DataRestore[] = []): DataCoverage {
   const { hosts, workload } = view;
   const sets: DataSet[] = [];
   const missing: MissingPart[] = [];
   for (const host of hosts) {
     const { name: node, data } = host;
+    // What such a copy holds was written by a task that started without its data.
+    const awaited = restores.flatMap((one) => (one.from === null && one.node === node ? one.volume : []));
+    missing.push(...awaited.map((name) => missingData(name, node, 'its restore has not finished')));
+
     const items = itemsOf(host, workload).filter(
       ({ kind, name, ignored, users }) =>
         (ignored === null || (kind === 'bind' && ignored === 'empty' && users.length > 0 && data.source === 'live')) &&
-        !isOutdated(host, name, view),
+        !isOutdated(host, name, view) &&
+        !awaited.includes(name),
     );
     if (data.source === 'unknown')
       missing.push({ part: 'node', name: null, node, why: `${node} is unreachable and may have data` });
@@ -152,8 +167,16 @@ export interface WantedData {
 }
 
 /** The data of `entry`. What it lacks comes from the `older` backups. `record` is the data record in the backup. */
-export function dataToRestore(entry: CatalogEntry, older: readonly CatalogEntry[], record: DataRecord): WantedData[] {
-  const earlier = dataVersions(older).filter(({ isIntact }) => isIntact);
+export function dataToRestore(
+  entry: CatalogEntry,
+  older: readonly CatalogEntry[],
+  record: DataRecord,
+  history: DataHistory = [],
+): WantedData[] {
+  const known = history.filter(({ at }) => at < timeOfId(entry.manifest.id) + 1000);
+  const earlier = currentLine(dataVersions(older), known).filter(
+    ({ isIntact }) => isIntact,
+  );
   const wanted = new Map<string, WantedData>();
   const want = (name: string, node: string, version: DataVersion | undefined): void => {
     if (!wanted.has(`${node} ${name}`)) wanted.set(`${node} ${name}`, { name, node, version });
@@ -178,6 +201,40 @@ export function dataToRestore(entry: CatalogEntry, older: readonly CatalogEntry[
     }
   }
   return [...wanted.values()];
+}
+
+/**
+ * The newest version of wanted data on its current line. A backup that failed to save the state may have newer data, and
+ * a restore may have abandoned the version that `wanted` has.
+ */
+export function latestVersion(
+  { name, node, version }: WantedData,
+  versions: readonly DataVersion[],
+  history: DataHistory,
+): DataVersion | undefined {
+  const [mark] = marksOf({ name, node }, history);
+  const line = currentLine(
+    versions.filter((one) => one.name === name && one.node === (mark?.node ?? one.node)),
+    history,
+  );
+  const intact = line.filter(({ isIntact }) => isIntact);
+  if (mark === undefined || (version !== undefined && version.savedAt > mark.at))
+    return intact.find((one) => one.lineage === version?.lineage && one.id > version.id) ?? version;
+
+  const newest = intact.filter(({ id }) => id === intact[0]?.id);
+  return newest.find(({ lineage }) => lineage === version?.lineage) ?? newest[0];
+}
+
+/** A backup stores the data record before that record names the backup. This completes the record. */
+export function withBackupsOf(wanted: readonly WantedData[], entries: readonly DataEntry[], to: string): DataEntry[] {
+  const versions = new Map(wanted.map(({ name, node, version }) => [`${node} ${name}`, version]));
+  return entries.map((entry) => ({
+    ...entry,
+    copies: entry.copies.map((copy) => {
+      const version = copy.state === 'superseded' ? undefined : versions.get(`${copy.node} ${entry.name}`);
+      return version === undefined ? copy : { ...copy, backup: { at: version.takenAt, node: version.node, to } };
+    }),
+  }));
 }
 
 /** Warnings about data that is now almost empty, although an earlier backup has much more. */

@@ -26,6 +26,24 @@ const DataContent = v.variant('format', [
 ]);
 export type DataContent = v.InferOutput<typeof DataContent>;
 
+/** A name can be mistaken neither for an ID nor for a file. */
+export const isBackupName = (name: string): boolean =>
+  /^[a-zA-Z][\w.-]{0,62}$/.test(name) && !/^latest$|\.age$/.test(name);
+
+/** What a stack ran when its data was saved. */
+const SavedRelease = v.object({
+  stack: Text,
+  /** The last successful release. */
+  release: v.nullable(Amount),
+  /** The last release that had ended, successful or not, before the backup began. */
+  settled: Amount,
+  /** A release that was being deployed during the backup, whose migrations the data may include. */
+  deploying: v.nullable(Amount),
+  /** When the last release with a migration began, ms since 1970. */
+  migratedAt: v.nullable(Amount),
+});
+export type SavedRelease = v.InferOutput<typeof SavedRelease>;
+
 const SavedData = v.object({
   /** A volume's name, or the host path of a bind mount. */
   name: DataName,
@@ -43,6 +61,10 @@ const SavedData = v.object({
   /** The last backups from before the data shrank to almost nothing, oldest first. */
   large: v.array(v.object({ id: Id, kb: Amount })),
   content: DataContent,
+  /** The data includes no write after this time, ms since 1970. belt 0.4 records neither this nor the releases. */
+  savedAt: v.optional(Amount),
+  /** The stacks that mount the data. */
+  releases: v.optional(v.array(SavedRelease)),
 });
 export type SavedData = v.InferOutput<typeof SavedData>;
 
@@ -57,6 +79,8 @@ export type MissingPart = v.InferOutput<typeof MissingPart>;
 
 export const BackupManifest = v.object({
   id: Id,
+  /** A named backup is kept until it is removed. */
+  name: v.optional(v.pipe(v.string(), v.check(isBackupName))),
   clusterId: Text,
   cluster: Text,
   /** Every write that was acknowledged before this time (ms since 1970) is included. A retry keeps the time. */
@@ -68,6 +92,7 @@ export const BackupManifest = v.object({
   images: v.array(Text),
   layers: v.array(v.object({ digest: Text, size: Amount, ...StoredFile.entries })),
   data: v.array(SavedData),
+  releases: v.optional(v.array(SavedRelease)),
   missing: v.array(MissingPart),
   warnings: v.array(Text),
   /** What the run added to the destination. */
@@ -75,9 +100,11 @@ export const BackupManifest = v.object({
 });
 export type BackupManifest = v.InferOutput<typeof BackupManifest>;
 
+export const timeOfId = (id: string): number => Date.parse(id.replace(BACKUP_ID, '$1-$2-$3T$4:$5:$6Z'));
+
 /** An ID that sorts after `last`, even if a clock was wrong. */
 export function nextBackupId(last: string | undefined, now: number): string {
-  const before = Date.parse((last ?? '').replace(BACKUP_ID, '$1-$2-$3T$4:$5:$6Z')) || 0;
+  const before = timeOfId(last ?? '') || 0;
   return new Date(Math.max(now, before + 1000)).toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
 }
 
@@ -115,10 +142,17 @@ export const hasClusterState = ({ manifest: { state, missing }, damage }: Catalo
 export interface DataVersion extends SavedData {
   readonly id: string;
   readonly takenAt: number;
+  readonly savedAt: number;
   readonly isIntact: boolean;
 }
 
 export const dataVersions = (entries: readonly CatalogEntry[]): DataVersion[] =>
   entries.flatMap(({ manifest: { id, takenAt, data }, damage }) =>
-    data.map((one) => ({ ...one, id, takenAt, isIntact: !damage.has(contentFile(one.content)) })),
+    data.map((one) => ({
+      ...one,
+      id,
+      takenAt,
+      savedAt: one.savedAt ?? takenAt,
+      isIntact: !damage.has(contentFile(one.content)),
+    })),
   );

@@ -12,21 +12,37 @@ import {
   type SavedData,
 } from './manifest.ts';
 import type { KeepPolicy } from './specification.ts';
+import type { DataHistory } from './history.ts';
+import { stateMoment, marksOf, currentLine, currentEntries } from './history.ts';
+import { migrationBetween } from './migrations.ts';
 
 const describe = ({ name, node }: DataVersion): string => `${describeData(name)} on ${node}`;
 
 /** The backups that only an explicit command removes, with the reason, by ID. */
-export function irreplaceableBackups(entries: readonly CatalogEntry[], record: DataRecord): Map<string, string> {
+export function irreplaceableBackups(
+  entries: readonly CatalogEntry[],
+  record: DataRecord,
+  history: DataHistory = [],
+): Map<string, string> {
   const reasons = new Map<string, string>();
   const protect = (id: string | undefined, why: string): void => {
     if (id !== undefined && !reasons.has(id)) reasons.set(id, why);
   };
   protect(entries.find((one) => backupCondition(one) === 'complete')?.manifest.id, 'the last complete backup');
   protect(entries.find(hasClusterState)?.manifest.id, "the last backup of the cluster's state");
+  protect(
+    currentEntries(entries, history).find(hasClusterState)?.manifest.id,
+    "the last backup of the restored cluster's state",
+  );
+
   const versions = dataVersions(entries);
   // Most of a damaged backup can often still be extracted.
   for (const series of Map.groupBy(versions, ({ lineage }) => lineage).values())
-    for (const one of [series.find(({ isIntact }) => isIntact), series[0]]) {
+    for (const one of [
+      series.find(({ isIntact }) => isIntact),
+      series[0],
+      currentLine(series, history).find(({ isIntact }) => isIntact),
+    ]) {
       if (one === undefined) continue;
       protect(one.id, `the last backup of ${describe(one)}`);
       for (const { id } of one.large) protect(id, `the last backup of ${describe(one)} before it shrank`);
@@ -39,11 +55,40 @@ export function irreplaceableBackups(entries: readonly CatalogEntry[], record: D
   return reasons;
 }
 
+/** How long a backup is kept after a migration that followed it, or after a restore from it. */
+const HOLD_MS = 14 * 86_400_000;
+
+/** The backups that no policy removes for now, with the reason, by ID. The newest backup stands for the present. */
+export function heldBackups(entries: readonly CatalogEntry[], history: DataHistory): Map<string, string> {
+  const since = (entries[0]?.manifest.takenAt ?? 0) - HOLD_MS;
+  const versions = dataVersions(entries).filter(({ isIntact }) => isIntact);
+  const held = new Map<string, string>();
+
+  for (const series of Map.groupBy(versions, ({ lineage }) => lineage).values())
+    for (const [at, older] of series.entries()) {
+      const newer = series[at - 1];
+      const migratedAt = newer === undefined ? null : migrationBetween(older, newer);
+      if (migratedAt !== null && migratedAt > since) held.set(older.id, 'before a migration');
+    }
+
+  const recent = history.filter(({ at }) => at > since);
+  for (const one of [...versions, ...entries.map((entry) => ({ ...stateMoment(entry), id: entry.manifest.id }))])
+    if (marksOf(one, recent).some(({ from }) => from === one.savedAt)) held.set(one.id, 'restored');
+
+  for (const { manifest } of entries) if (manifest.name !== undefined) held.set(manifest.id, 'named');
+  return held;
+}
+
 /**
  * The IDs to remove. The policy applies separately to the complete backups, to the cluster's state and to each volume
  * that is still in use, so the failures of one volume shorten no history.
  */
-export function expiredBackups(entries: readonly CatalogEntry[], keep: KeepPolicy, record: DataRecord): string[] {
+export function expiredBackups(
+  entries: readonly CatalogEntry[],
+  keep: KeepPolicy,
+  record: DataRecord,
+  history: DataHistory = [],
+): string[] {
   const newest = entries[0]?.manifest;
   if (newest === undefined) return [];
   const current = new Set(newest.data.map(({ lineage }) => lineage));
@@ -60,7 +105,8 @@ export function expiredBackups(entries: readonly CatalogEntry[], keep: KeepPolic
   ];
   const kept = new Set([
     newest.id,
-    ...irreplaceableBackups(entries, record).keys(),
+    ...irreplaceableBackups(entries, record, history).keys(),
+    ...heldBackups(entries, history).keys(),
     ...series.flatMap((one) => keptBy(one, keep)).map(({ id }) => id),
   ]);
   return entries.map(({ manifest }) => manifest.id).filter((id) => !kept.has(id));

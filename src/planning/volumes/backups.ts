@@ -120,6 +120,8 @@ export interface BackupName {
 
 export const stampOf = (ms: number): string => new Date(ms).toISOString().replaceAll(/[:.]/g, '-');
 
+export const timeOfStamp = (stamp: string): number => Date.parse(stamp.replace(/-(..)-(..)-(...Z)$/, ':$1:$2.$3'));
+
 export const baseName = ({ stamp, node }: BackupName): string => `${stamp}_${node}`;
 
 /** Parses the name of a backup's file. Null for any other file. */
@@ -153,7 +155,7 @@ export function surplusFiles(
   const complete = named.filter(({ suffix }) => suffix === MANIFEST_SUFFIX);
   const runs = complete.map(({ stamp }) => ({
     stamp,
-    takenAt: Date.parse(stamp.replace(/-(..)-(..)-(...Z)$/, ':$1:$2.$3')),
+    takenAt: timeOfStamp(stamp),
   }));
   const kept = keptBy(
     runs.toSorted((a, b) => b.takenAt - a.takenAt),

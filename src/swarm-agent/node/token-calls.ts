@@ -18,6 +18,7 @@ import { FACTS_RECORD } from '../protocol/facts.ts';
 import { visibleFacts } from './visible-facts.ts';
 import { type CatalogSources, withImagesInUse, withRequiredImages } from './token-catalog.ts';
 import { recordRule } from '../../planning/tokens/record-rules.ts';
+import { Restores, RESTORES_RECORD } from '../../schemas/restores.ts';
 
 /** The calls whose row in the table lists `deployer`. One without a guard below does not compile. */
 type TokenCall = { [N in CallName]: 'deployer' extends (typeof CALLS)[N]['roles'][number] ? N : never }[CallName];
@@ -83,6 +84,22 @@ async function readCatalog(session: Session): Promise<CallResult<'notes.read'>> 
   return images.length === own.length ? note : { ...note, text: JSON.stringify({ version: 1, images }) };
 }
 
+/** A token learns that a restore holds up its deployment, but not where the backups are. */
+async function readRestoresNote({ call, grant }: Session): Promise<CallResult<'notes.read'>> {
+  const note = await call('notes.read', { name: RESTORES_RECORD });
+  if (note.text === null) return note;
+
+  const stored = parseRecord(note.text, Restores);
+  if (stored == null) throw new BeltError('state_newer', `Cluster record '${RESTORES_RECORD}' requires newer agents`);
+  const resume = ['backup', 'restore', '--help'];
+  const visible: Restores = {
+    version: 1,
+    cluster: stored.cluster && { ...stored.cluster, backup: 'a backup', resume },
+    data: stored.data.filter(({ volume }) => seesData(grant, { name: volume })).map((one) => ({ ...one, resume })),
+  };
+  return { ...note, text: JSON.stringify(visible) };
+}
+
 const READABLE = ['lease', 'data'];
 /** A token learns whether a controller is active and adds machines, but not its configuration or problems. */
 const REDACTED = new Map<string, { readonly kept: readonly string[]; readonly blank: object }>([
@@ -98,6 +115,7 @@ const readNote: Guards<TokenCall>['notes.read'] = async ({ name }, session) => {
   if (rule === 'read' || READABLE.includes(name)) return call('notes.read', { name });
   if (rule === 'empty' || name === TOKEN_IMAGES) return { text: null, revision: 0 };
   if (name === IMAGE_RECORD) return readCatalog(session);
+  if (name === RESTORES_RECORD) return readRestoresNote(session);
   if (name === FACTS_RECORD) {
     const note = await call('notes.read', { name });
     return { ...note, text: visibleFacts(note.text) };

@@ -18,6 +18,8 @@ import {
 } from '../../planning/backups/manifest.ts';
 import { readDocument, sha256Of, signDocument, type WriterKeys } from './keys.ts';
 import type { Repository } from './repository.ts';
+import type { DataHistory } from '../../planning/backups/history.ts';
+import { mergeHistories, RestoreMark } from '../../planning/backups/history.ts';
 
 /** One cluster's folder in a destination. */
 export interface Destination {
@@ -32,6 +34,9 @@ export interface BackupCatalog {
   readonly entries: readonly CatalogEntry[];
   /** Manifests that are damaged, or were written by a newer release. */
   readonly unreadable: readonly { readonly id: string; readonly error: BeltError }[];
+  /** The restores that the destination knows. If their file is unreadable, `latest` cannot be decided. */
+  readonly history: DataHistory;
+  readonly historyError: BeltError | null;
   /** The size of every file in the folder. */
   readonly files: ReadonlyMap<string, number>;
 }
@@ -54,7 +59,47 @@ async function read<T>({ store, keys }: Destination, name: string, schema: v.Gen
 
 export function writeManifest({ store, keys }: Destination, manifest: BackupManifest): Promise<void> {
   const name = manifestFile(manifest.id);
-  return store.put(name, signDocument(keys, name, v.parse(BackupManifest, manifest)));
+  // belt 0.4 would prune a named backup. It deletes neither a newer manifest nor any data while one exists.
+  const version = manifest.name === undefined ? 1 : 2;
+  return store.put(name, signDocument(keys, name, v.parse(BackupManifest, manifest), version));
+}
+
+const HISTORY_FILE = 'history.json';
+
+async function readHistory(destination: Destination): Promise<Pick<BackupCatalog, 'history' | 'historyError'>> {
+  try {
+    return { history: await read(destination, HISTORY_FILE, v.array(RestoreMark)), historyError: null };
+  } catch (error) {
+    if (isNotFound(error)) return { history: [], historyError: null };
+    if (isBeltError(error, 'state_damaged') || isBeltError(error, 'state_newer'))
+      return { history: [], historyError: error };
+    throw error;
+  }
+}
+
+/** Adds the marks that the destination lacks, and replaces a damaged file. Returns the whole history. */
+export async function addToHistory(destination: Destination, marks: DataHistory): Promise<DataHistory> {
+  const { history, historyError } = await readHistory(destination);
+  if (historyError?.code === 'state_newer') throw historyError;
+
+  const merged = mergeHistories(history, marks);
+  if (historyError !== null || JSON.stringify(merged) !== JSON.stringify(history))
+    await destination.store.put(HISTORY_FILE, signDocument(destination.keys, HISTORY_FILE, merged));
+  return merged;
+}
+
+/** Consecutive backups list mostly the same layers. Sharing those objects keeps a large catalog small in memory. */
+function layerSharer(): (manifest: BackupManifest) => BackupManifest {
+  const known = new Map<string, BackupManifest['layers'][number]>();
+  return (manifest) => ({
+    ...manifest,
+    layers: manifest.layers.map((layer) => {
+      const same = known.get(layer.sha256);
+      if (same?.file === layer.file && same.digest === layer.digest) return same;
+      known.set(layer.sha256, layer);
+      return layer;
+    }),
+  });
 }
 
 /** Null while the repository is being pruned. */
@@ -74,11 +119,12 @@ export async function writeInventory(destination: Destination, place: string, re
 export async function readBackupCatalog(destination: Destination): Promise<BackupCatalog> {
   const found: Omit<CatalogEntry, 'damage'>[] = [];
   const unreadable: BackupCatalog['unreadable'][number][] = [];
+  const shareLayers = layerSharer();
   const readOne = async ({ name, storedAt }: StoredObject): Promise<void> => {
     const id = name.slice(0, -'.json'.length);
     if (!name.endsWith('.json') || !BACKUP_ID.test(id)) return;
     try {
-      found.push({ manifest: await read(destination, manifestFile(id), BackupManifest), storedAt });
+      found.push({ manifest: shareLayers(await read(destination, manifestFile(id), BackupManifest)), storedAt });
     } catch (error) {
       if (isBeltError(error, 'state_damaged') || isBeltError(error, 'state_newer')) unreadable.push({ id, error });
       else if (!isNotFound(error)) throw error;
@@ -112,7 +158,13 @@ export async function readBackupCatalog(destination: Destination): Promise<Backu
       ];
       return { ...entry, damage: new Map(checks.flatMap(([file, why]) => (why === null ? [] : [[file, why]]))) };
     });
-  return { entries: entries.toSorted((a, b) => (a.manifest.id < b.manifest.id ? 1 : -1)), unreadable, files };
+  const restores = files.has(HISTORY_FILE) ? await readHistory(destination) : { history: [], historyError: null };
+  return {
+    entries: entries.toSorted((a, b) => (a.manifest.id < b.manifest.id ? 1 : -1)),
+    unreadable,
+    files,
+    ...restores,
+  };
 }
 
 function fileDamage(file: string, bytes: number | null, files: BackupCatalog['files']): string | null {

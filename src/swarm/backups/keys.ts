@@ -33,18 +33,18 @@ const signatureOf = ({ secret }: WriterKeys, name: string, content: unknown): st
   derive(secret, `signature ${name} ${JSON.stringify(content)}`);
 
 /** The signature covers the file's name, so that a renamed file is invalid. */
-export const signDocument = (keys: WriterKeys, name: string, content: unknown): Buffer =>
-  Buffer.from(`${JSON.stringify({ version: 1, content, signature: signatureOf(keys, name, content) })}\n`);
+export const signDocument = (keys: WriterKeys, name: string, content: unknown, version: 1 | 2 = 1): Buffer =>
+  Buffer.from(`${JSON.stringify({ version, content, signature: signatureOf(keys, name, content) })}\n`);
 
 const Signed = v.object({
-  version: v.literal(1),
+  version: v.picklist([1, 2]),
   content: v.unknown(),
   signature: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)),
 });
 
 /** Throws `state_damaged` and `state_newer`. */
 export function readDocument<T>(keys: WriterKeys, name: string, text: string, schema: v.GenericSchema<unknown, T>): T {
-  refuseNewerJson(text, 1, name);
+  refuseNewerJson(text, 2, name);
   const signed = v.safeParse(v.pipe(v.string(), v.parseJson(), Signed), text);
   if (!signed.success) throw new BeltError('state_damaged', `${name} is damaged`);
   const { content, signature } = signed.output;

@@ -6,6 +6,7 @@ import { recordBackups } from './backup-record.ts';
 import { editDataRecord } from './data-record.ts';
 import { copyHostOf } from './read-view.ts';
 import { sinceOn } from '../../planning/volumes/copies.ts';
+import { markRestore } from '../records/restores.ts';
 
 /**
  * Adds the entries of a backup's data record that the cluster lacks. A current copy now belongs to the node with its
@@ -40,20 +41,33 @@ export async function restoreDataRecord(
   });
 }
 
-/** Records the backup that a copy was restored from, so that the next backup continues its history. */
+export interface RestoredFrom extends Pick<BackupRef, 'node' | 'to'> {
+  /** When the backup began, and the moment of its data, ms since 1970. */
+  readonly takenAt: number;
+  readonly savedAt: number;
+  /** The moment of the newest backup in the same destination, if that is known. */
+  readonly newestAt?: number | undefined;
+  /** For an archive of `belt volume backup`: its size. */
+  readonly bytes?: number;
+  /** Set if this is a backup of another volume or cluster, so that the data continues no history. */
+  readonly isForeign?: boolean;
+}
+
+/** Starts a new line of history at the backup that a copy was restored from. */
 export async function noteRestored(
   swarm: Swarm,
-  { volume, node }: VolumeCopy,
-  {
-    takenAt: at,
-    to,
-    bytes,
-    node: origin,
-  }: Pick<BackupRef, 'node' | 'to'> & { readonly takenAt: number; readonly bytes?: number },
+  { volume, node, isHome }: VolumeCopy & { readonly isHome: boolean },
+  { takenAt: at, savedAt, newestAt = savedAt, to, bytes, node: origin, isForeign = false }: RestoredFrom,
 ): Promise<void> {
-  if (bytes !== undefined) await recordBackups(swarm, [{ volume, node, at, bytes, to }]);
+  await markRestore(swarm, { name: volume, node: isHome ? null : node, from: isForeign ? 0 : savedAt }, newestAt);
+
+  if (bytes !== undefined && !isForeign) await recordBackups(swarm, [{ volume, node, at, bytes, to }]);
   await editDataRecord(swarm, (record) => {
-    const copy = record.get(volume)?.copies.find((one) => one.node === node && one.state === 'current');
-    if (copy !== undefined) copy.backup = { at, node: origin, to };
+    const entry = record.get(volume);
+    const copy = entry?.copies.find((one) => one.node === node && one.state === 'current');
+    if (entry === undefined || copy === undefined) return;
+    // The abandoned line's last backup has writes that the restored data lacks.
+    if (copy.backup !== null && (isForeign || copy.backup.at > savedAt)) entry.retained.unshift(copy.backup);
+    copy.backup = isForeign ? null : { at, node: origin, to };
   });
 }

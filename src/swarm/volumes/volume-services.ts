@@ -15,6 +15,7 @@ import { editDataRecord } from './data-record.ts';
 import { endHoldEntry, withoutHold } from './holds.ts';
 import { copyHostOf } from './read-view.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
+import { endDataRestores } from '../records/restores.ts';
 
 type Cluster = Pick<Swarm, 'cluster' | 'engine'>;
 
@@ -121,7 +122,7 @@ export async function setHome(
   swarm: Cluster & Pick<Swarm, 'machine'>,
   volumes: readonly string[],
   node: string,
-  how: 'copied' | 'chosen',
+  how: 'copied' | 'restored' | 'chosen',
 ): Promise<void> {
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   requireAmong([node], nodes);
@@ -130,9 +131,11 @@ export async function setHome(
     for (const host of hosts)
       for (const name of volumes) {
         const entry = record.get(name) ?? { name, perNode: false, copies: [], retained: [] };
-        record.set(name, withHome(entry, host, Date.now(), how === 'copied'));
+        record.set(name, withHome(entry, host, Date.now(), how !== 'chosen'));
       }
   });
+  // An operator who moves or chooses a copy has decided against the backup.
+  if (how !== 'restored') await endDataRestores(swarm, ({ volume }) => volumes.includes(volume));
   await pinVolumes(swarm, volumes, node);
   // From now on, a label on one of the other nodes is an operator's choice.
   await editDataRecord(swarm, (record) => {

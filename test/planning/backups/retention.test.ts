@@ -21,7 +21,7 @@ const saved = (name, more) => ({
 function backup(id, hour, data, missing = [], damaged = []) {
   const parts = missing.map((name) => ({ part: 'data', name, node: 'n1' }));
   const manifest = {
-    id,
+    id: String(id),
     takenAt: hour * HOUR,
     state: { file: 'state' },
     data: data.map((one) => (one.name ? one : saved(one))),
@@ -37,7 +37,7 @@ function kept(oldestFirst, keep) {
 
 test('the policy keeps the last backup of each period', () => {
   const month = Array.from({ length: 30 * 24 }, (_, hour) => backup(hour, hour, ['db']));
-  expect(kept(month, { last: 2, daily: 3, weekly: 3 })).toEqual([431, 599, 671, 695, 718, 719]);
+  expect(kept(month, { last: 2, daily: 3, weekly: 3 })).toEqual(['431', '599', '671', '695', '718', '719']);
 });
 
 test('retries and a failing volume shorten no history', () => {
@@ -51,17 +51,17 @@ test('retries and a failing volume shorten no history', () => {
 test.each([
   ['a volume that is no longer used', []],
   ['data that an empty volume has replaced', [saved('db', { lineage: 'new' })]],
-  ['a volume that has shrunk', [saved('db', { large: largeBackups({ id: 2, kb: 1000, large: [] }, 8, new Set()) })]],
+  ['a volume that has shrunk', [saved('db', { large: largeBackups({ id: '2', kb: 1000, large: [] }, 8, new Set()) })]],
 ])('the last backup of %s stays', (_, later) => {
   expect(
     kept([backup(1, 1, ['db']), backup(2, 2, ['db']), backup(3, 3, later), backup(4, 4, later)], { last: 1 }),
-  ).toEqual([2, 4]);
+  ).toEqual(['2', '4']);
 });
 
 test('a damaged backup does not count', () => {
   expect(
     kept([backup(1, 1, ['db']), backup(2, 2, ['db'], [], ['db']), backup(3, 3, ['db'], [], ['db'])], { last: 1 }),
-  ).toEqual([1, 3]);
+  ).toEqual(['1', '3']);
 });
 
 test('a restore fills a partial backup from earlier ones, and names what none has', () => {
@@ -71,8 +71,8 @@ test('a restore fills a partial backup from earlier ones, and names what none ha
     new Map(),
   );
   expect(wanted.map(({ name, version }) => [name, version?.id])).toEqual([
-    ['db', 2],
-    ['files', 1],
+    ['db', '2'],
+    ['files', '1'],
     ['new', undefined],
   ]);
 });

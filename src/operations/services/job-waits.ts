@@ -1,0 +1,27 @@
+/** When a scheduled job must not start: a database client would see its stack's data halfway through a change. */
+
+async function isRestoring(swarm: Swarm, stack: string): Promise<boolean> {
+  const { cluster, data } = await readRestores(swarm);
+  if (cluster?.hasEnded === false) return true;
+  if (data.length === 0) return false;
+
+  const workload = await readWorkload(swarm);
+  return data.some(({ volume }) => stacksUsing(volume, workload).includes(stack));
+}
+
+/** A killed deployment stays `deploying`. It only counts while a command or its migration is still running. */
+async function isMigrating(swarm: Swarm, stack: string): Promise<boolean> {
+  const last = (await readReleases(swarm, stack)).at(-1);
+  const migrations = last?.status === 'deploying' ? migrationsOf(last) : [];
+  if (migrations.length === 0) return false;
+  if (await isLeaseHeld(swarm)) return true;
+
+  const observed = await observeStack(swarm, stack, (await readNodeNames(swarm)).down);
+  return runningJobs(observed, migrations).length > 0;
+}
+
+/** The job's due time is kept, so it starts at the first check afterwards. */
+export async function waitsForStack(swarm: Swarm, { Labels }: ApiSpec): Promise<boolean> {
+  const stack = Labels[STACK_LABEL];
+  return stack !== undefined && ((await isRestoring(swarm, stack)) || (await isMigrating(swarm, stack)));
+}

@@ -1,0 +1,50 @@
+/** Describes the restores that have not ended. Only a restore's completion or an operator ends one. Pure. */
+import * as v from 'valibot';
+
+import { BeltError, cmd } from '../../errors.ts';
+import type { Command } from '../../hint.ts';
+import type { RestoreMark } from '../backups/history.ts';
+import type { VolumeCopy } from '../volumes/restore.ts';
+import { describeData } from '../volumes/copies.ts';
+import type { ClusterRestore, DataRestore, Restores } from '../../schemas/restores.ts';
+
+export const NO_RESTORES: Restores = { version: 1, cluster: null, data: [] };
+
+export const isRestoreOf = (entry: DataRestore, { volume, node }: VolumeCopy): boolean =>
+  entry.volume === volume && (entry.isHome || entry.node === node);
+
+/** Until an operator's restore has ended, `latest` means the backup that they chose. */
+export const pendingMarks = ({ data }: Restores): RestoreMark[] =>
+  data.flatMap(({ volume, node, isHome, from }) =>
+    from === null ? [] : { name: volume, node: isHome ? null : node, at: 8.64e15, from },
+  );
+
+export interface UnfinishedRestore {
+  /** Null for the whole cluster. */
+  readonly volume: string | null;
+  readonly message: string;
+  /** The first command resumes the restore, and the second ends it. */
+  readonly commands: readonly [Command, Command];
+}
+
+export const unfinishedCluster = ({ backup, resume }: ClusterRestore): UnfinishedRestore => ({
+  volume: null,
+  message: `The restore of the cluster from ${backup} has not finished`,
+  commands: [cmd`belt ${resume}`, cmd`belt backup restore --abandon`],
+});
+
+/** The cluster's restore covers its data. Otherwise `names` selects the volumes and bind mounts that count. */
+export function unfinishedRestores({ cluster, data }: Restores, names?: readonly string[]): UnfinishedRestore[] {
+  if (cluster?.hasEnded === false) return [unfinishedCluster(cluster)];
+  return data
+    .filter(({ volume }) => names?.includes(volume) ?? true)
+    .map(({ volume, node, resume }) => ({
+      volume,
+      message: `The restore of ${describeData(volume)} on ${node} has not finished`,
+      commands: [cmd`belt ${resume}`, cmd`belt backup restore --abandon --volume ${volume}`],
+    }));
+}
+
+export function restoreRefusal({ message, commands }: UnfinishedRestore, text?: string): BeltError {
+  return new BeltError('refused', message, { hint: { commands, text } });
+}

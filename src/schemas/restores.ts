@@ -1,0 +1,36 @@
+/** The record of the restores that have begun and not ended. */
+import * as v from 'valibot';
+
+export const RESTORES_RECORD = 'restores';
+
+const Time = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15));
+const Text = v.pipe(v.string(), v.maxLength(4096));
+
+/** The arguments after `belt` that resume a restore. They are suggested to operators, so they must be a restore. */
+const Resume = v.pipe(
+  v.array(Text),
+  v.check(([noun = '', verb]) => ['backup', 'swarm', 'volume'].includes(noun) && verb === 'restore'),
+);
+
+export const ClusterRestore = v.object({ version: v.literal(1), backup: Text, startedAt: Time, resume: Resume });
+export type ClusterRestore = v.InferOutput<typeof ClusterRestore>;
+
+const DataRestore = v.object({
+  volume: Text,
+  node: Text,
+  /** Whether this is the data's only current copy, so that a restore on any node ends the entry. */
+  isHome: v.boolean(),
+  /** The moment of the backup that an operator chose. Null for data that a cluster restore has yet to bring back. */
+  from: v.nullable(Time),
+  resume: Resume,
+});
+export type DataRestore = v.InferOutput<typeof DataRestore>;
+
+export const Restores = v.object({
+  version: v.literal(1),
+  /** The restore that this swarm came from. */
+  cluster: v.nullable(v.object({ ...ClusterRestore.entries, hasEnded: v.boolean(), hasListedData: v.boolean() })),
+  data: v.array(DataRestore),
+});
+export type Restores = v.InferOutput<typeof Restores>;
+
