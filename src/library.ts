@@ -32,9 +32,11 @@ export type { DrainRequest, NodeChange, UpgradeRequest, UpgradeResult } from './
 export { backupSwarm, verifyBackup } from './library/backup.ts';
 export type { BackupInfo, BackupRequest, BackupResult, BackupSource } from './library/backup.ts';
 export {
+  abandonRestore,
   checkBackup,
   createBackup,
   drillBackup,
+  extractBackup,
   listBackups,
   previewBackupRestore,
   pruneBackups,

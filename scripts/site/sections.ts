@@ -23,6 +23,7 @@ export const SECTIONS = {
     Dashboard: 'docs/guides/dashboard.md',
     Monitoring: 'docs/guides/monitoring.md',
     'Backup and recovery': 'docs/guides/backup-and-recovery.md',
+    'Recover data': 'docs/guides/recover-data.md',
     Networking: 'docs/guides/networking.md',
     'Load balancers': 'docs/guides/load-balancers.md',
     HTTPS: 'docs/guides/https.md',

@@ -102,8 +102,8 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'volume ls [RANGE…]  List the volumes and bind mounts that hold node-local data': () =>
       import('./commands/volume-ls.ts'),
     'volume move VOLUME NODE  Move a volume and its services to another node': volume('move'),
-    'volume backup [VOLUME…]  Back up volumes to encrypted files': volumeBackup('backup'),
-    'volume restore VOLUME [BACKUP]  Restore a volume from a backup': volumeBackup('restore'),
+    'volume backup [VOLUME…]  Back up volumes (superseded by backup create)': volumeBackup('backup'),
+    'volume restore VOLUME [BACKUP]  Restore a volume (superseded by backup restore)': volumeBackup('restore'),
     'volume rm VOLUME  Remove a volume from one node': volume('rm'),
   }),
   commandGroup('Backups', {
@@ -115,6 +115,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'backup script  Print a script that restores the cluster from its latest backup': share('recoveryScript'),
     'backup drill [ID]  Test a restore on this computer': backupRestore('drill'),
     'backup restore [ID]  Restore the whole cluster, or one volume': backupRestore('restore'),
+    'backup extract ID [PATH]  Copy files from a backup to this computer': backupRestore('extract'),
     'backup prune  Remove the backups that the retention policy does not keep': backup('prune'),
     'backup rm ID…  Remove backups': backup('rm'),
   }),

@@ -26,6 +26,8 @@ export interface BackupSelector extends BackupLocation {
 
 export interface CreateBackupRequest extends BackupStore {
   readonly to?: string;
+  /** Keeps the backup until it is removed. */
+  readonly name?: string;
   /** Additional age public keys that can decrypt the destination's backups. */
   readonly recipients?: readonly string[];
   /** Upload everything again, instead of building on earlier backups. */
@@ -39,7 +41,7 @@ export interface CreateBackupRequest extends BackupStore {
 /** The defaults are 6, 7, 4 and 0. */
 export type Retention = Readonly<Partial<Record<'last' | 'daily' | 'weekly' | 'monthly', number>>>;
 
-export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full' | 'cold'> {
+export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full' | 'cold' | 'name'> {
   readonly to: string;
   /** An interval such as `1h`. */
   readonly every: string;
@@ -54,6 +56,10 @@ export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full'
 
 export interface BackupDetails {
   readonly id: string;
+  readonly name?: string | null;
+  /** The command that wrote it. */
+  readonly format?: 'backup' | 'swarm backup' | 'volume backup';
+  readonly releases?: readonly { readonly stack: string; readonly release: number | null }[];
   readonly cluster: string;
   /** In ISO 8601 format. */
   readonly takenAt: string;
@@ -64,7 +70,12 @@ export interface BackupDetails {
   readonly nodes: number;
   readonly services: number | null;
   readonly images: readonly string[];
-  readonly data: readonly { readonly name: string; readonly node: string; readonly bytes: number }[];
+  readonly data: readonly {
+    readonly name: string;
+    readonly node: string;
+    readonly bytes: number;
+    readonly savedAt?: string;
+  }[];
   readonly addedBytes: number;
 }
 
@@ -119,6 +130,8 @@ export interface RestoreBackupResult {
 export interface RestoreVolumeRequest extends BackupSelector {
   /** A volume's name, or the host path of a bind mount. */
   readonly volume: string;
+  /** Restore under this name, and leave the original alone. */
+  readonly as?: string;
   readonly node?: string;
   /** Replace existing data after confirmation, and keep it under another name. */
   readonly overwrite?: boolean;

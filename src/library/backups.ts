@@ -21,17 +21,8 @@ import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
 import type { BeltError } from '../errors.ts';
 import { takeFullBackup } from '../operations/full-backup/create-backup.ts';
 import type { DestinationChoice } from '../operations/backup-store/destination.ts';
-import { drillFullBackup } from '../operations/drills/drill-backup.ts';
-import {
-  chooseEntry,
-  describeBackupsIn,
-  describeEntry,
-  verifyEntry,
-  whyNotComplete,
-} from '../operations/backups/inspect-backups.ts';
-import { pruneDestination, removeBackupsById } from '../operations/backups/prune-backups.ts';
-import { restoreCluster } from '../operations/recovery/restore-cluster.ts';
-import type { ClusterRestoreRequest } from '../operations/recovery/cluster-tasks.ts';
+import { describeEntry, whyNotComplete } from '../operations/backups/inspect-backups.ts';
+import { pruneDestination } from '../operations/backups/prune-backups.ts';
 import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backups/schedule.ts';
 import { restoreSavedData } from '../operations/recovery/restore-volume.ts';
 import { BackupEntry, KeepPolicy } from '../planning/backups/specification.ts';
@@ -39,6 +30,10 @@ import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
+import { readerOf, removeFromCatalog } from '../operations/catalog/catalog.ts';
+import { listCatalog } from '../operations/catalog/list-catalog.ts';
+import { extractData } from '../operations/catalog/extract-data.ts';
+import { abandonRestore as abandon } from '../operations/recovery/restore-record.ts';
 
 const OPTIONAL = v.optional(TEXT);
 const STORE = {
@@ -68,7 +63,7 @@ export function createBackup(
 ): Promise<BackupDetails & { readonly failure: BeltError | null }> {
   return on(place, 'backup create', async (ws) => {
     const { to: location, ...options } = readRequest(
-      { ...STORE, to: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG, newKey: FLAG },
+      { ...STORE, to: OPTIONAL, name: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG, newKey: FLAG },
       request,
     );
     const backup = describeEntry((await takeFullBackup(ws, { ...options, location })).entry);
@@ -78,13 +73,14 @@ export function createBackup(
 
 /** The backups in a destination, newest first. */
 export function listBackups(place: Workplace, request: BackupLocation = {}): Promise<readonly BackupDetails[]> {
-  return on(place, 'backup ls', (ws) => describeBackupsIn(ws, located(readRequest(FROM, request))));
+  return on(place, 'backup ls', (ws) => listCatalog(ws, located(readRequest(FROM, request))));
 }
 
 export function showBackup(place: Workplace, request: BackupSelector = {}): Promise<BackupDetails> {
-  return on(place, 'backup show', async (ws) =>
-    describeEntry((await chooseEntry(ws, located(readRequest(SELECTOR, request)))).entry),
-  );
+  return on(place, 'backup show', (ws) => {
+    const choice = located(readRequest(SELECTOR, request));
+    return readerOf(choice.id).show(ws, choice);
+  });
 }
 
 /** `belt backup verify`. A partial or damaged backup has a `failure`. */
@@ -94,7 +90,7 @@ export function checkBackup(
 ): Promise<BackupDetails & { readonly failure: BeltError | null }> {
   return on(place, 'backup verify', async (ws) => {
     const { readData, ...choice } = readRequest({ ...SELECTOR, readData: FLAG }, request);
-    const backup = await verifyEntry(ws, located(choice), readData);
+    const backup = await readerOf(choice.id).verify(ws, located(choice), readData);
     return { ...backup, failure: whyNotComplete(backup) };
   });
 }
@@ -117,7 +113,7 @@ export function removeBackups(
 ): Promise<PruneReport> {
   return on(place, 'backup rm', (ws) => {
     const { ids, ...choice } = readRequest({ ...FROM, ids: NAMES }, request);
-    return removeBackupsById(ws, located(choice), listOf(ids));
+    return removeFromCatalog(ws, located(choice), listOf(ids));
   });
 }
 
@@ -149,12 +145,13 @@ export function drillBackup(
   place: Workplace,
   request: BackupSelector & { readonly services?: boolean; readonly timeout?: string } = {},
 ): Promise<DrillReport> {
-  return on(place, 'backup drill', (ws) =>
-    drillFullBackup(ws, timed(located(readRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT }, request)))),
-  );
+  return on(place, 'backup drill', (ws) => {
+    const options = timed(located(readRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT }, request)));
+    return readerOf(options.id).drill(ws, options);
+  });
 }
 
-async function readRestore(ws: Workspace, request: RestoreBackupRequest): Promise<ClusterRestoreRequest> {
+async function runRestore(ws: Workspace, request: RestoreBackupRequest): Promise<RestoreBackupResult> {
   const options = {
     ...SELECTOR,
     create: v.optional(v.union([v.boolean(), TEXT]), false),
@@ -165,24 +162,58 @@ async function readRestore(ws: Workspace, request: RestoreBackupRequest): Promis
     timeout: TIMEOUT,
   };
   const { managers, ...rest } = timed(located(readRequest(options, request)));
-  return { ...rest, managers: managers === undefined ? [] : readRanges(ws, await rangesOf(ws, managers)) };
+  const names = managers === undefined ? [] : readRanges(ws, await rangesOf(ws, managers));
+  return readerOf(rest.id).restore(ws, { ...rest, managers: names });
 }
 
 export function previewBackupRestore(place: Workplace, request: RestoreBackupRequest): Promise<Preview> {
-  return preview(place, 'backup restore', async (ws) => restoreCluster(ws, await readRestore(ws, request)));
+  return preview(place, 'backup restore', (ws) => runRestore(ws, request));
 }
 
 /** Restores the whole cluster after confirmation. `failure` is null only if the application is healthy again. */
 export function restoreBackup(place: Workplace, request: RestoreBackupRequest): Promise<RestoreBackupResult> {
-  return on(place, 'backup restore', async (ws) => restoreCluster(ws, await readRestore(ws, request)));
+  return on(place, 'backup restore', (ws) => runRestore(ws, request));
 }
 
 /** Restores one volume or bind mount into the running cluster. */
 export function restoreVolume(place: Workplace, request: RestoreVolumeRequest): Promise<VolumeRestoreResult> {
   return on(place, 'backup restore', (ws) => {
     const options = timed(
-      located(readRequest({ ...SELECTOR, volume: TEXT, node: OPTIONAL, overwrite: FLAG, timeout: TIMEOUT }, request)),
+      located(
+        readRequest(
+          { ...SELECTOR, volume: TEXT, as: OPTIONAL, node: OPTIONAL, overwrite: FLAG, timeout: TIMEOUT },
+          request,
+        ),
+      ),
     );
     return restoreSavedData(ws, { ...options, node: options.node });
   });
+}
+
+/** Ends the unfinished restore of the cluster, or of one volume, after confirmation. */
+export function abandonRestore(
+  place: Workplace,
+  request: { readonly volume?: string } = {},
+): Promise<{ readonly abandoned: boolean }> {
+  return on(place, 'backup restore', async (ws) => ({
+    abandoned: await abandon(ws, readRequest({ volume: OPTIONAL }, request).volume),
+  }));
+}
+
+/** Copies files into the new or empty directory `to`. `skipped` has special files, and links that may leave it. */
+export function extractBackup(
+  place: Workplace,
+  request: BackupSelector & {
+    readonly volume: string;
+    readonly to: string;
+    readonly path?: string;
+    readonly node?: string;
+  },
+): Promise<{ readonly savedAt: string; readonly skipped: readonly string[] }> {
+  return on(place, 'backup extract', (ws) =>
+    extractData(
+      ws,
+      located(readRequest({ ...SELECTOR, volume: TEXT, to: TEXT, path: OPTIONAL, node: OPTIONAL }, request)),
+    ),
+  );
 }

@@ -8,6 +8,7 @@ import { on } from './call.ts';
 import { BACKUP_FILE, FLAG, readRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 import type { Workspace } from '../workspace/workspace.ts';
+import { backUpBeforeDeploy } from '../operations/full-backup/before-deploy.ts';
 
 interface ReleaseRequest {
   /** The limit for the whole call. Default: `10m`, plus the waits for load balancers. */
@@ -31,6 +32,10 @@ export interface DeployRequest extends ReleaseRequest {
   readonly pull?: boolean;
   /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
   readonly acceptChanges?: boolean;
+  /** Take a backup first, and stop unless it has the stack's data. */
+  readonly backup?: boolean;
+  /** Run unchanged migrations too, for example after a restore. */
+  readonly rerunMigrations?: boolean;
 }
 
 export interface RollbackRequest extends ReleaseRequest {
@@ -74,6 +79,8 @@ const DEPLOY = {
   build: FLAG,
   pull: FLAG,
   acceptChanges: FLAG,
+  backup: FLAG,
+  rerunMigrations: FLAG,
 };
 const ROLLBACK = { ...RELEASE, stack: TEXT, release: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))) };
 
@@ -95,8 +102,14 @@ function optionsOf({
 }
 
 function runDeploy(ws: Workspace, request: DeployRequest): Promise<DeployResult> {
-  const { stack: name, files, envFiles, profiles, build, pull, acceptChanges, ...rest } = readRequest(DEPLOY, request);
-  return deploy(ws, { name, files, envFiles, profiles }, { ...optionsOf(rest), build, pull, acceptChanges });
+  const { stack: name, files, envFiles, profiles, ...rest } = readRequest(DEPLOY, request);
+  const { build, pull, acceptChanges, rerunMigrations } = rest;
+  const backUp = rest.backup ? backUpBeforeDeploy : undefined;
+  return deploy(
+    ws,
+    { name, files, envFiles, profiles },
+    { ...optionsOf(rest), build, pull, acceptChanges, rerunMigrations, backUp },
+  );
 }
 
 function runRollback(ws: Workspace, request: RollbackRequest): Promise<DeployResult> {

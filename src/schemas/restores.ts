@@ -33,4 +33,3 @@ export const Restores = v.object({
   data: v.array(DataRestore),
 });
 export type Restores = v.InferOutput<typeof Restores>;
-

@@ -29,6 +29,8 @@ export interface ClusterFiles {
   readonly sshPublicKey: string;
   /** What opens the cluster's backups: an identity of age. */
   readonly backupKey: string;
+  /** Exists while a cluster restore that this folder has begun is unfinished. */
+  readonly restore: string;
 }
 
 export function clusterFiles(home: Home, name: string): ClusterFiles {
@@ -46,6 +48,7 @@ export function clusterFiles(home: Home, name: string): ClusterFiles {
     sshKey: at('ssh_key'),
     sshPublicKey: at('ssh_key.pub'),
     backupKey: at('backup.key'),
+    restore: at('restore.json'),
   };
 }
 

@@ -67,7 +67,7 @@ export async function withSwarm<T>(
       }
     });
   } catch (error) {
-    if (!isOutdated) throw unlessRestoring(cluster, error);
+    if (!isOutdated) throw error;
 
     // The managers may have been replaced while this command was running.
     const before = ctx.cluster().state.machines;
@@ -75,14 +75,6 @@ export async function withSwarm<T>(
     if (Object.values(machines).every((one) => isSameMachine(before[one.name], one))) throw error;
     return withSwarm(ctx, ctx.cluster(), act, Object.keys(machines));
   }
-}
-
-/** The advice to form a swarm is wrong if the machines were created for a restore. */
-function unlessRestoring({ files }: ClusterView, error: unknown): unknown {
-  const restore = isBeltError(error) && error.reason === NO_SWARM ? readRestoreFile(files.folder) : null;
-  if (restore === null) return error;
-  const { message, commands } = unfinishedCluster(restore);
-  return new BeltError('failed', message, { reason: NO_SWARM, hint: { commands } });
 }
 
 /** Whether no manager responds, or those that do know another one by an address that this directory does not have. */

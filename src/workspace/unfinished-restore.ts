@@ -1,6 +1,11 @@
 /** How commands see an unfinished restore. The managers' record counts, and this folder's file until they have one. */
 import type { RecordClient } from '../swarm/records/cluster-record.ts';
-import { unfinishedRestores, unfinishedCluster, restoreRefusal, type UnfinishedRestore } from '../planning/recovery/unfinished.ts';
+import {
+  unfinishedRestores,
+  unfinishedCluster,
+  restoreRefusal,
+  type UnfinishedRestore,
+} from '../planning/recovery/unfinished.ts';
 import type { Restores } from '../schemas/restores.ts';
 import type { WorkspaceView } from './workspace.ts';
 import { clusterFiles, clusterExists } from '../state/cluster.ts';
@@ -11,14 +16,14 @@ import { withSwarm } from './swarm-session.ts';
 
 export async function knownRestores(ws: WorkspaceView, swarm: RecordClient): Promise<Restores> {
   const stored = await readRestores(swarm);
-  const { folder } = ws.cluster().files;
-  const own = readRestoreFile(folder);
+  const files = clusterFiles(ws.home, ws.clusterName);
+  const own = readRestoreFile(files);
   if (own === null) return stored;
   if (own.startedAt > (stored.cluster?.startedAt ?? -1))
     return { ...stored, cluster: { ...own, hasEnded: false, hasListedData: false } };
 
   // A colleague has completed it.
-  if (stored.cluster?.hasEnded && ws.choice.dryRun !== true) writeRestoreFile(folder, null);
+  if (stored.cluster?.hasEnded && ws.choice.dryRun !== true) writeRestoreFile(files, null);
   return stored;
 }
 
@@ -29,10 +34,14 @@ export async function refuseDuringRestore(ws: WorkspaceView, swarm: RecordClient
 }
 
 /** The restore that this folder has begun, unless the managers report its end. Makes no call if there is none. */
-export async function ownRestore(ws: WorkspaceView): Promise<UnfinishedRestore | undefined> {
+export async function ownRestore(
+  ws: WorkspaceView,
+  { asksManagers = true } = {},
+): Promise<UnfinishedRestore | undefined> {
   if (!clusterExists(ws.home, ws.clusterName)) return undefined;
-  const own = readRestoreFile(clusterFiles(ws.home, ws.clusterName).folder);
+  const own = readRestoreFile(clusterFiles(ws.home, ws.clusterName));
   if (own === null) return undefined;
+  if (!asksManagers) return unfinishedCluster(own);
 
   const known = await withSwarm(ws, ws.cluster(), (swarm) => knownRestores(ws, swarm)).catch(failureIn);
   return isBeltError(known) ? unfinishedCluster(own) : unfinishedRestores(known, [])[0];

@@ -47,7 +47,7 @@ restic_restore() {
 
 sparse() { restic restore --help </dev/null | grep -o -m 1 -e --sparse; }
 
-# restic_extract DIRECTORY SNAPSHOT: for a drill on the operator's computer.
-restic_extract() { relayed restore --quiet --no-lock --no-cache --verify $(sparse) --target "$1" "$2"; }
+# restic_extract DIRECTORY [OPTION...] SNAPSHOT: on the operator's computer.
+restic_extract() { relayed restore --quiet --no-lock --no-cache --verify $(sparse) --target "$@"; }
 
 restic_prune() { on_node prune --quiet --max-unused 10%; }

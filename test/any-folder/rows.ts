@@ -143,6 +143,7 @@ export const ROWS = {
   'backup show': run('--from BACKUPS'),
   'backup verify': run('--from BACKUPS'),
   'backup script': skip('It prints the keys of the folder.'),
+  'backup extract': NO_CLUSTER,
   'backup drill': NO_CLUSTER,
   'backup restore': plan('--from BACKUPS --create', { exit: 5 }),
   'backup prune': plan('--from BACKUPS'),

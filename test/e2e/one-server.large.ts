@@ -8,6 +8,7 @@ import { logins } from './one-server/logins.ts';
 import { asOneSession } from './one-session.ts';
 import { ProductionCluster } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
+import { recoverData } from './one-server/recover-data.ts';
 
 const DECLARATION = `driver: docker
 image: debian-13-docker
@@ -26,7 +27,7 @@ describe.skipIf(skipReason !== null)('one server', () => {
   });
   afterAll(() => cluster.close());
 
-  for (const [name, chapter] of Object.entries({ exited, logins, backupFormats }))
+  for (const [name, chapter] of Object.entries({ recoverData, exited, logins, backupFormats }))
     describe(`${name}:`, () => {
       asOneSession();
       chapter(cluster);

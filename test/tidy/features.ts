@@ -17,6 +17,7 @@ const SPANNING = [
   'cluster',
   'adoption',
   'drills',
+  'catalog',
   'drivers',
   'dashboard',
   'control-loop',

@@ -175,7 +175,17 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
       'src/planning/docker/',
     ],
   ],
-  ['src/planning/backups/', ['src/input/duration.ts', 'src/input/secrets.ts', 'src/planning/volumes/', 'src/planning/docker/objects.ts', 'src/planning/tasks/workload.ts', 'src/schemas/restores.ts']],
+  [
+    'src/planning/backups/',
+    [
+      'src/input/duration.ts',
+      'src/input/secrets.ts',
+      'src/planning/volumes/',
+      'src/planning/docker/objects.ts',
+      'src/planning/tasks/workload.ts',
+      'src/schemas/restores.ts',
+    ],
+  ],
   ['src/planning/docker/', []],
   ['src/planning/facts/', ['src/planning/images/']],
   ['src/planning/nodes/', ['src/net/']],

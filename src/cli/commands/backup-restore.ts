@@ -1,13 +1,8 @@
-/** `belt backup restore` and `belt backup drill`. */
+/** `belt backup restore`, `extract` and `drill`. */
 import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, text, textOr } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
-import { drillFullBackup } from '../../operations/drills/drill-backup.ts';
-import {
-  restoreCluster,
-  restoreClusterFolder,
-  type RestoredCluster,
-} from '../../operations/recovery/restore-cluster.ts';
+import type { RestoredCluster } from '../../operations/recovery/restore-cluster.ts';
 import { restoreSavedData } from '../../operations/recovery/restore-volume.ts';
 import { describeSchedule } from '../../planning/backups/specification.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -20,6 +15,9 @@ import { BACKUP_FORCE, BACKUP_FROM, readDestination } from '../requests/backup.t
 import { showServices } from '../views/services.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { abandonRestore } from '../../operations/recovery/restore-record.ts';
+import { extractData } from '../../operations/catalog/extract-data.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
+import { readerOf } from '../../operations/catalog/catalog.ts';
 
 export const restore = defineCommand({
   positionals: { id: 'optional' },
@@ -33,6 +31,7 @@ export const restore = defineCommand({
     'without-services': flag("Restore everything but Docker's Swarm state, on any machines"),
     'folder-only': flag('Only recreate a lost cluster folder, without touching any machine'),
     volume: text('Restore only this volume or bind mount, into the running cluster'),
+    as: text('With --volume: restore under this name, and leave the original alone'),
     node: text("With --volume: node to restore on (default: the volume's node)"),
     overwrite: flag('With --volume: replace existing data, and keep it under another name'),
     abandon: flag('End an unfinished restore of the cluster, or of --volume, instead of completing it'),
@@ -44,10 +43,12 @@ export const restore = defineCommand({
     'belt backup restore latest --from s3://backups/shop --identity backup.key --create',
     'belt backup restore latest --volume shop_data --node node2',
     'belt backup restore 20300102-030405 --volume shop_data --overwrite',
+    'belt backup restore before-upgrade --volume shop_data --as shop_copy',
   ],
   async run(ctx, { id = 'latest', ...args }) {
     const { volume, force, overwrite, workers } = args;
     for (const [name, required] of [
+      ['as', 'volume'],
       ['node', 'volume'],
       ['overwrite', 'volume'],
       ['size', 'create'],
@@ -73,14 +74,14 @@ export const restore = defineCommand({
     keepHeapSmall();
     if (volume !== undefined) {
       const node = args.node === undefined ? undefined : readName(ctx, args.node, 'specify one node');
-      const restored = await restoreSavedData(ctx, { ...choice, volume, node, overwrite });
+      const restored = await restoreSavedData(ctx, { ...choice, volume, as: args.as, node, overwrite });
       return ctx.ui.report(restored, (ui) => {
-        ui.line(`${volume}: restored on ${restored.node} from the backup of ${restored.savedAt}`);
+        ui.line(`${restored.volume}: restored on ${restored.node} from the backup of ${restored.savedAt}`);
         if (restored.replaced !== null) ui.note(`The previous data is kept in ${restored.replaced}.`);
       });
     }
     if (args['folder-only']) {
-      const cluster = await restoreClusterFolder(ctx, choice);
+      const cluster = await readerOf(id).restoreFolder(ctx, choice);
       return ctx.ui.report({ cluster }, (ui) => ui.line(`${cluster}: the cluster folder is ready`));
     }
     const managers = args.managers === undefined ? [] : readRanges(ctx, [args.managers]);
@@ -92,7 +93,7 @@ export const restore = defineCommand({
       workers,
       create: args.size ?? args.create,
     };
-    const { failure, ...restored } = await restoreCluster(ctx, request);
+    const { failure, ...restored } = await readerOf(id).restore(ctx, request);
     ctx.ui.report(restored, (ui) => showRestored(ui, restored));
     for (const warning of restored.warnings) ctx.ui.warn(warning);
     if (failure !== null) throw failure;
@@ -115,6 +116,31 @@ function showRestored(
   if (schedule !== null) ui.text(`Backups: ${describeSchedule(schedule)}`);
 }
 
+export const extract = defineCommand({
+  positionals: { id: 'one', path: 'optional' },
+  options: {
+    ...BACKUP_FROM,
+    ...BACKUP_FORCE,
+    volume: text('Volume or bind mount to read'),
+    node: text('Node whose copy to read, if several have one'),
+    to: text('New or empty directory for the files'),
+  },
+  examples: [
+    'belt backup extract latest --volume shop_data --to ./shop_data',
+    'belt backup extract before-upgrade --volume shop_uploads 2030/logo.png --to ./recovered',
+  ],
+  async run(ctx, { id, path, volume, node, to, force, ...args }) {
+    if (!volume || !to)
+      throw new BeltError('usage', '--volume and --to are required', { hint: cmd`belt backup extract --help` });
+
+    keepHeapSmall();
+    const result = await extractData(ctx, { ...(await readDestination(ctx, args)), id, path, volume, node, to, force });
+    ctx.ui.report(result, (ui) => ui.line(`Extracted ${result.volume} as of ${result.savedAt} to ${result.to}`));
+    if (result.skipped.length > 0)
+      ctx.ui.warn(`Skipped special files, and links that may leave the directory: ${listSome([...result.skipped])}`);
+  },
+});
+
 export const drill = defineCommand({
   positionals: { id: 'optional' },
   options: {
@@ -126,7 +152,7 @@ export const drill = defineCommand({
   examples: ['belt backup drill', 'belt backup drill --services'],
   async run(ctx, { id = 'latest', force, services, ...args }) {
     const timeoutMs = parseDuration(args.timeout, 'timeout');
-    const result = await drillFullBackup(ctx, {
+    const result = await readerOf(id).drill(ctx, {
       ...(await readDestination(ctx, args)),
       id,
       force,

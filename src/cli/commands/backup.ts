@@ -6,13 +6,10 @@ import { takeFullBackup } from '../../operations/full-backup/create-backup.ts';
 import {
   type ListedBackup,
   type BackupDescription,
-  verifyEntry,
-  chooseEntry,
-  describeBackupsIn,
   describeEntry,
   whyNotComplete,
 } from '../../operations/backups/inspect-backups.ts';
-import { pruneDestination, type PruneResult, removeBackupsById } from '../../operations/backups/prune-backups.ts';
+import { pruneDestination, type PruneResult } from '../../operations/backups/prune-backups.ts';
 import {
   endBackupSchedule,
   parseBackupOption,
@@ -20,7 +17,6 @@ import {
   setBackupSchedule,
 } from '../../operations/backups/schedule.ts';
 import { BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
-import { backupFilesIn } from '../../operations/recovery/newest-backup.ts';
 import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
 import { counted } from '../../range/counted.ts';
 import { parseDuration } from '../../workspace/duration.ts';
@@ -30,6 +26,10 @@ import { minuteOf } from '../output/document.ts';
 import { BACKUP_FORCE, BACKUP_FROM, BACKUP_STORE, readDestination, readKeep } from '../requests/backup.ts';
 import { LIST, showList } from '../views/list.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
+import { listCatalog } from '../../operations/catalog/list-catalog.ts';
+
+/** The readers include restores and drills, which `create` and `ls` do without. */
+const catalog = () => import('../../operations/catalog/catalog.ts');
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
 const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;
@@ -84,9 +84,11 @@ function describeRelease({ stack, release, deploying }: BackupDescription['relea
   return `${stack} ${release ?? 'none'}${deploying === null ? '' : ` (deploying ${deploying})`}`;
 }
 
-function notesOf({ name, held, abandoned }: ListedBackup): string {
+function notesOf({ name, format, held, abandoned }: ListedBackup): string {
   const undone = abandoned.length === 0 ? null : `undone: ${listSome([...new Set(abandoned)])}`;
-  return [name ?? held, undone].filter((note) => note !== null).join('; ');
+  return [format === 'backup' ? (name ?? held) : `from belt ${format}`, undone]
+    .filter((note) => note !== null)
+    .join('; ');
 }
 
 export const ls = defineCommand({
@@ -95,7 +97,7 @@ export const ls = defineCommand({
   async run(ctx, args) {
     keepHeapSmall();
     const choice = await readDestination(ctx, args);
-    await showList(ctx, args, await describeBackupsIn(ctx, choice), {
+    await showList(ctx, args, await listCatalog(ctx, choice), {
       name: ({ id }) => id,
       columns: {
         ID: ({ id }) => id,
@@ -109,10 +111,6 @@ export const ls = defineCommand({
       },
       wide: { IMAGES: { figure: ({ images }) => images.length }, PROBLEM: ({ problems }) => problems[0] ?? '' },
     });
-
-    // Files have no ID that the other backup commands accept, so scripts must not get them as rows.
-    const files = (await backupFilesIn(ctx, choice.location)).map(({ file }) => file);
-    if (files.length > 0) ctx.ui.note(`Also found, from belt swarm backup: ${listSome(files)}`);
   },
 });
 
@@ -121,14 +119,13 @@ export const show = defineCommand({
   options: BACKUP_FROM,
   examples: ['belt backup show latest', 'belt backup show 20300102-030405'],
   async run(ctx, { id = 'latest', ...args }) {
-    const { entry, destination } = await chooseEntry(ctx, { ...(await readDestination(ctx, args)), id });
-    const backup = describeEntry(entry);
-    ctx.ui.report({ ...backup, location: destination.store.location }, (ui) => {
+    const backup = await (await catalog()).readerOf(id).show(ctx, { ...(await readDestination(ctx, args)), id });
+    ctx.ui.report(backup, (ui) => {
       ui.line(backupSummary(backup));
       if (backup.name !== null) ui.line(`Name: ${backup.name}`);
       ui.line(`Cluster: ${backup.cluster}`);
       ui.line(`Taken: ${backup.takenAt}`);
-      ui.line(`Location: ${destination.store.location}`);
+      ui.line(`Location: ${backup.location}`);
       if (backup.releases.length > 0) ui.text(`Releases: ${backup.releases.map(describeRelease).join(', ')}`);
       if (backup.images.length > 0) ui.text(`Images: ${[...new Set(backup.images)].join(', ')}`);
       if (backup.data.length > 0)
@@ -149,7 +146,9 @@ export const verify = defineCommand({
   options: { ...BACKUP_FROM, ...BACKUP_FORCE, 'read-data': flag('Read every file instead of a sample') },
   examples: ['belt backup verify', 'belt backup verify 20300102-030405 --read-data'],
   async run(ctx, { id = 'latest', force, ...args }) {
-    const backup = await verifyEntry(ctx, { ...(await readDestination(ctx, args)), id, force }, args['read-data']);
+    const backup = await (await catalog())
+      .readerOf(id)
+      .verify(ctx, { ...(await readDestination(ctx, args)), id, force }, args['read-data']);
     ctx.ui.report(backup, (ui) => {
       ui.line(backupSummary(backup));
       ui.line(`Compared the checksums of ${formatBytes(backup.readBytes)} of ${formatBytes(backup.totalBytes)}`);
@@ -181,7 +180,8 @@ export const rm = defineCommand({
   positionals: { ids: 'many' },
   options: { ...DRY_RUN, ...BACKUP_FROM, ...DATA_LOSS },
   examples: ['belt backup rm 20300102-030405'],
-  run: async (ctx, args) => showPruned(ctx, await removeBackupsById(ctx, await readDestination(ctx, args), args.ids)),
+  run: async (ctx, args) =>
+    showPruned(ctx, await (await catalog()).removeFromCatalog(ctx, await readDestination(ctx, args), args.ids)),
 });
 
 export const schedule = defineCommand({

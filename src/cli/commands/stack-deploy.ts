@@ -63,6 +63,8 @@ export const deploy = defineCommand({
     ...COMPOSE,
     build: flag('Build images even if they exist'),
     pull: flag('Update services whose image tag has moved'),
+    backup: flag("Take a backup first, and stop unless it has the stack's data"),
+    'rerun-migrations': flag('Run unchanged migrations too, for example after a restore'),
     'accept-changes': flag("Use Compose's values where docker stack deploy read the file differently"),
     ...RELEASE,
   },
@@ -74,6 +76,10 @@ export const deploy = defineCommand({
         ...deployOptions(ctx, args),
         build: args.build,
         pull: args.pull,
+        backUp: args.backup
+          ? (await import('../../operations/full-backup/before-deploy.ts')).backUpBeforeDeploy
+          : undefined,
+        rerunMigrations: args['rerun-migrations'],
         acceptChanges: args['accept-changes'],
       }),
     );

@@ -33,8 +33,7 @@ import { warnWithoutAutoscaler } from '../groups/group-sizes.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { noteFacts, publishFacts, requestKeys } from '../../workspace/facts/publish.ts';
-import type { KindRun } from './plan-kinds.ts';
-import { planKinds, kindRuns } from './plan-kinds.ts';
+import { type KindRun, kindRuns, planKinds } from './plan-kinds.ts';
 import { refuseDuringRestore } from '../../workspace/unfinished-restore.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 

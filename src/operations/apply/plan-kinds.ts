@@ -1,11 +1,7 @@
 /** Plans the resource kinds of a cluster file. */
 import { KINDS } from '../resources/kinds.ts';
-import type { ApplyInput } from '../declaration/resource-kind.ts';
-import type { KindApply } from '../declaration/resource-kind.ts';
-import type { KindInput } from '../declaration/resource-kind.ts';
-import type { KindPlan } from '../declaration/resource-kind.ts';
+import type { ApplyInput, KindApply, KindInput, KindPlan, ResourceKind } from '../declaration/resource-kind.ts';
 import type { ObservedState } from '../../planning/groups/observed-state.ts';
-import type { ResourceKind } from '../declaration/resource-kind.ts';
 import { addAmounts } from '../../planning/groups/prices.ts';
 import type { GroupContext } from '../groups/context.ts';
 

@@ -14,7 +14,7 @@ import { checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type FoundBackup, latestBackup, newestIn, storedBackup } from './backup-locations.ts';
+import { isOnManager, type FoundBackup, latestBackup, newestIn, storedBackup } from './backup-locations.ts';
 import { readHead } from '../../files/user-text.ts';
 import { LIMITS } from '../../input/limits.ts';
 import { readBackupBytes } from './backup-input.ts';
@@ -159,6 +159,11 @@ export async function findBackupFile(ws: WorkspaceView, fileArg: string): Promis
   if (fileArg.startsWith('s3://')) return storedBackup(ws, fileArg);
   const file = path.resolve(ws.ports.cwd, fileArg);
   if (isFolder(file)) return newestIn(ws, file);
+  if (isOnManager(fileArg) && !existsSync(file)) {
+    const newest = await latestBackup(ws);
+    const found = [newest, ...(newest.older ?? [])].find((one) => one.file === fileArg);
+    if (found !== undefined) return { file: fileArg, scheduled: true, read: () => found.read() };
+  }
   return { file: path.relative(ws.ports.cwd, file) || file, scheduled: false, read: async () => readNamed(file) };
 }
 

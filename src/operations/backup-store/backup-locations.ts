@@ -32,6 +32,9 @@ const NAME = /(\d{4}-\d\d-\d\dT[\d-]+Z)\.age$/;
 /** The timestamp in a file's name, which sorts as text. Empty if it has none. */
 export const stampIn = (file: string): string => NAME.exec(file)?.[1] ?? '';
 
+/** Whether a display name is that of a file that a manager stores. */
+export const isOnManager = (file: string): boolean => /^[\w.-]+:[\dTZ-]+\.age$/.test(file);
+
 /** The newest backup in any location. Warns about locations that cannot be read. Throws `usage` if there is none. */
 export async function latestBackup(ws: WorkspaceView): Promise<FoundBackup> {
   const { files } = ws.cluster();

@@ -3,11 +3,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import * as v from 'valibot';
 import { decrypt, encrypt, type Identities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
-import { BeltError } from '../../errors.ts';
+import { failureIn, BeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
-import { quoted } from '../../hint.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
 import { keyIdOf, sha256Of, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
@@ -28,18 +27,23 @@ import { protectProject } from '../keys/ignore-files.ts';
 import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { requireApproval } from '../../workspace/consent.ts';
 import { learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
+import { clusterFolders, describeClusters } from '../../swarm/backups/clusters.ts';
 
 export interface DestinationChoice extends StoreChoice {
   /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used. */
   readonly location?: string | undefined;
   /** The key file. Default: the cluster's own. */
   readonly identity?: string | undefined;
+  /** Accept the backups of another cluster in `location`. Only for callers that write nothing there. */
+  readonly anyCluster?: boolean;
 }
 
 export interface OpenDestination extends Destination {
   readonly identities: Identities;
   /** Null for a directory. */
   readonly access: StoreAccess | null;
+  /** Whether the backups are those of another cluster than this folder's. */
+  readonly isForeign: boolean;
 }
 
 const Remembered = v.object({ version: v.literal(1), to: v.string() });
@@ -123,20 +127,32 @@ export async function openDestination(
   const [, parent = to, named] = /^(.*)\/(cluster-[0-9a-f]{32})$/.exec(to) ?? [];
   const root = await filesAt(ws, parent, access ?? {});
   const own = isHere ? clusterFolderName(ws.cluster().tag.clusterId) : undefined;
-  if (own !== undefined && (named ?? own) !== own)
+  const isOwnOnly = own !== undefined && (choice.anyCluster !== true || choice.location === undefined);
+  if (isOwnOnly && (named ?? own) !== own)
     throw new BeltError('usage', `${to} does not belong to cluster ${ws.clusterName}`, {
       hint: 'Run the command in an empty directory.',
     });
-  const store = root.within(own ?? named ?? (await onlyCluster(root)));
+
+  const folder = named ?? (isOwnOnly ? own : await clusterOfKey(ws, root, own, choice.identity));
+  const store = root.within(folder);
   const owner = await readOwner(store);
-  if (owner === undefined && !mayBeNew && (await store.list('catalog')).length === 0) throw noBackups(to);
+  if (owner === undefined && !mayBeNew && (await store.list('catalog')).length === 0)
+    throw await noOwnBackups(root, folder);
+
   const given = owner === undefined && mayBeNew ? await keyForEmpty() : identitiesFor(ws, choice.identity);
-  const found = (await matchingKey(given.keys, owner)) ?? (await matchingKey(await unwrapKeys(store, given), owner));
+  const found = await keyFor(store, given, owner);
   if (found === undefined)
     throw new BeltError('config', `No key in ${given.file} matches the backups in ${to}`, {
       hint: 'Pass the matching key file with --identity.',
     });
-  return { to: parent, store, access, keys: found.keys, identities: { file: given.file, keys: [found.identity] } };
+  return {
+    to: parent,
+    store,
+    access,
+    isForeign: folder !== (own ?? folder),
+    keys: found.keys,
+    identities: { file: given.file, keys: [found.identity] },
+  };
 }
 
 export const noBackups = (location: string): BeltError =>
@@ -145,16 +161,54 @@ export const noBackups = (location: string): BeltError =>
     hint: 'Specify another destination with --from. For a file of belt swarm backup, use belt swarm restore.',
   });
 
-async function onlyCluster(root: FileStore): Promise<string> {
-  const [first, ...others] = (await root.list('')).flatMap(
-    ({ name }) => /^(cluster-[0-9a-f]{32})\/$/.exec(name)?.[1] ?? [],
+async function noOwnBackups(root: FileStore, own: string): Promise<BeltError> {
+  // A store's policy may only allow this cluster's folder.
+  const folders = await clusterFolders(root).catch((error: unknown) => failureIn(error) && []);
+  const others = folders.filter((folder) => folder !== own);
+  if (others.length === 0) return noBackups(root.location);
+  return new BeltError(
+    'failed',
+    `No backup of this cluster found in ${root.location}. It has those of ${await describeClusters(root, others)}.`,
+    {
+      reason: 'not_found',
+      hint: "To read another cluster's data, pass --from and its key with --identity to belt backup ls, extract or restore --volume.",
+    },
   );
+}
+
+/** The folder of the cluster that the key belongs to. This folder's own cluster comes first. */
+async function clusterOfKey(
+  ws: WorkspaceView,
+  root: FileStore,
+  own: string | undefined,
+  identity: string | undefined,
+): Promise<string> {
+  if (own !== undefined && identity === undefined) return own;
+  const matches = async (folder: string): Promise<boolean> => {
+    const store = root.within(folder);
+    const owner = await readOwner(store);
+    return owner !== undefined && (await keyFor(store, identitiesFor(ws, identity), owner)) !== undefined;
+  };
+  if (own !== undefined && (await matches(own))) return own;
+
+  const folders = await clusterFolders(root);
+  const matching: string[] = [];
+  for (const folder of folders.length > 1 ? folders : []) if (await matches(folder)) matching.push(folder);
+  const [first, ...others] = matching.length > 0 ? matching : folders;
   if (first === undefined) throw noBackups(root.location);
   if (others.length === 0) return first;
+  if (own !== undefined && matching.length === 0 && folders.includes(own)) return own;
   throw new BeltError('usage', `${root.location} contains backups of ${others.length + 1} clusters`, {
-    hint: `Specify one of ${[first, ...others].map((name) => quoted(`${root.location}/${name}`)).join(', ')}.`,
+    hint: `Specify one of ${await describeClusters(root, [first, ...others])}.`,
   });
 }
+
+const keyFor = async (
+  store: FileStore,
+  given: Identities,
+  owner: DestinationOwner | undefined,
+): ReturnType<typeof matchingKey> =>
+  (await matchingKey(given.keys, owner)) ?? matchingKey(await unwrapKeys(store, given), owner);
 
 async function matchingKey(
   identities: readonly string[],

@@ -19,8 +19,7 @@ import type { FileStore } from '../../files/file-store.ts';
 import { isVolumeName } from '../../planning/volumes/locate.ts';
 import { filesAt, isStoreUrl } from './store-access.ts';
 import { protectProject } from '../keys/ignore-files.ts';
-import type { DataHistory } from '../../planning/backups/history.ts';
-import type { RestoreMark } from '../../planning/backups/history.ts';
+import type { DataHistory, RestoreMark } from '../../planning/backups/history.ts';
 
 export interface StoredBackup extends BackupName {
   /** The location of the archive. */
@@ -57,7 +56,7 @@ export async function storedVolumes(ws: WorkspaceView, to: string | null): Promi
   return (await store.list('')).map(({ name }) => name.slice(0, -1)).filter(isVolumeName);
 }
 
-/** A restore is an empty file next to the archives. Like deleting an archive, forging one only selects an older backup. */
+/** The name of a restore's file says it all. Like deleting an archive, forging one only selects another backup. */
 export const markFile = ({ at, from, node }: RestoreMark): string => `${at}_${from}_${node ?? ''}.restored`;
 
 function parseMark(name: string, file: string): RestoreMark[] {
@@ -70,14 +69,17 @@ export async function listBackups(
   ws: WorkspaceView,
   to: string | null,
   volume: string,
-): Promise<{ readonly backups: StoredBackup[]; readonly history: DataHistory }> {
+): Promise<{ readonly backups: (StoredBackup & { readonly bytes: number })[]; readonly history: DataHistory }> {
   if (to !== null && !isStoreUrl(to) && !existsSync(to)) throw new BeltError('failed', `Directory ${to} not found`);
   const folder = folderOf(ws, to, volume);
   const files = await (await filesAt(ws, folder)).list('');
+  const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));
 
   const backups = files.flatMap(({ name: file }) => {
     const name = parseName(file);
-    return name?.suffix === MANIFEST_SUFFIX ? [{ ...name, file: `${folder}/${baseName(name)}${ARCHIVE_SUFFIX}` }] : [];
+    if (name?.suffix !== MANIFEST_SUFFIX) return [];
+    const archive = `${baseName(name)}${ARCHIVE_SUFFIX}`;
+    return { ...name, file: `${folder}/${archive}`, bytes: sizes.get(archive) ?? 0 };
   });
   return { backups, history: files.flatMap(({ name }) => parseMark(volume, name)) };
 }

@@ -60,6 +60,8 @@ export interface BackupChoice extends DestinationChoice {
 export interface BackupDescription {
   readonly id: string;
   readonly name: string | null;
+  /** The command that wrote it. */
+  readonly format: 'backup' | 'swarm backup' | 'volume backup';
   readonly cluster: string;
   readonly takenAt: string;
   readonly status: BackupCondition;
@@ -88,6 +90,7 @@ export function describeEntry(entry: CatalogEntry): BackupDescription {
   return {
     id,
     name: entry.manifest.name ?? null,
+    format: 'backup',
     cluster,
     takenAt: new Date(takenAt).toISOString(),
     status: backupCondition(entry),
@@ -110,8 +113,9 @@ export function describeEntry(entry: CatalogEntry): BackupDescription {
 }
 
 /** The error for a backup that is not complete; null otherwise. */
-export function whyNotComplete({ id, status, problems }: BackupDescription): BeltError | null {
-  if (status === 'complete') return null;
+export function whyNotComplete({ id, format, status, problems }: BackupDescription): BeltError | null {
+  // The older formats are partial by design.
+  if (status === 'complete' || format !== 'backup') return null;
   return new BeltError(
     status === 'partial' ? 'partly' : 'state_damaged',
     `Backup ${id} is ${status}.\n${listSome([...problems], 0, '\n')}`,
@@ -137,9 +141,11 @@ export interface ListedBackup extends BackupDescription {
 
 /** Newest first. */
 export async function describeBackupsIn(ws: WorkspaceView, choice: DestinationChoice): Promise<ListedBackup[]> {
-  const destination = await openDestination(ws, choice).catch((error: unknown) =>
-    isNotFound(error) ? null : Promise.reject(error),
-  );
+  const destination = await openDestination(ws, { ...choice, anyCluster: true }).catch((error: unknown) => {
+    if (!isNotFound(error)) throw error;
+    if (choice.location !== undefined) ws.tell('backup_note', failureIn(error).message);
+    return null;
+  });
   if (destination === null) return [];
   const { entries, unreadable, history } = await readBackupCatalog(destination);
   for (const { id, error } of unreadable) ws.tell('backup_damaged', `Backup ${id} is unreadable: ${error.message}`);

@@ -3,18 +3,16 @@ import type { Conflict, Declared } from './declared.ts';
 import type { Amounts } from '../../planning/groups/prices.ts';
 import type { BalancerChange } from '../../planning/load-balancers/plan.ts';
 import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
-import type { ClusterView } from '../../workspace/workspace.ts';
+import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ConfigChange } from '../../config/cluster-file.ts';
 import type { Duty } from '../../workspace/duty.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import type { NamedRecord } from '../../swarm/records/cluster-record.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import type { RECORD_RULES } from '../../planning/tokens/record-rules.ts';
-import type { SectionKey } from '../../config/sections.ts';
-import type { Sections } from '../../config/sections.ts';
+import type { SectionKey, Sections } from '../../config/sections.ts';
 import type { Settings } from '../../config/settings.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
 
 export interface ResourceKind {

@@ -1,27 +1,18 @@
-/** `belt backup drill`: restores a backup on this computer and compares checksums. It only reads the destination. */
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdirSync, statfsSync } from 'node:fs';
 import path from 'node:path';
-import { pipeline } from 'node:stream/promises';
 
-import { BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, failureIn } from '../../errors.ts';
 import type { BackupManifest, DataVersion } from '../../planning/backups/manifest.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
-import { quoteCommand } from '../../quote.ts';
-import type { ScriptRunner } from '../../swarm/backups/relay.ts';
 import { Checksum } from '../../swarm/volumes/backup-archive.ts';
-import { skipToReady } from '../../swarm/volumes/node-volumes.ts';
-import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { folderOf } from '../backups/back-up-swarm.ts';
 import { drillState, withSandbox } from './drill-swarm.ts';
-import { readSnapshot } from '../recovery/data-source.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import { drillServices } from './drill-services.ts';
 import { readDecrypted } from '../backups/image-layers.ts';
 import { type BackupChoice, type BackupDescription, describeEntry } from '../backups/inspect-backups.ts';
 import { gapsOf, readRestoreInputs } from '../recovery/restore-inputs.ts';
+import { unpackLocally, removeUnpacked, localSource, hasLocalRestic } from '../recovery/local-data.ts';
 
 export interface BackupDrillOptions extends BackupChoice {
   /** Also start the services, on an isolated machine of the `docker` driver. */
@@ -48,11 +39,7 @@ export async function drillFullBackup(ws: Workspace, options: BackupDrillOptions
   const inputs = await readRestoreInputs(ws, options);
   const { destination, entry, wanted, backup } = inputs;
   const startsServices = options.services && backup.docker !== null;
-  if (
-    !startsServices &&
-    wanted.some(({ version }) => version?.content.format === 'restic') &&
-    spawnSync('restic', ['version'], { env: ws.ports.env }).status !== 0
-  )
+  if (!startsServices && wanted.some(({ version }) => version?.content.format === 'restic') && !hasLocalRestic(ws))
     throw new BeltError('failed', 'A drill requires restic 0.14 or later on this computer', {
       hint: 'Install restic, or pass --services to restore the data in a container.',
     });
@@ -99,54 +86,13 @@ async function checkLayer(destination: OpenDestination, layer: BackupManifest['l
 async function extract(
   sandbox: Workspace,
   destination: OpenDestination,
-  { name, kb, content }: DataVersion,
+  version: DataVersion,
   report: (note: string) => void,
 ): Promise<void> {
   const folder = path.join(sandbox.ports.cwd, 'data');
-  const runner = localRunner(sandbox);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
   try {
-    const { bavail, bsize } = statfsSync(folder);
-    if (bavail * bsize < kb * 1024 * 1.05)
-      throw new BeltError('disk', `it requires ${formatBytes(kb * 1024)} in ${folder}. Set TMPDIR to a larger disk.`);
-    if (content.format === 'restic')
-      return await readSnapshot(runner, destination, content, ['restic_extract', folder], (note) =>
-        report(`${name}: ${note}`),
-      );
-    const { stream, done } = await runner.start('extract the archive', ['tar', '-xzf', '-', '-C', folder], {});
-    await pipeline(readDecrypted(destination, content), stream.stdin).catch(
-      (error: unknown) => isBeltError(error) && Promise.reject(error),
-    );
-    await done;
+    await unpackLocally(sandbox, localSource(destination, version), folder, { report });
   } finally {
-    // Restored directories may be read-only.
-    spawnSync('sh', ['-c', 'chmod -R u+rwX "$0"; rm -rf "$0"', folder]);
+    removeUnpacked(folder);
   }
-}
-
-/** Runs the scripts of a node on this computer. */
-export function localRunner({ ports: { env, signal } }: Pick<WorkspaceView, 'ports'>, preamble = ''): ScriptRunner {
-  return {
-    start: async (action, words, { script = '', input = '' }) => {
-      const child = spawn('sh', ['-c', `${preamble}${script}${quoteCommand(words)}`], { env, signal });
-      const { stdin, stdout, stderr } = child;
-      let output = '';
-      stderr.setEncoding('utf8').on('data', (text: string) => {
-        output = (output + text).slice(0, 600);
-      });
-      stdin.on('error', () => undefined).write(input);
-      const exit = once(child, 'close').then(
-        ([code]) => ({ code: code as number | null, signal: null }),
-        () => ({ code: null, signal: null }),
-      );
-      const done = exit.then(({ code }) => {
-        signal.throwIfAborted();
-        if (code !== 0) throw new BeltError('remote_command', `Failed to ${action}: ${output.trim()}`);
-      });
-      const ready = Promise.race([skipToReady(stdout), done]);
-      ready.catch(() => undefined);
-      const close = (): void => void child.kill();
-      return { stream: { stdin, stdout, stderr, exit, close, kill: close, resize: () => undefined }, ready, done };
-    },
-  };
 }

@@ -39,11 +39,10 @@ import { lostImages, saveImages } from '../backups/image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from '../backups/save-data.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { openForWriting, shareDestination, type WriteChoice } from '../backups/write-destination.ts';
-import type { ReleaseFacts } from '../../planning/backups/migrations.ts';
+import { type ReleaseFacts, savedReleases, stacksUsing } from '../../planning/backups/migrations.ts';
 import { findEntry } from '../backups/inspect-backups.ts';
 import { readDataHistory } from '../../swarm/records/restores.ts';
 import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
-import { stacksUsing, savedReleases } from '../../planning/backups/migrations.ts';
 import { redact } from '../../input/secrets.ts';
 
 export interface CreateOptions extends WriteChoice {

@@ -27,12 +27,11 @@ import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/wo
 import { confirmReset, discardLostSwarm, planReset } from './reset-swarm.ts';
 import { drainManagersAction, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../engines/engine-warnings.ts';
-import type { Preview } from '../preview.ts';
+import { endWithPreview, type Preview } from '../preview.ts';
 import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
-import { endWithPreview } from '../preview.ts';
 
 export interface FormRequest {
   readonly topology: Topology;

@@ -1,10 +1,14 @@
 /** What follows a restore of data: the destinations learn of it, and the operator learns of later migrations. */
 import { folderOf, markFile, knownDestinations, listBackups } from '../backup-store/volume-storage.ts';
-import type { DataHistory } from '../../planning/backups/history.ts';
+import { type DataHistory, markKey } from '../../planning/backups/history.ts';
 import type { DataSource } from './restore-copy.ts';
-import type { LaterMigrations } from '../../planning/backups/migrations.ts';
-import type { OpenDestination } from '../backup-store/destination.ts';
-import type { ReleaseFacts } from '../../planning/backups/migrations.ts';
+import {
+  laterMigrations,
+  type LaterMigrations,
+  type ReleaseFacts,
+  stacksUsing,
+} from '../../planning/backups/migrations.ts';
+import { openDestination, type OpenDestination } from '../backup-store/destination.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -15,10 +19,7 @@ import { filesAt } from '../backup-store/store-access.ts';
 import { formatCommand } from '../../hint.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { isVolumeName } from '../../planning/volumes/locate.ts';
-import { stacksUsing, laterMigrations } from '../../planning/backups/migrations.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { markKey } from '../../planning/backups/history.ts';
-import { openDestination } from '../backup-store/destination.ts';
 import { updateBackupState, readBackupState } from '../../swarm/backups/record.ts';
 import { readDataHistory } from '../../swarm/records/restores.ts';
 import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
@@ -36,7 +37,8 @@ async function markArchives(ws: WorkspaceView, to: string | null, volume: string
   const known = new Set(listed.history.map(markKey));
   const store = await filesAt(ws, folderOf(ws, to, volume));
   for (const mark of history)
-    if (mark.name === volume && !known.has(markKey(mark))) await store.put(markFile(mark), Buffer.from('\n'));
+    if (mark.name === volume && !known.has(markKey(mark)))
+      await store.put(markFile(mark), Buffer.from(`${JSON.stringify({ version: 1, ...mark })}\n`));
 }
 
 /**

@@ -33,11 +33,10 @@ import { restoreRecords } from '../resources/copied-records.ts';
 import type { Act } from '../../planning/steps/step.ts';
 import { stateMoment, STATE } from '../../planning/backups/history.ts';
 import type { RestoreParts } from './run-restore.ts';
-import type { RestoreTask } from './restore-tasks.ts';
+import { type RestoreTask, taskOn } from './restore-tasks.ts';
 import { endClusterRestore, commonOptions } from './restore-record.ts';
 import { publishHistory } from './after-restore.ts';
 import { recordMarks, readRestores } from '../../swarm/records/restores.ts';
-import { taskOn } from './restore-tasks.ts';
 import { writeRestoreMarker } from '../backup-store/restore-marker.ts';
 
 export interface ClusterRestoreRequest extends BackupChoice, RestoreTarget {

@@ -1,8 +1,8 @@
 /** The data in a backup, as the source of a restore. */
-import { BeltError, isBeltError } from '../../errors.ts';
+import { cmd, BeltError, isBeltError } from '../../errors.ts';
 import { versionOfCopy } from '../../planning/backups/coverage.ts';
 import { contentFile, type DataContent, type DataVersion, dataVersions } from '../../planning/backups/manifest.ts';
-import { describeData, homeOf } from '../../planning/volumes/copies.ts';
+import { isBindPath, describeData, homeOf } from '../../planning/volumes/copies.ts';
 import { hasOneHome, type VolumeView } from '../../planning/volumes/locate.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
@@ -17,9 +17,8 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { DataSource } from './restore-copy.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import { readDecrypted } from '../backups/image-layers.ts';
-import { type BackupChoice, chooseEntry } from '../backups/inspect-backups.ts';
-import type { DataHistory } from '../../planning/backups/history.ts';
-import { mergeHistories, currentLine } from '../../planning/backups/history.ts';
+import { type ChosenBackup, type BackupChoice, chooseEntry } from '../backups/inspect-backups.ts';
+import { currentLine, type DataHistory, mergeHistories } from '../../planning/backups/history.ts';
 
 export function sourceOf(destination: OpenDestination, version: DataVersion): DataSource {
   const { store, to } = destination;
@@ -99,37 +98,98 @@ export async function readSnapshot(
 /** The cluster's data, and the restores that the cluster knows. */
 export type HistoryView = VolumeView & { readonly history: DataHistory };
 
-/** The backup of one volume or bind mount. `latest` follows the current copy and its history. Undefined if there is none. */
-export async function findDataSource(
-  ws: WorkspaceView,
-  choice: BackupChoice,
-  name: string,
-  node: string | undefined,
-  view: HistoryView,
-): Promise<DataSource | undefined> {
-  const { destination, catalog, entry } = await chooseEntry(ws, choice);
-  const all = dataVersions(catalog.entries).filter((one) => one.name === name);
-  const versions =
-    choice.id === 'latest'
-      ? currentLine(all, mergeHistories(catalog.history, view.history))
-      : all.filter(({ id }) => id === entry.manifest.id);
+/** Which backup of which data. `node` selects among the copies of several nodes. */
+export interface DataChoice extends BackupChoice {
+  readonly volume: string;
+  readonly node?: string | undefined;
+  /** Restore it under this name. */
+  readonly as?: string | undefined;
+}
 
-  const recorded = view.record.get(name);
-  const isPerNode = recorded?.perNode === true || !hasOneHome(name, view.workload);
-  if (isPerNode && node === undefined)
-    throw new BeltError('usage', `Each node has its own copy of ${describeData(name)}. Specify one with --node.`);
+const nodeRequired = (name: string): BeltError =>
+  new BeltError('usage', `Each node has its own copy of ${describeData(name)}. Specify one with --node.`);
+
+/** The version of the copy that the cluster uses. */
+function versionInCluster(
+  { volume, node }: DataChoice,
+  versions: readonly DataVersion[],
+  view: VolumeView,
+): DataVersion | undefined {
+  const recorded = view.record.get(volume);
+  if (recorded?.perNode === true || !hasOneHome(volume, view.workload)) {
+    if (node === undefined) throw nodeRequired(volume);
+    return versions.find((one) => one.node === node);
+  }
+
   const home = homeOf(recorded);
   const newest = versions.filter(({ id }) => id === versions[0]?.id);
-  const version = isPerNode
-    ? versions.find((one) => one.node === node)
-    : ((home && versionOfCopy(name, home, versions)) ??
-      newest.find((one) => one.node === (home?.node ?? node)) ??
-      newest[0]);
-  if (version?.isIntact === false && choice.force !== true) {
-    const intact = currentLine(all, catalog.history).find((one) => one.lineage === version.lineage && one.isIntact);
-    throw new BeltError('state_damaged', `Backup ${version.id} of ${describeData(name)} is damaged`, {
-      hint: `${intact === undefined ? '' : `Backup ${intact.id} is intact. `}Pass --force to try the damaged one. Only verified data is restored.`,
-    });
-  }
-  return version && { ...sourceOf(destination, version), newestAt: all[0]?.savedAt };
+  return (
+    (home && versionOfCopy(volume, home, versions)) ??
+    newest.find((one) => one.node === (home?.node ?? node)) ??
+    newest[0]
+  );
+}
+
+/** The newest version according to the destination alone. */
+function versionInDestination({ volume, node }: DataChoice, versions: readonly DataVersion[]): DataVersion | undefined {
+  const newest = versions.filter(({ id }) => id === versions[0]?.id);
+  if (newest.length <= 1) return newest[0];
+  if (node === undefined) throw nodeRequired(volume);
+  return versions.find((one) => one.node === node);
+}
+
+/** The backup of one volume or bind mount. `latest` follows its history. Undefined if there is none. */
+export function chooseVersion(
+  { catalog, entry }: ChosenBackup,
+  choice: DataChoice,
+  view: HistoryView | null,
+): DataVersion | undefined {
+  const all = dataVersions(catalog.entries).filter(({ name }) => name === choice.volume);
+  const line = currentLine(all, mergeHistories(catalog.history, view?.history ?? []));
+  const versions = choice.id === 'latest' ? line : all.filter(({ id }) => id === entry.manifest.id);
+  const version = view === null ? versionInDestination(choice, versions) : versionInCluster(choice, versions, view);
+  if (version?.isIntact !== false || choice.force === true) return version;
+
+  const intact = line.find((one) => one.lineage === version.lineage && one.isIntact);
+  throw new BeltError('state_damaged', `Backup ${version.id} of ${describeData(choice.volume)} is damaged`, {
+    hint: `${intact === undefined ? '' : `Backup ${intact.id} is intact. `}Pass --force to try the damaged one. Only verified data is restored.`,
+  });
+}
+
+export const noVersion = ({ id, volume, location, identity }: DataChoice): BeltError =>
+  new BeltError(
+    'failed',
+    `${id === 'latest' ? 'No backup has' : `Backup ${id} does not have`} ${describeData(volume)}`,
+    {
+      hint: cmd`belt backup show ${id} ${location === undefined ? [] : ['--from', location]} ${identityOption(identity)}`,
+    },
+  );
+
+const identityOption = (identity: string | undefined): string[] =>
+  identity === undefined ? [] : ['--identity', identity];
+
+/** The source for a restore into the running cluster. Undefined if no backup has the data. */
+export async function findDataSource(
+  ws: WorkspaceView,
+  choice: DataChoice,
+  view: HistoryView,
+): Promise<DataSource | undefined> {
+  const { volume, as = volume, identity } = choice;
+  const chosen = await chooseEntry(ws, { ...choice, anyCluster: true });
+  const { destination, catalog } = chosen;
+  const version = chooseVersion(chosen, choice, destination.isForeign ? null : view);
+  if (version === undefined) return undefined;
+  if (as === volume && !destination.isForeign)
+    return {
+      ...sourceOf(destination, version),
+      newestAt: dataVersions(catalog.entries).find(({ name }) => name === volume)?.savedAt,
+    };
+
+  if (version.isFile && !isBindPath(as))
+    throw new BeltError('usage', `${volume} is a single file, so --as must be a path`);
+  // The labels would assign the copy to the original's stack.
+  const copy = as === volume ? version : { ...version, source: as, labels: {} };
+  const from = ['--from', destination.store.location, ...identityOption(identity)];
+  const command = ['backup', 'restore', version.id, ...from, '--volume', volume, '--as', as];
+  return { ...sourceOf(destination, copy), isForeign: true, command };
 }

@@ -13,8 +13,7 @@ import { archiveSource, type DataSource, findBackups } from './restore-copy.ts';
 import type { OpenOptions } from '../backup-store/backup-files.ts';
 import type { CatalogBackup } from './newest-backup.ts';
 import type { VolumeSource } from './restore-volumes.ts';
-import type { DataHistory } from '../../planning/backups/history.ts';
-import { currentLine } from '../../planning/backups/history.ts';
+import { currentLine, type DataHistory } from '../../planning/backups/history.ts';
 
 export interface VolumeSourceOptions extends OpenOptions {
   /** The cluster backup as the operator named it, and the one that was found. */

@@ -31,8 +31,7 @@ import { gapsOf, readRestoreInputs, type RestoreInputs } from './restore-inputs.
 import { shareDestination } from '../backups/write-destination.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { restoredCredentials } from './restore-resources.ts';
-import type { ClusterRestoreRequest } from './cluster-tasks.ts';
-import { ClusterTasks } from './cluster-tasks.ts';
+import { type ClusterRestoreRequest, ClusterTasks } from './cluster-tasks.ts';
 
 export interface RestoredCluster {
   readonly backup: BackupDescription;

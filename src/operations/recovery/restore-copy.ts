@@ -13,10 +13,10 @@ import type { SavedData } from '../../planning/backups/manifest.ts';
 import { readChecked } from '../../swarm/backups/stored-files.ts';
 import { unpackInto } from '../../swarm/volumes/local-copy.ts';
 import { readRetired, signatureTrust } from '../backup-store/backup-trust.ts';
-import type { DataHistory } from '../../planning/backups/history.ts';
+import { type DataHistory, isOnLine, mergeHistories } from '../../planning/backups/history.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import type { RestoredFrom } from '../../swarm/volumes/restored-data.ts';
-import { mergeHistories, isOnLine } from '../../planning/backups/history.ts';
+import { prepareData } from '../../swarm/backups/node-data.ts';
 
 /** One backup of a volume or bind mount, in any format. */
 export interface DataSource extends RestoredFrom, Pick<SavedData, 'source' | 'isFile' | 'releases'> {
@@ -33,6 +33,7 @@ const MANIFEST_BYTES_MAX = 1024 * 1024;
 
 export interface FoundArchive extends StoredBackup {
   readonly to: string | null;
+  readonly bytes: number;
   /** False if a restore has abandoned it. */
   readonly isCurrent: boolean;
 }
@@ -77,7 +78,8 @@ export async function archiveSource(
   { force, identity }: OpenOptions,
   volume: string,
   isListed: boolean,
-): Promise<DataSource> {
+  target = volume,
+): Promise<DataSource & { readonly kb: number; readonly read: () => AsyncIterable<Uint8Array> }> {
   const { files, tag } = ws.cluster();
   const [store, archive] = await fileAt(ws, file);
   const text = String(await readWhole(store, manifestOf(archive), MANIFEST_BYTES_MAX));
@@ -88,19 +90,17 @@ export async function archiveSource(
   const [name, takenAt] = [parseName(archive), Date.parse(manifest.takenAt)];
   if (isListed && !(name?.node === origin && name.stamp === stampOf(takenAt) && manifest.volume === volume))
     throw damagedVolumeBackup(file, 'it was renamed');
+
+  const isForeign = manifest.volume !== target;
+  const { kb } = manifest;
+  const read = (progress?: (bytes: number) => void): AsyncIterable<Uint8Array> =>
+    decrypt(readChecked(store, { file: archive, bytes, sha256 }, progress), identitiesFor(ws, identity), file);
   const stage = async (node: NodeVolumes, report: (note: string) => void): Promise<void> => {
-    const identities = identitiesFor(ws, identity);
-    await node.prepare(volume, manifest.kb, manifest.labels);
-    const progress = (read: number): void =>
-      report(`${volume} on ${node.name}: ${formatBytes(read)} of ${formatBytes(bytes)}`);
-    await unpackInto(
-      node,
-      volume,
-      decrypt(readChecked(store, { file: archive, bytes, sha256 }, progress), identities, file),
-    );
+    const content = read((done) => report(`${target} on ${node.name}: ${formatBytes(done)} of ${formatBytes(bytes)}`));
+    await prepareData(node, { source: target, kb, labels: isForeign ? {} : manifest.labels });
+    await unpackInto(node, target, content);
   };
-  const command = ['volume', 'restore', volume, file];
-  const isForeign = manifest.volume !== volume;
+  const command = ['volume', 'restore', target, file];
   return {
     file,
     to,
@@ -110,8 +110,10 @@ export async function archiveSource(
     takenAt,
     savedAt: takenAt,
     bytes,
-    source: volume,
+    kb,
+    source: target,
     isFile: false,
+    read,
     stage,
   };
 }

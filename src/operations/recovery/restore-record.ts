@@ -47,7 +47,7 @@ export function handOverRecord(swarm: Swarm, restore: ClusterRestore): Promise<v
 /** Data that is not back keeps its own entry. */
 export async function endClusterRestore(ws: WorkspaceView, swarm: Swarm): Promise<void> {
   await updateRestores(swarm, ({ cluster }) => ({ cluster: cluster && { ...cluster, hasEnded: true } }));
-  writeRestoreFile(ws.cluster().files.folder, null);
+  writeRestoreFile(ws.cluster().files, null);
 }
 
 /** Ends the unfinished restore of the cluster, or of one volume, after confirmation. Returns whether there was one. */
@@ -82,7 +82,7 @@ async function abandonCluster(ws: Workspace): Promise<boolean> {
   const stored = await withSwarm(ws, cluster, readRestores).catch(failureIn);
   const isStored = !isBeltError(stored) && stored.cluster?.hasEnded === false;
   const marker = await findRestoreMarker(ws);
-  if (!isStored && marker === null && readRestoreFile(cluster.files.folder) === null) {
+  if (!isStored && marker === null && readRestoreFile(cluster.files) === null) {
     if (isBeltError(stored, 'no_quorum')) throw stored;
     const [other] = isBeltError(stored) ? [] : unfinishedRestores(stored);
     if (other !== undefined) throw restoreRefusal(other, 'Specify the volume with --volume.');
@@ -96,6 +96,6 @@ async function abandonCluster(ws: Workspace): Promise<boolean> {
   );
   if (marker !== null) await writeRestoreMarker(marker.destination, null);
   if (isStored) await withSwarm(ws, cluster, (swarm) => endClusterRestore(ws, swarm));
-  writeRestoreFile(cluster.files.folder, null);
+  writeRestoreFile(cluster.files, null);
   return true;
 }

@@ -1,10 +1,8 @@
 /** What a restore does for the resource kinds and the controller. */
 import { KINDS } from '../resources/kinds.ts';
 import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
-import type { KindRestore } from '../declaration/resource-kind.ts';
+import type { KindRestore, RestoredCredentials, SavedCluster } from '../declaration/resource-kind.ts';
 import type { RestoreInputs } from './restore-inputs.ts';
-import type { RestoredCredentials } from '../declaration/resource-kind.ts';
-import type { SavedCluster } from '../declaration/resource-kind.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { restoreController, controllerCredentials } from '../controller/ensure-controller.ts';
 

@@ -25,8 +25,7 @@ import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { activateData, nameForReplaced } from '../../swarm/backups/node-data.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
-import { type HistoryView, findDataSource } from './data-source.ts';
-import type { BackupChoice } from '../backups/inspect-backups.ts';
+import { noVersion, type DataChoice, type HistoryView, findDataSource } from './data-source.ts';
 import type { DataRestore } from '../../schemas/restores.ts';
 import type { LaterMigrations } from '../../planning/backups/migrations.ts';
 import { warnOfMigrations, publishHistory, archiveDestinations } from './after-restore.ts';
@@ -35,6 +34,7 @@ import { pendingMarks, isRestoreOf } from '../../planning/recovery/unfinished.ts
 import { mergeHistories } from '../../planning/backups/history.ts';
 import { noteRestored } from '../../swarm/volumes/restored-data.ts';
 import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
+import { isOlderId, findOlderBackup, archiveOf } from './older-backups.ts';
 
 export interface VolumeRestoreRequest extends OpenOptions {
   readonly volume: string;
@@ -70,27 +70,46 @@ export function restoreVolume(ws: Workspace, request: VolumeRestoreRequest): Pro
 type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
 
 /** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
-export function restoreSavedData(ws: Workspace, request: DataRequest & BackupChoice): Promise<RestoredVolume> {
-  const { node, id } = request;
+export function restoreSavedData(ws: Workspace, request: DataRequest & DataChoice): Promise<RestoredVolume> {
   const volume = cleanPath(request.volume);
-  if (!isBindPath(volume)) requireVolumeName(volume);
-  return restoreFrom(ws, { ...request, volume }, async (leased, access, view) => {
-    const searchesAll = id === 'latest' && request.location === undefined && !isBindPath(volume);
-    const source = await findDataSource(leased, request, volume, node, view).catch((error: unknown) =>
-      searchesAll && isNotFound(error) ? undefined : Promise.reject(error),
-    );
-    if (searchesAll) {
-      const { newest } = await newestArchive(leased, access, { ...request, backup: id }, view);
-      if (newest !== undefined && newest.stamp > stampOf(source?.savedAt ?? 0))
-        return archiveSource(leased, newest, request, volume, true);
-    }
-    if (source !== undefined) return source;
-    throw new BeltError(
-      'failed',
-      `${id === 'latest' ? 'No backup has' : `Backup ${id} does not have`} ${describeData(volume)}`,
-      { hint: cmd`belt backup show ${id}` },
-    );
+  const as = cleanPath(request.as ?? volume);
+  for (const name of [volume, as]) if (!isBindPath(name)) requireVolumeName(name);
+  if (as === '/') throw new BeltError('usage', 'Cannot restore into the root directory');
+
+  const choice = { ...request, volume, as };
+  return restoreFrom(ws, { ...request, volume: as }, async (leased, access, view) => {
+    const source = await findInAnyFormat(leased, access, choice, view);
+    if (source === undefined) throw noVersion(choice);
+    return source;
   });
+}
+
+async function findInAnyFormat(
+  ws: Workspace,
+  access: VolumeAccess,
+  choice: DataRequest & DataChoice,
+  view: HistoryView,
+): Promise<DataSource | undefined> {
+  const { id, volume, as, location } = choice;
+  if (isOlderId(id)) {
+    const archive = archiveOf(await findOlderBackup(ws, choice), choice);
+    return archive && archiveSource(ws, archive, choice, volume, true, as);
+  }
+  if (id !== 'latest' || location !== undefined || isBindPath(volume)) return findDataSource(ws, choice, view);
+
+  const source = await findDataSource(ws, choice, view).catch(unlessNotFound);
+  const { newest } = await newestArchive(ws, access, { ...choice, backup: id }, view);
+  const isNewer = newest !== undefined && newest.stamp > stampOf(source?.savedAt ?? 0);
+  return isNewer ? archiveSource(ws, newest, choice, volume, true, as) : source;
+}
+
+const unlessNotFound = (error: unknown): undefined | Promise<never> =>
+  isNotFound(error) ? undefined : Promise.reject(error);
+
+/** The default node for data without a home. A copy under another name or from another cluster can go to any node. */
+function originOf({ node, isForeign }: DataSource, { hosts }: Pick<HistoryView, 'hosts'>): string {
+  const usable = hosts.filter(({ data, isSpot }) => data.source === 'live' && !isSpot).map(({ name }) => name);
+  return isForeign && !usable.includes(node) ? (usable.at(-1) ?? node) : node;
 }
 
 function restoreFrom(
@@ -107,7 +126,7 @@ function restoreFrom(
       const backup = await choose(leased, access, { ...view, history });
       const savedAt = new Date(backup.savedAt).toISOString();
 
-      const plan = planRestore({ ...request, origin: backup.node }, view);
+      const plan = planRestore({ ...request, origin: originOf(backup, view) }, view);
       const { node, replaces } = plan;
       const services = plan.services.map(({ name }) => name);
       const kept = replaces ? ', and keep its current data in another volume' : '';
@@ -164,10 +183,8 @@ async function chooseBackup(ws: Workspace, access: VolumeAccess, request: Volume
   const { newest, node, recorded } = await newestArchive(ws, access, request, view);
   // The copy's last backup may be one of `belt backup`.
   if (backup === 'latest' && recorded?.to != null && stampOf(recorded.at) > (newest?.stamp ?? '')) {
-    const choice = { ...request, id: 'latest', location: recorded.to };
-    const saved = await findDataSource(ws, choice, volume, node ?? undefined, view).catch((error: unknown) =>
-      isNotFound(error) ? undefined : Promise.reject(error),
-    );
+    const choice = { ...request, id: 'latest', location: recorded.to, node: node ?? undefined };
+    const saved = await findDataSource(ws, choice, view).catch(unlessNotFound);
     if (saved !== undefined && stampOf(saved.savedAt) > (newest?.stamp ?? '')) return saved;
   }
   if (newest === undefined) throw noVolumeBackup(volume, backup === 'latest' ? '' : ` in ${backup}`);

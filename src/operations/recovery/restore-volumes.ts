@@ -27,11 +27,10 @@ import { type EarlyTransfers, NODE_CONCURRENCY } from './early-transfers.ts';
 import { holdDependents, startInOrder, type StartOrder } from './start-order.ts';
 import type { DataRestore } from '../../schemas/restores.ts';
 import type { ReleaseFacts } from '../../planning/backups/migrations.ts';
-import type { RestoreTask } from './restore-tasks.ts';
+import { type RestoreTask, taskOn } from './restore-tasks.ts';
 import { updateRestores, readRestores, endDataRestores } from '../../swarm/records/restores.ts';
 import { isRestoreOf } from '../../planning/recovery/unfinished.ts';
 import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
-import { taskOn } from './restore-tasks.ts';
 import { warnOfMigrations } from './after-restore.ts';
 
 export interface VolumeOutcome extends VolumeCopy {

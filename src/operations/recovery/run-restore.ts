@@ -1,7 +1,7 @@
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { BeltError } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import type { Actions } from '../../planning/steps/step.ts';
+import type { Actions, Step } from '../../planning/steps/step.ts';
 import { forget } from '../../state/machine-records.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
@@ -22,11 +22,9 @@ import { findsManagerAfter, probeEarly } from './probe-machines.ts';
 import { checkSshAccess } from './ssh-access.ts';
 import { cacheFacts } from '../../workspace/facts/learn.ts';
 import { confirmRecovery } from './ask-witnesses.ts';
-import type { Step } from '../../planning/steps/step.ts';
 import type { ClusterRestore } from '../../schemas/restores.ts';
-import type { RestoreTask } from './restore-tasks.ts';
+import { type RestoreTask, runTasks, stepsOf, taskOn } from './restore-tasks.ts';
 import { handOverRecord } from './restore-record.ts';
-import { taskOn, stepsOf, runTasks } from './restore-tasks.ts';
 import { writeRestoreFile } from '../../state/restore-file.ts';
 
 export interface Restored extends RestoredSwarm {
@@ -95,7 +93,7 @@ export async function restoreBackup(
     if (await withSwarm(leased, cluster, (swarm) => findsManagerAfter(waitedMs, swarm, cluster.state.machines)))
       await prepareRestore(leased, backup, target);
 
-    if (record !== undefined) writeRestoreFile(cluster.files.folder, record);
+    if (record !== undefined) writeRestoreFile(cluster.files, record);
     await runTasks(leased, before);
     const cache = agentCache(leased.cluster().files);
     if (digest !== undefined) cache.beginRestore(digest);
@@ -118,9 +116,13 @@ export async function restoreBackup(
     return { ...restored, lockedOut };
   };
 
-  const result = await withLease(ws, restore, { allowWithoutQuorum: true }).finally(() => probing);
-  await runTasks(ws, after);
-  return result;
+  try {
+    const result = await withLease(ws, restore, { allowWithoutQuorum: true });
+    await runTasks(ws, after);
+    return result;
+  } finally {
+    await probing;
+  }
 }
 
 async function confirm(
@@ -190,7 +192,11 @@ function execute(ws: Workspace, plan: PlannedRestore, parts: RestoreParts): Prom
         ? undefined
         : volumes?.restore(ws, volumeAccess(access), progress, { prepared, ready, early });
       data?.catch(() => undefined);
-      await runTasks(ws, overlappingTasks(plan, parts, { prepared, data })).finally(() => data);
+      try {
+        await runTasks(ws, overlappingTasks(plan, parts, { prepared, data }));
+      } finally {
+        await data;
+      }
 
       const restored = await ready;
       await early.discardRest();

@@ -1,8 +1,7 @@
 /** Copies the declarations of a cluster into a backup, and back. Other records describe machines or operations. */
 import { KINDS } from './kinds.ts';
 import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
-import type { NamedRecord } from '../../swarm/records/cluster-record.ts';
-import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import type { NamedRecord, RecordClient } from '../../swarm/records/cluster-record.ts';
 import { scalingRecord } from '../../swarm/autoscaling/record.ts';
 
 type SavedRecords = ClusterSetup['records'];

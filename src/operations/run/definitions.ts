@@ -28,6 +28,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   active: DIAGNOSTIC,
   apply: { ...OWN_REFRESH, ...MOVES_CONTEXT },
   backup: EARLY,
+  'backup extract': OFFLINE,
   'backup restore': MOVES_CONTEXT,
   bootstrap: { ...EARLY, precedesSwarm: true },
   certs: MOVES_CONTEXT,

@@ -1,8 +1,13 @@
 /** The wrapper around every operation that the CLI or the library starts. It loads only the modules that one requires. */
-import { isBeltError, NO_SWARM } from '../../errors.ts';
+import { existsSync } from 'node:fs';
+
+import { BeltError, failureIn, isBeltError, NO_SWARM } from '../../errors.ts';
 import { withCommandJournal } from '../../workspace/command-journal.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { definitionOf } from './definitions.ts';
+import { formatCommand } from '../../hint.ts';
+import { clusterFiles } from '../../state/cluster.ts';
+import type { UnfinishedRestore } from '../../planning/recovery/unfinished.ts';
 
 const noticeSwarm = () => import('../hosts/notice-swarm.ts');
 
@@ -20,13 +25,38 @@ export async function runOperation<T>(ws: Workspace, act: (ws: Workspace) => Pro
   return withToken(ws, ({ env }, choice) => runOnCluster(ws.with(choice, { env }), act));
 }
 
+/** The command itself reports an unusable folder. */
+function hasRestoreFile(ws: Workspace): boolean {
+  try {
+    return existsSync(clusterFiles(ws.home, ws.clusterName).restore);
+  } catch (error) {
+    return failureIn(error) && false;
+  }
+}
+
+/** Warns of a cluster restore that this folder has begun. */
+async function noticeRestore(ws: Workspace): Promise<UnfinishedRestore | undefined> {
+  if (ws.command === 'backup restore' || !hasRestoreFile(ws)) return undefined;
+
+  const { ownRestore } = await import('../../workspace/unfinished-restore.ts');
+  const asksManagers = definitionOf(ws.command).inventory !== 'quick';
+  const restore = await ownRestore(ws, { asksManagers });
+  if (restore !== undefined) ws.tell('old_backup', `${restore.message}. Run: ${formatCommand(restore.commands[0])}`);
+  return restore;
+}
+
 async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
   const { inventory, precedesSwarm, movesContext } = definitionOf(ws.command);
   if (inventory !== 'cached')
     await (await import('../../workspace/inventory/refresh.ts')).refreshBeforeCommand(ws, inventory);
+  const restore = inventory === 'cached' ? undefined : await noticeRestore(ws);
 
   const result = await withCommandJournal(ws, () => act(ws)).catch(async (error: unknown) => {
-    if (isBeltError(error) && error.reason === NO_SWARM) throw await (await noticeSwarm()).pointToAdoption(ws, error);
+    const hasNoSwarm = isBeltError(error) && error.reason === NO_SWARM;
+    // The advice to form a swarm is wrong if the machines were created for a restore.
+    if (hasNoSwarm && restore !== undefined)
+      throw new BeltError(error.code, `${error.message}. ${restore.message}`, { hint: { commands: restore.commands } });
+    if (hasNoSwarm) throw await (await noticeSwarm()).pointToAdoption(ws, error);
     if (isBeltError(error, 'no_quorum')) throw (await noticeSwarm()).pointToDetach(ws, error);
     throw error;
   });

@@ -1,4 +1,14 @@
 /** When a scheduled job must not start: a database client would see its stack's data halfway through a change. */
+import { STACK_LABEL, type ApiSpec } from '../../planning/docker/objects.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { isLeaseHeld } from '../../swarm/records/lease.ts';
+import { migrationsOf } from '../../swarm/stacks/release-facts.ts';
+import { readNodeNames, observeStack } from '../../swarm/stacks/read-stack.ts';
+import { readReleases } from '../../swarm/stacks/releases.ts';
+import { readRestores } from '../../swarm/records/restores.ts';
+import { readWorkload } from '../../swarm/tasks/read-workload.ts';
+import { runningJobs } from '../stacks/long-jobs.ts';
+import { stacksUsing } from '../../planning/backups/migrations.ts';
 
 async function isRestoring(swarm: Swarm, stack: string): Promise<boolean> {
   const { cluster, data } = await readRestores(swarm);

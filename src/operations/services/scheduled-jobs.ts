@@ -27,6 +27,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
+import { waitsForStack } from './job-waits.ts';
 import { redact } from '../../input/secrets.ts';
 
 /** Records the runs that have ended, and starts those that are due. Returns what could not be done, or null. */

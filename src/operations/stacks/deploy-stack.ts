@@ -38,6 +38,8 @@ export interface ProjectOptions {
   readonly pull?: boolean;
   /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
   readonly acceptChanges?: boolean;
+  /** Backs up the stack's data when the images are ready. Backups span features, so the caller supplies this. */
+  readonly backUp?: ((ws: Workspace, stack: string) => Promise<void>) | undefined;
   readonly rerunMigrations?: boolean | undefined;
 }
 
@@ -49,7 +51,12 @@ export function deployStack(
 ): Promise<Deployment> {
   requireEngines(whole);
   const { dryRun = false } = whole.choice;
-  const { build, pull = false, acceptChanges = false } = choice;
+  const { build, backUp, pull = false, acceptChanges = false } = choice;
+  if (backUp !== undefined && whole.choice.grant !== undefined)
+    throw new BeltError('forbidden', 'A deploy token cannot take a backup', {
+      hint: 'Deploy without --backup. A schedule keeps its last backup before each migration.',
+    });
+
   return withinTimeout(whole, choice, async (unleased, deadline) => {
     const [project, nodes] = await Promise.all([
       readCompose(unleased, compose),
@@ -77,6 +84,10 @@ export function deployStack(
       const locals = images.flatMap(({ name, users, local: [image] }) =>
         image === undefined ? [] : [...users.keys()].map((service) => ({ service, name, image })),
       );
+
+      if (backUp !== undefined && dryRun) unleased.tell('backup_note', 'A backup is taken before the first step');
+      else if (backUp !== undefined) await deadline.excluding(() => backUp(unleased, stack));
+
       return runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
         const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull });
         const hasSecrets = Object.values(secrets).some(({ external }) => !external);

@@ -8,6 +8,8 @@ import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '
 import { listHolds } from '../../swarm/volumes/holds.ts';
 import { isLeaseHeld } from '../../swarm/records/lease.ts';
 import { compressNames } from '../../range/compress.ts';
+import { unfinishedRestores } from '../../planning/recovery/unfinished.ts';
+import { knownRestores } from '../../workspace/unfinished-restore.ts';
 
 /** Null if Docker does not answer. A quick check reads the volumes only if something suggests a problem. */
 export async function readUnavailableData({
@@ -60,4 +62,21 @@ const holdCheck: ProblemCheck = {
   },
 };
 
-export const VOLUME_CHECKS: readonly ProblemCheck[] = [dataCheck, holdCheck];
+const restoreCheck: ProblemCheck = {
+  scopes: ['restore'],
+  async run({ ws, swarm }) {
+    const unfinished = unfinishedRestores(await knownRestores(ws, swarm));
+    const problems = unfinished.map(
+      ({ volume, message, commands }): Problem => ({
+        id: volume === null ? 'restore' : `restore/${volume}`,
+        severity: 'warning',
+        subject: volume === null ? null : { kind: 'volume', name: volume },
+        message,
+        commands,
+      }),
+    );
+    return { problems };
+  },
+};
+
+export const VOLUME_CHECKS: readonly ProblemCheck[] = [restoreCheck, dataCheck, holdCheck];

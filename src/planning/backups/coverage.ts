@@ -17,9 +17,8 @@ import {
   type SavedData,
 } from './manifest.ts';
 import { concerns } from './retention.ts';
-import type { DataHistory } from './history.ts';
+import { currentLine, type DataHistory, marksOf } from './history.ts';
 import type { DataRestore } from '../../schemas/restores.ts';
-import { marksOf, currentLine } from './history.ts';
 import { redact } from '../../input/secrets.ts';
 
 /** Data of one node that is saved as it is at one moment. */
@@ -174,9 +173,7 @@ export function dataToRestore(
   history: DataHistory = [],
 ): WantedData[] {
   const known = history.filter(({ at }) => at < timeOfId(entry.manifest.id) + 1000);
-  const earlier = currentLine(dataVersions(older), known).filter(
-    ({ isIntact }) => isIntact,
-  );
+  const earlier = currentLine(dataVersions(older), known).filter(({ isIntact }) => isIntact);
   const wanted = new Map<string, WantedData>();
   const want = (name: string, node: string, version: DataVersion | undefined): void => {
     if (!wanted.has(`${node} ${name}`)) wanted.set(`${node} ${name}`, { name, node, version });

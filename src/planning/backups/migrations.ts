@@ -1,8 +1,6 @@
 /** Relates backups to the releases and migrations of the stacks that use their data. Releases are oldest first. Pure. */
-import type { DataVersion } from './manifest.ts';
+import type { DataVersion, SavedData, SavedRelease } from './manifest.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
-import type { SavedData } from './manifest.ts';
-import type { SavedRelease } from './manifest.ts';
 import type { Workload } from '../tasks/workload.ts';
 import { servicesUsing } from '../volumes/locate.ts';
 

@@ -12,8 +12,7 @@ import {
   type SavedData,
 } from './manifest.ts';
 import type { KeepPolicy } from './specification.ts';
-import type { DataHistory } from './history.ts';
-import { stateMoment, marksOf, currentLine, currentEntries } from './history.ts';
+import { currentEntries, currentLine, type DataHistory, marksOf, stateMoment } from './history.ts';
 import { migrationBetween } from './migrations.ts';
 
 const describe = ({ name, node }: DataVersion): string => `${describeData(name)} on ${node}`;

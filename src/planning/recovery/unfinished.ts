@@ -1,6 +1,4 @@
 /** Describes the restores that have not ended. Only a restore's completion or an operator ends one. Pure. */
-import * as v from 'valibot';
-
 import { BeltError, cmd } from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 import type { RestoreMark } from '../backups/history.ts';

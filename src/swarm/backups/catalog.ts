@@ -18,8 +18,7 @@ import {
 } from '../../planning/backups/manifest.ts';
 import { readDocument, sha256Of, signDocument, type WriterKeys } from './keys.ts';
 import type { Repository } from './repository.ts';
-import type { DataHistory } from '../../planning/backups/history.ts';
-import { mergeHistories, RestoreMark } from '../../planning/backups/history.ts';
+import { type DataHistory, mergeHistories, RestoreMark } from '../../planning/backups/history.ts';
 
 /** One cluster's folder in a destination. */
 export interface Destination {

@@ -1,11 +1,9 @@
 /** The cluster's records of restores: the unfinished ones, and the history of the finished ones. */
 import { ClusterRecord, CONFLICTS, type RecordClient } from './cluster-record.ts';
-import type { DataHistory } from '../../planning/backups/history.ts';
-import type { DataRestore } from '../../schemas/restores.ts';
+import { type DataHistory, markKey, mergeHistories, RestoreMark } from '../../planning/backups/history.ts';
+import { type DataRestore, Restores, RESTORES_RECORD } from '../../schemas/restores.ts';
 import { NO_RESTORES } from '../../planning/recovery/unfinished.ts';
-import { Restores, RESTORES_RECORD } from '../../schemas/restores.ts';
 import { PagedRecord } from './paged-record.ts';
-import { mergeHistories, markKey, RestoreMark } from '../../planning/backups/history.ts';
 import { isBeltError } from '../../errors.ts';
 import { whileFailing } from '../../concurrency/poll.ts';
 

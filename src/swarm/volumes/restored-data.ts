@@ -1,11 +1,10 @@
 /** Tells a restored cluster which copies of its data count. */
-import type { BackupRef, DataCopy, DataEntry } from '../../planning/volumes/copies.ts';
+import { type BackupRef, type DataCopy, type DataEntry, sinceOn } from '../../planning/volumes/copies.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { recordBackups } from './backup-record.ts';
 import { editDataRecord } from './data-record.ts';
 import { copyHostOf } from './read-view.ts';
-import { sinceOn } from '../../planning/volumes/copies.ts';
 import { markRestore } from '../records/restores.ts';
 
 /**

@@ -11,7 +11,15 @@ const idOf = (day) => nextBackupId(undefined, day * DAY);
 
 /** A backup on `day` whose one volume has the fields `data`. */
 function backup(day, { name, ...data } = {}) {
-  const saved = { name: 'db', node: 'n1', nodeId: 'a', lineage: 'x', large: [], content: { format: 'archive', file: 'db' }, ...data };
+  const saved = {
+    name: 'db',
+    node: 'n1',
+    nodeId: 'a',
+    lineage: 'x',
+    large: [],
+    content: { format: 'archive', file: 'db' },
+    ...data,
+  };
   const manifest = { id: idOf(day), name, takenAt: day * DAY, state: { file: 'state' }, data: [saved], missing: [] };
   return { manifest, damage: new Map() };
 }
@@ -98,7 +106,13 @@ describe('retention', () => {
 });
 
 describe('migrations after a backup', () => {
-  const release = (number, migrations = [], status = 'deployed') => ({ stack: 'shop', number, status, startedAt: number * 10, migrations });
+  const release = (number, migrations = [], status = 'deployed') => ({
+    stack: 'shop',
+    number,
+    status,
+    startedAt: number * 10,
+    migrations,
+  });
 
   test('include a failed one, and name the release that fits the data', () => {
     const releases = [release(1, ['migrate']), release(2), release(3, ['migrate'], 'rolled back'), release(4)];
@@ -115,7 +129,10 @@ describe('migrations after a backup', () => {
     const after = [release(1), release(2, ['migrate'])];
     const releases = savedReleases([release(1), release(2, ['migrate'], 'deploying')], after);
     expect(releases).toEqual([{ stack: 'shop', release: 1, settled: 1, deploying: 2, migratedAt: 20 }]);
-    expect(laterMigrations({ savedAt: 25, releases }, after)).toMatchObject({ migrations: [{ release: 2 }], release: 1 });
+    expect(laterMigrations({ savedAt: 25, releases }, after)).toMatchObject({
+      migrations: [{ release: 2 }],
+      release: 1,
+    });
   });
 
   test('are reported as unknown if the history no longer reaches the backup', () => {

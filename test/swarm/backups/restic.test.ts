@@ -9,7 +9,7 @@ import { BeltError } from '../../../src/errors.ts';
 import { directoryFiles } from '../../../src/files/file-store.ts';
 import { renderShell } from '../../../src/files/template.ts';
 import { readSnapshot } from '../../../src/operations/recovery/data-source.ts';
-import { localRunner } from '../../../src/operations/drills/drill-backup.ts';
+import { localRunner } from '../../../src/operations/recovery/local-data.ts';
 import { repositoryPassword, sha256Of, writerKeysOf } from '../../../src/swarm/backups/keys.ts';
 import { runRestic } from '../../../src/swarm/backups/relay.ts';
 import { Repository } from '../../../src/swarm/backups/repository.ts';
