@@ -21,7 +21,7 @@ const operator = verbsOf(() => import('./commands/certs-operator.ts'));
 const power = verbsOf(() => import('./commands/power.ts'));
 const top = verbsOf(() => import('./commands/top.ts'));
 const volume = verbsOf(() => import('./commands/volume.ts'));
-const volumeBackup = verbsOf(() => import('./commands/volume-backup.ts'));
+const volumeBackup = verbsOf(() => import('./commands/superseded/volume-backup.ts'));
 const backup = verbsOf(() => import('./commands/backup.ts'));
 const backupRestore = verbsOf(() => import('./commands/backup-restore.ts'));
 const snapshot = verbsOf(() => import('./commands/snapshot.ts'));

@@ -2,18 +2,18 @@
  * `belt swarm restore FILE RANGE…`: no manager is left; the first machine named goes on from a backup, the others
  * become managers beside it. With `--create` the lost machines are made again.
  */
-import { BeltError, cmd } from '../../errors.ts';
-import { restoreNewest, restoreNewestFolder } from '../../operations/recovery/restore-newest.ts';
-import type { Restored } from '../../operations/recovery/run-restore.ts';
-import { compressNames } from '../../range/compress.ts';
-import { checkServices } from '../../operations/tasks/check-services.ts';
-import { defineCommand } from '../command.ts';
-import type { Context } from '../command-context.ts';
-import { outcomeDocument } from '../views/outcomes.ts';
-import { showServices } from '../views/services.ts';
-import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
-import { ALLOW_SPLIT_BRAIN, DRY_RUN, IDENTITY, flag, text } from '../options.ts';
-import { parseRestore } from '../requests/recovery.ts';
+import { BeltError, cmd } from '../../../errors.ts';
+import { restoreNewest, restoreNewestFolder } from '../../../operations/recovery/restore-newest.ts';
+import type { Restored } from '../../../operations/recovery/run-restore.ts';
+import { compressNames } from '../../../range/compress.ts';
+import { checkServices } from '../../../operations/tasks/check-services.ts';
+import { defineCommand } from '../../command.ts';
+import type { Context } from '../../command-context.ts';
+import { outcomeDocument } from '../../views/outcomes.ts';
+import { showServices } from '../../views/services.ts';
+import type { ServiceHealth } from '../../../planning/tasks/service-health.ts';
+import { ALLOW_SPLIT_BRAIN, DRY_RUN, IDENTITY, flag, text } from '../../options.ts';
+import { parseRestore } from '../../requests/recovery.ts';
 
 export const command = defineCommand({
   positionals: { file: 'one', ranges: 'any' },

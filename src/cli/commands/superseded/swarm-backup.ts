@@ -1,21 +1,21 @@
 /** `belt swarm backup [FILE]`: both planes in one sealed file, for the day when no manager is left. */
 import path from 'node:path';
 
-import { BeltError, cmd } from '../../errors.ts';
-import { backUpSwarm, incompleteBackup } from '../../operations/backups/back-up-swarm.ts';
-import { backupDocument, contentsLine, excludedLines } from '../../operations/recovery/backup-contents.ts';
+import { BeltError, cmd } from '../../../errors.ts';
+import { backUpSwarm, incompleteBackup } from '../../../operations/backups/back-up-swarm.ts';
+import { backupDocument, contentsLine, excludedLines } from '../../../operations/recovery/backup-contents.ts';
 import {
   newBackupFile,
   type OpenOptions,
   verifyBackup,
   writeBackup,
-} from '../../operations/backup-store/backup-files.ts';
-import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
-import { defineCommand } from '../command.ts';
-import type { Context } from '../command-context.ts';
-import { DRY_RUN, flag, IDENTITY, RECIPIENT, TRUST_BACKUP } from '../options.ts';
-import { SCHEDULE, setSchedule } from '../schedule-backups.ts';
-import { endDryRun, stepOn } from '../../workspace/propose.ts';
+} from '../../../operations/backup-store/backup-files.ts';
+import { validateRecipients } from '../../../swarm/recovery/backup-keys.ts';
+import { defineCommand } from '../../command.ts';
+import type { Context } from '../../command-context.ts';
+import { DRY_RUN, flag, IDENTITY, RECIPIENT, TRUST_BACKUP } from '../../options.ts';
+import { SCHEDULE, setSchedule } from '../../schedule-backups.ts';
+import { endDryRun, stepOn } from '../../../workspace/propose.ts';
 
 export const command = defineCommand({
   positionals: { words: 'any' },
