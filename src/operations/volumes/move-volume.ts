@@ -99,7 +99,7 @@ export async function runMove(
       hasStopped = true;
       for (const service of services) {
         report(`stopping service ${service.name}`);
-        await stopService(swarm, service, { from, pins: volumesOf(service) });
+        await stopService(swarm, service, { from, move: { volume: volumes[0] ?? '', to }, pins: volumesOf(service) });
       }
     },
     verify: async () => {
