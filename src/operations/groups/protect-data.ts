@@ -33,6 +33,7 @@ export async function withDataProtection<D extends Decision>(
   let workload: ClusterWorkload | undefined;
   const movable = new Map<string, Evacuee[]>();
   const reachable = new Set<string>();
+  const losses = new Map<string, string>();
   const assess = async (swarm: Swarm, names: readonly string[], impact: Impact): Promise<Map<string, string>> => {
     workload ??= await readClusterWorkload(swarm);
     const hosts = await inspectHosts(ws, swarm, { ...workload, former: expandRanges(history.retained) }, names);
@@ -44,6 +45,7 @@ export async function withDataProtection<D extends Decision>(
       .filter((host) => !isDisposable(observed, history, host))
       .map((host) => withoutMoved(host, moves));
     const { objections } = judgeImpacts(new Map(names.map((name) => [name, impact])), relevant, workload.workload);
+    if (impact === 'destroyed') for (const { node, text } of objections) losses.set(node, text);
     return new Map(objections.map(({ node, text }) => [node, text]));
   };
   const assessRisks: AssessRisks = async (names, impact) =>
@@ -53,6 +55,8 @@ export async function withDataProtection<D extends Decision>(
   let decision = await decideFor(observed);
   const upgraded = namesIn(decision, 'upgrade').filter((name) => observed.members.has(name));
   if (upgraded.length > 0) decision = await decideFor({ ...observed, roll: await readRoll(ws, upgraded) });
+  for (const loss of namesIn(decision, 'destroy').flatMap((name) => losses.get(name) ?? []))
+    ws.tell('work_moves', `${loss} The data is deleted with the machine.`);
   const stopping = namesIn(decision, 'destroy').filter((name) => reachable.has(name));
   for (const { volumes, from } of stopping.flatMap((name) => movable.get(name) ?? []))
     ws.tell(
