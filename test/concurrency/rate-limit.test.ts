@@ -99,7 +99,15 @@ describe('RateLimiter', () => {
   });
 
   test('does not limit what has no bucket', async () => {
-    await new RateLimiter({}, new InstantPace()).acquire('anything', 1000, never);
+    const pace = new InstantPace();
+    const limiter = new RateLimiter({ write: { capacity: 1, perSecond: 1 } }, pace);
+    await limiter.acquire('anything', 1000, never);
+    await limiter.acquire('anything', 1000, never);
+    expect(pace.at).toBe(0);
+
+    await limiter.acquire('write', 1, never);
+    await limiter.acquire('write', 1, never);
+    expect(pace.at).toBeGreaterThan(0);
   });
 });
 

@@ -16,3 +16,10 @@ test('keeps a command’s restart records during a run of several days, and for 
   clock.now += 5 * 3_600_000;
   expect(await readRestarts(swarm, names)).toEqual([]);
 });
+
+test('keeps the restarts of two commands that record at the same time', async () => {
+  const swarm = notesInMemory();
+  const names = ['a', 'b'];
+  await Promise.all(names.map((name) => recordRestarts(swarm, names, [name])));
+  expect(await readRestarts(swarm, names)).toEqual(names);
+});
