@@ -21,12 +21,15 @@ export const SERVICES = {
 };
 
 /** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas, ... }`. */
-export function composeFile(edits) {
+export function composeFile(edits, { name: stack = STACK, keepsVolumes = false } = {}) {
   const services = Object.entries(edits).map(([name, edit]) => {
     const { version = 0, crashes, constraint, replicas, migration, autoscale, reservesMb, after } = edit;
     const labels = Object.entries(autoscale ?? {}).map(([key, value]) => [`belt.autoscale.${key}`, String(value)]);
-    const { image = 'app:1', volumes = [], mode } = SERVICES[name];
-    const placement = { constraints: ['node.role==worker', ...(constraint ? [constraint] : [])] };
+    const { image = 'app:1', volumes: mounts = [], mode } = SERVICES[name];
+    const volumes = mounts.map((one) =>
+      edit.suffix && one.type === 'volume' && one.source ? { ...one, source: one.source + edit.suffix } : one,
+    );
+    const placement = { constraints: [`node.role==${edit.role ?? 'worker'}`, ...(constraint ? [constraint] : [])] };
     const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }), ...(after && { AFTER: after }) };
     return [
       name,
@@ -49,9 +52,11 @@ export function composeFile(edits) {
     .flatMap(([, { volumes }]) => volumes)
     .filter(({ type, source }) => type === 'volume' && source);
   return {
-    name: STACK,
+    name: stack,
     services: Object.fromEntries(services),
-    volumes: Object.fromEntries(mounts.map(({ source }) => [source, {}])),
+    volumes: Object.fromEntries(
+      mounts.map(({ source }) => [source, keepsVolumes ? { name: `${STACK}_${source}` } : {}]),
+    ),
   };
 }
 

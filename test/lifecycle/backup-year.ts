@@ -4,7 +4,7 @@ import { clock } from './runtime/clock.ts';
 import { files, ROOT, writeFile } from './runtime/files.ts';
 import { storageOf } from './world/disks.ts';
 
-const KEY = `${ROOT}/alice/backup.key`;
+export const KEY = `${ROOT}/alice/backup.key`;
 const KEEP = { belt: 'keep --once --drain-timeout 30s' };
 const WRITE = { do: 'write' };
 const wait = (seconds) => ({ do: 'wait', seconds });
@@ -42,7 +42,11 @@ export function generateYear(seed, days) {
     KEEP,
   ];
   for (let day = 0, next = seed; day < 365; day += days)
-    steps.push(wait(days * 86_400), WRITE, ...(random.chance(0.35) ? faults[next++ % faults.length]() : [KEEP]));
+    steps.push(
+      wait(days * 86_400),
+      WRITE,
+      ...(random.chance(0.35) ? faults[next++ % faults.length]() : [{ ...KEEP, isBackupDue: true }]),
+    );
   return { steps: [...steps, { do: 'restore-each', atLeast: 4 }] };
 }
 
@@ -81,7 +85,7 @@ async function loseAndRestore(simulation, { id, takenAt }, attempts = []) {
   shareFolder();
 }
 
-function shareFolder() {
+export function shareFolder() {
   for (const [file, { text }] of [...files])
     if (file.includes('/alice/')) writeFile(file.replace('/alice', '/bob'), text);
 }

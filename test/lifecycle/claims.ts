@@ -1,56 +1,102 @@
-/** What each command consents to, and what its exit code 0 claims. */
+/** What the exit code 0 of each command claims. */
 import { STACK } from './application.ts';
-
-/** Records a command's consent to start on other data. Returns a test for the places whose data it may delete. */
-export function consentOf({ line, words }, ledger) {
-  const isForced = /--force|--allow-data-loss/.test(line);
-  if (/^(deploy|stack rollback) /.test(line) && isForced) ledger.waive(() => true);
-  if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`belt.volume.${source}=`), words[2]);
-  if (line.startsWith('volume rm') && isForced) {
-    ledger.waive(
-      ({ key, source }) =>
-        source === words[2] &&
-        !ledger
-          .copies()
-          .some(
-            ({ name, machine, data }) =>
-              name === source && data.dataset === key && !words.includes(machine.name) && ledger.isCurrent(data),
-          ),
-    );
-    return (place) => place.startsWith(words[2]) && words.includes(place.split(' ').at(-1));
-  }
-  if (line.startsWith('rm ') && isForced) return (place) => place.endsWith(` ${words[1]}`);
-  if (line.startsWith('apply') && isForced) return (place) => place !== 'a backup';
-  return () => false;
-}
+import { isClusterRestore } from './backup-ledger.ts';
+import { isPrefix } from './rows.ts';
+import { LAG_MS } from './world/world.ts';
 
 const tasksOf = (world, service) => world.running().filter((container) => container.service === service);
 
-function falselyHealthy(world, isHealthy) {
+/** belt cannot know of a fault that the managers have not noticed yet, nor what a colleague does after its last look. */
+const wasDisturbed = ({ startedAt, hasRival }, world, name) =>
+  hasRival || world.disturbedAt.get(name) + LAG_MS.down + 1_000 >= startedAt;
+
+function falselyHealthy(process, world, isHealthy = () => true) {
   const short = world.docker.services.find(
-    ({ Spec }) => isHealthy(Spec.Name) && tasksOf(world, Spec.Name).length < (Spec.Mode.Replicated?.Replicas ?? 0),
+    ({ Spec: { Name, Mode } }) =>
+      isHealthy(Name) &&
+      tasksOf(world, Name).length < (Mode.Replicated?.Replicas ?? 0) &&
+      !wasDisturbed(process, world, Name),
   );
   return short && `${short.Spec.Name} is reported as healthy and is not running`;
 }
 
+function restoredVolume({ restored: [restored], line, stdout, stderr }, { backups, world }) {
+  if (restored === undefined) return 'nothing was restored';
+  const { machine, dataset, readAt, isBeside } = restored;
+  const node = /--node (\S+)/.exec(line)?.[1] ?? machine.name;
+  if (node !== machine.name) return `the data is on ${machine.name}`;
+
+  const hasMigration = world.docker.services.some(({ Spec }) => Spec.Name.includes(`_${dataset.service}-pre-start`));
+  const isUndone = backups.migrations.some(({ service, at }) => service === dataset.service && at > readAt);
+  return (
+    hasMigration &&
+    isUndone &&
+    !isBeside &&
+    !/migration/i.test(stdout + stderr) &&
+    'it did not name the migration that it undid'
+  );
+}
+
+function restoredCluster(process, ledger) {
+  if (/--folder-only|--without-services/.test(process.line)) return false;
+  const { world } = ledger;
+  const mounted = new Set(
+    world.docker.services
+      .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec.Mounts ?? [])
+      .map(({ Source }) => Source),
+  );
+  const id = /\d{8}-\d{6}/.exec(process.line + process.stdout)?.[0];
+  const isBack = ({ data }) => ledger.copies().some((copy) => copy.data.rows[0] === data.rows[0]);
+  const isWanted = ({ volume, data }) =>
+    mounted.has(volume) &&
+    data.rows.length > 0 &&
+    ledger.datasets.get(data.dataset).accepted.every((rows) => isPrefix(data.rows, rows));
+  const missed = ledger.backups
+    .all()
+    .find((one) => one.id === id && isWanted(one) && !isBack(one) && !wasDisturbed(process, world, one.node));
+  return missed ? `${missed.volume} of ${missed.node} is not back` : falselyHealthy(process, world);
+}
+
+function missingWorkers(process, { world }) {
+  const { workers = 3, size = '1gb', autoscale, managers } = process.cluster;
+  if (
+    autoscale ||
+    managers === 'providers' ||
+    world.disturbedAt.keys().some((name) => wasDisturbed(process, world, name))
+  )
+    return false;
+  const members = world.machines.filter(({ name, listed }) => name.startsWith('node') && listed.size === size);
+  return members.length < workers && `only ${members.length} of ${workers} workers have size ${size}`;
+}
+
 /** By command. Each function returns what is untrue after exit code 0, or a falsy value. */
 export const CLAIMS = {
-  deploy: ({ compose }, { world }) => {
+  apply: missingWorkers,
+  keep: ({ isBackupDue, manifest, stdout, stderr }) =>
+    isBackupDue && manifest === undefined && !/backup/i.test(stdout + stderr) && 'it skipped a scheduled backup',
+  deploy: (process, { world }) => {
+    const { compose } = process;
     const [name] =
       Object.entries(compose.services).find(([own, { environment, deploy }]) => {
-        const tasks = tasksOf(world, `${compose.name}_${own}`);
-        return (
+        const service = `${compose.name}_${own}`;
+        const tasks = tasksOf(world, service).filter(({ stopsAt }) => stopsAt === undefined);
+        const isWrong =
           tasks.length < (deploy.replicas ?? 1) ||
-          tasks.some(({ env }) => !env.includes(`VERSION=${environment.VERSION}`))
-        );
+          tasks.some(({ env }) => !env.includes(`VERSION=${environment.VERSION}`));
+        return isWrong && !wasDisturbed(process, world, service);
       }) ?? [];
     return name && `${name} does not run as the file defines it`;
   },
-  'stack rollback': (_, { world }) => falselyHealthy(world, () => true),
-  'service restart': ({ words }, { world }) => falselyHealthy(world, (service) => service === `${STACK}_${words[2]}`),
-  'stack rm': (_, { world }) => world.docker.services.length > 0 && 'services are left',
-  'swarm drain': ({ words }, { world }) =>
-    world.running().some(({ machine }) => machine.name === words[2]) && 'the node still runs tasks',
+  'stack rollback': (process, { world }) => falselyHealthy(process, world),
+  'service restart': (process, { world }) =>
+    falselyHealthy(process, world, (service) => service === `${STACK}_${process.words[2]}`),
+  'stack rm': ({ hasRival, words }, { world }) =>
+    !hasRival && world.docker.services.some(({ Spec }) => Spec.Name.startsWith(`${words[2]}_`)) && 'services are left',
+  'swarm drain': (process, { world }) =>
+    world.running().some(({ machine: { name } }) => name === process.words[2] && !wasDisturbed(process, world, name)) &&
+    'the node still runs tasks',
+  'swarm rebuild': (process, { world }) =>
+    !world.leader && !world.managers.some(({ name }) => wasDisturbed(process, world, name)) && 'no manager leads',
   rm: ({ words }, { world }) => world.named(words[1]) && 'the machine still exists',
   'volume move': ({ words: [, , volume, node] }, ledger) => {
     const current = ledger
@@ -68,33 +114,36 @@ export const CLAIMS = {
       `the current data is ${current[0].place}`
     );
   },
-  'volume backup': (process, ledger) => {
-    const written = ledger.backups().filter((backup) => backup.process === process);
-    const missed = ledger.world
-      .running()
-      .flatMap(({ machine, mounts }) => mounts.flatMap(({ Name }) => machine.volumes[Name]?.data ?? []))
-      .find(({ rows }) => rows.length > 0 && !written.some(({ data }) => data?.rows.includes(rows.at(-1))));
-    return missed && `${missed.dataset} was not backed up`;
+  'volume backup': (process, { backups }) => {
+    const written = backups.all().filter((backup) => backup.process === process);
+    const volumes = process.dataAtStart.filter(({ name }) => name.startsWith(`${STACK}_`));
+    const missed = backups.missedBy(written, volumes, process.startedAt);
+    return missed && `${missed.place} was not backed up`;
   },
-  'volume restore': ({ restored, words }, ledger) => {
-    if (restored === undefined) return 'nothing was restored';
-    const own = ledger
-      .backups()
-      .filter(({ volume, data }) => volume === words[2] && data?.dataset === restored.data.dataset);
-    const newest = own.at(-1);
-    // After an interrupted restore, one run backs up both plausible copies. An archive's name is TIME_NODE.
-    const runOf = ({ archive }) => archive.replace(/Z_.*/, '');
+  'volume restore': restoredVolume,
+  'backup restore': (process, ledger) =>
+    (isClusterRestore(process) ? restoredCluster : restoredVolume)(process, ledger),
+  'backup create': ({ manifest }) => manifest?.missing.length !== 0 && 'it stored no complete backup',
+  'backup rm': ({ words }, { backups }) =>
+    backups.catalog().some(({ id }) => id === words[2]) && 'the backup still exists',
+  'backup ls': ({ stdout, words }, { backups }) => {
+    if (!words.includes('--json')) return false;
+    const listed = new Map(JSON.parse(stdout).map(({ id, status }) => [id, status]));
+    const wrong = backups
+      .catalog()
+      .find(({ id, missing }) => !['damaged', missing.length > 0 ? 'partial' : 'complete'].includes(listed.get(id)));
+    return wrong && `it lists ${wrong.id} as ${listed.get(wrong.id)}`;
+  },
+  'swarm status': (process, { world }) => {
+    if (!process.words.includes('--json')) return false;
+    const { error, unhealthy } = JSON.parse(process.stdout).services;
     return (
-      !own.some((one) => runOf(one) === runOf(newest) && `${one.data.rows}` === `${restored.data.rows}`) &&
-      `the latest backup has rows ${newest.data.rows}, not ${restored.data.rows}`
+      error === null && falselyHealthy(process, world, (service) => !unhealthy.some(({ name }) => name === service))
     );
   },
-  'swarm status': ({ stdout }, { world }) => {
-    const { error, unhealthy } = JSON.parse(stdout).services;
-    return error === null && falselyHealthy(world, (service) => !unhealthy.some(({ name }) => name === service));
-  },
-  'service ls': ({ stdout }, { world }) =>
-    falselyHealthy(world, (service) =>
-      JSON.parse(stdout).some(({ name, status }) => name === service && status === 'healthy'),
+  'service ls': (process, { world }) =>
+    process.words.includes('--json') &&
+    falselyHealthy(process, world, (service) =>
+      JSON.parse(process.stdout).some(({ name, status }) => name === service && status === 'healthy'),
     ),
 };

@@ -1,6 +1,7 @@
 /**
  * Histories: plain data, generated from a seed without looking at the cluster. A step is an event (`{ do, ... }`) or a
- * command (`{ belt, by, during }`). `during: { change, step }` runs another step before the command's nth change.
+ * command (`{ belt, by, during }`). `during: { change, step }`, or a list of those, runs another step before the
+ * command's nth change. `@oldest`, `@previous` and `@newest` are IDs of backups.
  * `@db` is the node where db last started, `@spare` and `@spare2` are other workers, and `%db` is db's volume.
  * With `adopts`, plain Docker has deployed the stack before the command.
  */
@@ -10,12 +11,13 @@ import { withTokenSteps } from './tokens.ts';
 import { SERVICES, STACK } from './application.ts';
 import { withReleaseSteps } from './releases.ts';
 import { withAutoscalingSteps } from './autoscaling.ts';
+import { backupOperations, renameStack } from './disasters.ts';
 
 const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
 const NODES = ['node1', 'node2', 'node3', 'node4'];
 
 /** `[weight, generator]` by name. A generator returns a step, a command line, or a list of them. */
-function operations(random, services) {
+function operations(random, services, { backups }) {
   const service = () => (random.chance(0.5) ? services[0] : random.pick(services));
   const home = () => (random.chance(0.75) ? `@${service()}` : random.pick(NODES));
   const spare = () => random.pick(['@spare', '@spare', '@spare2', random.pick(NODES)]);
@@ -88,6 +90,7 @@ function operations(random, services) {
     destroy: [1, () => ({ do: 'destroy', node: random.pick([home(), home(), spare()]) })],
     fillDisk: [1, () => ({ do: 'fill-disk', node: random.pick([home(), spare()]) })],
     freeDisks: [2, () => ({ do: 'free-disks' })],
+    ...(backups && backupOperations(random, { service, home, spare, volume, flag, edit })),
   };
 }
 
@@ -110,7 +113,7 @@ const CONCURRENT = [
 ];
 
 /** Each seed uses a part of the services and operations, which makes rare combinations likelier. */
-export function generate(seed, length, { without = [], faults = true } = {}) {
+export function generate(seed, length, { without = [], faults = true, backups = false } = {}) {
   const random = new Random(seed, 'history');
   const names = Object.keys(SERVICES);
   const services = [
@@ -119,16 +122,19 @@ export function generate(seed, length, { without = [], faults = true } = {}) {
       ...names.filter(() => random.chance(0.12)),
     ]),
   ];
-  const all = operations(random, services);
+  const all = operations(random, services, { backups });
   const urn = Object.keys(all)
     .filter((name) => !without.includes(name) && (ALWAYS.includes(name) || random.chance(0.6)))
     .flatMap((name) => Array(all[name][0] * (FAVORED.includes(name) && random.chance(0.4) ? 4 : 1)).fill(name));
   const draw = (name) => [all[name][1]()].flat().map((step) => (typeof step === 'string' ? { belt: step } : step));
   const faultRate = faults ? random.pick([0, 0.15, 0.4]) : 0;
   const steps = services.map((service) => ({ do: 'edit', service, set: {} }));
+  if (backups && faults && random.chance(0.15)) steps[0].set.role = 'manager';
+  if (backups && faults && random.chance(0.3)) steps.push({ do: 'reuse-addresses' });
   const add = (name) => {
     for (const step of draw(name)) {
       steps.push(step);
+      if (step.during) continue;
       if (step.belt && faults && random.chance(0.25)) step.by = 'bob';
       if (!step.belt || !random.chance(faultRate * (/move|restore/.test(step.belt) ? 2 : 1))) continue;
       if (random.chance(0.3)) steps.push({ do: 'rerun' });
@@ -137,6 +143,10 @@ export function generate(seed, length, { without = [], faults = true } = {}) {
         : draw(random.pick(CONCURRENT));
       if (other.belt && !step.by) other.by = 'bob';
       step.during = { change: random.int(1, CHANGES[/move|apply|keep|restore/.exec(step.belt)] ?? 12), step: other };
+      if (backups && random.chance(0.3)) {
+        const [second] = random.chance(0.5) ? [{ do: 'kill' }] : draw(random.pick(['powerOff', 'isolate', 'fillDisk']));
+        step.during = [step.during, { change: step.during.change + random.int(1, 6), step: second }];
+      }
     }
   };
   if (faults && random.chance(0.2)) steps.push({ belt: DEPLOY, adopts: true });
@@ -146,8 +156,16 @@ export function generate(seed, length, { without = [], faults = true } = {}) {
   const mixed = faults
     ? withAutoscalingSteps(seed, withReleaseSteps(seed, steps.slice(0, length), services), services)
     : steps.slice(0, length);
+  if (backups && faults) mixed.push({ do: 'recover' });
   const extended = faults ? withAdoptionSteps(seed, withTokenSteps(seed, mixed), services) : mixed;
-  return { managers: random.chance(0.15) ? 3 : 1, pauseMs: random.pick([500, 3_000]), steps: extended };
+  if (backups && faults && random.chance(0.1) && !without.includes('renameStack'))
+    extended.push(...renameStack(random));
+  return {
+    isHarsh: faults && backups && random.chance(0.7),
+    managers: random.chance(0.15) ? 3 : 1,
+    pauseMs: random.pick([500, 3_000]),
+    steps: extended,
+  };
 }
 
 /** Removes steps, faults and the second operator for as long as `stillFails` resolves with true. */
@@ -160,10 +178,11 @@ export async function shrink(history, stillFails) {
   for (let before = null; before !== best; ) {
     before = best;
     if (best.managers > 1) await attempt({ managers: 1 });
+    if (best.isHarsh) await attempt({ isHarsh: false });
     for (const size of [8, 3, 2, 1])
       for (let at = best.steps.length - size; at >= 0; at -= size)
         await attempt({ steps: best.steps.toSpliced(at, size) });
-    for (const key of ['during', 'by', 'adopts'])
+    for (const key of ['during', 'by', 'adopts', 'faults', 'interlude', 'survivors'])
       for (const at of best.steps.keys()) {
         const { [key]: dropped, ...simpler } = best.steps[at];
         if (dropped) await attempt({ steps: best.steps.with(at, simpler) });

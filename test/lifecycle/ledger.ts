@@ -2,31 +2,39 @@
  * The oracle: a ledger of acknowledged writes. It sees disks, containers and the bucket, and never belt's records.
  * A dataset is one directory of one service, or of one node's task for a global service. A write is a unique number.
  */
-import { SERVICES, STACK } from './application.ts';
-import { storageOf } from './world/disks.ts';
+import { SERVICES } from './application.ts';
+import { BackupLedger, isClusterRestore } from './backup-ledger.ts';
 import { ownerOf } from './releases.ts';
-import { plainText } from './runtime/age.ts';
+import { isPrefix, isSame, show } from './rows.ts';
+import { clock } from './runtime/clock.ts';
+import { storageOf } from './world/disks.ts';
 
-const shortName = (service) => ownerOf(service).slice(STACK.length + 1);
-const same = (a, b) => a.length === b.length && a.every((row, at) => row === b[at]);
-const show = (rows) => (rows.length === 0 ? 'no rows' : `rows ${rows.join(',')}`);
+export const IN_BACKUP = 'a backup';
+
+/** A renamed stack continues the datasets of the old one. */
+const shortName = (service) => ownerOf(service).replace(/^[^_]+_/, '');
 
 export class Ledger {
   world;
+  /** Matches the violations that `--ignore` skips. */
+  ignored;
   /** The first broken rule: `{ rule, message }`. */
   violation = null;
   /**
    * `accepted` lists the contents that may be current. It has several after an interrupted restore, until the next
-   * write. `isWaived`: the operator has agreed that the service starts on other data.
+   * write. `isWaived`: the operator has agreed that the service starts on other data. `abandoned` has the
+   * contents that were given up that way since the last backup.
    */
   datasets = new Map();
   writes = 0;
-  /** Manifest key → the snapshot in that backup, oldest first. */
-  #backups = new Map();
+  /** Row → its time. */
+  writtenAt = [];
+  backups = new BackupLedger(this);
   /** Row → where it was at the last audit. */
   #protected = new Map();
 
   fail(rule, message) {
+    if (this.ignored?.test(`${rule}: ${message}`)) return;
     this.violation ??= { rule, message };
   }
 
@@ -45,67 +53,114 @@ export class Ledger {
     );
   }
 
-  /** The complete backups, oldest first. */
-  backups() {
-    const { bucket } = this.world;
-    return [...this.#backups]
-      .filter(([key, { archive, manifest = key }]) => manifest in bucket && archive in bucket)
-      .map(([, backup]) => backup);
+  /** The current copies that a backup must cover: those of deployed services, on nodes of the swarm. */
+  copiesInUse() {
+    const { docker, belt } = this.world;
+    return this.copies().filter(({ machine, name, data }) => {
+      const { service, source, node, isWaived } = this.datasets.get(data.dataset);
+      const isDeployed = docker.services.some(({ Spec }) => Spec.Name.endsWith(`_${service}`));
+      const isInSwarm = belt.nodes.some(({ id }) => id === machine.nodeId);
+      return isDeployed && isInSwarm && name === source && node === machine.name && !isWaived && this.isCurrent(data);
+    });
   }
 
   isCurrent(data) {
-    const { accepted, isWaived, isPerNode } = this.datasets.get(data.dataset);
-    return isWaived || isPerNode || accepted.some((rows) => same(rows, data.rows));
+    const { accepted, isWaived } = this.datasets.get(data.dataset);
+    return isWaived || accepted.some((rows) => isSame(rows, data.rows));
   }
 
-  #datasetOf(machine, container, { Destination }) {
-    const service = shortName(container.service);
+  /** `name` is `SERVICE:DIRECTORY`. */
+  #dataset(machine, name) {
+    const [service] = name.split(':');
     const isPerNode = SERVICES[service].mode === 'global';
-    const key = `${service}:${Destination}${isPerNode ? `@${machine.listed.id}` : ''}`;
-    if (!this.datasets.has(key)) this.datasets.set(key, { key, service, isPerNode, accepted: [[]], isWaived: false });
+    const key = isPerNode ? `${name}@${machine.uid}` : name;
+    if (!this.datasets.has(key))
+      this.datasets.set(key, { key, service, isPerNode, accepted: [[]], abandoned: [], isWaived: false });
     return this.datasets.get(key);
+  }
+
+  datasetOf(machine, { service }, { Destination }) {
+    return this.#dataset(machine, `${shortName(service)}:${Destination}`);
   }
 
   /** Rule 1: no service starts on an empty or superseded copy while its data exists elsewhere or in a backup. */
   started(machine, container) {
     // A job's anonymous volume is scratch space.
     for (const mount of container.mounts.filter(({ isOwn }) => !(isOwn && container.isJob))) {
-      const [dataset, storage] = [this.#datasetOf(machine, container, mount), storageOf(machine, mount)];
+      const dataset = this.datasetOf(machine, container, mount);
+      const storage = storageOf(machine, mount);
       const rows = storage.data?.rows ?? [];
-      if (!dataset.accepted.some((one) => same(one, rows))) {
-        const missing = dataset.accepted.flat().filter((row) => !rows.includes(row));
-        const isBetter = ({ data }) =>
-          data?.dataset === dataset.key &&
-          data.rows.length > 0 &&
-          (data.rows.some((row) => missing.includes(row)) || this.isCurrent(data));
-        const better = [...this.copies().filter(({ isDisposable }) => !isDisposable), ...this.backups()].find(isBetter);
+      const what = `${container.service} started on ${machine.name}`;
+      if (storage.data?.isTorn) this.fail('torn', `${what} on a copy that was read while the data changed`);
+      const rival = this.#writersOf(storage).find(({ service }) => service !== ownerOf(container.service));
+      if (rival && !dataset.isWaived) this.fail('two-writers', `${what} on the files that ${rival.service} is using`);
+
+      if (!dataset.accepted.some((one) => isSame(one, rows))) {
+        const better = !dataset.isWaived && this.betterCopy(dataset, rows);
         // A global service cannot follow a copy that an operator has moved to another node.
         const wasMoved = dataset.isPerNode && better?.machine !== undefined && better.machine !== machine;
-        if (better && !dataset.isWaived && !wasMoved)
+        if (better && !wasMoved)
           this.fail(
             'wrong-copy',
-            `${container.service} started on ${machine.name} with ${show(rows)} in ${mount.Destination}, but ${better.place} has ${show(better.data.rows)}`,
+            `${what} with ${show(rows)} in ${mount.Destination}, but ${better.place} has ${show(better.data.rows)}`,
           );
+        dataset.abandoned.push(...dataset.accepted);
         dataset.accepted.push(rows);
       }
-      Object.assign(dataset, { node: machine.name, source: mount.Name ?? mount.Source });
-      storage.data = { dataset: dataset.key, rows };
+      Object.assign(dataset, { machine, node: machine.name, source: mount.Name ?? mount.Source });
+      storage.data = { ...storage.data, dataset: dataset.key, rows };
     }
   }
 
-  /** Every running container acknowledges one write in each of its directories, unless its disk is full. */
-  write({ isAlone }) {
-    for (const { machine, ...container } of this.world.running())
-      for (const mount of machine.isFull ? [] : container.mounts) {
-        const [dataset, storage] = [this.#datasetOf(machine, container, mount), storageOf(machine, mount)];
-        if (!this.isCurrent(storage.data))
-          this.fail('wrong-copy', `${container.service} accepted a write on the superseded copy on ${machine.name}`);
-        storage.data = { dataset: dataset.key, rows: [...storage.data.rows, ++this.writes] };
-        dataset.accepted = [storage.data.rows];
-        if (isAlone && (dataset.chosenNode ?? machine.name) === machine.name)
-          Object.assign(dataset, { isWaived: false, chosenNode: undefined });
-        this.#protected.set(this.writes, `${dataset.source} on ${machine.name}`);
-      }
+  #writersOf(storage) {
+    return this.world
+      .running()
+      .filter(({ machine, mounts }) => mounts.some((mount) => storageOf(machine, mount) === storage));
+  }
+
+  /** A copy or backup that is current, or has current writes that `rows` lacks. */
+  betterCopy(dataset, rows) {
+    const missing = new Set(dataset.accepted.flat()).difference(new Set(rows));
+    const isBetter = ({ data, isDisposable }) =>
+      !isDisposable &&
+      data.dataset === dataset.key &&
+      data.rows.length > 0 &&
+      (data.rows.some((row) => missing.has(row)) || this.isCurrent(data));
+    return [...this.copies(), ...this.backups.all()].find(isBetter);
+  }
+
+  /** Every running container acknowledges one write in each of its directories, unless it is paused or its disk is full. */
+  write(options) {
+    for (const machine of this.world.machines.filter(({ isFull }) => !isFull))
+      for (const container of machine.containers)
+        if (container.state === 'running' && !container.isJob && !this.world.isPaused(container))
+          for (const mount of container.mounts) this.#writeTo(machine, container, mount, options);
+  }
+
+  #writeTo(machine, container, mount, { isAlone = false, truncates = false } = {}) {
+    const dataset = this.datasetOf(machine, container, mount);
+    const storage = storageOf(machine, mount);
+    // Nothing can stop a container on an isolated machine. Its clients leave it once its data is replaced elsewhere.
+    if (container.wasIsolated && dataset.machine !== machine) return;
+    if (!this.isCurrent(storage.data))
+      this.fail('wrong-copy', `${container.service} accepted a write on the superseded copy on ${machine.name}`);
+
+    const row = ++this.writes;
+    this.writtenAt[row] = clock.now;
+    storage.data = { ...storage.data, ...(truncates && { isTruncated: true }), rows: [...storage.data.rows, row] };
+    dataset.accepted = [storage.data.rows];
+    if (isAlone && (dataset.chosenNode ?? machine.name) === machine.name)
+      Object.assign(dataset, { isWaived: false, chosenNode: undefined });
+    this.#protected.set(row, `${mount.Name ?? mount.Source} on ${machine.name}`);
+  }
+
+  /** Call this when a job has completed. */
+  completed(machine, { service, mounts }) {
+    if (service.includes('-pre-start-'))
+      this.backups.migrated(
+        shortName(service),
+        mounts.flatMap((mount) => storageOf(machine, mount).data ?? []),
+      );
   }
 
   /** The consent lasts until the next write, or with `chosenNode` until the next write on that node. */
@@ -114,45 +169,49 @@ export class Ledger {
       if (isMeant(dataset)) Object.assign(dataset, { isWaived: true, chosenNode: chosenNode ?? dataset.chosenNode });
   }
 
-  /** A restore is consent to continue from the backup's content. */
-  restored(machine, data, process) {
-    if (data === null) return this.fail('outdated-backup', `An empty backup was restored on ${machine.name}`);
-    const dataset = this.datasets.get(data.dataset.replace(/@.*/, `@${machine.listed.id}`));
-    dataset?.accepted.push(data.rows);
-    process.restored = { dataset, data, machine };
+  /** Checks that a restore puts the right backup in place of `replaced`. Returns the data for the disk. */
+  restored(machine, saved, replaced, process) {
+    if (saved.data === null)
+      return this.fail('outdated-backup', `An empty backup was restored on ${machine.name}`) ?? null;
+    const origin = this.datasets.get(saved.data.dataset);
+    const dataset = this.#dataset(machine, origin.key.replace(/@.*/, ''));
+    const data = { ...saved.data, dataset: dataset.key };
+    dataset.source ??= origin.source;
+
+    const isSetAside = /\.(replaced|superseded)/.test(saved.volume);
+    if (!isSetAside) this.backups.checkChoice(data, origin, process);
+    if (replaced && !isPrefix(replaced.rows, data.rows) && !process.line.includes('--overwrite'))
+      this.fail('replaced', `A restore replaced ${show(replaced.rows)} of ${dataset.key} without --overwrite`);
+
+    // A cluster restore is no consent to give up data that has survived.
+    const hasSurvived = (copy) =>
+      copy.machine.isOn &&
+      !copy.machine.isCutOff &&
+      copy.data.dataset === dataset.key &&
+      !isPrefix(copy.data.rows, data.rows);
+    const isBeside =
+      isSetAside ||
+      process.words.includes('--as') ||
+      (isClusterRestore(process) && this.copiesInUse().some(hasSurvived));
+    if (!isBeside) Object.assign(dataset, { machine, accepted: [...dataset.accepted, data.rows] });
+    process.restored.push({ dataset, data, machine, isBeside, readAt: saved.readAt });
+    return data;
   }
 
-  snapshotTaken(volume, data) {
-    return { isOutdated: data !== null && this.datasets.get(data.dataset).source === volume && !this.isCurrent(data) };
-  }
-
-  /** Rule 3: an outdated copy is never backed up as current. The manifest completes a backup. */
-  stored(key, process) {
-    if (key.includes('/cluster-')) return key.includes('/catalog/') && this.#catalogued(key);
-    const content = JSON.parse(plainText(this.world.bucket[key]));
-    if (!('manifest' in content)) {
-      process.upload = { ...content, archive: key, place: 'a backup', process };
-      return;
+  /** After a restore has succeeded, only its data is current. */
+  settle({ restored }) {
+    for (const { dataset, data, readAt } of restored) {
+      const rivals = restored.filter((one) => one.dataset === dataset && !one.isBeside);
+      if (dataset.accepted.includes(data.rows)) dataset.accepted = rivals.map((one) => one.data.rows);
+      const saved = this.backups.all().find((one) => one.id && one.readAt === readAt);
+      if (saved && rivals.length > 0) this.backups.hold(saved, 'was restored');
     }
-    const { volume, data, isOutdated } = process.upload;
-    this.#backups.set(key, process.upload);
-    if (isOutdated)
-      this.fail(
-        'outdated-backup',
-        `The outdated copy of ${volume} on ${content.manifest.node} was backed up with ${show(data.rows)}`,
-      );
   }
 
-  #catalogued(manifest) {
-    const { bucket } = this.world;
-    for (const { name, node, content } of JSON.parse(bucket[manifest]).content.data) {
-      const repository = manifest.replace(/catalog.*/, content.repository);
-      const { pack } = JSON.parse(bucket[`${repository}/snapshots/${content.snapshot}`]);
-      const archive = `${repository}/data/${pack.slice(0, 2)}/${pack}`;
-      const saved = JSON.parse(bucket[archive]);
-      this.#backups.set(`${manifest} ${archive}`, { ...saved, archive, manifest, place: 'a backup' });
-      if (saved.isOutdated) this.fail('outdated-backup', `The outdated copy of ${name} on ${node} was backed up`);
-    }
+  /** Rule 3: an outdated copy is never backed up as current. Returns what a backup stores. */
+  snapshotOf(volume, data) {
+    const isOutdated = data !== null && this.datasets.get(data.dataset).source === volume && !this.isCurrent(data);
+    return { volume, data, isOutdated, readAt: clock.now };
   }
 
   /**
@@ -160,21 +219,21 @@ export class Ledger {
    * disk must stay in a backup. `isExcused` accepts the places whose loss a fault or the operator has caused.
    */
   audit(isExcused) {
-    const now = new Map();
-    for (const { data } of this.backups()) {
-      const { accepted = [], isWaived, isPerNode } = this.datasets.get(data?.dataset) ?? {};
-      for (const row of isWaived || isPerNode ? [] : (data?.rows ?? []))
-        if (accepted.every((rows) => rows.includes(row))) now.set(row, 'a backup');
-    }
-    for (const { data, place, isDisposable } of this.copies())
-      for (const row of isDisposable ? [] : data.rows) now.set(row, place);
-    const isNeeded = (row) =>
+    const needed = new Set(
       this.datasets
         .values()
-        .some(({ accepted, isWaived }) => !isWaived && accepted.every((rows) => rows.includes(row)));
+        .flatMap(({ accepted, isWaived }) =>
+          isWaived ? [] : accepted[0].filter((row, at) => accepted.every((rows) => rows[at] === row)),
+        ),
+    );
+    const now = new Map();
+    for (const { data } of this.backups.all())
+      for (const row of data.rows) if (needed.has(row)) now.set(row, IN_BACKUP);
+    for (const { data, place, isDisposable } of this.copies())
+      for (const row of isDisposable ? [] : data.rows) now.set(row, place);
+
     for (const [row, place] of this.#protected) {
-      const isLost =
-        place === 'a backup' ? !now.has(row) && isNeeded(row) : (now.get(row) ?? 'a backup') === 'a backup';
+      const isLost = place === IN_BACKUP ? !now.has(row) && needed.has(row) : (now.get(row) ?? IN_BACKUP) === IN_BACKUP;
       if (isLost && !isExcused(place))
         this.fail('deleted', `The only copy of row ${row} (${place}) was deleted or became disposable`);
     }

@@ -1,4 +1,4 @@
-/** The rules `two-swarms` and `wrong-machine`. They judge by the world, and by what a command could have found out. */
+/** The rules `two-swarms`, `wrong-machine` and `unleased`. They judge by what a command could have found out. */
 import { files, ROOT } from './runtime/files.ts';
 
 const isReachable = (machine) => machine?.isOn && !machine.isCutOff;
@@ -25,6 +25,13 @@ export function checkNewSwarm(world, process, machine) {
     world.observer.fail('two-swarms', `${what}, without a warning`);
   world.isSplit = true;
   process.end('split');
+}
+
+/** A new pin label decides which copy is current, so it must wait for another operator's lease. */
+export function checkPinChange(world, { pid, isRunning }, { node, set }) {
+  const holder = Number(/"pid":(\d+)/.exec(world.belt.notes.lease?.text)?.[1]);
+  if (holder !== pid && isRunning(holder) && Object.keys(set).some((key) => key.startsWith('belt.volume.')))
+    world.observer.fail('unleased', `Data was pinned to ${node} while another command held the lease`);
 }
 
 /** Call this when an SSH login that was meant for `name` succeeds. */

@@ -1,4 +1,5 @@
 /** `npm run sim:lifecycle`. See docs/internals/simulator.md. */
+import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
@@ -27,6 +28,10 @@ const { values: options } = parseArgs({
     traffic: { type: 'string' },
     autoscaling: { type: 'boolean' },
     recoveries: { type: 'boolean' },
+    backups: { type: 'boolean' },
+    ignore: { type: 'string' },
+    without: { type: 'string' },
+    'no-shrink': { type: 'boolean' },
     planted: { type: 'boolean' },
     plant: { type: 'string' },
     verbose: { type: 'boolean' },
@@ -34,6 +39,7 @@ const { values: options } = parseArgs({
   },
 });
 
+if (options.seed === 'random') options.seed = String(randomInt(1_000, 1_000_000_000));
 options.recoveries ??= PLANTED[options.plant]?.recoveries;
 options.seeds ??= options.planted || options.plant ? '1000' : '1';
 
@@ -50,7 +56,13 @@ function* histories() {
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
     else if (options.recoveries) yield [`seed ${seed}`, generateRecoveries(seed, count('steps'))];
     else if (options.outages) yield [`seed ${seed}`, generateOutages(seed, count('outages'))];
-    else yield [`seed ${seed}`, options.year ? generateYear(seed, count('year')) : generate(seed, count('steps'))];
+    else
+      yield [
+        `seed ${seed}`,
+        options.year
+          ? generateYear(seed, count('year'))
+          : generate(seed, count('steps'), { backups: options.backups, without: options.without?.split(',') }),
+      ];
 }
 
 function format({ belt, by, exit, output, change, running, name: _name, ...event }) {
@@ -66,9 +78,11 @@ function format({ belt, by, exit, output, change, running, name: _name, ...event
 
 async function search(patches) {
   installRuntime(patches);
-  const { simulate } = await import('./simulation.ts');
+  const simulation = await import('./simulation.ts');
+  const simulate = (history) => simulation.simulate(history, options.ignore && new RegExp(options.ignore));
   const print = options.json ? () => undefined : console.log;
   const summary = { histories: 0, failed: 0, writes: 0, commands: {}, failures: [], traces: {} };
+  if (count('seeds') > 1) print(`Seeds ${count('seed')} to ${count('seed') + count('seeds') - 1}`);
   const kinds = new Set();
   for (const [name, history] of histories()) {
     const { violation, trace, writes } = await simulate(history);
@@ -91,7 +105,12 @@ async function search(patches) {
     kinds.add(kind);
     // An expected exit code only holds after all earlier steps.
     const short =
-      violation.rule === 'exit' || options.year || options.traffic || options.outages || options.unattended
+      violation.rule === 'exit' ||
+      options['no-shrink'] ||
+      options.year ||
+      options.traffic ||
+      options.outages ||
+      options.unattended
         ? history
         : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
     const result = short === history ? { violation, trace } : await simulate(short);

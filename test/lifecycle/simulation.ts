@@ -3,8 +3,8 @@ import { run } from '../../src/cli/run.ts';
 import { BeltError } from '../../src/errors.ts';
 import { Random } from '../sim/random.ts';
 import { clusterFile, composeFile, STACK } from './application.ts';
-import { BACKUP_EVENTS, rowsInUse } from './backup-year.ts';
-import { CLAIMS, consentOf } from './claims.ts';
+import { KEY, BACKUP_EVENTS, rowsInUse } from './backup-year.ts';
+import { CLAIMS } from './claims.ts';
 import { ADOPTION_EVENTS } from './adoption.ts';
 import { PIPELINE, TOKEN_EVENTS } from './tokens.ts';
 import { simulatedHosts } from './world/hosts.ts';
@@ -23,6 +23,9 @@ import { OUTAGE_EVENTS, PROVIDERS, providersFile } from './provider-outages.ts';
 import { checkTarget } from './machine-rules.ts';
 import { RECOVERY_EVENTS } from './recoveries.ts';
 import { controllerEnvironment } from './world/controller.ts';
+import { consentByArguments, consentByWarning, mayDelete } from './consent.ts';
+import { ADVICE_EVENTS } from './advice.ts';
+import { DISASTER_EVENTS } from './disasters.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -30,6 +33,8 @@ const BUCKET = 's3://backups/volumes';
 const PAUSE_MS = 3_000;
 const HUNG_MS = 2 * 3_600_000;
 let pids = 0;
+
+const isBackup = (line) => /^(volume backup|backup create)/.test(line);
 
 /** Each event gets the simulation, the step with its `machine`, and the command that it interrupts. */
 const EVENTS = {
@@ -41,7 +46,9 @@ const EVENTS = {
   ...TOKEN_EVENTS,
   ...OUTAGE_EVENTS,
   ...RECOVERY_EVENTS,
-  write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
+  ...ADVICE_EVENTS,
+  ...DISASTER_EVENTS,
+  write: ({ ledger }, { truncates }, process) => ledger.write({ isAlone: process === undefined, truncates }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
     if (set === null) delete edits[service];
@@ -51,10 +58,11 @@ const EVENTS = {
   crash: ({ world }, { service }) => {
     for (const container of world.machines.flatMap(({ containers }) => containers))
       if (container.service === `${STACK}_${service}` && container.state === 'running') container.state = 'exited';
-    world.disturbedAt = clock.now;
+    world.disturbedAt.set(`${STACK}_${service}`, clock.now);
     world.wake();
   },
   'power-off': ({ world }, { machine }) => machine && world.setPower(machine, false),
+  isolate: ({ world }, { machine }) => machine && world.isolate(machine),
   'power-on': ({ world }) => {
     for (const machine of world.machines) world.setPower(machine, true);
   },
@@ -81,7 +89,8 @@ class Simulation {
   /** The rows in use at the start of each command. */
   rowsAt = [];
   #running = new Set();
-  #consents = [];
+  /** The commands of the current step. */
+  #commands = [];
   #lastCommand;
 
   constructor(shape, start) {
@@ -107,14 +116,20 @@ class Simulation {
     const of = (name) => datasets.find(({ service }) => service === name);
     const home = (of(/%(\w+)/.exec(text)?.[1]) ?? datasets[0])?.node;
     const spares = world.machines.filter(({ name, isOn }) => isOn && name !== home && name.startsWith('node'));
+    const ids = this.ledger.backups.catalog().map(({ id }) => id);
     const names = {
+      key: KEY,
+      oldest: ids[0],
+      previous: ids.at(-2),
+      newest: ids.at(-1),
       bucket: BUCKET,
       spare: spares[0]?.name,
       spare2: spares.at(-1)?.name,
       off: world.machines.find(({ isOn }) => !isOn)?.name,
       drained: world.belt.nodes.find(({ availability }) => availability === 'drain')?.name,
     };
-    const volumeOf = (name) => (of(name)?.source.startsWith('/') ? undefined : of(name)?.source);
+    const volumeOf = (name) =>
+      of(name)?.source.startsWith('/') && !text.startsWith('backup') ? undefined : of(name)?.source;
     const resolved = text.replace(/([@%])(\w+)/g, (_, sign, name) =>
       sign === '%' ? volumeOf(name) : (names[name] ?? of(name)?.node),
     );
@@ -122,16 +137,17 @@ class Simulation {
   }
 
   audit() {
-    this.ledger.audit((place) => this.#consents.some((allows) => allows(place)));
+    this.ledger.audit((place) => this.#commands.some((process) => mayDelete(process, place)));
   }
 
+  /** Resolves with the step's entry in the trace, unless it was skipped. */
   async step(step, pauseMs = PAUSE_MS) {
     if (step.adopts) await this.#deployWithDocker();
     const at = this.trace.length;
     await this.#perform(step.do === 'rerun' ? (this.#lastCommand ?? { do: 'wait', seconds: 0 }) : step);
     await clock.sleep(pauseMs);
     this.audit();
-    this.#consents = [];
+    this.#commands = [];
     if (at < this.trace.length)
       this.trace[at].running = this.world
         .running()
@@ -141,6 +157,7 @@ class Simulation {
           ),
         )
         .toSorted();
+    return this.trace[at];
   }
 
   /** An earlier version of the stack, with data and without belt's pins and named volumes. */
@@ -169,19 +186,27 @@ class Simulation {
     return EVENTS[step.do](this, { ...step, machine: this.world.named(node) }, interrupted);
   }
 
-  async #command(entry, { during, killedAfter, exit: expected, stack = STACK }, interrupted) {
+  async #command(entry, { during, killedAfter, exit: expected, stack, keepsVolumes, isBackupDue }, interrupted) {
     const { world, ledger } = this;
     const { belt: line, by: operator = OPERATORS[0] } = entry;
     const ended = Promise.withResolvers();
     const startedAt = clock.now;
     this.rowsAt.push({ at: startedAt, rows: rowsInUse(world) });
-    let concurrent = null;
+    const concurrent = [];
+    if (interrupted && !isBackup(line)) interrupted.hasRival = true;
     const process = {
       pid: ++pids,
       operator,
       line,
       words: line.split(' '),
-      compose: { ...composeFile(this.edits), name: stack },
+      compose: composeFile(this.edits, { name: stack, keepsVolumes }),
+      cluster: this.cluster,
+      startedAt,
+      dataAtStart: ledger.copiesInUse(),
+      backupsAtStart: ledger.backups.all(),
+      isBackupDue,
+      restored: [],
+      hasRival: interrupted !== undefined && !isBackup(interrupted.line),
       stop: new AbortController(),
       stdout: '',
       stderr: '',
@@ -190,8 +215,10 @@ class Simulation {
       hasEnded: false,
       isRunning: (pid) => this.#running.has(pid),
       beforeChange: () => {
-        if (++process.changes === during?.change)
-          concurrent = processes.run(undefined, async () => this.#perform(during.step, process));
+        process.changes += 1;
+        for (const { change, step } of [during ?? []].flat())
+          if (change === process.changes && !process.hasEnded)
+            concurrent.push(processes.run(undefined, async () => this.#perform(step, process)));
       },
       end: (exit) => {
         process.hasEnded = true;
@@ -201,10 +228,17 @@ class Simulation {
     };
     process.io = new ProcessIo(world, process);
     this.#running.add(process.pid);
-    this.#consents.push(consentOf(process, ledger));
+    this.#commands.push(process);
+    consentByArguments(process, ledger);
     if (killedAfter) clock.after(killedAfter * 1000, () => process.end('killed'), process);
     clock.after(HUNG_MS, () => process.end('hung'), process);
-    const output = (name) => ({ write: (text) => (process[name] += text) });
+    const output = (name) => ({
+      write: (text) => {
+        process[name] += text;
+        if (name === 'stderr' && !/^(belt|next): (?!warning)/.test(text)) consentByWarning(process, text, ledger);
+        return true;
+      },
+    });
     const terminal = { stdout: output('stdout'), stderr: output('stderr'), stdin: {} };
     const ports = {
       ...process.io.ports(),
@@ -233,20 +267,15 @@ class Simulation {
     const name = process.words.slice(0, /^(backup|cluster|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
     Object.assign(entry, { name, exit, output: process.stdout + process.stderr });
 
-    const { restored } = process;
     if (exit !== (expected ?? exit))
       ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}:\n${entry.output.slice(-1_500)}`);
     if (exit === 'hung') ledger.fail('hung', `belt ${line} did not end`);
     if (process.stderr.includes('Internal error')) ledger.fail('crash', `belt ${line} printed ${process.stderr}`);
-    if (exit === 0 && restored?.dataset?.accepted.includes(restored.data.rows))
-      restored.dataset.accepted = [restored.data.rows];
-    // belt cannot know of a fault that the managers have not noticed yet.
-    const isCalm =
-      !concurrent && !interrupted && (world.disturbedAt + LAG_MS.down + 1_000 < startedAt || name === 'rm');
-    const untrue = exit === 0 && isCalm && CLAIMS[name]?.(process, ledger);
+    if (exit === 0) ledger.settle(process);
+    const untrue = exit === 0 && !/--help|--dry-run/.test(line) && CLAIMS[name]?.(process, ledger);
     if (untrue) ledger.fail('untrue', `belt ${name} exited with 0, but ${untrue}`);
     checkTarget(world, process, exit);
-    await concurrent;
+    await Promise.all(concurrent);
   }
 }
 
@@ -267,11 +296,13 @@ async function createCluster(shape) {
 const clusters = new Map();
 
 /** Resolves with the first violation or null, the trace, and the number of acknowledged writes. */
-export async function simulate({ managers = 1, driver = 'docker', steps, pauseMs }) {
+export async function simulate({ managers = 1, driver = 'docker', steps, pauseMs, isHarsh = false }, ignored) {
   const key = `${managers} ${driver}`;
   if (!clusters.has(key)) clusters.set(key, await createCluster({ managers, driver }));
   const simulation = new Simulation({ managers, driver }, clusters.get(key));
   const { ledger, trace, world } = simulation;
+  world.isHarsh = isHarsh;
+  ledger.ignored = ignored;
   for (const step of steps)
     if (ledger.violation === null && !world.isSplit) await clock.run(simulation.step(step, pauseMs));
   // A task that is waiting for its restart delay may still start on the wrong data.

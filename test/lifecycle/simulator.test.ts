@@ -51,6 +51,8 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
   });
 
   test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule, firstSeed = 1 }) => {
-    expect((await launch('--plant', name, '--seed', String(firstSeed))).failures).toMatchObject([{ rule }]);
+    expect((await launch('--no-shrink', '--plant', name, '--seed', String(firstSeed))).failures).toMatchObject([
+      { rule },
+    ]);
   });
 });

@@ -72,6 +72,8 @@ export function installRuntime(patches) {
   process.env.TMPDIR = ROOT;
   const { pid } = process;
   Object.defineProperty(process, 'pid', { get: () => processes.getStore()?.pid ?? pid });
+  // belt trades time for memory, which the simulator has enough of.
+  v8.setFlagsFromString('--expose-gc');
   v8.setFlagsFromString = () => undefined;
   setMaxListeners(0);
   Error.stackTraceLimit = 3;

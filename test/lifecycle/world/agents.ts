@@ -96,7 +96,7 @@ export function sendReports(world) {
   }
 }
 
-function join(world, machine, role) {
+function join(world, machine, role, availability = 'active') {
   const existing = nodeOn(world, machine);
   machine.isDetached = false;
   if (existing) return { id: existing.id, role: existing.role, already: true };
@@ -108,7 +108,7 @@ function join(world, machine, role) {
     id: machine.nodeId,
     dockerId: machine.dockerId,
     role,
-    availability: 'active',
+    availability,
     datacenter,
     labels: {},
     engine: 'docker',
@@ -238,20 +238,26 @@ export const AGENT_CALLS = {
     return { changed: true, raft: AGENT_CALLS['node.health'](world, {}, machine).raft };
   },
   'node.rejoin': (world, _, machine) => ({ id: machine.nodeId, role: nodeOn(world, machine).role }),
-  'node.restore': (world, { epoch, backup }, machine) => {
-    if (!nodeOn(world, machine)) {
-      const { nodes: saved, takenAt } = unpack(backup);
-      const nodes = world.belt.nodes.filter(({ id, role }) => role === 'worker' && saved.some((one) => one.id === id));
-      Object.assign(world.belt, { nodes, notes: {}, journal: [], restoredFrom: takenAt });
-    }
+  'node.restore': (world, { epoch, backup, docker }, machine) => {
     world.belt.epoch = epoch;
-    return join(world, machine, 'manager');
+    if (nodeOn(world, machine)) return join(world, machine, 'manager');
+
+    const { nodes: saved, takenAt } = unpack(backup);
+    const nodes = world.belt.nodes.flatMap((node) => {
+      const { role, labels, availability } = saved.find(({ id }) => id === node.id) ?? {};
+      return role === 'worker' ? { ...node, labels, availability, revision: world.next() } : [];
+    });
+    for (const other of world.machines)
+      other.isStranger = nodeOn(world, other)?.role === 'worker' && !nodes.some(({ id }) => id === other.nodeId);
+    Object.assign(world.belt, { nodes, notes: {}, journal: [], reports: {}, restoredFrom: takenAt });
+    return join(world, machine, 'manager', docker ? 'drain' : 'active');
   },
   'node.metrics': nodeMetrics,
   'node.reach': () => ({ unreached: [] }),
   'node.init': (world, _, machine) => join(world, machine, 'manager'),
   'node.join': (world, { token }, machine) => join(world, machine, token),
-  'node.leave': (_world, _, machine) => Object.assign(machine, { nodeId: null, dockerId: null }) && CHANGED,
+  'node.leave': (_world, _, machine) =>
+    Object.assign(machine, { nodeId: null, dockerId: null, restoredSwarm: undefined, isStranger: false }) && CHANGED,
   'node.data': (_world, { paths }, machine) => ({ engine: true, ...scan(machine, paths) }),
   'node.data-reports': ({ belt }, { names, after }) => ({
     reports: after ? [] : (names ?? Object.keys(belt.reports)).flatMap((name) => belt.reports[name] ?? []),

@@ -1,11 +1,13 @@
 /** What backups and restores reach: the bucket, and Docker's Swarm state. */
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { crc32, gunzipSync, gzipSync } from 'node:zlib';
 
 import { packTar, unpackTar } from 'modern-tar';
 
 import { BeltError } from '../../../src/errors.ts';
 import { clock } from '../runtime/clock.ts';
 import { LEAD_IN } from '../../../src/quote.ts';
+import { ShellExit } from './shell-exit.ts';
+import { createVolume } from './disks.ts';
 
 /** `state.storeFault` is `down` or `full`. A store that is down has already used up its retries. */
 export function simulatedBucket(io, signal) {
@@ -21,9 +23,9 @@ export function simulatedBucket(io, signal) {
     put: request(true, (key, body) => {
       if (state.storeFault === 'full') throw new BeltError('disk', 'The object store is full');
       bucket[key] = Buffer.from(body).toString('latin1');
-      observer.stored(key, io.process);
+      observer.backups.stored(key, io.process);
     }),
-    remove: request(true, (key) => delete bucket[key]),
+    remove: request(true, (key) => delete bucket[key] && observer.backups.removed(io.process)),
     objects: request(false, (prefix, isRecursive) => {
       const keys = Object.keys(bucket).filter((key) => key.startsWith(prefix));
       const names = isRecursive ? keys : keys.map((key) => prefix + /^[^/]*\/?/.exec(key.slice(prefix.length)));
@@ -51,10 +53,37 @@ export async function copySwarm(world) {
   return `frozen 1 open\n${gzipSync(tar, { level: 1 }).toString('base64')}`;
 }
 
-/** `templates/engine/put-swarm.sh`. Services are only restored after the loss of every machine. */
-export async function putSwarm(world, stdin) {
-  const [{ data }] = await unpackTar(gunzipSync(stdin.subarray(stdin.indexOf('\n', LEAD_IN.length) + 1)));
-  if (world.belt.nodes.length === 0)
-    Object.assign(world.docker, JSON.parse(Buffer.from(data)), { nodes: [], tasks: [] });
+/** Docker restarts the first manager's tasks before belt can drain it, and they initialize their empty volumes. */
+function restartOwnTasks(world, machine, { nodes, tasks, services }) {
+  const self = nodes.find(({ Description }) => Description.Hostname === machine.name);
+  for (const { NodeID, ServiceID, Spec, Status } of tasks) {
+    const service = services.find(({ ID }) => ID === ServiceID)?.Spec.Name;
+    if (NodeID !== self?.ID || Status.State !== 'running' || service === undefined) continue;
+    for (const { Source, Target, VolumeOptions } of Spec.ContainerSpec.Mounts?.filter((one) => one.Source) ?? []) {
+      const storage = machine.paths[Source] ?? createVolume(machine, Source, VolumeOptions?.Labels);
+      storage.data ??= {
+        dataset: world.observer.datasetOf(machine, { service }, { Destination: Target }).key,
+        rows: [],
+      };
+    }
+  }
+}
+
+/** `templates/engine/put-swarm.sh`. Surviving workers keep the tasks that the backup knows. */
+export async function putSwarm(world, machine, stdin) {
+  const packed = stdin.subarray(stdin.indexOf('\n', LEAD_IN.length) + 1);
+  if (machine.restoredSwarm === crc32(packed)) return '';
+  if (machine.restoredSwarm || machine.dockerId) throw new ShellExit('Docker is already part of a swarm (active)');
+  // The world has one swarm. The rule `two-swarms` judges a restore beside a leader.
+  if (world.leader) return '';
+  machine.restoredSwarm = crc32(packed);
+
+  const [{ data }] = await unpackTar(gunzipSync(packed));
+  const saved = JSON.parse(Buffer.from(data));
+  const tasks = saved.tasks.filter(
+    ({ NodeID, Status }) => Status.State === 'complete' || world.machines.some(({ dockerId }) => dockerId === NodeID),
+  );
+  Object.assign(world.docker, saved, { nodes: world.docker.nodes, tasks });
+  restartOwnTasks(world, machine, saved);
   return '';
 }

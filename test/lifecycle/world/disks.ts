@@ -10,7 +10,7 @@ export function createVolume(machine, name, labels = {}) {
 export const storageOf = (machine, { Type, Name, Source }) =>
   Type === 'bind' ? machine.paths[Source] : machine.volumes[machine.volumes[Name].carriedTo ?? Name];
 export const usersOf = (machine, volume) =>
-  machine.containers.filter(({ mounts }) => mounts.some(({ Name }) => Name === volume));
+  machine.containers.filter(({ mounts }) => mounts.some(({ Name, Source }) => (Name ?? Source) === volume));
 export const imageOf = (reference) => IMAGES[reference.split('@')[0]];
 export const mountpoint = (volume) => `/var/lib/docker/volumes/${volume}/_data`;
 
@@ -20,6 +20,7 @@ export function createContainer(world, machine, task, service) {
   if (imageOf(Image) === undefined) return `No such image: ${Image}`;
   const absent = Mounts.find(({ Type, Source }) => Type === 'bind' && !machine.paths[Source]);
   if (absent) return `invalid mount config for type "bind": bind source path does not exist: ${absent.Source}`;
+  if (Mounts.some(({ Source }) => machine.volumes[Source]?.lacksDirectory)) return 'failed to mount local volume';
   const implicit = imageOf(Image).volumes.filter((target) => !Mounts.some(({ Target }) => Target === target));
   const mounts = [...Mounts, ...implicit.map((Target) => ({ Type: 'volume', Target }))].map(
     ({ Type, Source, Target: Destination, ReadOnly, VolumeOptions }) => {

@@ -15,8 +15,11 @@ const SIZES = [1, 2].map((gb) => ({
   regions: null,
 }));
 
-function listed({ listed: machine, isOn, bootMs = BOOT_MS }) {
-  return { ...machine, status: !isOn ? 'off' : clock.now < Date.parse(machine.createdAt) + bootMs ? 'new' : 'active' };
+function listed({ listed: machine, isOn, isIsolated, bootMs = BOOT_MS }) {
+  return {
+    ...machine,
+    status: !isOn && !isIsolated ? 'off' : clock.now < Date.parse(machine.createdAt) + bootMs ? 'new' : 'active',
+  };
 }
 
 /** The address that was released last comes first, so a name rarely gets its former address back. */

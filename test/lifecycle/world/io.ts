@@ -15,7 +15,7 @@ import { VolumeShell } from './volume-shell.ts';
 import { answerToken } from '../../../src/swarm-agent/node/token-calls.ts';
 import { decodeToken } from '../../../src/operations/tokens/token-value.ts';
 import { PIPELINE } from '../tokens.ts';
-import { checkLogin, checkNewSwarm } from '../machine-rules.ts';
+import { checkPinChange, checkLogin, checkNewSwarm } from '../machine-rules.ts';
 import { ShellExit } from './shell-exit.ts';
 import { decodeScript, findScript } from './scripts.ts';
 
@@ -63,7 +63,9 @@ export class ProcessIo {
     if (changes) this.process.beforeChange();
     await clock.sleep(ms);
     if (signal?.aborted) throw interruption(signal);
-    if (changes) this.world.wake();
+    if (!changes) return;
+    this.world.serveClients(0.15);
+    this.world.wake();
   }
 
   #at(address) {
@@ -89,13 +91,14 @@ export class ProcessIo {
     const { world } = this;
     const call = (agent, name, params, { signal } = {}) =>
       this.#on(agent, { signal, changes: CALLS[name].write || /^node\.(join|leave)$/.test(name) }, (machine) => {
-        if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked)
+        if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked && !machine.isStranger)
           throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
             machine: machine.name,
           });
         if (CALLS[name].plane === 'cluster' && !world.leader)
           throw new BeltError('no_quorum', 'The swarm has no leader');
         if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
+        if (name === 'nodes.label') checkPinChange(world, this.process, params);
         const isToken = this.process.operator === PIPELINE;
         if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
           throw new BeltError('forbidden', `${name} is not allowed`);

@@ -7,6 +7,7 @@ import { checkOrder } from '../releases.ts';
 
 const RESTART_DELAY_MS = 5_000;
 const MONITOR_MS = 5_000;
+const STOP_MS = 1_500;
 const TASK_HISTORY = 5;
 
 const ENDED = new Set(['complete', 'failed', 'rejected', 'shutdown']);
@@ -165,12 +166,23 @@ function schedule(world, task, service) {
     });
 }
 
+/** A container finishes its requests before it exits. */
+function isStillStopping(world, container) {
+  if (!world.isHarsh || container.isJob) return false;
+  container.stopsAt ??= clock.now + STOP_MS;
+  world.wake();
+  if (clock.now < container.stopsAt) return true;
+  world.serveClients(1);
+  return false;
+}
+
 /** Takes a task one state further on its node. */
 function advance(world, machine, task, service) {
   const container = machine.containers.find((one) => one.task === task.ID);
   const exited = (ExitCode) => container && { ContainerStatus: { ContainerID: container.id, PID: 0, ExitCode } };
   const { State } = task.Status;
   if (!isWanted(task)) {
+    if (container?.state === 'running' && isStillStopping(world, container)) return;
     if (container) container.state = 'exited';
     if (!hasEnded(task)) setState(world, task, 'shutdown', exited(0));
   } else if (State === 'assigned') {
@@ -189,6 +201,7 @@ function advance(world, machine, task, service) {
     world.wakeIn(task.hidden.endsAt - clock.now);
   } else if (clock.now >= task.hidden.endsAt) {
     container.state = 'exited';
+    world.observer.completed(machine, container);
     world.state.migrated = [...(world.state.migrated ?? []), ...container.env];
     setState(world, task, 'complete', exited(0));
   }

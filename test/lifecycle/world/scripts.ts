@@ -12,7 +12,7 @@ const SCRIPTS = {
   /** A detached machine keeps its row in `world.belt.nodes`, which stands for its membership in Docker too. */
   'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',
   'engine/copy-swarm.sh': ({ world }) => copySwarm(world),
-  'engine/put-swarm.sh': ({ world, stdin }) => putSwarm(world, stdin),
+  'engine/put-swarm.sh': ({ world, machine, stdin }) => putSwarm(world, machine, stdin),
   'keeper/manage.sh': ({ machine, script, stdin }) =>
     manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin),
 };

@@ -6,6 +6,7 @@ import { nodeOn } from './agents.ts';
 import { createVolume, removeContainer, usersOf, volumeJson } from './disks.ts';
 import { startRestic } from './restic.ts';
 import { ShellExit } from './shell-exit.ts';
+import { sizeKb } from '../rows.ts';
 
 /** One SSH command. `session` has `print`, `warn`, `input` (all of stdin) and the belt process that opened it. */
 export class VolumeShell {
@@ -35,10 +36,24 @@ export class VolumeShell {
     if (this.#isBusy(volume)) throw new ShellExit('it is still used by a container', 75);
   }
 
+  /** A point within a script at which a fault can strike. */
+  #midway() {
+    if (this.world.isHarsh) this.session.process.beforeChange();
+    if (!this.machine.isOn && !this.machine.isIsolated) throw new ShellExit('the connection was lost');
+  }
+
+  /** Reading takes time, so a copy of data that is in use can be inconsistent. */
+  #read(volume) {
+    const { data } = this.#home(volume);
+    const snapshot = this.world.observer.snapshotOf(volume, data);
+    this.world.serveClients(0.5);
+    return data === this.#home(volume).data ? snapshot : { ...snapshot, data: { ...data, isTorn: true } };
+  }
+
   describe_node() {
     const isManager = nodeOn(this.world, this.machine)?.role === 'manager';
     this.#ready(
-      `${this.machine.listed.privateIpv4} ${isManager} /var/lib/docker\n/usr/bin/rsync\nrestic 0.18.0 compiled\n`,
+      `${this.machine.listed.privateIpv4} ${isManager} /var/lib/docker\n/usr/bin/rsync\nrestic ${this.world.state.resticVersion ?? '0.18.0'} compiled\n`,
     );
   }
 
@@ -48,8 +63,8 @@ export class VolumeShell {
     this.#ready(`${this.volumes[volume]?.data ? 'data' : 'empty'}\n${JSON.stringify(definition)}\n${users.join('')}`);
   }
 
-  size() {
-    this.#ready('8\n');
+  size(volume) {
+    this.#ready(`${sizeKb((this.volumes[volume] ?? this.machine.paths[volume])?.data)}\n`);
   }
 
   prepare(volume, _kb, ...labels) {
@@ -69,6 +84,11 @@ export class VolumeShell {
   }
 
   set_aside(volume, name) {
+    const { paths } = this.machine;
+    if (volume in paths) {
+      paths[name] = { data: paths[volume].data };
+      paths[volume].data = null;
+    }
     if (!this.volumes[volume]?.data) return;
     const [kind, old] = [name.endsWith('.moved') ? 'disposable' : 'superseded', this.volumes[name]];
     if (old && (kind === 'disposable' ? old.labels['belt.data'] !== kind : old.data))
@@ -81,10 +101,18 @@ export class VolumeShell {
     this.#requireIdle(volume);
     const home = this.#home(volume);
     if (!home.incoming) throw new ShellExit('the copy is missing');
-    if (keepAs) this.set_aside(volume, keepAs);
+    const replaced = home.data;
+    if (keepAs && replaced) {
+      this.set_aside(volume, keepAs);
+      home.lacksDirectory = true;
+      this.#midway();
+    }
     if (home.data) throw new ShellExit('mv: Directory not empty');
-    home.data = home.incoming.data;
-    if (home.incoming.isBackup) this.world.observer.restored(this.machine, home.data, this.session.process);
+    const { data, isBackup } = home.incoming;
+    home.data = isBackup
+      ? this.world.observer.restored(this.machine, home.incoming, replaced, this.session.process)
+      : data;
+    delete home.lacksDirectory;
     delete home.incoming;
     delete this.machine.emptyMarks?.[volume];
   }
@@ -121,7 +149,8 @@ export class VolumeShell {
       );
     for (const end = clock.now + 120_000; isTaken(); await clock.sleep(1_000))
       if (clock.now > end) throw new ShellExit('a backup, move or restore is in progress', 75);
-    const lock = { machine, names, process: session.process };
+    const lock = { machine, names, process: session.process, paused: [] };
+    const users = () => names.flatMap((name) => usersOf(machine, name)).filter(({ state }) => state === 'running');
     const contents = () => names.map((name) => (this.volumes[name] ?? machine.paths[name])?.data);
     let marked;
     const changes = () =>
@@ -131,8 +160,11 @@ export class VolumeShell {
     const answers = {
       'mark\n': () => (marked = contents()) && '',
       'changes\n': changes,
-      'pause\n': changes,
-      'resume\n': () => 'still',
+      'pause\n': () => (lock.paused = users()) && changes(),
+      'resume\n': () => {
+        const paused = lock.paused.splice(0);
+        return users().every((one) => paused.includes(one)) ? 'still' : 'started';
+      },
     };
     session.stdin.on('data', (request) => answers[request] && session.print(`${answers[request]()}\n`));
     world.locks.add(lock);
@@ -143,13 +175,20 @@ export class VolumeShell {
 
   probe(name) {
     const definition = this.volumes[name] ? volumeJson(this.machine, name) : null;
-    this.#ready(JSON.stringify({ kind: this.#home(name)?.data ? 'data' : 'empty', kb: 8, definition, mounts: null }));
+    this.#ready(
+      JSON.stringify({
+        kind: this.#home(name)?.data ? 'data' : 'empty',
+        kb: sizeKb(this.#home(name)?.data),
+        definition,
+        mounts: null,
+      }),
+    );
   }
 
   mark_empty(name) {
     this.machine.emptyMarks ??= {};
     const hasData = Boolean((this.volumes[name] ?? this.machine.paths[name])?.data);
-    if (!nodeOn(this.world, this.machine)) this.machine.emptyMarks[name] = !hasData;
+    if (!this.machine.dockerId && !this.machine.restoredSwarm) this.machine.emptyMarks[name] = !hasData;
     else if (this.#isBusy(name)) delete this.machine.emptyMarks[name];
     this.#ready(this.machine.emptyMarks[name] ? 'empty\n' : '');
   }
@@ -159,17 +198,14 @@ export class VolumeShell {
   }
 
   async restic_backup(volume) {
-    await (await startRestic(this.session)).backup(() => {
-      const { data } = this.#home(volume);
-      return JSON.stringify({ volume, data, ...this.world.observer.snapshotTaken(volume, data) });
-    });
+    await (await startRestic(this.session)).backup(() => JSON.stringify(this.#read(volume)));
   }
 
   async restic_restore(volume, snapshot) {
     delete this.#home(volume).incoming;
     const saved = await (await startRestic(this.session)).restore(snapshot);
     this.#requireSpace();
-    this.#home(volume).incoming = { data: JSON.parse(saved).data, isBackup: true };
+    this.#home(volume).incoming = { ...JSON.parse(saved), isBackup: true };
   }
 
   async restic_prune() {
@@ -180,17 +216,18 @@ export class VolumeShell {
     this.#requireSpace();
   }
 
-  activate_path(path) {
+  async activate_path(path, _kind, keepAs, seconds) {
+    await this.await_idle(path, seconds);
     delete this.machine.emptyMarks?.[path];
     // Every machine has the directory, so most backups of it are empty.
-    if (this.#home(path).incoming.data !== null) this.activate(path);
+    if (this.#home(path).incoming.data !== null) this.activate(path, keepAs);
   }
 
-  async snapshot(_pause, ...volumes) {
+  async snapshot(pause, ...volumes) {
     this.#requireSpace();
     for (const volume of volumes) {
       const home = this.#home(volume);
-      home.snapshot = { volume, data: home.data, ...this.world.observer.snapshotTaken(volume, home.data) };
+      home.snapshot = pause === 'no' ? this.#read(volume) : this.world.observer.snapshotOf(volume, home.data);
     }
     this.#ready();
     await this.session.input;
@@ -207,7 +244,7 @@ export class VolumeShell {
     this.#ready();
     const input = await this.session.input;
     this.#requireSpace();
-    this.#home(volume).incoming = { data: JSON.parse(input.slice(input.indexOf('{'))).data, isBackup: true };
+    this.#home(volume).incoming = { ...JSON.parse(input.slice(input.indexOf('{'))), isBackup: true };
   }
 
   /** The lists of changed files only save time, and are not simulated. */
@@ -229,7 +266,7 @@ export class VolumeShell {
     if (shell.machine.isOn) shell.session.print('connected\n');
     if (!shell.machine.isOn || shell.machine.isFull || !folder)
       throw new ShellExit('rsync: connection unexpectedly closed', 12);
-    const { data } = this.#home(volume);
+    const { data } = this.#read(volume);
     if (pass === 'precheck') return;
     if (pass !== 'verify' && pass !== 'compare') Object.assign(folder, { data, isBackup: false });
     else if (!isDeepStrictEqual(folder.data, data)) this.session.warn('belt-differs:>fc:rows\n');

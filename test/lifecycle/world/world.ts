@@ -17,8 +17,10 @@ export const emptyState = () => ({
 });
 
 export class World {
-  /** When a machine last stopped or started. */
-  disturbedAt = 0;
+  /** When a fault last hit each machine and service, by name. */
+  disturbedAt = new Map();
+  /** Applications write during commands, containers stop slowly, and a fault can split a script. */
+  isHarsh = false;
   /** The held locks on data. */
   locks = new Set();
   #isAwake = false;
@@ -66,17 +68,42 @@ export class World {
   running() {
     return this.machines.flatMap((machine) =>
       machine.containers
-        .filter(({ state, isJob }) => state === 'running' && !isJob)
+        .filter(({ state, isJob }) => machine.isOn && state === 'running' && !isJob)
         .map((container) => ({ machine, ...container })),
     );
   }
 
+  isPaused(container) {
+    return this.locks.values().some(({ paused, process }) => !process.hasEnded && paused.includes(container));
+  }
+
+  /** Gives the applications a chance to write. */
+  serveClients(chance) {
+    if (this.isHarsh && this.random.chance(chance)) this.observer.write();
+  }
+
+  /** The machine and its containers keep running, but neither operators nor other nodes reach it. */
+  isolate(machine) {
+    if (!machine.isOn) return;
+    machine.isIsolated = true;
+    for (const container of machine.containers) container.wasIsolated = true;
+    this.#setOnline(machine, false);
+  }
+
+  /** Switching a machine on also ends its isolation. */
   setPower(machine, isOn) {
+    machine.isIsolated = false;
+    if (!isOn) for (const container of machine.containers) container.state = 'exited';
+    this.#setOnline(machine, isOn);
+  }
+
+  #setOnline(machine, isOn) {
     if (machine.isOn === isOn) return;
     if (!isOn && this.leader) this.lastLeader = { id: this.leader.id, until: clock.now + LAG_MS.session };
     machine.isOn = isOn;
-    machine.changedAt = this.disturbedAt = clock.now;
-    for (const container of machine.containers) container.state = 'exited';
+    machine.changedAt = clock.now;
+    for (const name of [machine.name, ...machine.containers.map(({ service }) => service)])
+      this.disturbedAt.set(name, clock.now);
     const node = this.belt.nodes.find(({ id }) => id === machine.nodeId);
     if (node !== undefined) node.seenAt = clock.now;
     if (isOn) delete node?.missedRebuild;

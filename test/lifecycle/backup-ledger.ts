@@ -1,0 +1,157 @@
+/** The part of the oracle that knows what each backup contains, and which rows each restore must return. */
+import { isPrefix, isSame, show } from './rows.ts';
+import { plainText } from './runtime/age.ts';
+import { clock } from './runtime/clock.ts';
+
+/** Retention must keep a restored backup, or the last one before a migration, for at least this long. */
+const HELD_MS = 86_400_000;
+
+export const isClusterRestore = ({ line }) => /^(backup|swarm) restore/.test(line) && !line.includes('--volume');
+
+export class BackupLedger {
+  #ledger;
+  /** Each saved copy: `{ volume, data, readAt, archive, manifest, process }`, and `id` if it is in the catalog. */
+  #saved = [];
+  #catalog = new Map();
+  /** The copies that retention must keep: `{ saved, why, until }`. */
+  #holds = [];
+  /** `{ service, at }` */
+  migrations = [];
+
+  constructor(ledger) {
+    this.#ledger = ledger;
+  }
+
+  get #bucket() {
+    return this.#ledger.world.bucket;
+  }
+
+  /** The saved copies that are still in the bucket, oldest first. */
+  all() {
+    this.#saved = this.#saved.filter(({ manifest }) => manifest in this.#bucket);
+    return this.#saved.filter(({ archive, data }) => data && archive in this.#bucket);
+  }
+
+  /** The manifests of `belt backup`, oldest first. */
+  catalog() {
+    return [...this.#catalog].flatMap(([key, manifest]) => (key in this.#bucket ? manifest : []));
+  }
+
+  /** Call this for each upload. The manifest completes a backup. */
+  stored(key, process) {
+    if (key.includes('/cluster-')) return key.includes('/catalog/') && this.#catalogued(key, process);
+    const content = JSON.parse(plainText(this.#bucket[key]));
+    if ('manifest' in content) this.#add({ ...process.upload, manifest: key, node: content.manifest.node, process });
+    else process.upload = { ...content, archive: key };
+  }
+
+  #add(saved) {
+    const what = `${saved.volume} on ${saved.node}`;
+    if (saved.isOutdated) this.#ledger.fail('outdated-backup', `The outdated copy of ${what} was backed up`);
+    if (saved.data?.isTorn) this.#ledger.fail('torn', `The backup of ${what} was read while the data changed`);
+
+    const before = saved.id && saved.data?.isTruncated && this.#newestOf(saved.data.rows, this.#inCatalog());
+    if (before && !before.data.isTruncated) this.hold(before, 'is the last one before the data shrank');
+    this.#saved.push({ ...saved, place: `the backup ${saved.id ?? 'archive'}` });
+  }
+
+  #inCatalog() {
+    return this.all().filter(({ id }) => id);
+  }
+
+  #catalogued(key, process) {
+    if (this.#catalog.has(key)) return;
+    const manifest = JSON.parse(this.#bucket[key]).content;
+    this.#catalog.set(key, manifest);
+    process.manifest = manifest;
+
+    for (const { node, content } of manifest.data) {
+      const repository = key.replace(/catalog.*/, content.repository ?? content.file);
+      const { pack } = JSON.parse(this.#bucket[`${repository}/snapshots/${content.snapshot}`] ?? '{}');
+      const archive = pack ? `${repository}/data/${pack.slice(0, 2)}/${pack}` : repository;
+      if (!(archive in this.#bucket)) return this.#ledger.fail('lost-rows', `Backup ${manifest.id} lacks ${archive}`);
+      this.#add({
+        ...JSON.parse(plainText(this.#bucket[archive])),
+        archive,
+        manifest: key,
+        id: manifest.id,
+        node,
+        process,
+      });
+    }
+
+    const own = this.all().filter(({ id }) => id === manifest.id);
+    const missed = manifest.missing.length === 0 && this.missedBy(own, process.dataAtStart, manifest.takenAt);
+    if (missed) this.#ledger.fail('lost-rows', `Backup ${manifest.id} is complete, but lacks writes to ${missed.name}`);
+    for (const { data } of own)
+      if (this.#ledger.isCurrent(data)) this.#ledger.datasets.get(data.dataset).abandoned = [];
+  }
+
+  /** The first of `copies` with a write from before `time` that `saved` lacks. A restore may have undone the write. */
+  missedBy(saved, copies, time) {
+    return copies.find(({ data: { dataset, rows } }) => {
+      const last = rows.findLast((row) => this.#ledger.writtenAt[row] < time);
+      const isNeeded = this.#ledger.datasets.get(dataset).accepted.every((current) => current.includes(last));
+      return isNeeded && !saved.some(({ data }) => data.rows.includes(last));
+    });
+  }
+
+  /** The newest backup on the line that leads to `rows`. */
+  #newestOf(rows, candidates) {
+    return candidates
+      .filter(({ data }) => data.rows.length > 0 && isPrefix(data.rows, rows))
+      .toSorted((a, b) => a.data.rows.length - b.data.rows.length)
+      .at(-1);
+  }
+
+  /** Checks the data that a restore has chosen for `dataset`. */
+  checkChoice({ rows }, dataset, process) {
+    const fail = (right) =>
+      this.#ledger.fail(
+        'wrong-backup',
+        `${dataset.key} was restored with ${show(rows)}, but ${right.place} has ${show(right.data.rows)}`,
+      );
+
+    const id = /\d{8}-\d{6}/.exec(process.line)?.[0];
+    if (id !== undefined) {
+      const named = this.all().filter((one) => one.id === id && one.data.dataset === dataset.key);
+      if (named.length > 0 && !named.some(({ data }) => isSame(data.rows, rows))) fail(named[0]);
+      return;
+    }
+
+    // With --from, belt reads no archives of `volume backup`.
+    const candidates = this.all().filter(
+      (one) => process.backupsAtStart.includes(one) && (one.id || !process.line.includes('--from')),
+    );
+    // A destination only learns from the next backup that an operator has switched to other data without a restore.
+    const lines = [...dataset.accepted, ...(isClusterRestore(process) ? dataset.abandoned : [])];
+    const better = lines.map((line) => {
+      const newest = this.#newestOf(line, candidates);
+      return newest && !(isPrefix(newest.data.rows, rows) && isPrefix(rows, line)) && newest;
+    });
+    if (better.every(Boolean)) fail(better[0]);
+  }
+
+  hold(saved, why, forMs = HELD_MS) {
+    this.#holds.push({ saved, why, until: clock.now + forMs });
+  }
+
+  migrated(service, contents) {
+    this.migrations.push({ service, at: clock.now });
+    for (const { rows } of contents) {
+      const last = this.#newestOf(rows, this.#inCatalog());
+      if (last) this.hold(last, 'is the last one before a migration');
+    }
+  }
+
+  /** Call this after each deletion in the bucket. Only `backup rm` may remove a held backup. */
+  removed({ line }) {
+    const left = this.all();
+    this.#holds = this.#holds.filter(({ saved, why, until }) => {
+      if (left.some(({ data }) => isSame(data.rows, saved.data.rows))) return true;
+      if (clock.now < until && !line.startsWith('backup rm'))
+        this.#ledger.fail('retention', `belt removed ${saved.place}, which ${why}`);
+      return false;
+    });
+  }
+}

@@ -1,0 +1,44 @@
+/** What an operator agrees to lose. A flag only covers the data that the command names, or that belt prints. */
+import { STACK } from './application.ts';
+import { IN_BACKUP } from './ledger.ts';
+import { pinLabel } from '../../src/planning/volumes/pin-label.ts';
+
+const isForced = ({ line }) => /--force|--allow-data-loss/.test(line);
+
+/** belt shortens the names of anonymous volumes. */
+const mentions = (text, name) =>
+  name.length === 64 ? text.includes(name.slice(0, 12)) : new RegExp(`${name}(?![\\w-]|\\.\\w)`).test(text);
+
+/** Call this when a command starts. */
+export function consentByArguments(process, ledger) {
+  const { line, words } = process;
+  if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`${pinLabel(source)}=`), words[2]);
+  if (!line.startsWith('volume rm') || !isForced(process)) return;
+
+  // The name of a volume that was renamed stands for the renamed copy.
+  process.removable = ledger.world.named(words[4])?.volumes[words[2]] ? words[2] : `${words[2]}.superseded`;
+  const others = ledger
+    .copies()
+    .filter(({ name, machine, data }) => name === words[2] && !words.includes(machine.name) && ledger.isCurrent(data));
+  ledger.waive(({ key, source }) => source === words[2] && !others.some(({ data }) => data.dataset === key));
+}
+
+/** Call this with each warning. A stack with a new name, and a detached cluster, need no flag to leave data behind. */
+export function consentByWarning(process, text, ledger) {
+  const { line, compose } = process;
+  const isAccepted = /^(deploy|stack rollback) /.test(line) && (isForced(process) || compose.name !== STACK);
+  if (isAccepted || line.startsWith('cluster detach')) ledger.waive(({ source }) => mentions(text, source));
+}
+
+/** Whether the command may delete the only copy in `place`. */
+export function mayDelete(process, place) {
+  const { line, words, stdout, stderr } = process;
+  if (!isForced(process)) return false;
+  if (place === IN_BACKUP) return line.startsWith('backup rm');
+
+  const [name, node] = place.split(' on ');
+  if (line.startsWith('volume rm')) return words.includes(node) && name === process.removable;
+  if (line.startsWith('rm ')) return words[1] === node;
+  const isAbout = (text) => mentions(text, node) && (mentions(text, name) || /may hold data|and \d+ more/.test(text));
+  return line.startsWith('apply') && (stdout + stderr).split('\n').some(isAbout);
+}
