@@ -97,6 +97,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   fuzz: { args: ['test/fuzz/main.ts'] },
   installs: { args: ['test/install/main.ts'] },
   lab: { args: ['test/lab/main.ts'] },
+  mutations: { args: ['test/mutations/main.ts'] },
   openstack: { args: ['test/lab/openstack/main.ts'] },
   security: { args: ['test/security/main.ts'] },
   soak: { args: ['test/soak/certs.ts'] },
