@@ -9,7 +9,7 @@ const REPAIR =
 
 /** The commands in belt's output that can run as printed. Those of `next:` come first. */
 function adviceIn(output = '') {
-  const text = `${/^next: [^]*/m.exec(output) ?? ''}\n${output}`;
+  const text = `${/^next: .*/ms.exec(output) ?? ''}\n${output}`;
   return [...text.matchAll(REPAIR)]
     .map(([, command]) => command.replaceAll("'", '').replace(' --dry-run', ''))
     .filter((command) => !/--help|<|\b[A-Z]{2,}\b/.test(command));

@@ -26,7 +26,9 @@ export function generateYear(seed, days) {
       { belt: 'backup create', during: during({ belt: 'volume move %db @spare --timeout 30s', by: 'bob' }) },
       KEEP,
     ],
-    () => [KEEP, { do: 'lose-object', index: random.int(0, 999) }, { belt: 'backup create', exit: 0 }],
+    // A lost pack damages every backup in its repository, so the year must have time left for new ones.
+    (day) =>
+      day > 300 ? [KEEP] : [KEEP, { do: 'lose-object', index: random.int(0, 999) }, { belt: 'backup create', exit: 0 }],
     () => [KEEP, { belt: 'backup prune', during: during({ do: 'kill' }) }],
     () => [{ do: 'destroy', node: '@db' }, wait(20), KEEP, { do: 'restore-lost' }, ...retries],
     () => [KEEP, { do: 'disaster' }, { belt: 'apply', exit: 0 }],
@@ -45,7 +47,7 @@ export function generateYear(seed, days) {
     steps.push(
       wait(days * 86_400),
       WRITE,
-      ...(random.chance(0.35) ? faults[next++ % faults.length]() : [{ ...KEEP, isBackupDue: true }]),
+      ...(random.chance(0.35) ? faults[next++ % faults.length](day) : [{ ...KEEP, isBackupDue: true }]),
     );
   return { steps: [...steps, { do: 'restore-each', atLeast: 4 }] };
 }

@@ -186,7 +186,11 @@ class Simulation {
     return EVENTS[step.do](this, { ...step, machine: this.world.named(node) }, interrupted);
   }
 
-  async #command(entry, { during, killedAfter, exit: expected, stack, keepsVolumes, isBackupDue }, interrupted) {
+  async #command(
+    entry,
+    { during, killedAfter, isKilledAtStop, exit: expected, stack, keepsVolumes, isBackupDue },
+    interrupted,
+  ) {
     const { world, ledger } = this;
     const { belt: line, by: operator = OPERATORS[0] } = entry;
     const ended = Promise.withResolvers();
@@ -216,6 +220,8 @@ class Simulation {
       isRunning: (pid) => this.#running.has(pid),
       beforeChange: () => {
         process.changes += 1;
+        if (isKilledAtStop && world.docker.services.some(({ Spec }) => Spec.Labels['belt.stopped']))
+          process.end('killed');
         for (const { change, step } of [during ?? []].flat())
           if (change === process.changes && !process.hasEnded)
             concurrent.push(processes.run(undefined, async () => this.#perform(step, process)));

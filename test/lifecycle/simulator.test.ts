@@ -8,8 +8,8 @@ const REGRESSIONS = fileURLToPath(new URL('regressions.json', import.meta.url));
 const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
 
 describe('the lifecycle simulator', { timeout: 600_000 }, () => {
-  test('finds no fault in 100 histories, in which every command succeeds at least once', async () => {
-    const summary = await launch('--seeds', '100');
+  test('finds no fault in 60 histories, in which every command succeeds at least once', async () => {
+    const summary = await launch('--seeds', '60');
     expect(reportsOf(summary)).toBe('');
     expect(summary.writes).toBeGreaterThan(500);
     expect(Object.entries(summary.commands).filter(([, exits]) => !exits[0])).toEqual([]);

@@ -17,9 +17,10 @@ test('keeps a command’s restart records during a run of several days, and for 
   expect(await readRestarts(swarm, names)).toEqual([]);
 });
 
-test('keeps the restarts of two commands that record at the same time', async () => {
+test('refuses to overwrite a restart that was recorded at the same time', async () => {
   const swarm = notesInMemory();
   const names = ['a', 'b'];
-  await Promise.all(names.map((name) => recordRestarts(swarm, names, [name])));
-  expect(await readRestarts(swarm, names)).toEqual(names);
+  const results = await Promise.allSettled(names.map((name) => recordRestarts(swarm, names, [name])));
+  expect(results).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'refused' } }]);
+  expect(await readRestarts(swarm, names)).toEqual(['a']);
 });
