@@ -37,6 +37,7 @@ export {
   createBackup,
   drillBackup,
   extractBackup,
+  extractBackup,
   listBackups,
   previewBackupRestore,
   pruneBackups,
