@@ -120,7 +120,7 @@ export class RemoteAccess {
 
   /** Pins what was met for the first time, and says so. Where another belt holds the lock, the next line pins it. */
   async pinNewKeys(): Promise<void> {
-    if (this.#met.size === 0) return;
+    if (this.#met.size === 0 || this.#ctx.choice.dryRun === true) return;
     const pinnedAt = new Date(this.#ctx.ports.now()).toISOString();
     let alike: string[][] = [];
     try {

@@ -147,7 +147,12 @@ class Refresh {
     const records = typeof this.#managers === 'string' ? null : this.#managers;
     const cluster = this.#managers === 'unchanged' ? { shared: [], nodes: new Set<string>() } : records;
     const answers = { cluster, clouds: this.#clouds, adopts, hasController: records?.hasController };
-    this.#result = await (await import('./store.ts')).mergeAnswers(this.#ws, before, answers);
+
+    // A dry run starts by updating the folder too, or it would plan with the agents of machines that were replaced.
+    const ws = this.#ws;
+    const writer = this.#options.isFirst === true && ws.choice.dryRun === true ? ws.with({ dryRun: false }) : ws;
+    this.#result = await (await import('./store.ts')).mergeAnswers(writer, before, answers);
+    if (writer !== ws) ws.reopenDrivers();
   }
 
   async #finish(): Promise<Inventory> {
