@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { interruption } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { BeltError } from '../../errors.ts';
-import { gauge, type Metric, mergeMetrics, withLabels } from '../../planning/metrics/exposition.ts';
+import { type Metric, mergeMetrics, withLabels } from '../../planning/metrics/exposition.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { ServerOptions } from '../../swarm/metrics/server.ts';
 import { MetricsSource } from '../../swarm/metrics/source.ts';
@@ -13,6 +13,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { operatorAccess } from '../metrics/operator-access.ts';
 import { observeProblems } from './find-problems.ts';
+import { scrapeMetric } from '../../planning/metrics/scrapes.ts';
 
 export interface MetricsReport {
   readonly metrics: readonly Metric[];
@@ -47,11 +48,10 @@ export function readMetrics(
       ),
     ]);
     if (ws.signal.aborted) throw interruption(ws.signal);
-    const answered = nodes.map(({ name, ok }) => [{ node: name }, Number(ok)] as const);
     return {
       metrics: mergeMetrics([
         ...cluster,
-        gauge('belt_scrape_success', 'Whether the node reported its metrics.', answered),
+        scrapeMetric(nodes),
         ...nodes.flatMap((outcome) => (outcome.ok ? outcome.value : [])),
       ]).filter(({ samples }) => samples.length > 0),
       failures: nodes.flatMap((outcome) => (outcome.ok ? [] : { node: outcome.name, error: outcome.error })),
