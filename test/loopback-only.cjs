@@ -3,6 +3,7 @@
  * and moto invent public addresses, which belong to strangers. It is CommonJS, because type stripping would slow down
  * the start of every belt process.
  */
+const dns = require('node:dns/promises');
 const { isIP, Socket } = require('node:net');
 const { hostname, networkInterfaces } = require('node:os');
 
@@ -20,6 +21,15 @@ function targetOf(args) {
   return typeof second === 'string' ? { port: first, host: second } : {};
 }
 
+function notFound(host) {
+  return Object.assign(new Error(`getaddrinfo ENOTFOUND ${host}`), { code: 'ENOTFOUND', hostname: host });
+}
+
+const { lookup } = dns;
+
+dns.lookup = (host, options) =>
+  isIP(host) || isThisComputer(host) ? lookup(host, options) : Promise.reject(notFound(host));
+
 const { connect } = Socket.prototype;
 
 Socket.prototype.connect = function (...args) {
@@ -28,7 +38,7 @@ Socket.prototype.connect = function (...args) {
 
   const error = isIP(host)
     ? Object.assign(new Error(`connect ENETUNREACH ${host}:${port}`), { code: 'ENETUNREACH', syscall: 'connect' })
-    : Object.assign(new Error(`getaddrinfo ENOTFOUND ${host}`), { code: 'ENOTFOUND', hostname: host });
+    : notFound(host);
   this.connecting = true;
   process.nextTick(() => this.destroy(error));
   return this;

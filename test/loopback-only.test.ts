@@ -19,7 +19,8 @@ function outcomeOf(...args) {
       resolve(code);
     }
   }
-  const require = (name) => (name === 'node:net' ? { isIP, Socket: StandIn } : createRequire(import.meta.url)(name));
+  const modules = { 'node:net': { isIP, Socket: StandIn }, 'node:dns/promises': {} };
+  const require = (name) => modules[name] ?? createRequire(import.meta.url)(name);
   runInNewContext(readFileSync(new URL('loopback-only.cjs', import.meta.url), 'utf8'), { require, process });
   new StandIn().connect(...args);
   return promise;
