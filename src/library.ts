@@ -37,7 +37,6 @@ export {
   createBackup,
   drillBackup,
   extractBackup,
-  extractBackup,
   listBackups,
   previewBackupRestore,
   pruneBackups,

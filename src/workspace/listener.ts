@@ -76,6 +76,8 @@ export const EVENTS = {
   group_setup: 'warning',
   group_wait: 'warning',
   group_withdrawn: 'warning',
+  data_kept: 'note',
+  new_volume: 'note',
   load_balancer: 'note',
   load_balancer_problem: 'warning',
   another_operator: 'note',

@@ -249,7 +249,10 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
     const volumes = Object.fromEntries(JSON.parse(stdout).volumes.map(({ volume, status }) => [volume, status]));
     expect(volumes).toEqual({ shop_data: 'restored', shop_files: 'failed' });
     expect(JSON.parse(stdout).serviceHealth.unhealthy).toContainEqual(
-      expect.objectContaining({ name: 'shop_files', error: expect.stringContaining('belt volume restore shop_files') }),
+      expect.objectContaining({
+        name: 'shop_files',
+        error: expect.stringContaining('belt backup restore --volume shop_files'),
+      }),
     );
     await expectRows('node2', acknowledged);
     expect(await python('node2', DESCRIBE_FILES)).toBe(oddFiles);

@@ -45,6 +45,10 @@ import { inspectAll, onHosts, machineShell } from '../hosts/host-shells.ts';
 import { removeAdoptedFile } from './record-hosts.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 import { KINDS } from '../resources/kinds.ts';
+import { forgottenData } from '../../planning/volumes/remains.ts';
+import { knownRestores } from '../../workspace/unfinished-restore.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import { unfinishedRestores } from '../../planning/recovery/unfinished.ts';
 
 export interface DetachChoice {
   /** Continue although machines are unreachable, the managers cannot be asked, or an operation is unfinished. */
@@ -88,13 +92,18 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
   ]);
   const view = { hasAutolock: v.is(Autolocked, info), services, waiting: waitingHolds(swarm, { rows, workload }) };
   const open = [
+    ...unfinishedRestores(await knownRestores(ws, swarm)).map(({ message, commands: [command] }) => ({
+      message,
+      command,
+    })),
     ...unfinished.map((one) => ({ message: describeUnfinished(one), command: [{ shell: one.next }] })),
     ...rows
       .filter(({ name }) => swarm.machine(name) === undefined)
       .map(({ name }) => ({ message: `Node ${name} has no machine in this directory`, command: cmd`belt doctor` })),
   ];
   const cpus = new Map(workload.nodes.map(({ id, arch }) => [id, arch]));
-  const warnings = detachWarnings(view);
+  const { record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status === 'ready' });
+  const warnings = [...detachWarnings(view), ...forgottenData(record)];
   for (const { detach } of KINDS) warnings.push(...((await detach?.(ws, swarm)) ?? []));
 
   return {

@@ -70,8 +70,22 @@ function checkLabelLimit(
 export async function labelNodes(
   ws: Workspace,
   names: readonly string[],
-  { set, unset }: Labels,
+  labels: Labels,
 ): Promise<Outcome<{ readonly changed: boolean }>[]> {
+  // A pin label decides which copy of some data counts, so it must not change during a move, a restore or healing.
+  const movesData = [...Object.keys(labels.set), ...labels.unset].some(isPinLabel) && mayHoldData(ws.cluster(), names);
+  const outcomes = await (movesData
+    ? withLease(ws, (leased) => setLabels(leased, names, labels))
+    : setLabels(ws, names, labels));
+  await syncServicePortsWithLock(ws);
+  return outcomes;
+}
+
+async function setLabels(
+  ws: Workspace,
+  names: readonly string[],
+  { set, unset }: Labels,
+): ReturnType<typeof labelNodes> {
   const [pins, [only]] = [Object.keys(set).filter(isPinLabel), names];
   const selectsCopy = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
   const outcomes = await withSwarm(ws, ws.cluster(), async (swarm) => {
@@ -82,12 +96,16 @@ export async function labelNodes(
       nodes.filter(({ name }) => named.has(name)),
       { set, unset },
     );
-    await checkPins(ws, names, pins);
+    const switches = await checkPins(ws, names, pins);
+    for (const sentence of switches) ws.tell('stack_warning', sentence);
     const changes = [
       ...Object.entries(set).map(([key, value]) => `set ${key}=${value}`),
       ...unset.map((key) => `remove ${key}`),
     ];
     endDryRun(ws, stepOn('label', names, changes.join(', ')));
+    if (switches.length > 0 && !ws.choice.allowDataLoss)
+      await ws.ask({ code: 'restore', message: 'Switch to the other copy?', default: false });
+
     return withJournalEntry(swarm, { action: 'label', subject: names, keeps: {} }, () =>
       runAll(names, (node) => swarm.cluster('nodes.label', { node, set, unset: [...unset] }), {
         limit: CONCURRENCY,
@@ -96,7 +114,6 @@ export async function labelNodes(
       }),
     );
   });
-  if (selectsCopy && outcomes.every(({ ok }) => ok)) await withLease(ws, (leased) => chooseCopies(leased, only, pins));
-  await syncServicePortsWithLock(ws);
+  if (selectsCopy && outcomes.every(({ ok }) => ok)) await chooseCopies(ws, only, pins);
   return outcomes;
 }

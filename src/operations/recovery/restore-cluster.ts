@@ -32,6 +32,7 @@ import { shareDestination } from '../backups/write-destination.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { restoredCredentials } from './restore-resources.ts';
 import { type ClusterRestoreRequest, ClusterTasks } from './cluster-tasks.ts';
+import { unsavedCopies } from '../../planning/volumes/remains.ts';
 
 export interface RestoredCluster {
   readonly backup: BackupDescription;
@@ -118,6 +119,7 @@ export async function restoreClusterAndNodes(
       ...restored.warnings,
       ...unreachable,
       ...gapsOf(inputs),
+      ...unsavedCopies(backup.data ?? []),
       ...tasks.warnings,
       ...(setup.records['groups'] == null ? [] : ['The groups are paused until you run belt apply.']),
     ],
@@ -174,6 +176,7 @@ async function describeRestore(ws: Workspace, inputs: RestoreInputs): Promise<st
   const credentials = await restoredCredentials(ws, inputs);
   return [
     ...gapsOf(inputs),
+    ...unsavedCopies(inputs.backup.data ?? []),
     `The restored cluster takes over ${inputs.destination.to}.`,
     ...(credentials.length === 0 ? [] : [`These go onto the managers: ${credentials.join('; ')}.`]),
   ];

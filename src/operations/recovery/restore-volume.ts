@@ -97,8 +97,14 @@ async function findInAnyFormat(
   }
   if (id !== 'latest' || location !== undefined || isBindPath(volume)) return findDataSource(ws, choice, view);
 
-  const source = await findDataSource(ws, choice, view).catch(unlessNotFound);
-  const { newest } = await newestArchive(ws, access, { ...choice, backup: id }, view);
+  const { newest, recorded } = await newestArchive(ws, access, { ...choice, backup: id }, view);
+  let source = await findDataSource(ws, choice, view).catch(unlessNotFound);
+  // The copy's last backup may have gone to another destination than the usual one.
+  if (recorded?.to != null && recorded.to !== source?.to && stampOf(recorded.at) > (newest?.stamp ?? '')) {
+    const other = await findDataSource(ws, { ...choice, location: recorded.to }, view).catch(unlessNotFound);
+    if (other !== undefined && other.savedAt > (source?.savedAt ?? 0)) source = other;
+  }
+
   const isNewer = newest !== undefined && newest.stamp > stampOf(source?.savedAt ?? 0);
   return isNewer ? archiveSource(ws, newest, choice, volume, true, as) : source;
 }
@@ -158,7 +164,7 @@ function restoreFrom(
   );
 }
 
-/** The copy's newest archive of `belt volume backup`, its node, and its last backup according to the data record. */
+/** The copy's newest archive of `belt volume backup`, and its last backup according to the data record. */
 async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: HistoryView) {
   const { volume, backup } = request;
   const destinations = backup === 'latest' ? await archiveDestinations(ws, swarm) : [resolveLocation(ws, backup)];
@@ -172,7 +178,7 @@ async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: Vo
     ? newestBackup(backupsOfHome(found, entry), homeOf(entry)?.node ?? node, true)
     : newestBackup(found, node, false);
   const recorded = (anyNode ? homeOf(entry) : entry?.copies.find((copy) => copy.node === node))?.backup;
-  return { newest, node, recorded };
+  return { newest, recorded };
 }
 
 async function chooseBackup(ws: Workspace, access: VolumeAccess, request: VolumeRestoreRequest, view: HistoryView) {
@@ -180,14 +186,15 @@ async function chooseBackup(ws: Workspace, access: VolumeAccess, request: Volume
   if (backup.endsWith(ARCHIVE_SUFFIX))
     return archiveSource(ws, { file: resolveLocation(ws, backup), to: null }, request, volume, false);
 
-  const { newest, node, recorded } = await newestArchive(ws, access, request, view);
-  // The copy's last backup may be one of `belt backup`.
-  if (backup === 'latest' && recorded?.to != null && stampOf(recorded.at) > (newest?.stamp ?? '')) {
-    const choice = { ...request, id: 'latest', location: recorded.to, node: node ?? undefined };
-    const saved = await findDataSource(ws, choice, view).catch(unlessNotFound);
-    if (saved !== undefined && stampOf(saved.savedAt) > (newest?.stamp ?? '')) return saved;
+  if (backup === 'latest') {
+    const node = request.node ?? currentHome(volume, view)?.name;
+    const source = await findInAnyFormat(ws, access, { ...request, node, id: backup }, view);
+    if (source === undefined) throw noVolumeBackup(volume);
+    return source;
   }
-  if (newest === undefined) throw noVolumeBackup(volume, backup === 'latest' ? '' : ` in ${backup}`);
+
+  const { newest } = await newestArchive(ws, access, request, view);
+  if (newest === undefined) throw noVolumeBackup(volume, ` in ${backup}`);
   return archiveSource(ws, newest, request, volume, true);
 }
 

@@ -13,7 +13,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../engines/require-engines.ts';
-import { rescueAnonymous } from './release-data.ts';
+import { reportKeptData, rescueAnonymous } from './release-data.ts';
 import { requireGranted } from './require-granted.ts';
 import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
@@ -139,6 +139,12 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
     ]);
     if (services.length + releases.length + networks.length === 0) return null;
     await refuseProtected(ws, `stack ${stack} is`);
+    await reportKeptData(
+      ws,
+      swarm,
+      services.map(({ Spec }) => Spec),
+    );
+
     const steps = stepOn(
       'prune',
       [stack],

@@ -32,6 +32,11 @@ import { isJob } from '../../planning/docker/objects.ts';
 import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';
 import { validPolicy } from '../../planning/autoscaling/labels.ts';
 import { dataRefusal } from '../../planning/stacks/autoscaled.ts';
+import { mountChanges, mountProblems, type NewVolume, newVolumes } from '../../planning/stacks/data-changes.ts';
+import { compressNames } from '../../range/compress.ts';
+import { describeData } from '../../planning/volumes/copies.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
+import { protectedItems } from '../../planning/volumes/at-risk.ts';
 
 export interface DataRequest {
   readonly stack: string;
@@ -86,10 +91,13 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const dropped = [...specs]
     .flatMap(([service, spec]) => (changing.has(service) ? mountsOf(spec).map(({ Source }) => cleanPath(Source)) : []))
     .filter((name) => name !== '' && !names.includes(name) && !isMounted(file, name));
-  if (uses.every(isSettled) && dropped.length === 0)
+  const mounts = mountChanges(file, [...specs.values()]);
+  const added = mounts.added.map(({ name }) => name);
+  const remounted = [...added, ...mounts.switched.map(({ former }) => former)];
+  if (uses.every(isSettled) && dropped.length + remounted.length === 0)
     return { file: withPins(file, hasPin), pins: [], carries, pinned: new Set(), repinned: [] };
 
-  const relevant = [...names, ...dropped];
+  const relevant = [...names, ...dropped, ...remounted];
   const homes = relevant.every((name) => labelled(name).length > 0)
     ? new Set(relevant.flatMap(labelled).map(({ name }) => name))
     : null;
@@ -105,7 +113,11 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const starting = new Set([...changing].filter((service) => file.services[service]?.deploy.replicas !== 0));
   const carried = new Map(carries.map(({ volume, node }) => [volume, node]));
   const allowDataLoss = ws.choice.allowDataLoss === true;
-  const { pinned, labels, warnings } = planHomes({ stack, uses, starting, carried, allowDataLoss }, view);
+  const problems = mountProblems(stack, file, mounts, view);
+  const { pinned, labels, warnings } = planHomes({ stack, uses, starting, carried, allowDataLoss, problems }, view);
+
+  const fresh = names.filter((name) => added.includes(name) && !carried.has(name));
+  for (const volume of newVolumes(file, fresh, view)) reportNewVolume(ws, volume);
   for (const warning of [...warnings, ...unusedWarnings(stack, dropped, view), ...externalWarnings(file, names, view)])
     ws.tell('stack_warning', warning);
   // An update would run a job again.
@@ -118,6 +130,37 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
     pinned,
     repinned: uses.filter(lacksPin).map(({ service }) => service),
   };
+}
+
+function reportNewVolume(ws: Workspace, { name, key, unused }: NewVolume): void {
+  const message = `Volume ${name} is new, and starts empty`;
+  if (unused.length === 0) ws.tell('new_volume', message);
+  else
+    ws.tell(
+      'stack_warning',
+      `${message}. ${listSome([...unused])} has unused data. To use that, set volumes.${key}.name to ${unused[0]}.`,
+    );
+}
+
+/** Names the data of a stack's services, which stays when the stack is removed. */
+export async function reportKeptData(ws: Workspace, swarm: Swarm, specs: readonly LiveSpec[]): Promise<void> {
+  if (specs.flatMap(mountsOf).length === 0) return;
+
+  const { hosts, workload } = await readVolumeView(
+    { swarm, signal: ws.signal },
+    { scan: ({ status }) => status === 'ready' },
+  );
+  const services = new Set(specs.map(({ Name }) => Name));
+  const kept = hosts.flatMap((host) =>
+    protectedItems(host, workload).flatMap(({ kind, name, users }) =>
+      kind !== 'anonymous' && users.some((user) => services.has(user.name)) ? { name, node: host.name } : [],
+    ),
+  );
+  for (const [name, copies] of Map.groupBy(kept, (copy) => copy.name))
+    ws.tell(
+      'data_kept',
+      `The ${describeData(name)} stays on ${compressNames(copies.map(({ node }) => node))}. Another stack only gets that data if it mounts this name.`,
+    );
 }
 
 /** How long Docker may take to show a new node label, ms. */

@@ -2,7 +2,7 @@
 import { failureIn } from '../../errors.ts';
 import { hostsRunning, servicesUsing } from '../../planning/volumes/locate.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
-import { type Repair, repairsFor, startRefusal, whyNotPin } from '../../planning/volumes/rules.ts';
+import { describeSwitch, type Repair, repairsFor, startRefusal, whyNotPin } from '../../planning/volumes/rules.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import { changedNames, saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import { type ObservedView, readVolumeView, type ViewOptions } from '../../swarm/volumes/read-view.ts';
@@ -69,16 +69,22 @@ export async function followData(ws: Workspace): Promise<void> {
   }).catch(failureIn);
 }
 
-/** Throws `refused` if setting the pin `labels` on `nodes` would let a service start without its data. */
-export async function checkPins(ws: Workspace, nodes: readonly string[], labels: readonly string[]): Promise<void> {
-  if (labels.length === 0 || ws.choice.allowDataLoss || !mayHoldData(ws.cluster(), nodes)) return;
+/**
+ * Throws `refused` if setting the pin `labels` on `nodes` would let a service start without its data. Otherwise it
+ * describes each current copy that would be set aside.
+ */
+export async function checkPins(ws: Workspace, nodes: readonly string[], labels: readonly string[]): Promise<string[]> {
+  if (labels.length === 0 || !mayHoldData(ws.cluster(), nodes)) return [];
   const view = await withVolumeAccess(ws, (access) =>
     readVolumeView(access, { scan: ({ status }) => status !== 'down' }),
   );
-  const problems = [...view.record.keys()]
+  const pins = [...view.record.keys()]
     .filter((name) => labels.includes(pinLabel(name)))
-    .flatMap((name) => nodes.flatMap((node) => whyNotPin(name, node, view) ?? []));
-  if (problems.length > 0) throw startRefusal(problems);
+    .flatMap((name) => nodes.map((node) => ({ name, node })));
+
+  const problems = pins.flatMap(({ name, node }) => whyNotPin(name, node, view) ?? []);
+  if (problems.length > 0 && !ws.choice.allowDataLoss) throw startRefusal(problems);
+  return pins.flatMap(({ name, node }) => describeSwitch(name, node, view) ?? []);
 }
 
 /** Makes `node` the home of the data whose pin labels an operator has just set there, and sends its services there. */

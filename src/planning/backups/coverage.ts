@@ -1,7 +1,7 @@
 /** Decides which data a backup covers, and which version of it a restore uses. Versions are newest first. Pure. */
 import { itemsOf } from '../volumes/at-risk.ts';
 import { type Snapshot, snapshotRules } from '../volumes/backups.ts';
-import { type DataEntry, type DataCopy, type DataRecord, describeData, homeOf } from '../volumes/copies.ts';
+import { isSetAside, type DataEntry, type DataCopy, type DataRecord, describeData, homeOf } from '../volumes/copies.ts';
 import { currentHome, servicesUsing, unmanagedNodes, type VolumeHost, type VolumeView } from '../volumes/locate.ts';
 import { formatBytes } from '../volumes/messages.ts';
 import type { DataItem } from '../volumes/model.ts';
@@ -38,7 +38,10 @@ export const missingData = (name: string, node: string | null, why: string): Mis
   why: `Failed to back up ${describeData(name)}${node === null ? '' : ` on ${node}`}: ${redact(why)}`.slice(0, 1000),
 });
 
-/** All current data. An empty bind mount counts, because its service cannot start without the directory. */
+/**
+ * All current data, and the copies that were set aside under names of their own. An empty bind mount counts, because its
+ * service cannot start without the directory.
+ */
 export function coverData(view: VolumeView, restores: readonly DataRestore[] = []): DataCoverage {
   const { hosts, workload } = view;
   const sets: DataSet[] = [];
@@ -52,7 +55,7 @@ export function coverData(view: VolumeView, restores: readonly DataRestore[] = [
     const items = itemsOf(host, workload).filter(
       ({ kind, name, ignored, users }) =>
         (ignored === null || (kind === 'bind' && ignored === 'empty' && users.length > 0 && data.source === 'live')) &&
-        !isOutdated(host, name, view) &&
+        (isSetAside(name) || !isOutdated(host, name, view)) &&
         !awaited.includes(name),
     );
     if (data.source === 'unknown')

@@ -21,6 +21,7 @@ import { type DataProblem, labelCommand, startRefusal, whyNoHome, whyNotOn } fro
 import type { DataUse } from './pins.ts';
 import { SPOT_LABEL } from '../nodes/spot.ts';
 import { spotProblem } from '../volumes/move.ts';
+import { STACK_LABEL } from '../docker/objects.ts';
 
 export interface HomeRequest {
   readonly stack: string;
@@ -30,6 +31,8 @@ export interface HomeRequest {
   /** Volume → node, for the volumes that receive the data of an anonymous one. */
   readonly carried: ReadonlyMap<string, string>;
   readonly allowDataLoss: boolean;
+  /** Further reasons to refuse, so that one error has them all. */
+  readonly problems?: readonly DataProblem[];
 }
 
 export interface Homes {
@@ -68,6 +71,7 @@ class HomePlanner {
 
   plan(): Homes {
     const { uses, starting, allowDataLoss } = this.#request;
+    this.#problems.push(...(this.#request.problems ?? []));
     const pinnable = new Set(uses.flatMap(({ names }) => names).filter((name) => this.#isPinnable(name)));
     for (const group of groupsOf(
       uses.filter(({ isSingle }) => isSingle),
@@ -97,7 +101,7 @@ class HomePlanner {
     );
     if (isBindPath(name) && entry === undefined && !exists) return false;
     const deployed = servicesUsing(name, view.workload);
-    const foreign = deployed.filter((service) => !service.name.startsWith(`${stack}_`));
+    const foreign = deployed.filter((service) => service.labels[STACK_LABEL] !== stack);
     if (users.length + foreign.length === 1) return true;
     if (deployed.some((service) => !foreign.includes(service) && requiresPin(service, name))) return true;
     const constraints = [...ownConstraints(users), ...foreign.flatMap((service) => service.constraints)];
@@ -257,9 +261,9 @@ export function unusedWarnings(stack: string, names: readonly string[], view: Vo
     if (
       nodes.length === 0 ||
       users.every(({ disposable }) => disposable) ||
-      users.some((one) => !one.name.startsWith(`${stack}_`))
+      users.some((one) => one.labels[STACK_LABEL] !== stack)
     )
       return [];
-    return `The ${describeData(name)} has data on ${compressNames(nodes)}, and is no longer used. The data is kept. A new volume in its place starts empty.`;
+    return `The ${describeData(name)} has data on ${compressNames(nodes)}, and is no longer used. The data is kept.`;
   });
 }

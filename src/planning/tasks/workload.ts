@@ -40,6 +40,7 @@ export interface ServiceMount {
   readonly kind: 'volume' | 'bind';
   /** The volume's name or the host path. */
   readonly source: string;
+  readonly isReadOnly?: true | undefined;
 }
 
 export interface Service {

@@ -15,6 +15,7 @@ import {
 import { placementProblems, spotProblem } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
+import { isSetAside } from './copies.ts';
 
 /** The volume in which overwritten data is kept. If it exists, a number is appended. */
 export const replacedName = (volume: string): string => `${volume}.replaced`;
@@ -119,7 +120,8 @@ export function decideCopies(
     .map(({ volume, node }) => {
       const nodes = copies.filter((copy) => copy.volume === volume).map((copy) => copy.node);
       const home = pinned.find((copy) => copy.volume === volume)?.node ?? (nodes.length === 1 ? node : null);
-      const isHome = home === node && hasOneHome(volume, view.workload);
+      const isIdle = isSetAside(volume) && servicesUsing(volume, view.workload).length === 0;
+      const isHome = home === node && !isIdle && hasOneHome(volume, view.workload);
       const holders = view.hosts.filter((host) => host.data.source === 'live' && hasData(host, volume));
       const other = isHome ? holders.find(({ name }) => !nodes.includes(name)) : undefined;
       if (other === undefined)

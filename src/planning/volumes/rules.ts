@@ -24,6 +24,7 @@ import {
   isSetAside,
 } from './copies.ts';
 import {
+  currentHome,
   dockerNodeOf,
   eligibleHosts,
   hasData,
@@ -127,7 +128,7 @@ function restoreCommand(volume: string, view: VolumeView): Command | undefined {
   const target = withSiblings[0] ?? hosts[0];
   return (
     target &&
-    cmd`belt ${isBindPath(volume) ? ['backup', 'restore', '--volume'] : ['volume', 'restore']} ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`
+    cmd`belt backup restore --volume ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`
   );
 }
 
@@ -183,12 +184,29 @@ export function whyNotPin(volume: string, node: string, view: VolumeView): DataP
   };
 }
 
+/** What pinning data to `node` does to the copy that is current. Null if that copy is there, empty or gone. */
+export function describeSwitch(volume: string, node: string, view: VolumeView): string | null {
+  const entry = view.record.get(volume);
+  const home = entry?.perNode === false ? currentHome(volume, view) : undefined;
+  if (home === undefined || home.name === node || !hasData(home, volume)) return null;
+
+  const describe = (name: string): string => {
+    const { state = 'empty', backup } = entry?.copies.find((copy) => copy.node === name) ?? {};
+    const saved = backup ? `last backup ${spanOf(Math.max(0, view.now - backup.at))} ago` : 'no backup';
+    return `${name} (${state}, ${saved})`;
+  };
+  const services = servicesUsing(volume, view.workload).map(({ name }) => name);
+  const restart =
+    services.length === 0 ? '' : ` ${listSome(services)} restarts without the writes that only ${home.name} has.`;
+  return `The copy of ${describeData(volume)} on ${describe(node)} replaces the one on ${describe(home.name)}, which is set aside.${restart}`;
+}
+
 /** The error for a plan that would start services without their data. */
 export function startRefusal(problems: readonly DataProblem[]): BeltError {
   return new BeltError('refused', listSome([...new Set(problems.map(({ message }) => message))], 0, '\n'), {
     hint: {
       commands: problems.slice(0, 1).map(({ next }) => next),
-      text: 'To start without that data, pass --allow-data-loss.',
+      text: 'To continue anyway, pass --allow-data-loss.',
       verbatim: true,
     },
   });

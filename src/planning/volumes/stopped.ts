@@ -37,5 +37,5 @@ export function describeStopped({ from, move, awaits: [copy] }: Stopped): string
   }
   if (from !== null) return `stopped to move its volumes off ${from}; rerun belt volume move if that was interrupted`;
   if (copy === undefined) return 'stopped for a restore; rerun the restore if that was interrupted';
-  return `stopped until belt volume restore ${copy.volume} has finished`;
+  return `stopped until belt backup restore --volume ${copy.volume} has finished`;
 }

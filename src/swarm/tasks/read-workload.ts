@@ -100,7 +100,9 @@ function localMount({ Type, Source = '', ReadOnly, VolumeOptions }: ApiMount): S
   if (Type === 'bind') return ReadOnly || isSystemPath(Source) ? [] : [{ kind: 'bind', source: cleanPath(Source) }];
   const { Labels, DriverConfig } = VolumeOptions ?? {};
   const isLocal = volumeKind(DriverConfig?.Name, DriverConfig?.Options) === 'local' && !isDisposable(Labels);
-  return Type === 'volume' && Source !== '' && isLocal ? [{ kind: 'volume', source: Source }] : [];
+  return Type === 'volume' && Source !== '' && isLocal
+    ? [{ kind: 'volume', source: Source, isReadOnly: ReadOnly || undefined }]
+    : [];
 }
 
 function toTask(task: ApiTask): DockerTask {

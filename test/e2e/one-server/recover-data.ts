@@ -134,7 +134,38 @@ export function recoverData(cluster) {
     await cluster.belt(`${/belt (backup restore .*--create)/.exec(stderr)[1]} --yes`);
     expect(await rows('shop')).toBe('1 2 3');
     await cluster.belt('apply --yes');
-    await cluster.belt('stack rm shop --yes');
+  });
+
+  const writeStore = (data) =>
+    cluster.write('store.yaml', { name: 'store', services: { db: database('data') }, volumes: { data } });
+
+  test('a renamed stack keeps its data, and never runs beside the old one', async () => {
+    writeStore({ name: 'shop_data' });
+    expect(await cluster.tried(`${DEPLOY} store.yaml --yes`)).toMatchObject({
+      code: 5,
+      stderr: expect.stringContaining('shop_db also writes'),
+    });
+    expect((await cluster.tried('stack rm shop --yes')).stderr).toContain('shop_data stays on mg0');
+
+    writeStore({});
+    expect((await cluster.tried(`${DEPLOY} store.yaml --dry-run`)).stderr).toContain('shop_data has unused data');
+    writeStore({ name: 'shop_data' });
+    await cluster.belt(`${DEPLOY} store.yaml`);
+    expect(await rows('store')).toBe('1 2 3');
+  });
+
+  test('a set-aside copy is backed up and readable, and a switch requires consent in both directions', async () => {
+    await sql('store', 'insert into rows values (9)');
+    const { replaced } = await cluster.json('backup restore first --volume shop_data --overwrite --yes');
+    expect((await cluster.json('backup create')).data.map(({ name }) => name)).toContain(replaced);
+
+    writeStore({ name: replaced, external: true });
+    expect(await cluster.tried(`${DEPLOY} store.yaml`)).toMatchObject({ code: 5 });
+    await cluster.belt(`${DEPLOY} store.yaml --allow-data-loss`);
+    expect(await rows('store')).toBe('1 2 3 9');
+    expect(await cluster.tried('stack rollback store')).toMatchObject({ code: 5 });
+
+    await cluster.belt('stack rm store --yes');
     await cluster.purge('shop');
   });
 }

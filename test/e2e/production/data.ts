@@ -83,7 +83,7 @@ export function data(cluster) {
     await cluster.belt('volume backup ledger_rows');
     await append('db', 'x');
     await cluster.belt(`kill ${home}`);
-    const restore = `volume restore ledger_rows --node ${other}`;
+    const restore = `backup restore --volume ledger_rows --node ${other}`;
     await eventually('status names the backup', async () =>
       (await cluster.read('swarm status')).warnings.some(
         (text) => text.includes('Last backup') && text.endsWith(restore),
@@ -136,7 +136,7 @@ export function data(cluster) {
     await cluster.purge('ledger');
     expect(await cluster.tried(`${DEPLOY} --dry-run`)).toMatchObject({
       code: 5,
-      stderr: expect.stringContaining('belt volume restore ledger_rows'),
+      stderr: expect.stringContaining('belt backup restore --volume ledger_rows'),
     });
     await cluster.belt(`${DEPLOY} --dry-run --allow-data-loss`);
     await sh('docker', ['image', 'rm', '-f', IMAGE]);

@@ -91,7 +91,7 @@ test('a lost volume names its backup and the restore command, and its outdated c
   const { message, next } = whyNoHome('pg', view);
   expect([message, next.join(' ')]).toEqual([
     expect.stringMatching(/Last backup: .* ago/),
-    'belt volume restore pg --node b',
+    'belt backup restore --volume pg --node b',
   ]);
   expect(planBackup([], view)).toMatchObject({ snapshots: [], errors: [{ message }] });
 });
@@ -112,7 +112,7 @@ test('backups of a copy that started empty never displace the last backup of the
 test('a pin may be set by hand only on a node that has a copy', () => {
   const next = (on, ...states) => whyNotPin('pg', on, history(PINNED, ...states))?.next.join(' ');
   expect(next('b', HOME)).toBe('belt volume move pg b');
-  expect(next('b', HOME, { b: '' })).toBe('belt volume restore pg --node b');
+  expect(next('b', HOME, { b: '' })).toBe('belt backup restore --volume pg --node b');
   expect([next('a', HOME), next('b', { ...HOME, b: 'data' })]).toEqual([undefined, undefined]);
 });
 

@@ -1,0 +1,142 @@
+/** Compares the mounts of a release with those of the whole cluster: second writers, switches and new volumes. Pure. */
+import { cmd } from '../../errors.ts';
+import { hasData, itemOn, servicesUsing, type VolumeView } from '../volumes/locate.ts';
+import type { DataProblem } from '../volumes/rules.ts';
+import type { Service } from '../tasks/workload.ts';
+import { type LiveSpec, shortName } from './live.ts';
+import { STACK_LABEL } from '../docker/objects.ts';
+import { unescaped, StackFile } from './compose.ts';
+import { isSystemPath, cleanPath } from '../volumes/storage-kinds.ts';
+import { compressNames } from '../../range/compress.ts';
+import { describeData } from '../volumes/copies.ts';
+import { isPin } from '../volumes/pin-label.ts';
+import { listSome } from '../volumes/messages.ts';
+import { mountsOf } from './anonymous.ts';
+import { protectedItems } from '../volumes/at-risk.ts';
+import { satisfiesConstraint } from '../tasks/place.ts';
+
+/** A named volume or host path that a service can write to. */
+export interface WritableMount {
+  readonly service: string;
+  readonly name: string;
+  readonly target: string;
+}
+
+export interface MountChanges {
+  /** The mounts of data that no deployed service of the stack writes to. */
+  readonly added: readonly WritableMount[];
+  /** The mounts that replace other data at the same path. */
+  readonly switched: readonly (WritableMount & { readonly former: string })[];
+}
+
+function wantedMounts({ services, volumes }: StackFile): WritableMount[] {
+  return Object.entries(services).flatMap(([service, { volumes: mounts }]) =>
+    mounts.flatMap(({ type, source = '', target, read_only: isReadOnly }) => {
+      if (isReadOnly || source === '' || (type !== 'volume' && (type !== 'bind' || isSystemPath(source)))) return [];
+      const name = type === 'bind' ? cleanPath(unescaped(source)) : (volumes[source]?.name ?? source);
+      return { service, name, target: cleanPath(unescaped(String(target))) };
+    }),
+  );
+}
+
+const deployedMounts = (specs: readonly LiveSpec[]): WritableMount[] =>
+  specs.flatMap((spec) =>
+    mountsOf(spec).flatMap(({ Source, Target, ReadOnly }) =>
+      ReadOnly || Source === '' ? [] : { service: shortName(spec), name: cleanPath(Source), target: cleanPath(Target) },
+    ),
+  );
+
+export function mountChanges(file: StackFile, specs: readonly LiveSpec[]): MountChanges {
+  const wanted = wantedMounts(file);
+  const deployed = deployedMounts(specs);
+  const existing = new Set(specs.map(shortName));
+
+  const switched = wanted.flatMap((mount) => {
+    // A new service takes the place of a removed one that had a mount at the same path.
+    const isPredecessor = ({ service }: WritableMount): boolean =>
+      existing.has(mount.service) ? service === mount.service : !Object.hasOwn(file.services, service);
+    const before = deployed.filter((one) => one.target === mount.target && isPredecessor(one));
+    return before.some(({ name }) => name === mount.name) ? [] : before.map(({ name }) => ({ ...mount, former: name }));
+  });
+  return { added: wanted.filter(({ name }) => !deployed.some((one) => one.name === name)), switched };
+}
+
+const nodesWith = (name: string, { hosts, workload }: VolumeView): string[] =>
+  hosts.flatMap((host) =>
+    itemOn(host, name) !== undefined && protectedItems(host, workload).some((item) => item.name === name)
+      ? host.name
+      : [],
+  );
+
+function secondWriter(
+  stack: string,
+  file: StackFile,
+  { service, name }: WritableMount,
+  view: VolumeView,
+): DataProblem[] {
+  if (name.includes('{{') || view.hosts.some((host) => itemOn(host, name)?.ignored === 'network')) return [];
+
+  const own = (file.services[service]?.deploy.placement?.constraints ?? []).filter((one) => !isPin(one));
+  const canMeet = ({ constraints }: Service): boolean =>
+    view.workload.nodes.some((node) => [...own, ...constraints].every((one) => satisfiesConstraint(node, one)));
+  const writers = servicesUsing(name, view.workload).filter(
+    (one) =>
+      one.labels[STACK_LABEL] !== stack &&
+      !one.disposable &&
+      one.mounts.some(({ source, isReadOnly }) => source === name && !isReadOnly) &&
+      canMeet(one),
+  );
+  if (writers.length === 0) return [];
+
+  const others = listSome(writers.map((one) => one.name));
+  const message = `Service ${service} would write to ${describeData(name)}, which ${others} also writes to. Two databases on the same files damage them. To rename a stack, remove the old one first. Otherwise mount the data read-only.`;
+  return [{ kind: 'misplaced', volume: name, message, next: cmd`belt volume ls` }];
+}
+
+function switchAway(
+  { service, name, target, former }: MountChanges['switched'][number],
+  view: VolumeView,
+): DataProblem[] {
+  const nodes = nodesWith(former, view);
+  if (nodes.length === 0) return [];
+
+  const content = view.hosts.some((host) => hasData(host, name)) ? 'has other data, which may be older' : 'is empty';
+  const message = `Service ${service} would switch ${target} from ${describeData(former)}, which has data on ${compressNames(nodes)}, to ${describeData(name)}, which ${content}. To keep using the data, mount ${former} under that name.`;
+  return [{ kind: 'misplaced', volume: former, message, next: cmd`belt volume ls` }];
+}
+
+/** The changes that require `--allow-data-loss`. */
+export function mountProblems(
+  stack: string,
+  file: StackFile,
+  { added, switched }: MountChanges,
+  view: VolumeView,
+): DataProblem[] {
+  return [
+    ...added.flatMap((one) => secondWriter(stack, file, one, view)),
+    ...switched.flatMap((one) => switchAway(one, view)),
+  ];
+}
+
+export interface NewVolume {
+  readonly name: string;
+  /** Its key in the Compose file. */
+  readonly key: string;
+  /** Unused data that another stack had under the same key, as after a rename. */
+  readonly unused: readonly string[];
+}
+
+/** The volumes among `names` that the release starts to use, and that have no data anywhere. */
+export function newVolumes({ volumes }: StackFile, names: readonly string[], view: VolumeView): NewVolume[] {
+  return Object.entries(volumes).flatMap(([key, { name = key }]) => {
+    if (!names.includes(name) || name.includes('{{') || view.hosts.some((host) => hasData(host, name))) return [];
+
+    const unused = view.hosts
+      .flatMap((host) => protectedItems(host, view.workload))
+      .filter((item) =>
+        item.stack === undefined ? item.name.endsWith(`_${key}`) : item.name === `${item.stack}_${key}`,
+      )
+      .flatMap((item) => (servicesUsing(item.name, view.workload).length === 0 ? item.name : []));
+    return { name, key, unused: [...new Set(unused)] };
+  });
+}
