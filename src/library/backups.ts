@@ -77,9 +77,10 @@ export function listBackups(place: Workplace, request: BackupLocation = {}): Pro
 }
 
 export function showBackup(place: Workplace, request: BackupSelector = {}): Promise<BackupDetails> {
-  return on(place, 'backup show', (ws) => {
+  return on(place, 'backup show', async (ws) => {
     const choice = located(readRequest(SELECTOR, request));
-    return readerOf(choice.id).show(ws, choice);
+    const { location: _location, ...backup } = await readerOf(choice.id).show(ws, choice);
+    return backup;
   });
 }
 

@@ -6,6 +6,7 @@ import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { on } from './call.ts';
 import type { Workplace } from './workplace.ts';
 import { backupsDocument } from '../operations/backups/status.ts';
+import { problemDocument } from '../planning/problems/problem.ts';
 
 export interface ManagerStatus {
   readonly name: string;
@@ -42,6 +43,14 @@ export interface SwarmStatus {
   /** Null if no node has an engine. */
   readonly services: ServiceHealth | null;
   readonly warnings: readonly string[];
+  /** The most severe first. An ID stays the same while its problem lasts. */
+  readonly problems?: readonly {
+    readonly id: string;
+    readonly severity: 'critical' | 'warning' | 'notice';
+    readonly subject: { readonly kind: string; readonly name: string } | null;
+    readonly message: string;
+    readonly commands: readonly string[];
+  }[];
 }
 
 export interface SwarmNode {
@@ -72,7 +81,7 @@ export interface NodeList {
 /** Reports the leader, the quorum and service health. Rejects with `no_quorum` if the managers have lost quorum. */
 export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
   return on(place, 'swarm status', async (ws) => {
-    const { status, backups, services, warnings } = await reportSwarm(ws);
+    const { status, backups, services, warnings, problems } = await reportSwarm(ws);
     const { leader, term, managers, workers, quorum, reachable, tolerates, backup } = status;
     return {
       leader,
@@ -86,6 +95,7 @@ export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
       backups: backups && backupsDocument(backups),
       services,
       warnings,
+      problems: problems.map(problemDocument),
     };
   });
 }

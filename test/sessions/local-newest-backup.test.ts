@@ -24,8 +24,7 @@ test('the hint of swarm status restores a backup that is newer than the file', L
   await site.done('rm mg0 --force --yes');
   const namesBackup = { code: 0, stderr: expect.stringContaining(`Using backup ${id}`) };
 
-  const listed = await site.quick('backup ls');
-  expect([listed.stdout, listed.stderr]).toEqual([expect.stringContaining(id), expect.stringContaining('Z.age')]);
+  expect(await site.done('backup ls')).toMatch(new RegExp(`${id}.*\\n.*from belt swarm backup`));
 
   // The example scripts pass a directory, and have no cluster folder.
   const folder = `${site.folder}/.belt/default`;
@@ -58,4 +57,17 @@ test('backup restore names a newer file, and its hint restores that file', LIMIT
   expect(refused).toMatchObject({ code: 5, stderr });
   await site.done(suggested(refused).replace('--dry-run', '--yes'));
   expect(await label()).toBe('file');
+});
+
+test('the backup commands accept the ID of a file', LIMIT, async () => {
+  const { id } = JSON.parse(await site.done('backup ls --json')).at(-1);
+  expect(JSON.parse(await site.done(`backup verify ${id} --json`))).toMatchObject({ format: 'swarm backup', nodes: 1 });
+
+  await site.done('rm mg0 --force --yes');
+  await site.done(`backup restore ${id} --create --yes`);
+  expect(await label()).toBeUndefined();
+
+  expect(await site.quick(`backup rm ${id} --yes`)).toMatchObject({ code: 5 });
+  await site.done(`backup rm ${id} --yes --allow-data-loss`);
+  expect(await site.done('backup ls')).not.toContain(id);
 });

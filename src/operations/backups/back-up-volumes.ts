@@ -32,6 +32,7 @@ import { readBackupState } from '../../swarm/backups/record.ts';
 import { packedCopy, withLocalCopy } from '../../swarm/volumes/local-copy.ts';
 import { filesAt } from '../backup-store/store-access.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import { readDataHistory } from '../../swarm/records/restores.ts';
 
 export interface VolumeBackupRequest {
   /** Empty for all protected named volumes. */
@@ -76,12 +77,13 @@ export async function backUpVolumes(ws: Workspace, request: VolumeBackupRequest)
   for (const volume of request.volumes) requireVolumeName(volume);
   await refreshInventory(ws, 'shared');
   return withVolumeAccess(ws, (access) =>
-    ws.during('backup', 'Backing up volumes', null, (report) =>
+    ws.during('backup', 'Backing up volumes', null, async (report) =>
       backUpAll(
         {
           ...request,
           ws,
-          at: ws.ports.now(),
+          // A slow clock must not date the backup before a restore, which would abandon it.
+          at: Math.max(ws.ports.now(), ((await readDataHistory(access.swarm))[0]?.at ?? 0) + 1),
           signer: signerIn(ws.cluster().files),
           report: (note) => report({ note }),
         },

@@ -147,17 +147,22 @@ export async function describeBackupsIn(ws: WorkspaceView, choice: DestinationCh
     return null;
   });
   if (destination === null) return [];
-  const { entries, unreadable, history } = await readBackupCatalog(destination);
-  for (const { id, error } of unreadable) ws.tell('backup_damaged', `Backup ${id} is unreadable: ${error.message}`);
+  const catalog = await readBackupCatalog(destination);
+  for (const { id, error } of catalog.unreadable)
+    ws.tell('backup_damaged', `Backup ${id} is unreadable: ${error.message}`);
+  return catalog.entries.map(describerIn(catalog));
+}
 
+/** Describes an entry with its place in the catalog's history. */
+export function describerIn({ entries, history }: BackupCatalog): (entry: CatalogEntry) => ListedBackup {
   const held = heldBackups(entries, history);
-  return entries.map((entry) => ({
+  return (entry) => ({
     ...describeEntry(entry),
     held: held.get(entry.manifest.id) ?? null,
     abandoned: [stateMoment(entry), ...dataVersions([entry])].flatMap((one) =>
       isOnLine(one, history) ? [] : one.name || 'cluster state',
     ),
-  }));
+  });
 }
 
 /** `latest` is the newest backup on the current line that `isUsable` accepts. An unreadable newer one is an error. */

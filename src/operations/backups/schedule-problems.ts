@@ -90,6 +90,14 @@ export function volumeBackupProblems({ schedule, last }: VolumeBackups, now: num
     problems.push(
       warning('volume-backup/failing', `Scheduled volume backups are failing: ${problem}`, cmd`belt volume ls`),
     );
+  // A failing schedule retries only what is due, so a copy that has missed two runs is one of those that fail.
+  for (const { volume: name, node, at } of problem === null ? [] : last)
+    if (now - at > 2 * schedule.everyMs && (schedule.volumes.length === 0 || schedule.volumes.includes(name))) {
+      const message = `The last backup of volume ${name} on ${node} is ${spanOf(now - at)} old`;
+      problems.push(
+        warning(`volume-backup/failing/${name}/${node}`, message, cmd`belt volume ls`, { kind: 'volume', name }),
+      );
+    }
   if (now - dueAt > LATE_MS)
     problems.push(
       warning(

@@ -5,7 +5,7 @@ import { BeltError } from '../../errors.ts';
 import type { DestinationChoice } from '../backup-store/destination.ts';
 import { type PruneResult, removeBackupsById } from '../backups/prune-backups.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { verifyEntry, describeEntry, chooseEntry } from '../backups/inspect-backups.ts';
+import { verifyEntry, describerIn, chooseEntry } from '../backups/inspect-backups.ts';
 import { drillFullBackup } from '../drills/drill-backup.ts';
 import { isOlderId } from '../recovery/older-backups.ts';
 import { localSource } from '../recovery/local-data.ts';
@@ -14,8 +14,8 @@ import { chooseVersion } from '../recovery/data-source.ts';
 
 const manifestReader: BackupReader = {
   async show(ws, choice) {
-    const { entry, destination } = await chooseEntry(ws, { ...choice, anyCluster: true });
-    return { ...describeEntry(entry), location: destination.store.location };
+    const { entry, catalog, destination } = await chooseEntry(ws, { ...choice, anyCluster: true });
+    return { ...describerIn(catalog)(entry), location: destination.store.location };
   },
   verify: verifyEntry,
   async data(ws, choice) {

@@ -55,7 +55,9 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     const hasNoSwarm = isBeltError(error) && error.reason === NO_SWARM;
     // The advice to form a swarm is wrong if the machines were created for a restore.
     if (hasNoSwarm && restore !== undefined)
-      throw new BeltError(error.code, `${error.message}. ${restore.message}`, { hint: { commands: restore.commands } });
+      throw new BeltError(error.code, `${error.message}. ${restore.message}`, {
+        hint: { commands: restore.commands, verbatim: true },
+      });
     if (hasNoSwarm) throw await (await noticeSwarm()).pointToAdoption(ws, error);
     if (isBeltError(error, 'no_quorum')) throw (await noticeSwarm()).pointToDetach(ws, error);
     throw error;

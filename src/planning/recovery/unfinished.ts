@@ -44,5 +44,5 @@ export function unfinishedRestores({ cluster, data }: Restores, names?: readonly
 }
 
 export function restoreRefusal({ message, commands }: UnfinishedRestore, text?: string): BeltError {
-  return new BeltError('refused', message, { hint: { commands, text } });
+  return new BeltError('refused', message, { hint: { commands, text, verbatim: true } });
 }

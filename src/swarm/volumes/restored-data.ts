@@ -3,9 +3,10 @@ import { type BackupRef, type DataCopy, type DataEntry, sinceOn } from '../../pl
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { recordBackups } from './backup-record.ts';
-import { editDataRecord } from './data-record.ts';
+import { readDataRecord, editDataRecord } from './data-record.ts';
 import { copyHostOf } from './read-view.ts';
 import { markRestore } from '../records/restores.ts';
+import { protectedBackups } from '../../planning/volumes/rules.ts';
 
 /**
  * Adds the entries of a backup's data record that the cluster lacks. A current copy now belongs to the node with its
@@ -58,7 +59,9 @@ export async function noteRestored(
   { volume, node, isHome }: VolumeCopy & { readonly isHome: boolean },
   { takenAt: at, savedAt, newestAt = savedAt, to, bytes, node: origin, isForeign = false }: RestoredFrom,
 ): Promise<void> {
-  await markRestore(swarm, { name: volume, node: isHome ? null : node, from: isForeign ? 0 : savedAt }, newestAt);
+  const known = protectedBackups((await readDataRecord(swarm)).get(volume)).map((backup) => backup.at);
+  const mark = { name: volume, node: isHome ? null : node, from: isForeign ? 0 : savedAt };
+  await markRestore(swarm, mark, Math.max(newestAt, ...known));
 
   if (bytes !== undefined && !isForeign) await recordBackups(swarm, [{ volume, node, at, bytes, to }]);
   await editDataRecord(swarm, (record) => {

@@ -86,7 +86,7 @@ export function recoverData(cluster) {
     );
     await cluster.belt('service exec -i shop_db -- psql -U postgres < rows.sql');
     await cluster.belt('stack rm copy --yes');
-    await cluster.belt('volume rm shop_copy --allow-data-loss --yes');
+    await cluster.belt('volume rm shop_copy --node mg0 --allow-data-loss --yes');
     expect(await rows('shop')).toBe('1 2 3 4');
   });
 
