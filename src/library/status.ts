@@ -6,7 +6,7 @@ import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { on } from './call.ts';
 import type { Workplace } from './workplace.ts';
 import { backupsDocument } from '../operations/backups/status.ts';
-import { problemDocument } from '../planning/problems/problem.ts';
+import { formatCommand } from '../hint.ts';
 
 export interface ManagerStatus {
   readonly name: string;
@@ -95,7 +95,7 @@ export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
       backups: backups && backupsDocument(backups),
       services,
       warnings,
-      problems: problems.map(problemDocument),
+      problems: problems.map((problem) => ({ ...problem, commands: problem.commands.map(formatCommand) })),
     };
   });
 }
