@@ -52,6 +52,13 @@ function keyRow(key: string, { description, default: fallback }: Schema, example
   return [code(key), prose(description), fallback === undefined ? shown : `Default: ${code(fallback)}`];
 }
 
+/** Picks the first form of a key that has several, and does the same for the keys inside. */
+function mappingForm(schema: Schema): Schema {
+  const { properties } = schema.anyOf?.[0] ?? schema;
+  if (properties === undefined) return schema;
+  return { properties: Object.fromEntries(Object.entries(properties).map(([key, one]) => [key, mappingForm(one)])) };
+}
+
 function nestedRows({ properties = {} }: Schema, prefix: string): string[][] {
   return Object.entries(properties).flatMap(([key, schema]) =>
     schema.properties === undefined
@@ -129,7 +136,7 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
     ]),
     '## Cluster file\n',
     'A [cluster file](../guides/cluster-file.md) accepts the keys above, except secrets, and these:\n',
-    ...table(headings, nestedRows({ properties: { cluster, limits, backup: backup.anyOf?.[0] ?? {} } }, '')),
+    ...table(headings, nestedRows({ properties: { cluster, limits, backup: mappingForm(backup) } }, '')),
     '`backup: off` ends the schedule, and `limits: {}` removes the limits.\n',
     ...table(
       ['Key', 'Class'],

@@ -2,7 +2,7 @@
 
 /** Whole scenarios on `local`, on the cloud fakes and on clusters of agents: `npm run test:integration`. */
 export const INTEGRATION = [
-  'test/{clouds,crash,faults,lifecycle,release,sessions,soak}/**/*.test.ts',
+  'test/{clouds,crash,faults,lifecycle,release,sessions,soak,stores}/**/*.test.ts',
   'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
   'test/**/local-*.test.ts',
   'test/conformance/*.test.ts',
@@ -56,6 +56,8 @@ const DEFERRED = [
   'test/e2e/lab-mesh.e2e.ts',
   // Backup schedules and facts across an upgrade. CI runs the other folders' cases in local-facts.test.ts.
   'test/release/facts.test.ts',
+  // MinIO behind TLS, and SeaweedFS. CI runs the stores' errors on a stand-in, and backups to MinIO without TLS.
+  'test/stores/real-stores.test.ts',
 ];
 
 export const LEFT_OUT = process.env['BELT_TEST_DEFERRED'] === 'skip' ? DEFERRED : [];

@@ -5,7 +5,7 @@ import { isCollection, isMap, isNode, isScalar, type Pair, type YAMLMap } from '
 import { keyOf, readYaml, toData } from '../input/yaml.ts';
 import { RESERVED } from '../range/names.ts';
 import { closest } from '../input/closest.ts';
-import { complaint, configError, type ConfigProblem, strayIn } from './config-problem.ts';
+import { innermost, complaint, configError, type ConfigProblem, strayIn } from './config-problem.ts';
 import type { DriverBlock } from './top-level-keys.ts';
 import { currentName } from './variables.ts';
 import { exceededLimit } from './size-limits.ts';
@@ -168,7 +168,7 @@ function checked(
   const result = v.safeParse(schema, entry.value);
   if (result.success) return { ...entry, value: result.output };
   const { block, key, place } = entry;
-  return result.issues.map((issue) => ({
+  return result.issues.flatMap(innermost).map((issue) => ({
     place: issue.path === undefined ? place : placeOf(issue.path.map((item) => item.key)),
     message: `${[block, key, v.getDotPath(issue)].filter((part) => part !== null).join('.')}: ${complaint(key, issue)}`,
   }));

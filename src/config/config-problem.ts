@@ -1,4 +1,6 @@
 /** What is wrong with a configuration, in sentences. */
+import type { BaseIssue } from 'valibot';
+
 import { BeltError, type Slip, cmd, type HintInput } from '../errors.ts';
 import { isSecretKey } from '../input/secrets.ts';
 
@@ -70,6 +72,15 @@ export function complaint(key: string, issue: { readonly message: string }): str
   const called = (type = ''): string => TYPES[type] ?? type;
   const wanted = `must be ${called(expected.replace(/^\((.*) \| undefined\)$/, '$1'))}`;
   return isSecretKey(key) ? wanted : `${wanted}, not ${called(received)}`;
+}
+
+/** A union without a message of its own would hide the mistakes inside a mapping or a list. */
+export function innermost(issue: BaseIssue<unknown>): BaseIssue<unknown>[] {
+  const inner = issue.issues?.filter(({ path }) => path !== undefined) ?? [];
+  if (inner.length === 0 || !issue.message.startsWith('Invalid type')) return [issue];
+  return inner.flatMap((one) =>
+    innermost({ ...one, path: issue.path === undefined ? one.path : [...issue.path, ...(one.path ?? [])] }),
+  );
 }
 
 /** What people write, by the names that the schemas' library has for it. */

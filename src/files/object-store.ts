@@ -3,8 +3,20 @@ import { createHash, createHmac, type Hash, type Hmac } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 
 import { interruption, type Pace } from '../concurrency/clock.ts';
-import { BeltError } from '../errors.ts';
+import { isBeltError, BeltError } from '../errors.ts';
 import { type HttpReply, NoAnswer, openHttp, sendHttp, withHttpRetries } from '../http/send.ts';
+import {
+  bodyTail,
+  connectionError,
+  isListing,
+  isUntrusted,
+  notListingError,
+  parseListing,
+  responseError,
+  type StoredObject,
+  xmlValue,
+} from './object-store-replies.ts';
+import { systemCas } from '../http/system-cas.ts';
 
 export interface StoreKey {
   readonly id: string;
@@ -18,6 +30,8 @@ export interface BucketLocation {
   /** A URL such as `https://minio.example:9000`, or null for the region's Amazon S3 endpoint. */
   readonly endpoint: string | null;
   readonly region: string;
+  /** PEM certificates of private CAs. */
+  readonly ca?: string | undefined;
 }
 
 /** How long to retry failed requests, in ms. If a store has never responded, its address is probably wrong. */
@@ -34,6 +48,8 @@ export interface StoreOptions {
   readonly retryMs?: number;
   /** Called before each retry. */
   readonly onRetry?: (detail: string) => void;
+  /** Called when a delete has only hidden an object, because the bucket keeps versions. */
+  readonly onVersionKept?: () => void;
   readonly pace?: Pace;
 }
 
@@ -51,13 +67,7 @@ export interface StoreRequest {
 
 type StoreReply = HttpReply & { readonly stream?: IncomingMessage };
 
-export interface StoredObject {
-  /** A folder's name ends with a slash. */
-  readonly name: string;
-  readonly bytes: number;
-  /** When the store received it, ms since 1970. A writer cannot choose this time. */
-  readonly storedAt: number;
-}
+export type { StoredObject };
 
 type Source = string | ArrayBuffer | ArrayBufferView;
 const bytesOf = (data: Source): Uint8Array =>
@@ -98,6 +108,7 @@ class Digest {
 export class ObjectStore {
   #location: BucketLocation;
   #hasResponded = false;
+  #systemCas: string | undefined;
   readonly #key: StoreKey | (() => Promise<StoreKey>);
   readonly #options: StoreOptions;
   readonly signal: AbortSignal;
@@ -127,8 +138,14 @@ export class ObjectStore {
     return (await this.send({ method: 'GET', name })).body;
   }
 
+  /** Succeeds for a missing object, for which Google Cloud Storage returns 404. */
   async remove(name: string): Promise<void> {
-    await this.send({ method: 'DELETE', name });
+    try {
+      const { headers } = await this.send({ method: 'DELETE', name });
+      if (headers['x-amz-delete-marker'] === 'true') this.#options.onVersionKept?.();
+    } catch (error) {
+      if (!isBeltError(error) || error.reason !== 'not_found') throw error;
+    }
   }
 
   /** The names that begin with `prefix`, sorted. */
@@ -138,27 +155,36 @@ export class ObjectStore {
 
   /** The objects under `prefix`. Unless `isRecursive`, deeper objects appear as their folders. */
   async objects(prefix: string, isRecursive: boolean): Promise<StoredObject[]> {
-    const found: StoredObject[] = [];
-    const query: Record<string, string> = { 'list-type': '2', prefix, ...(isRecursive ? {} : { delimiter: '/' }) };
+    const found = new Map<string, StoredObject>();
+    const scope = { prefix, ...(isRecursive ? {} : { delimiter: '/' }) };
+    let position: Record<string, string> = { 'list-type': '2' };
+
     for (let page = 0; page < PAGES_MAX; page += 1) {
-      const text = (await this.send({ method: 'GET', name: '', query })).body.toString();
-      for (const [entry] of text.matchAll(/<(Contents|CommonPrefixes)>.*?<\/\1>/gs))
-        found.push({
-          name: xmlValue(entry, 'Key') || xmlValue(entry, 'Prefix'),
-          bytes: Number(xmlValue(entry, 'Size')),
-          storedAt: Date.parse(xmlValue(entry, 'LastModified')),
-        });
-      const next = xmlValue(text, 'NextContinuationToken');
-      if (next === '') return found;
-      if (next === query['continuation-token']) break;
-      query['continuation-token'] = next;
+      const { objects, next } = parseListing(await this.#listPage({ ...position, ...scope }));
+      for (const object of objects) found.set(object.name, object);
+      if (next === null) return [...found.values()];
+      if (JSON.stringify(next) === JSON.stringify(position)) break;
+      position = next;
     }
-    throw new BeltError('failed', `The list of s3://${this.#location.bucket}/${prefix} does not end`);
+    throw new BeltError('failed', `The list of s3://${this.#location.bucket}/${prefix} does not end`, {
+      hint: 'The store truncates its listings and does not continue them. belt never uses an incomplete listing.',
+    });
+  }
+
+  /** Throws unless the reply is a listing, because anything else would look like an empty bucket. */
+  async #listPage(query: Record<string, string>): Promise<string> {
+    const reply = await this.send({ method: 'GET', name: '', query }).catch((error: unknown) => {
+      if (!isBeltError(error) || error.reason !== 'not_found') throw error;
+    });
+    const text = reply?.body.toString() ?? '';
+    if (!isListing(text)) throw notListingError(this.#base, this.#location.bucket);
+    return text;
   }
 
   /** Sends a signed request and retries transient failures. */
   async send(request: StoreRequest): Promise<StoreReply> {
     const shown = `s3://${this.#location.bucket}/${request.name}`;
+    const hasSystemCas = this.#systemCas !== undefined;
     try {
       let reply = await this.#sendWithRetries(request);
       const region = reply.status < 300 ? null : bucketRegion(reply);
@@ -167,15 +193,16 @@ export class ObjectStore {
         this.#location = { ...this.#location, region };
         if (reply.status !== 404 && !isTransient(request, reply)) reply = await this.#sendWithRetries(request);
       }
-      if (hasFailed(request, reply)) throw responseError(shown, reply);
+      if (hasFailed(request, reply)) throw responseError(shown, request.method, reply);
       return reply;
     } catch (error) {
       if (this.signal.aborted) throw interruption(this.signal);
       if (!(error instanceof NoAnswer)) throw error;
-      throw new BeltError('failed', `${shown}: failed to reach ${this.#base.host}: ${error.message}`, {
-        cause: error,
-        retryable: true,
-      });
+      if (hasSystemCas || !isUntrusted(error)) throw connectionError(shown, this.#base, error);
+
+      // Extra CAs slow down every connection, so only a store that requires them gets them.
+      this.#systemCas ??= systemCas();
+      return this.send(request);
     }
   }
 
@@ -212,6 +239,7 @@ export class ObjectStore {
       headers: { ...(await this.#signed({ method, base, path, query, body, sha256 })), ...headers },
       body,
       signal: this.signal,
+      ca: this.#location.ca || this.#systemCas ? [this.#location.ca, this.#systemCas].join('\n') : undefined,
     };
     if (streams !== true) return sendHttp({ ...call, maxBytes: BACKUP_BYTES_MAX });
     const stream = await openHttp(call);
@@ -282,10 +310,6 @@ interface Unsigned {
   readonly sha256: string | undefined;
 }
 
-export const xmlValue = (text: string, tag: string): string => new RegExp(`<${tag}>([^<]*)<`).exec(text)?.[1] ?? '';
-
-const bodyTail = ({ body }: HttpReply): string => body.subarray(-4096).toString();
-
 /** S3 reports a late failure of a multipart upload with status 200. */
 const hasFailed = ({ method }: StoreRequest, reply: HttpReply): boolean =>
   reply.status >= 300 || (method === 'POST' && bodyTail(reply).includes('<Error>'));
@@ -299,23 +323,6 @@ function bucketRegion(reply: HttpReply): string | null {
   const named = String(reply.headers['x-amz-bucket-region'] ?? xmlValue(bodyTail(reply), 'Region'));
   // It becomes a part of the host name.
   return /^[a-z0-9-]{1,40}$/.test(named) ? named : null;
-}
-
-function responseError(url: string, reply: HttpReply): BeltError {
-  const { status } = reply;
-  const code = xmlValue(bodyTail(reply), 'Code');
-  const detail = (xmlValue(bodyTail(reply), 'Message') || code || `the object store returned status ${status}`).slice(
-    0,
-    300,
-  );
-  if (status === 507 || /Quota|StorageFull/.test(code))
-    return new BeltError('disk', `${url}: the object store is full (${detail})`, {
-      hint: 'Free some space or raise the quota.',
-    });
-  return new BeltError('failed', `${url}: ${detail}`, {
-    retryable: status >= 500 || status === 429,
-    ...(status === 404 && code !== 'NoSuchBucket' ? { reason: 'not_found' } : {}),
-  });
 }
 
 /** Parses `s3://BUCKET/PREFIX`. Throws `usage`. */

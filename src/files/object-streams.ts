@@ -1,6 +1,7 @@
 /** Objects that are too large for memory: multipart uploads and resumable downloads. */
 import { BeltError, isBeltError } from '../errors.ts';
-import { type ObjectStore, xmlValue } from './object-store.ts';
+import type { ObjectStore } from './object-store.ts';
+import { xmlValue } from './object-store-replies.ts';
 
 /** The smallest part of a streamed object, and the number of parts to plan for (S3 allows 10,000). */
 const PARTS = { bytes: 8 * 1024 * 1024, count: 8_000 } as const;

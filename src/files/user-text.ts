@@ -34,8 +34,11 @@ export function readUserText(file: string): string {
     throw new BeltError('config', `${file} ${exceeds('fileBytes')}`, {
       hint: { commands: [cmd`ls -lL ${file}`], verbatim: true },
     });
-  return new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
+  return decodeUserText(bytes);
 }
+
+export const decodeUserText = (bytes: Buffer): string =>
+  new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
 
 /** Encodes `text` like the file that it replaces. Unchanged lines keep their exact bytes and line endings. */
 function encodeLike(old: Buffer, text: string): Buffer {

@@ -8,7 +8,11 @@ import { ObjectStore } from '../../src/files/object-store.ts';
 import { abortUploads, getStream, putStream } from '../../src/files/object-streams.ts';
 
 const LARGE = Buffer.alloc(8 * 1024 * 1024 + 1);
-const error = (status, code) => [status, `<Error><Code>${code}</Code></Error>`];
+const error = (status, code, message = '') => [
+  status,
+  `<Error><Code>${code}</Code><Message>${message}</Message></Error>`,
+];
+const listing = (content) => `<ListBucketResult>${content}</ListBucketResult>`;
 
 /** `answer` gets a request such as `POST uploadId`, and returns a status and a body, or nothing for success. */
 async function storeWith(answer, signal = new AbortController().signal) {
@@ -82,6 +86,47 @@ test('a download resumes where it broke off', async () => {
 });
 
 test('a list without an end is a failure: its first pages lack the newest backups', async () => {
-  const { store } = await storeWith(() => [200, '<NextContinuationToken>again</NextContinuationToken>']);
+  const { store } = await storeWith(() => [200, listing('<NextContinuationToken>again</NextContinuationToken>')]);
   await expect(store.list('shop/')).rejects.toThrow('s3://safe/shop/ does not end');
+});
+
+const page = (name, isTruncated) =>
+  listing(`<IsTruncated>${isTruncated}</IsTruncated><Contents><Key>${name}</Key></Contents>`);
+
+test('a truncated page without a token continues with a marker', async () => {
+  const { store } = await storeWith((_request, { response }) => {
+    const name = { a: 'b', b: 'c' }[/marker=(\w)/.exec(response.req.url)?.[1]] ?? 'a';
+    return [200, page(name, name !== 'c')];
+  });
+  expect(await store.list('')).toEqual(['a', 'b', 'c']);
+});
+
+test.each([
+  ['ignores the marker', page('a', true), 'does not end'],
+  ['cuts off the document', page('a', false).slice(0, -10), 'complete listing'],
+  ['returns a web page', '<html></html>', 'complete listing'],
+])('a listing fails if the store %s', async (_what, body, message) => {
+  const { store } = await storeWith(() => [200, body]);
+  await expect(store.list('')).rejects.toThrow(message);
+});
+
+test.each([
+  [error(403, 'AccessDenied', 'Cannot upload files, storage cap exceeded.'), 'disk', 'is full'],
+  [error(403, 'AccessDenied', 'Forbidden: Bucket size quota is reached'), 'disk', 'is full'],
+  [error(403, 'AccessDenied', 'Transaction cap exceeded'), 'failed', 'Transaction cap'],
+  [error(409, 'ObjectLockedByBucketPolicy'), 'failed', 'bucket lock'],
+  [error(403, 'RetentionPolicyNotMet'), 'failed', 'retention policy'],
+])('names the cause of %j', async (reply, code, message) => {
+  const { store } = await storeWith(() => reply);
+  await expect(store.put('a', Buffer.from('a'))).rejects.toMatchObject({
+    code,
+    message: expect.stringContaining(message),
+  });
+});
+
+test('deleting a missing object succeeds, unless the bucket is missing', async () => {
+  const codes = ['NoSuchKey', 'NoSuchBucket'];
+  const { store } = await storeWith(() => error(404, codes.shift()));
+  await store.remove('a');
+  await expect(store.remove('a')).rejects.toThrow('NoSuchBucket');
 });

@@ -17,7 +17,7 @@ const server = createServer(async (request, response) => {
       .end('<Error><Code>PermanentRedirect</Code></Error>');
   if (request.method === 'PUT' && request.headers['content-md5'] !== createHash('md5').update(body).digest('base64'))
     return response.writeHead(400).end('<Error><Code>InvalidRequest</Code></Error>');
-  response.end('<Contents><Key>a.age</Key></Contents>');
+  response.end('<ListBucketResult><Contents><Key>a.age</Key></Contents></ListBucketResult>');
 });
 beforeAll(() => new Promise((resolve) => server.listen(0, '127.0.0.1', resolve)));
 afterAll(() => server.close());

@@ -40,7 +40,7 @@ test('goes on from a backup when no manager is left, and a second time leaves ev
   renameSync(key, `${key}.away`);
   expect(await site.quick('swarm backup verify b.json')).toMatchObject({
     code: 2,
-    stderr: expect.stringMatching(/with --identity FILE[^]*\nnext: belt swarm rebuild --create --dry-run/) as string,
+    stderr: expect.stringMatching(/with --identity FILE(?![^]*rebuild)/) as string,
   });
   renameSync(`${key}.away`, key);
   // A rehearsal beside the living cluster, also where that is the project above it: nothing is left of it, nor of one

@@ -186,7 +186,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
       'src/schemas/restores.ts',
     ],
   ],
-  ['src/planning/docker/', []],
+  ['src/planning/docker/', ['src/input/closest.ts']],
   ['src/planning/facts/', ['src/planning/images/']],
   ['src/planning/nodes/', ['src/net/']],
   ['src/planning/autoscaling/', ['src/input/duration.ts', 'src/range/', 'src/planning/']],
@@ -324,7 +324,8 @@ const ONLY_IMPORTER: readonly (readonly [packages: RegExp, folder: string])[] = 
   [/^node-forge(\/|$)/, 'src/certs/'],
   [/^listr2$/, 'src/cli/output/'],
   [/^yargs(\/|$)/, 'src/cli/args/'],
-  [/^@aws-sdk\//, 'drivers/ec2/'],
+  [/^@aws-sdk\/(?!credential-provider-)/, 'drivers/ec2/'],
+  [/^@aws-sdk\/credential-provider-/, 'src/operations/backup-store/'],
   [/^@azure\//, 'drivers/azure/'],
   [/^do-wrapper$/, 'drivers/digitalocean/'],
 ];
@@ -431,6 +432,7 @@ export const honestTypes: Rule = ({ path, text }) =>
 const READS_WORDS: readonly RegExp[] = [
   /^src\/operations\/status\/old-agents\.ts$/,
   /^drivers\/\w+\/errors\.ts$/,
+  /^src\/files\/object-store-replies\.ts$/,
   /^src\/ssh\/(channel|client)\.ts$/,
   /^src\/swarm\/client\/agent-errors\.ts$/,
   /^src\/swarm-agent\/rpc\/manager-connections\.ts$/,

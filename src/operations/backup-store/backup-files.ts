@@ -4,7 +4,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
 
-import { BeltError, isBeltError, cmd } from '../../errors.ts';
+import { type HintInput, BeltError, isBeltError, cmd } from '../../errors.ts';
 import { replaceFile } from '../../files/atomic-file.ts';
 import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { isFolder } from '../../state/find-home.ts';
@@ -15,7 +15,7 @@ import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { isOnManager, type FoundBackup, latestBackup, newestIn, storedBackup } from './backup-locations.ts';
-import { readHead } from '../../files/user-text.ts';
+import { decodeUserText, readHead } from '../../files/user-text.ts';
 import { LIMITS } from '../../input/limits.ts';
 import { readBackupBytes } from './backup-input.ts';
 import { splitPem } from '../../certs/identity.ts';
@@ -59,6 +59,8 @@ export interface OpenOptions {
   readonly identity?: string | undefined;
   /** Accept a backup that is unsigned or was signed under a previous CA. */
   readonly force: boolean;
+  /** The backup is only verified, so the cluster may be healthy. */
+  readonly isCheck?: boolean;
 }
 
 export interface OpenBackup {
@@ -104,7 +106,11 @@ function localPath(ws: WorkspaceView, { file, scheduled }: FoundBackup): string 
   return scheduled ? backupsFolder(ws) : path.resolve(ws.ports.cwd, file);
 }
 
-async function openFound(ws: WorkspaceView, found: FoundBackup, { identity, force }: OpenOptions): Promise<OpenBackup> {
+async function openFound(
+  ws: WorkspaceView,
+  found: FoundBackup,
+  { identity, force, isCheck }: OpenOptions,
+): Promise<OpenBackup> {
   const hasLocalCluster = clusterExists(ws.home, ws.clusterName);
   const files = clusterFiles(ws.home, ws.clusterName);
   const { file: shown, scheduled, read: readBytes } = found;
@@ -115,28 +121,32 @@ async function openFound(ws: WorkspaceView, found: FoundBackup, { identity, forc
   const isStarted = digest === cache.restored;
   const revoked = new Set(isStarted ? [] : [...cache.revoked, ...cache.revokedSigners]);
   const roots = force ? null : hasLocalCluster ? readRoots(files) : 'own';
-  const identities = async (): Promise<Identities> => identitiesFor(ws, identity);
+  const identities = async (): Promise<Identities> =>
+    identitiesFor(ws, identity, isCheck ? COPY_KEY : COPY_KEY_OR_REBUILD);
   const trust = { identities, roots, revoked, shutOut: isStarted ? {} : cache.shutOut, scheduled } as const;
   return { file: shown, backup: await readArchive(bytes, shown, trust), digest };
 }
 
+const COPY_KEY = 'Copy the key to that path, or pass a copy or the key of another recipient with --identity FILE.';
+const COPY_KEY_OR_REBUILD: HintInput = {
+  commands: [cmd`belt swarm rebuild --create --dry-run`],
+  text: `${COPY_KEY} If a manager survives, rebuild instead: its state is newer than any backup.`,
+};
+
 /** Reads the named key file, or else the cluster's own. Throws `usage` if that is missing. */
-export function identitiesFor(ws: WorkspaceView, identity: string | undefined): Identities {
+export function identitiesFor(ws: WorkspaceView, identity: string | undefined, hint: HintInput = COPY_KEY): Identities {
   const isNamed = identity !== undefined;
   const file = isNamed ? path.resolve(ws.ports.cwd, identity) : clusterFiles(ws.home, ws.clusterName).backupKey;
   if (!isNamed && !existsSync(file))
     throw new BeltError('usage', `Backup key ${file} not found`, {
-      hint: {
-        commands: [cmd`belt swarm rebuild --create --dry-run`],
-        text: 'Pass a copy of the key, or the key of another recipient, with --identity FILE. If a manager survives, rebuild instead: its state is newer than any backup.',
-      },
+      hint,
     });
   return readIdentities(readKeyFile(file), file);
 }
 
 /** Like {@link readBackup}, but also verifies Docker's Swarm state. */
 export async function verifyBackup(ws: WorkspaceView, fileArg: string, options: OpenOptions): Promise<OpenBackup> {
-  const open = await readBackup(ws, fileArg, options);
+  const open = await readBackup(ws, fileArg, { ...options, isCheck: true });
   if (open.backup.docker !== null) await checkFolder(open.backup.docker.folder, open.file);
   const { folder, agents } = open.backup;
   if (
@@ -178,7 +188,7 @@ function readStdin(): Buffer {
 
 /** Reads an identity file. Throws `usage` if that fails. */
 export const readKeyFile = (file: string): string =>
-  readNamed(file, () => readHead(file, LIMITS.fileBytes.max)).toString('utf8');
+  decodeUserText(readNamed(file, () => readHead(file, LIMITS.fileBytes.max)));
 
 /** Reads a backup or an export. Throws `usage` if that fails. */
 export function readNamed(file: string, read = (): Buffer => readBackupBytes(file, file)): Buffer {

@@ -19,6 +19,8 @@ import { requireApproval } from '../../workspace/consent.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { noteFacts, publishFacts } from '../../workspace/facts/publish.ts';
+import { type AwsProfile, readAwsProfile } from './aws-profile.ts';
+import { storeCa } from './store-ca.ts';
 
 export interface StoreAccess {
   /** Null for Amazon S3. */
@@ -26,6 +28,10 @@ export interface StoreAccess {
   readonly region: string;
   /** `role`: the EC2 instance role of this machine. */
   readonly key: StoreKey | 'role';
+  /** PEM certificates of private CAs. */
+  readonly ca?: string | undefined;
+  /** The profile that supplied the key. */
+  readonly profile?: AwsProfile | undefined;
 }
 
 /** What a command specifies. It overrides the environment. */
@@ -36,43 +42,83 @@ export type StoreChoice = { readonly [K in keyof StoreAccess]?: StoreAccess[K] |
 
 export const isStoreUrl = (location: string): boolean => location.startsWith('s3://');
 
+/** A pasted value often ends with a line break. */
+const variable = (ws: WorkspaceView, name: string): string | undefined => ws.ports.env[name]?.trim() || undefined;
+
 /** The store's own variables come first, because the `AWS_` ones also configure the ec2 driver. */
-function storeEnvironment({ ports: { env } }: WorkspaceView): StoreChoice {
-  const prefix = env['BELT_BACKUP_ACCESS_KEY_ID'] ? 'BELT_BACKUP' : 'AWS';
-  const [id, secret, token] = ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'SESSION_TOKEN'].map(
-    (name) => env[`${prefix}_${name}`] || undefined,
-  );
-  return {
-    endpoint: env['BELT_BACKUP_ENDPOINT'] || env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || undefined,
-    region: env['BELT_BACKUP_REGION'] || undefined,
-    key: env['BELT_BACKUP_INSTANCE_ROLE'] === 'true' ? 'role' : id && secret ? { id, secret, token } : undefined,
+function environmentKey(ws: WorkspaceView): StoreAccess['key'] | undefined {
+  if (variable(ws, 'BELT_BACKUP_INSTANCE_ROLE') === 'true') return 'role';
+
+  const prefix = variable(ws, 'BELT_BACKUP_ACCESS_KEY_ID') ? 'BELT_BACKUP' : 'AWS';
+  const headerValue = (name: string): string | undefined => {
+    const value = variable(ws, name);
+    if (value === undefined || /^[ -~]+$/.test(value)) return value;
+    throw new BeltError('config', `${name} contains a line break or another invalid character`, {
+      hint: 'Copy the value again.',
+    });
   };
+  const id = headerValue(`${prefix}_ACCESS_KEY_ID`);
+  if (id === undefined) return undefined;
+
+  const secret = variable(ws, `${prefix}_SECRET_ACCESS_KEY`);
+  if (secret === undefined)
+    throw new BeltError('config', `${prefix}_ACCESS_KEY_ID is set, but ${prefix}_SECRET_ACCESS_KEY is not`, {
+      hint: 'Set both.',
+    });
+  return { id, secret, token: headerValue(`${prefix}_SESSION_TOKEN`) };
+}
+
+async function findPlace(
+  ws: WorkspaceView,
+  bucket: string,
+  choice: StoreChoice,
+): Promise<Pick<StoreAccess, 'endpoint' | 'region'>> {
+  const known =
+    choice.shared ?? knownPlaces(ws).find(({ to }) => isStoreUrl(to) && parseStoreUrl(to).bucket === bucket);
+  const own =
+    variable(ws, 'BELT_BACKUP_ENDPOINT') ?? variable(ws, 'AWS_ENDPOINT_URL_S3') ?? variable(ws, 'AWS_ENDPOINT_URL');
+  const chosen = choice.endpoint === undefined ? own : choice.endpoint;
+  if (chosen === undefined && known?.endpoint != null && known.endpoint !== choice.profile?.endpoint)
+    await requireApproval(ws, [claimOf(clusterFiles(ws.home, ws.clusterName), known.endpoint)]);
+
+  const endpoint = chosen === undefined ? ((known ?? choice.profile)?.endpoint ?? null) : chosen;
+  const defaultRegion = variable(ws, 'AWS_REGION') ?? choice.profile?.region ?? 'us-east-1';
+  const region = choice.region ?? variable(ws, 'BELT_BACKUP_REGION') ?? known?.region ?? defaultRegion;
+
+  const [issue] = v.safeParse(v.object(STORE_SETTINGS), { endpoint: endpoint ?? undefined, region }).issues ?? [];
+  if (issue !== undefined)
+    throw new BeltError('config', `The ${v.getDotPath(issue)} of the backup store ${issue.message}`);
+  return { endpoint, region };
 }
 
 /** Throws `config` without credentials, and `protected` for a remembered endpoint that this user has not approved. */
 export async function storeAccess(ws: WorkspaceView, url: string, choice: StoreChoice = {}): Promise<StoreAccess> {
-  const files = clusterFiles(ws.home, ws.clusterName);
   const { bucket } = parseStoreUrl(url);
-  const own = storeEnvironment(ws);
-  const known =
-    choice.shared ?? knownPlaces(ws).find(({ to }) => isStoreUrl(to) && parseStoreUrl(to).bucket === bucket);
-  const chosen = choice.endpoint === undefined ? own.endpoint : choice.endpoint;
-  if (chosen === undefined && known?.endpoint != null) await requireApproval(ws, [claimOf(files, known.endpoint)]);
-  const endpoint = chosen === undefined ? (known?.endpoint ?? null) : chosen;
-  const region = choice.region ?? own.region ?? known?.region ?? (ws.ports.env['AWS_REGION'] || 'us-east-1');
-  const [issue] = v.safeParse(v.object(STORE_SETTINGS), { endpoint: endpoint ?? undefined, region }).issues ?? [];
-  if (issue !== undefined)
-    throw new BeltError('config', `The ${v.getDotPath(issue)} of the backup store ${issue.message}`);
-  const key = choice.key ?? own.key;
+  const given = choice.key ?? environmentKey(ws);
+  const profile = given === undefined ? await readAwsProfile(ws) : choice.profile;
+  const place = await findPlace(ws, bucket, { ...choice, profile });
+
+  const key = given ?? (await profile?.key());
   if (key === undefined)
     throw new BeltError(
       'config',
       `No credentials for ${url}: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set`,
       {
-        hint: 'Set both, or BELT_BACKUP_ACCESS_KEY_ID and BELT_BACKUP_SECRET_ACCESS_KEY for a key of the store only.',
+        hint: 'Set both, AWS_PROFILE, or BELT_BACKUP_ACCESS_KEY_ID and BELT_BACKUP_SECRET_ACCESS_KEY for a key of the store only.',
       },
     );
-  return { endpoint, region, key };
+
+  const ca = place.endpoint?.startsWith('http:') ? undefined : (choice.ca ?? storeCa(ws, profile));
+  return { ...place, key, ca, profile };
+}
+
+/** Throws `usage` for a missing directory, such as that of an unmounted disk, which would be listed as empty. */
+export function requireDirectory(ws: WorkspaceView, location: string): void {
+  const folder = path.resolve(ws.ports.cwd, location);
+  if (isStoreUrl(location) || location.startsWith('node:') || existsSync(folder)) return;
+  throw new BeltError('usage', `Directory ${folder} not found`, {
+    hint: 'Check --from, and that the disk is mounted.',
+  });
 }
 
 /** Opens an absolute path or an `s3://` URL. */
@@ -86,25 +132,38 @@ export async function filesAt(ws: WorkspaceView, location: string, choice?: Stor
   );
 }
 
-/** How long a role's key is used, and the least time between two warnings about retries, ms. */
+/** How long a role's or profile's key is used, and the least time between two warnings about retries, ms. */
 const MINUTE_MS = 60_000;
 
-function openBucket(ws: WorkspaceView, bucket: string, { key, ...place }: StoreAccess): ObjectStore {
+function openBucket(ws: WorkspaceView, bucket: string, { key, profile, ...place }: StoreAccess): ObjectStore {
   if (ws.ports.openBucket !== undefined) return ws.ports.openBucket(bucket, ws.signal);
 
-  let role: { readonly at: number; readonly key: StoreKey } | undefined;
-  const roleKey = async (): Promise<StoreKey> => {
-    if (role === undefined || performance.now() - role.at > MINUTE_MS)
-      role = { at: performance.now(), key: await instanceKey(ws.signal) };
-    return role.key;
+  let cached: { readonly at: number; readonly key: StoreKey } | undefined;
+  const renewKey = async (): Promise<StoreKey> => (key === 'role' ? instanceKey(ws.signal) : (profile?.key() ?? key));
+  const currentKey = async (): Promise<StoreKey> => {
+    if (cached === undefined || performance.now() - cached.at > MINUTE_MS)
+      cached = { at: performance.now(), key: await renewKey() };
+    return cached.key;
   };
+
   let warnedAt = Number.NEGATIVE_INFINITY;
   const onRetry = (why: string): void => {
     if (performance.now() - warnedAt < MINUTE_MS) return;
     warnedAt = performance.now();
     ws.tell('backup_note', `A request to s3://${bucket} failed (${why}). Retrying.`);
   };
-  return new ObjectStore({ bucket, ...place }, key === 'role' ? roleKey : key, ws.signal, { onRetry });
+
+  let hasWarnedOfVersions = false;
+  const onVersionKept = (): void => {
+    if (hasWarnedOfVersions) return;
+    hasWarnedOfVersions = true;
+    ws.tell(
+      'backup_note',
+      `Bucket ${bucket} keeps the versions of deleted files. Removing backups frees no space unless a lifecycle rule expires noncurrent versions.`,
+    );
+  };
+
+  return new ObjectStore({ bucket, ...place }, currentKey, ws.signal, { onRetry, onVersionKept });
 }
 
 /** Writes, lists, reads and deletes a small file. Throws as the store does. */

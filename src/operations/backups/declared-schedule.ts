@@ -1,9 +1,9 @@
 /** Plans and applies the key `backup` of a cluster file. */
 import { isDeepStrictEqual } from 'node:util';
 
-import { endBackupSchedule, setBackupSchedule } from './schedule.ts';
+import { requireClearInterval, endBackupSchedule, setBackupSchedule } from './schedule.ts';
 import type { ApplyInput } from '../declaration/resource-kind.ts';
-import { describeSchedule, type BackupEntry } from '../../planning/backups/specification.ts';
+import { describeScheduleChange, type BackupEntry } from '../../planning/backups/specification.ts';
 import type { ConfigChange } from '../../config/cluster-file.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { clusterExists } from '../../state/cluster.ts';
@@ -25,13 +25,9 @@ export async function declaredScheduleChange(
       'The cluster file omits backup, so the schedule continues. To end it, add backup: off.',
     );
   if (entry === undefined || isDeepStrictEqual(schedule === null ? 'off' : schedule.declared, entry)) return [];
-  return [
-    {
-      key: 'backup',
-      was: schedule ? describeSchedule(schedule.entry) : undefined,
-      becomes: entry === 'off' ? entry : describeSchedule(entry),
-    },
-  ];
+
+  if (entry !== 'off') requireClearInterval(entry);
+  return [{ key: 'backup', ...describeScheduleChange(schedule, entry) }];
 }
 
 /** Waits only long enough to notice a store that the managers cannot reach, ms. */

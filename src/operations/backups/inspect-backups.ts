@@ -43,6 +43,7 @@ import { resultsOf, updateBackupState, visibleBackups } from '../../swarm/backup
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { stateMoment, isOnLine, currentEntries } from '../../planning/backups/history.ts';
 import { heldBackups } from '../../planning/backups/retention.ts';
+import { requireDirectory } from '../backup-store/store-access.ts';
 
 export interface ChosenBackup {
   readonly destination: OpenDestination;
@@ -141,6 +142,8 @@ export interface ListedBackup extends BackupDescription {
 
 /** Newest first. */
 export async function describeBackupsIn(ws: WorkspaceView, choice: DestinationChoice): Promise<ListedBackup[]> {
+  if (choice.location !== undefined) requireDirectory(ws, choice.location);
+
   const destination = await openDestination(ws, { ...choice, anyCluster: true }).catch((error: unknown) => {
     if (!isNotFound(error)) throw error;
     if (choice.location !== undefined) ws.tell('backup_note', failureIn(error).message);

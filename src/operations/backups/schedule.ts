@@ -62,10 +62,13 @@ export function storeSecret(
       hint: 'Use a permanent access key, or the instance role.',
     });
   const store = `${to}${access?.endpoint ? ` at ${access.endpoint}` : ''}`;
+  const owner = access?.profile
+    ? `The access key of your AWS profile ${access.profile.name}`
+    : "The store's access key";
   return {
     name: STORE_SECRET,
-    value: JSON.stringify({ to, keys, access: { ...access, key } }),
-    label: `${key === 'role' ? 'The' : "The store's access key, and the"} key of the volume backups in ${store}`,
+    value: JSON.stringify({ to, keys, access: { ...access, key, profile: undefined } }),
+    label: `${key === 'role' ? 'The' : `${owner}, and the`} key of the volume backups in ${store}`,
   };
 }
 
@@ -73,9 +76,23 @@ export async function readBackupSchedule(ws: Workspace): Promise<BackupEntry | n
   return (await withSwarm(ws, requireCluster(ws), readBackupState)).schedule?.entry ?? null;
 }
 
+const ROLE_WARNING =
+  'Workers get the same ec2.instance_profile as managers, so root on any node can delete the backups. Enable versioning on the bucket, or use an access key.';
+
+/** Other tools read `1M` as a month. The schema accepts it, because a stored schedule may have it. */
+export function requireClearInterval({ every }: BackupEntry): void {
+  if (every.replaceAll(' ', '') !== '1M') return;
+  throw new BeltError('usage', `The backup interval ${every} is ambiguous`, {
+    hint: 'Use 30d for a month, or 1m for a minute.',
+  });
+}
+
 /** Tests the store, and asks before any key goes onto the managers. Throws `failed` if the first backup fails. */
 export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions): Promise<ScheduleResult> {
   const { entry: given } = options;
+  requireClearInterval(given);
+  if (given.instance_role) ws.tell('backup_note', ROLE_WARNING);
+
   const cluster = requireCluster(ws);
   const recipients = await validateRecipients(given.recipients ?? []);
   if (!(await hasSwarm(ws))) throw noSwarm();

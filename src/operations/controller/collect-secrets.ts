@@ -141,7 +141,8 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
 
 /** The store gets variables of its own, so that its endpoint and key do not reach the ec2 driver. */
 async function collectS3(ws: Workspace, to: string, all: Collector, hasRole: boolean): Promise<void> {
-  const { endpoint, region, key } = await storeAccess(ws, to);
+  const { endpoint, region, key, ca } = await storeAccess(ws, to);
+  all.variable('BELT_BACKUP_CA_BUNDLE', ca, false);
   all.variable('BELT_BACKUP_ENDPOINT', endpoint ?? undefined, false);
   all.variable('BELT_BACKUP_REGION', region, false);
   if (key === 'role' || (hasRole && endpoint === null && key.token !== undefined))

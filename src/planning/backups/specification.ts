@@ -14,6 +14,12 @@ export const KeepPolicy = v.strictObject({
 });
 export type KeepPolicy = v.InferOutput<typeof KeepPolicy>;
 
+/** `keep: 10`, which means the same as `--keep 10`. */
+const KeepCount = v.pipe(
+  count(1, 'Keep only this number of most recent backups'),
+  v.transform((last): KeepPolicy => ({ last, daily: 0, weekly: 0, monthly: 0 })),
+);
+
 export const STORE_SETTINGS = {
   endpoint: v.optional(
     v.pipe(
@@ -45,7 +51,7 @@ export const BackupEntry = v.strictObject({
     ),
     v.description('Interval, such as 1h'),
   ),
-  keep: v.optional(KeepPolicy, {}),
+  keep: v.optional(v.union([KeepPolicy, KeepCount]), {}),
   ...STORE_SETTINGS,
   instance_role: v.optional(
     v.pipe(v.boolean(), v.description('The managers use their EC2 instance role instead of an access key')),
@@ -69,6 +75,25 @@ const describeKeep = ({ last, ...periods }: KeepPolicy): string =>
 
 export const describeSchedule = ({ every, to, keep }: BackupEntry): string =>
   `every ${every} to ${to}, keeping ${describeKeep(keep)}`;
+
+/** Both sides of a plan's line, with every setting that differs. `declared` is null for a schedule from a command. */
+export function describeScheduleChange(
+  current: { readonly entry: BackupEntry; readonly declared: BackupEntry | null } | null,
+  wanted: BackupEntry | 'off',
+): { readonly was: string | undefined; readonly becomes: string } {
+  const before = current?.declared ?? current?.entry;
+  if (wanted === 'off') return { was: before && describeSchedule(before), becomes: wanted };
+  if (before === undefined) return { was: undefined, becomes: describeSchedule(wanted) };
+
+  const keys = ['endpoint', 'region', 'instance_role', 'recipients'] as const;
+  const changed = keys.filter((key) => String(before[key]) !== String(wanted[key]));
+  const describe = (entry: BackupEntry): string =>
+    [describeSchedule(entry), ...changed.map((key) => `${key} ${entry[key] ?? 'not set'}`)].join(', ');
+
+  const was = describe(before);
+  const becomes = describe(wanted);
+  return { was, becomes: was === becomes ? `${becomes}, managed by the cluster file` : becomes };
+}
 
 /** Why a restore pauses the groups. The next `belt apply` resumes those with this reason. */
 export const RESTORED_PAUSE = 'restored from a backup, until the next belt apply';

@@ -4,6 +4,7 @@ import { linkSync, readFileSync, rmSync } from 'node:fs';
 import { BeltError, cmd } from '../../errors.ts';
 import { writeTemporary } from '../../files/atomic-file.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
+import { decodeUserText } from '../../files/user-text.ts';
 
 export { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
 
@@ -20,16 +21,15 @@ const RECIPIENT = /^age1[0-9a-z]+$/;
 /** Parses an identity file as written by age-keygen. Throws `config` if it contains anything else. */
 export function readIdentities(text: string, file: string): Identities {
   const lines = text.split('\n').map((line) => line.trim());
-  const keys = lines.filter((line) => line !== '' && !line.startsWith('#'));
+  const uncommented = lines.filter((line) => line !== '' && !line.startsWith('#'));
+  // A password manager may join the lines, which puts the key behind its comment.
+  const keys = uncommented.length > 0 ? uncommented : (text.match(/AGE-SECRET-KEY-\w+/g) ?? []);
   if (keys.length === 0 || !keys.every((key) => SECRET.test(key)))
     throw new BeltError(
       'config',
       `Invalid age identity file ${file}: expected lines of AGE-SECRET-KEY-1 followed by 58 characters`,
       {
-        hint: {
-          commands: [cmd`age-keygen -o backup.key`],
-          text: `If the file has a passphrase, decrypt it first with age -d.`,
-        },
+        hint: 'Copy the original key again. If the file has a passphrase, decrypt it first with age -d.',
       },
     );
   return { file, keys };
@@ -37,7 +37,7 @@ export function readIdentities(text: string, file: string): Identities {
 
 /** Reads the cluster's own identity, and creates it if it is missing. Concurrent runs get the same one. */
 export async function ownIdentities(file: string): Promise<Identities> {
-  const read = (): Identities => readIdentities(readFileSync(file, 'utf8'), file);
+  const read = (): Identities => readIdentities(decodeUserText(readFileSync(file)), file);
   try {
     return read();
   } catch (error) {
@@ -60,7 +60,14 @@ export async function ownIdentities(file: string): Promise<Identities> {
 export async function recipientsOf({ keys }: Identities): Promise<string[]> {
   const { identityToRecipient } = await import('age-encryption');
   const recipients: string[] = [];
-  for (const key of keys) recipients.push(await identityToRecipient(key));
+  try {
+    for (const key of keys) recipients.push(await identityToRecipient(key));
+  } catch {
+    // The library's error quotes the key, so it is not kept as the cause.
+    throw new BeltError('config', 'Invalid backup key: its checksum does not match, so a character is wrong', {
+      hint: 'Copy the original key again, to backup.key or to the file of --identity.',
+    });
+  }
   return recipients;
 }
 
