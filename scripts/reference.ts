@@ -15,6 +15,7 @@ import { LIST } from '../src/cli/views/list.ts';
 import { capitalized, configurationPage, errorsPage, table } from './reference-pages.ts';
 import { schemaTexts } from './schemas.ts';
 import { composePage } from './compose-page.ts';
+import { labelsPage } from './labels-page.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -166,6 +167,7 @@ export async function generatedFiles(): Promise<Record<string, string>> {
     'docs/reference/commands.md': await commandsPage(),
     'docs/reference/configuration.md': await configurationPage(Object.values(schemas)),
     'docs/reference/compose.md': composePage(),
+    'docs/reference/labels.md': labelsPage(),
     'docs/reference/errors.md': errorsPage(),
     ...(await screens()),
   };

@@ -38,6 +38,7 @@ export const SECTIONS = {
     'Driver plugins': 'docs/reference/driver-plugins.md',
     'JSON output': 'docs/reference/json-output.md',
     'Compose settings': 'docs/reference/compose.md',
+    Labels: 'docs/reference/labels.md',
     Errors: 'docs/reference/errors.md',
     Limits: 'docs/reference/limits.md',
     Files: 'docs/reference/files.md',

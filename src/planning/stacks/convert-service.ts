@@ -17,6 +17,7 @@ import {
 } from './compose.ts';
 import { keysOf } from './settings.ts';
 import { isCronjob, SCHEDULE_LABEL } from '../docker/jobs.ts';
+import { backupLabels } from './convert-labels.ts';
 
 const RESTART: Readonly<Record<string, string>> = { no: 'none', 'on-failure': 'on-failure' };
 const CONDITIONS: Readonly<Record<string, Need>> = {
@@ -127,10 +128,14 @@ function roleOf(project: ComposeProject, name: string, service: ComposeService, 
     return null;
   }
   const { mode = '', replicas = service['scale'] ?? 1 } = service.deploy;
-  if (isAwaited || mode.startsWith('global') || Number(replicas) > 1)
-    findings.refusals.push(
-      `Service ${name} has ${SCHEDULE_LABEL}, so it runs as one task, and no other service can wait for it to complete.`,
+  const refuse = (why: string): void => void findings.refusals.push(`Service ${name} has ${SCHEDULE_LABEL}${why}`);
+  if (mode.startsWith('global'))
+    refuse(
+      ` and deploy.mode: ${mode}, but a scheduled job runs on one node. Remove deploy.mode, or define a service with a constraint for each node.`,
     );
+  if (Number(replicas) > 1)
+    refuse(` and ${replicas} replicas, but a scheduled job runs as one task. Remove deploy.replicas or scale.`);
+  if (isAwaited) refuse(', so no other service can wait for it to complete. Remove it from depends_on.');
   if (Number(replicas) === 0)
     findings.warnings.push(
       `Service ${name} runs on its schedule although it has 0 replicas. To stop the runs, remove the service from the file.`,
@@ -145,7 +150,14 @@ function convertDeploy(name: string, service: ComposeService, role: Role, { warn
     warnings.push(`Service ${name}: Swarm ignores deploy.update_config and deploy.rollback_config of a job`);
   if (role === 'scheduled' && ((service['restart'] ?? 'no') !== 'no' || others['restart_policy'] != null))
     warnings.push(`Service ${name}: belt ignores the restart policy, because a scheduled job runs once per due time`);
-  const deploy: Deploy = isJob ? others : service.deploy;
+
+  // A job keeps its definition, because a change would run it again.
+  const labels = { ...backupLabels(service.labels), ...others.labels };
+  for (const key of Object.keys(labels))
+    if (isJob && !Object.hasOwn(others.labels, key))
+      warnings.push(`Service ${name}: belt ignores ${key} in the labels of a job. Move it to deploy.labels.`);
+
+  const deploy: Deploy = isJob ? others : { ...service.deploy, labels };
   const [restart = '', attempts] = String(service['restart'] ?? '').split(':');
   const policy = RESTART[restart] && {
     condition: RESTART[restart],

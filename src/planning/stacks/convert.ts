@@ -18,6 +18,7 @@ import { convertService, ignoredValues } from './convert-service.ts';
 import { expandPreStart } from './pre-start.ts';
 import { type Section, screen, settingAt } from './settings.ts';
 import { withAutoscaling } from './autoscaled.ts';
+import { labelWarnings } from './convert-labels.ts';
 
 /** Swarm's limits. */
 export const CONTENT_BYTES_MAX = { config: 1000 * 1024 - 1, secret: 500 * 1024 - 1 } as const;
@@ -87,6 +88,7 @@ class Conversion {
 
   result(): Converted {
     this.#screen('project', 'The project', this.#project);
+    this.#findings.warnings.push(...labelWarnings(this.#project));
     const screened = mapValues(this.#project.services, (service, name) =>
       this.#screen('services', `Service ${name}`, service, ignoredValues(service)),
     );

@@ -1,0 +1,38 @@
+/** Checks the `belt.` labels of a Compose project. A mistake is a warning, because earlier releases deployed it. Pure. */
+import { beltLabel, type LabelPlace, labelProblem } from '../docker/belt-labels.ts';
+import type { ComposeProject, ComposeService } from './compose.ts';
+
+type Labels = Readonly<Record<string, string>>;
+
+const problemsOf = (place: LabelPlace, labels: Labels | null | undefined): string[] =>
+  Object.entries(labels ?? {}).flatMap(([key, value]) => labelProblem(place, key, value) ?? []);
+
+function serviceProblems({ labels, deploy }: ComposeService): string[] {
+  const onlyOnContainer = Object.entries(labels).filter(([key, value]) => deploy.labels[key] !== value);
+  const conflicts = onlyOnContainer
+    .filter(([key]) => beltLabel(key) !== undefined && Object.hasOwn(deploy.labels, key))
+    .map(([key]) => `${key} has different values in labels and deploy.labels. Remove one.`);
+  return [
+    ...problemsOf('service', deploy.labels),
+    ...problemsOf('container', Object.fromEntries(onlyOnContainer)),
+    ...conflicts,
+  ];
+}
+
+export function labelWarnings(project: ComposeProject): string[] {
+  const services = Object.entries(project.services).flatMap(([name, service]) =>
+    serviceProblems(service).map((problem) => `Service ${name}: ${problem}`),
+  );
+  const resources = (['volume', 'network', 'secret', 'config'] as const).flatMap((kind) =>
+    Object.entries(project[`${kind}s`]).flatMap(([name, resource]) =>
+      problemsOf(kind, resource?.labels).map((problem) => `The ${kind} ${name}: ${problem}`),
+    ),
+  );
+  return [...services, ...resources];
+}
+
+/** Backups read a service's labels, while Compose puts `labels` only on its containers. */
+export const backupLabels = (labels: Labels): Labels =>
+  Object.fromEntries(
+    Object.entries(labels).filter(([key]) => key.startsWith('belt.backup') && beltLabel(key) !== undefined),
+  );

@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest';
+
+import { reservedLabels } from '../../../src/planning/tokens/labels.ts';
+import { convert } from './project.ts';
+
+test.each([
+  [{ labels: { 'belt.backup.dumb': 'a' } }, {}, 'Did you mean belt.backup.dump?'],
+  [{ labels: { 'Belt.data': 'disposable' } }, {}, 'Did you mean belt.data?'],
+  [{ labels: { 'belt.data': 'cache' } }, {}, 'Expected disposable'],
+  [{ deploy: { labels: { 'belt.backup.pause': 'no' } } }, {}, 'Expected true or false'],
+  [{ labels: { 'belt.surge': 'allow' } }, {}, "Move it to a service's deploy.labels"],
+  [{ labels: { 'belt.volume.db': 'true' } }, {}, "Move it to a node's labels"],
+  [{ labels: { 'belt.hold': '1' } }, {}, 'reserved'],
+  [{ labels: { 'belt.backup.dump': 'a' }, deploy: { labels: { 'belt.backup.dump': 'b' } } }, {}, 'different values'],
+  [{ labels: { 'belt.backup.dump': 'a' }, deploy: { mode: 'replicated-job' } }, {}, 'labels of a job'],
+  [{}, { volumes: { db: { labels: { 'belt.backup.dump': 'a' } } } }, 'The volume db: belt ignores'],
+  [{}, { networks: { back: { labels: { 'belt.data': 'disposable' } } } }, 'The network back: belt ignores'],
+])('deploys %j %j with a warning', (service, top, warning) => {
+  expect(convert(service, top)).toMatchObject({ refusals: [], warnings: [expect.stringContaining(warning)] });
+});
+
+test("backup labels reach the service, and the containers' labels stay the same", () => {
+  const backup = { 'belt.backup.dump': 'dump', 'belt.backup.pause': 'false' };
+  const labels = { ...backup, 'belt.data': 'Disposable', team: 'shop' };
+  const { web, warnings } = convert({ labels });
+  expect([web.labels, web.deploy.labels, warnings]).toEqual([labels, backup, []]);
+});
+
+test.each([
+  [{ mode: 'global' }, 'Remove deploy.mode'],
+  [{ replicas: 2 }, 'Remove deploy.replicas'],
+])('the refusal of a schedule with %j names the key', (deploy, advice) => {
+  expect(convert({ deploy, labels: { 'belt.schedule': '@daily' } }).refusals).toEqual([
+    expect.stringContaining(advice),
+  ]);
+});
+
+test("a token may set a user's labels and those of a deployment, each in its place", () => {
+  const labels = { 'belt.surge': '', 'belt.stack': '', 'belt.hold': '', 'belt.volume.db': '' };
+  expect(reservedLabels('service', labels)).toEqual(['belt.stack', 'belt.hold', 'belt.volume.db']);
+  expect(reservedLabels('secret', labels)).toEqual(['belt.surge', 'belt.hold', 'belt.volume.db']);
+});
