@@ -112,7 +112,11 @@ export function classifyError(status: number, detail: string): [code: ErrorCode,
     ];
   const [, protectedImage] = /image ([0-9a-f-]{36}) is protected/i.exec(detail) ?? [];
   if (protectedImage !== undefined) return ['driver', cmd`openstack image set --unprotected ${protectedImage}`];
-  if (status === 403) return ['driver_auth', 'The account requires a role in the project, such as member.'];
+  if (status === 403)
+    return [
+      'driver_auth',
+      'The account requires a role in the project, such as member. Before Octavia 16, load balancers also require load-balancer_member.',
+    ];
   return ['driver', undefined];
 }
 

@@ -78,9 +78,10 @@ export function portsOf({ name }: Pool): { readonly port: number; readonly healt
   return { port, healthPort };
 }
 
-export function monitorBody({ health }: BalancerSettings): object {
-  const check =
-    health.path === null ? { type: 'TCP' } : { type: 'HTTP', url_path: health.path, expected_codes: '200-399' };
+export function monitorBody(port: number, { health, proxyProtocol }: BalancerSettings): object {
+  // Octavia sends no PROXY header to another port than the pool's, so the service would reject an HTTP check.
+  const isTcp = health.path === null || (proxyProtocol && port !== health.port);
+  const check = isTcp ? { type: 'TCP' } : { type: 'HTTP', url_path: health.path, expected_codes: '200-399' };
   return { delay: 3, timeout: 2, max_retries: 2, max_retries_down: 2, ...check };
 }
 

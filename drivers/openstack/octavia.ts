@@ -66,7 +66,8 @@ export class Octavia {
   async setMembers(pool: Pool, wanted: readonly WantedMember[]): Promise<void> {
     const { port, healthPort } = portsOf(pool);
     const { provider, vip_subnet_id: subnet_id } = this.#balancer;
-    const monitor = provider === OVN ? {} : { monitor_port: healthPort };
+    // With an explicit port, HAProxy's checks have no PROXY header.
+    const monitor = provider === OVN || healthPort === port ? {} : { monitor_port: healthPort };
     const shared = { protocol_port: port, subnet_id, admin_state_up: true, ...monitor };
     const members = wanted.map(({ name, address, weight }) => ({ name, address, weight, ...shared }));
     await this.#put(`/lbaas/pools/${pool.id}/members`, { members });
@@ -114,7 +115,7 @@ export class Octavia {
     const lb_algorithm = this.#balancer.provider === OVN ? 'SOURCE_IP_PORT' : 'ROUND_ROBIN';
     const body = { ...poolFields(port, settings), loadbalancer_id: this.#balancer.id, lb_algorithm };
     const pool = await this.#ensure('pool', Pool, body, find);
-    await this.#ensure('healthmonitor', Created, { ...monitorBody(settings), pool_id: pool.id }, async () => {
+    await this.#ensure('healthmonitor', Created, { ...monitorBody(port, settings), pool_id: pool.id }, async () => {
       const id = (await find())?.healthmonitor_id;
       return id == null ? undefined : { id };
     });

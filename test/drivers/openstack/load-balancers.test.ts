@@ -109,3 +109,13 @@ test('a cloud without Octavia has no balancers, and refuses new ones', async () 
   expect(await cloud.list(CLUSTER, signal)).toEqual([]);
   expect(await cloud.unsupported({ ...KEY, settings: TCP }, signal)).toEqual([expect.stringContaining('Octavia')]);
 });
+
+test('no HTTP check lacks the PROXY header, which Octavia omits for an explicit monitor port', async () => {
+  const fixture = await createFixture();
+  await fixture.put({ ports: [80, 443], health: { port: 80, path: '/ping' }, proxyProtocol: true });
+  await fixture.add([fixture.machines[0]]);
+
+  const { octavia } = fixture.region;
+  expect(octavia.of('healthmonitors').map(({ type }) => type)).toEqual(['HTTP', 'TCP']);
+  expect(octavia.of('pools').map(({ members }) => members[0].monitor_port)).toEqual([undefined, 80]);
+});
