@@ -42,7 +42,7 @@ export function installTools(home: string): string {
     node: process.execPath,
     path: process.env['PATH'] ?? '/usr/bin:/bin',
   });
-  for (const name of ['head', 'setsid', 'sha256sum', 'timeout']) {
+  for (const name of ['flock', 'head', 'setsid', 'sha256sum', 'timeout']) {
     replaceFileSync(join(folder, name), script);
     chmodSync(join(folder, name), 0o700);
   }

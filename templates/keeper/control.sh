@@ -53,7 +53,7 @@ run() {
 
 running() {
   if [ -z "$R" ]; then systemctl is-active -q belt-controller
-  else [ -e "$lock" ] && ! flock -n "$lock" true; fi
+  else [ -e "$lock" ] && { flock -n "$lock" true; [ $? = 1 ]; }; fi
 }
 
 case ${1-} in
@@ -77,6 +77,13 @@ case ${1-} in
     else
       mkdir -p "$R/run" "$R/var/log"
       setsid "$0" run </dev/null >>"$R/var/log/belt-controller.log" 2>&1 &
+      tries=0
+      # A controller that is no longer wanted removes its own folder.
+      until running || [ ! -d "$home" ]; do
+        tries=$((tries + 1))
+        [ $tries -lt 150 ] || { echo "the controller did not start: see $R/var/log/belt-controller.log" >&2; exit 1; }
+        sleep 0.2
+      done
     fi ;;
   stop)
     if [ -z "$R" ]; then [ ! -e "$unit" ] || systemctl stop belt-controller

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { listProcesses, parseProcesses } from '../../drivers/local/portable.ts';
+import { installTools, listProcesses, parseProcesses } from '../../drivers/local/portable.ts';
 import { initStack } from '../../src/operations/stacks/init-stack.ts';
 import { BELT } from '../program.ts';
 
@@ -56,6 +56,18 @@ test("the README's first example runs on one address without GNU tools", { timeo
   expect(running()).toHaveLength(6);
   await belt(example.at(-1));
   expect(running()).toEqual([]);
+});
+
+test.each([
+  ['timeout -k 10 60 sh -c "exit 3"', 3],
+  [`timeout -k 0.1 0.2 sh -c 'trap "" TERM; exec sleep 600'`, 124],
+  ['exec 9>>lock; flock -w 60 9 || exit 7; flock -n lock true', 1],
+  ['exec 9>>lock; flock 9 || exit 7; flock -w 1 lock true', 1],
+  ['exec 9>>lock; flock 9; exec 9>&-; flock -n lock true', 0],
+])('with the stand-ins, %s exits with %i', (script, status) => {
+  const cwd = scratch();
+  const env = { PATH: `${installTools(cwd)}:${process.env.PATH}` };
+  expect(spawnSync('sh', ['-c', script], { cwd, env, encoding: 'utf8' })).toMatchObject({ status, stderr: '' });
 });
 
 test("reads BSD's process list, and ignores other users", () => {
