@@ -2,7 +2,7 @@
 import { failureIn } from '../../errors.ts';
 import { callWebhook } from '../../http/webhook.ts';
 import { redact } from '../../input/secrets.ts';
-import { settleMsFor, type Notice, noticeDocument } from '../../planning/problems/notices.ts';
+import { noticeFormat, settleMsFor, type Notice, noticeDocument } from '../../planning/problems/notices.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { hiddenValues, ownSetup } from '../controller/controller-secret.ts';
 
@@ -26,7 +26,7 @@ export function openChannel(ws: WorkspaceView): Channel | null {
     (name) => setup?.secrets.find((secret) => secret.name === name)?.value,
   );
   if (setup === null || (webhook ?? heartbeat) === undefined) return null;
-  const isSlack = format === undefined ? webhook?.startsWith('https://hooks.slack.com/') : format === 'format=slack';
+  const documentFormat = noticeFormat(webhook ?? '', format?.replace('format=', ''));
   const call = async (what: string, url: string | undefined, document: object | null): Promise<string | null> => {
     const failure = url === undefined ? undefined : await callWebhook(url, document, ws.signal).catch(failureIn);
     return failure ? `Failed to call the ${what}: ${failure.message}` : null;
@@ -35,7 +35,7 @@ export function openChannel(ws: WorkspaceView): Channel | null {
     settleMs: settleMsFor(setup.everyMs),
     send: ({ event, about }) => {
       const safe = { event, about: { ...about, message: redact(about.message, hiddenValues(ws)) } };
-      return call('webhook', webhook, noticeDocument(safe, ws.clusterName, isSlack ? 'slack' : 'json'));
+      return call('webhook', webhook, noticeDocument(safe, ws.clusterName, documentFormat));
     },
     beat: () => call('heartbeat URL', heartbeat, null),
   };

@@ -78,7 +78,7 @@ async function runTest(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
     throw new BeltError('failed', answer.failure, {
       hint: {
         commands: [cmd`belt notify enable`],
-        text: 'Correct the URL first, and check that the managers can reach it.',
+        text: 'Check the URL, and that the managers can reach it. After status 400, try notify.format: slack.',
       },
     });
 }

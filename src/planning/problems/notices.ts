@@ -113,16 +113,29 @@ export function afterSending(all: readonly Tracked[], { event, about }: Notice):
   });
 }
 
+type NoticeFormat = 'json' | 'slack' | 'discord';
+const DISCORD_LENGTH_MAX = 2_000;
+
+/** Each of Discord's two URLs accepts only one format, so `configured` does not apply to them. */
+export function noticeFormat(webhook: string, configured: string | undefined): NoticeFormat {
+  if (/^https:\/\/(\w+\.)?discord(app)?\.com\/api\//.test(webhook))
+    return /\/slack\/?(\?|$)/.test(webhook) ? 'slack' : 'discord';
+
+  const isSlack = configured === undefined ? webhook.startsWith('https://hooks.slack.com/') : configured === 'slack';
+  return isSlack ? 'slack' : 'json';
+}
+
 /** Slack reads `<!channel>` and links in any text, and a message can quote a container's output. */
 const escapeSlack = (text: string): string =>
   text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
 /** The body of the webhook request. */
-export function noticeDocument({ event, about }: Notice, cluster: string, format: 'json' | 'slack'): object {
+export function noticeDocument({ event, about }: Notice, cluster: string, format: NoticeFormat): object {
   const { id, severity = 'warning', subject = null, message, command, since, endedAt } = about;
-  if (format === 'slack') {
+  if (format !== 'json') {
     const title = { problem: 'Problem', resolved: 'Resolved', test: 'Test' }[event];
     const text = `${title} in cluster ${cluster} (${id})\n${message}${event === 'problem' ? `\nRun: ${command}` : ''}`;
+    if (format === 'discord') return { content: text.slice(0, DISCORD_LENGTH_MAX), allowed_mentions: { parse: [] } };
     return { text: escapeSlack(text), mrkdwn: false };
   }
   const resolvedAt = event === 'resolved' && endedAt !== null ? new Date(endedAt).toISOString() : null;

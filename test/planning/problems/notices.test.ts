@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 
 import {
+  noticeFormat,
   afterSending,
   dueNotices,
   noticeDocument,
@@ -46,4 +47,21 @@ test('thousands of problems end in one that counts the rest', () => {
 test("a container's output cannot mention a Slack channel", () => {
   const about = tracked({ id: 'service/web', message: '<!channel>', commands: [] }, 0);
   expect(noticeDocument({ event: 'problem', about }, 'shop', 'slack').text).toContain('&lt;!channel&gt;\nRun: belt');
+});
+
+test.each([
+  ['https://discord.com/api/webhooks/1/a', undefined, 'discord'],
+  ['https://discord.com/api/webhooks/1/a/slack', undefined, 'slack'],
+  ['https://hooks.slack.com/a', undefined, 'slack'],
+  ['https://hooks.slack.com/a', 'json', 'json'],
+  ['https://chat.test/a', 'slack', 'slack'],
+  ['https://chat.test/a', undefined, 'json'],
+])('%s with the format %s gets %s', (url, configured, format) => {
+  expect(noticeFormat(url, configured)).toBe(format);
+});
+
+test("a notice fits Discord's limit, and mentions nobody", () => {
+  const about = { id: 'a', message: '@everyone '.repeat(300), command: 'belt ls' };
+  const document = noticeDocument({ event: 'problem', about }, 'shop', 'discord');
+  expect([document.content.length, document.allowed_mentions]).toEqual([2000, { parse: [] }]);
 });
