@@ -104,12 +104,16 @@ function guardOtherAgents(owned: readonly FoundHost[], { entry }: Discovery, may
   });
 }
 
-function warningsFor({ workload, hosts, entry, proxy }: Discovery): string[] {
+function warningsFor({ workload, hosts, entry, proxy, former }: Discovery): string[] {
   const engines = (workload?.nodes ?? [])
     .filter(({ engineVersion }) => engineVersion !== '')
     .map(({ hostname, role, engineVersion = '' }) => ({ name: hostname, role, version: engineVersion }));
   return [
     ...(workload === null ? [] : adoptionRisks(workload, hosts.filter(({ node }) => node?.manages).length)),
+    ...former.map(
+      ({ hostname, id }) =>
+        `Node ${hostname} has rejoined, and Docker still lists its old entry ${id}. Remove that with belt doctor --fix.`,
+    ),
     ...swarmEngineWarnings(engines),
     ...(entry.facts.swarm?.Cluster?.Spec?.EncryptionConfig?.AutoLockManagers
       ? ['Autolock is enabled, so the swarm cannot be rebuilt if it loses quorum.']

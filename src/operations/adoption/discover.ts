@@ -7,7 +7,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { joinHostPort, splitHostPort, parseAddress, isIpv4 } from '../../net/addresses.ts';
 import { asHostName } from '../../net/host-name.ts';
 import { SSH_PORT, AGENT_PORT, ENGINE_PORT } from '../../net/ports.ts';
-import { machineNameFor } from '../../planning/adoption/adopt.ts';
+import { formerEntries, machineNameFor } from '../../planning/adoption/adopt.ts';
 import type { ApiNode } from '../../planning/docker/objects.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { DockerNode, Workload } from '../../planning/tasks/workload.ts';
@@ -47,6 +47,8 @@ export interface Discovery {
   readonly entry: FoundHost;
   readonly hosts: readonly FoundHost[];
   readonly skipped: readonly SkippedNode[];
+  /** Old entries of nodes that have rejoined. `workload` omits them. */
+  readonly former: readonly DockerNode[];
   /** Null if the host has no swarm. */
   readonly workload: Workload | null;
   /** The `ssh_proxy` that the new hosts require. Null if this computer reaches them directly. */
@@ -288,7 +290,9 @@ export async function discoverSwarm(
     : contactMachine(ws, named, { lists: true }));
   requireManager(target, first);
   const { lists, swarm, hostname } = first.facts;
-  const workload = lists && workloadOf(lists.nodes, lists.services);
+  const listed = lists && workloadOf(lists.nodes, lists.services);
+  const former = formerEntries(listed?.nodes ?? [], new Map(lists?.nodes.map((node) => [node.ID, addressOf(node)])));
+  const workload = listed && { ...listed, nodes: listed.nodes.filter((node) => !former.includes(node)) };
   const nodes = workload?.nodes.toSorted((a, b) => compareNames(a.hostname, b.hostname)) ?? [];
   for (const key of logins.keys())
     if (!nodes.some((node) => node.id === key || node.hostname === key))
@@ -312,5 +316,5 @@ export async function discoverSwarm(
     if (reason === null) hosts.push(withName(found.get(node.id) as Contact, node));
     else skipped.push({ name: node.hostname || asHostName(node.id), reason });
   }
-  return { entry, hosts, skipped, workload, proxy: await chooseProxy(ws, target, hosts) };
+  return { entry, hosts, skipped, former, workload, proxy: await chooseProxy(ws, target, hosts) };
 }

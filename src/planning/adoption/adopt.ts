@@ -23,6 +23,16 @@ export function machineNameFor(hostname: string, nodeId: string, taken: Readonly
   }
 }
 
+/** The entries of workers that left and rejoined. Two hosts can share a name, so the address must match too. */
+export function formerEntries(
+  nodes: readonly DockerNode[],
+  addresses: ReadonlyMap<string, string | null>,
+): DockerNode[] {
+  const hostOf = ({ id, hostname }: DockerNode): string => `${hostname} ${addresses.get(id) ?? id}`;
+  const running = new Set(nodes.filter(({ ready }) => ready).map(hostOf));
+  return nodes.filter((node) => !node.ready && !node.manages && running.has(hostOf(node)));
+}
+
 /** A reachable node, and how far an earlier run got with it. */
 export interface AdoptedHost {
   readonly name: string;

@@ -1,7 +1,7 @@
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 import { formatCommand } from '../../../src/hint.ts';
-import { adoptionRisks, adoptionSteps, machineNameFor } from '../../../src/planning/adoption/adopt.ts';
+import { formerEntries, adoptionRisks, adoptionSteps, machineNameFor } from '../../../src/planning/adoption/adopt.ts';
 import { detachBlockers, neededImages, requiresImage } from '../../../src/planning/adoption/detach.ts';
 import { ApiNode, ApiService } from '../../../src/planning/docker/objects.ts';
 import { workloadOf } from '../../../src/swarm/tasks/read-workload.ts';
@@ -74,4 +74,10 @@ test('a stored image is required on the CPUs that run it, and the previous one n
     ['x86_64'],
     [],
   ]);
+});
+
+test('recognizes the old entry of a rejoined worker, but not another host with its name', () => {
+  const addresses = new Map(Object.entries({ current: '10.0.0.2', old: '10.0.0.2', other: '10.0.0.3', unknown: null }));
+  const nodes = [...addresses.keys()].map((id) => ({ id, hostname: 'beta', ready: id === 'current', manages: false }));
+  expect(formerEntries(nodes, addresses).map(({ id }) => id)).toEqual(['old']);
 });
