@@ -25,7 +25,7 @@ function unprotectCommand(ws: WorkspaceView, source: string): HintInput {
   if (source.startsWith('$')) return cmd`unset ${source.slice(1)}`;
   const declared = ws.choice.declared?.name;
   if (declared !== undefined && source.startsWith(`${declared}:`))
-    return cmd`sed -i ${'s/^protected:.*/protected: false/'} ${declared}`;
+    return cmd`sed -i.bak ${'s/^protected:.*/protected: false/'} ${declared}`;
   const cluster = ws.clusterName === readCurrent(ws.home).cluster ? [] : ['--cluster', ws.clusterName];
   return cmd`belt ${cluster} cluster update protected=false`;
 }

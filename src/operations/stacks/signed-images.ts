@@ -80,11 +80,16 @@ export async function verifySignature(ws: WorkspaceView, reference: string, keys
     if (code === 0) return ws.tell('stack_note', `Verified the signature of ${image}`);
     if (isMissing)
       throw new BeltError('config', `Verifying ${reference} requires cosign, which is not installed on this computer`, {
-        hint: 'Install cosign 2, or 3.0.4 or newer.',
+        hint: 'Install cosign 3.0.4 or newer, or cosign 2 from 2.6.3 on.',
       });
     cause = isTimedOut ? 'cosign timed out' : `cosign reported: "${messagesIn(stderr).at(-1)?.slice(0, 300) ?? code}"`;
   }
   throw new BeltError('refused', `Failed to verify the signature of ${reference}: ${cause}. Nothing was changed.`, {
-    hint: cmd`cosign ${argsFor(keys[0] ?? '')}`,
+    hint: {
+      commands: [cmd`cosign ${argsFor(keys[0] ?? '')}`],
+      text: cause.includes('no signatures found')
+        ? 'cosign before 2.6.3 does not find the signatures of cosign 3.'
+        : undefined,
+    },
   });
 }

@@ -46,6 +46,9 @@ export async function diagnose(
   if (node === undefined) return lines;
   const container = task.Status.ContainerStatus?.ContainerID ?? '';
   if (/No such image/i.test(task.Status.Err)) return [...lines, ...(await pullError(swarm, node, task, signal))];
+  // From 29.7 on, the engine reports the pull's own error.
+  if (container === '' && /\bpull\b|resolve reference|manifest|\/v2\//i.test(task.Status.Err))
+    return [...lines, ...agentAdvice(node, task.Spec.ContainerSpec.Image)];
   if (container === '') return lines;
   const path = `/containers/${encodeURIComponent(container)}`;
   const [state, log] = await Promise.all([
@@ -89,19 +92,20 @@ function stateLines({ State, HostConfig }: v.InferOutput<typeof Container>): str
   ];
 }
 
-/** Swarm reports every failed pull as "No such image". Asking the registry from the node gives the real error. */
+const agentAdvice = (node: string, image: string): string[] =>
+  storedDigest(image) === null
+    ? []
+    : [`If the agent on ${node} is older than this belt, run: belt swarm upgrade --agent ${node}`];
+
+/** Older engines report every failed pull as "No such image". The registry gives the node the real error. */
 async function pullError(swarm: Swarm, node: string, { Spec }: LiveTask, signal: AbortSignal): Promise<string[]> {
   const image = Spec.ContainerSpec.Image;
   const path = `/distribution/${encodeURI(image)}/json`;
-  const advice =
-    storedDigest(image) === null
-      ? []
-      : [`If the agent on ${node} is older than this belt, run: belt swarm upgrade --agent ${node}`];
   return swarm.engineOn(swarm.endpoint(node), { method: 'GET', path }, signal).then(
     () => [`The registry has the image. See why the pull failed with: belt logs --unit engine ${node}`],
     (error: unknown) => [
       `Pull error: ${signal.aborted ? 'the registry did not respond' : oneLine(asBeltError(error).message)}`,
-      ...advice,
+      ...agentAdvice(node, image),
     ],
   );
 }

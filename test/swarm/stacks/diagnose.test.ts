@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+
+import { REGISTRY_PORT } from '../../../src/net/ports.ts';
+import { diagnose } from '../../../src/swarm/stacks/diagnose.ts';
+
+test.each([
+  ['failed to resolve reference "web": connection refused', true],
+  ['invalid mount config for type "bind"', false],
+])('a task of a stored image that was rejected with %s suggests an agent upgrade: %s', async (Err, suggests) => {
+  const task = {
+    Status: { State: 'rejected', Err },
+    Spec: { ContainerSpec: { Image: `127.0.0.1:${REGISTRY_PORT}/web@sha256:${'a'.repeat(64)}` } },
+  };
+  const context = { node: 'node1', constraints: [], signal: new AbortController().signal };
+  const lines = await diagnose({}, { service: 'web', reason: 'failed', task }, context);
+  expect(lines.join().includes('upgrade --agent node1')).toBe(suggests);
+});
