@@ -1,10 +1,29 @@
 import type { Backup } from '../../schemas/backup-state.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { isPinLabel } from '../../planning/volumes/pin-label.ts';
+
+/**
+ * The pin labels of data that has got another node since an earlier run of the restore. Setting one on its former node
+ * would count as choosing that node's empty volume.
+ */
+async function movedPins(swarm: Swarm, backup: Backup): Promise<Set<string>> {
+  const saved = new Map(backup.nodes.map(({ name, labels }) => [name, labels]));
+  if (!backup.nodes.some(({ labels }) => Object.keys(labels).some(isPinLabel))) return new Set();
+
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  return new Set(
+    nodes.flatMap(({ name, labels }) =>
+      Object.keys(labels).filter((key) => isPinLabel(key) && saved.get(name)?.[key] === undefined),
+    ),
+  );
+}
 
 /** Gives new nodes the labels and availability that the backup has for their names. */
 export async function restoreNodeSettings(swarm: Swarm, backup: Backup, names: readonly string[]): Promise<void> {
-  for (const { name: node, labels, availability } of backup.nodes) {
+  const moved = await movedPins(swarm, backup);
+  for (const { name: node, labels: saved, availability } of backup.nodes) {
     if (!names.includes(node)) continue;
+    const labels = Object.fromEntries(Object.entries(saved).filter(([key]) => !moved.has(key)));
     if (Object.keys(labels).length > 0) await swarm.cluster('nodes.label', { node, set: labels });
     if (availability !== 'active') await swarm.cluster('nodes.availability', { node, availability });
   }
