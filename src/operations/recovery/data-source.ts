@@ -1,7 +1,13 @@
 /** The data in a backup, as the source of a restore. */
 import { cmd, BeltError, isBeltError } from '../../errors.ts';
 import { versionOfCopy } from '../../planning/backups/coverage.ts';
-import { contentFile, type DataContent, type DataVersion, dataVersions } from '../../planning/backups/manifest.ts';
+import {
+  type CatalogEntry,
+  contentFile,
+  type DataContent,
+  type DataVersion,
+  dataVersions,
+} from '../../planning/backups/manifest.ts';
 import { isBindPath, describeData, homeOf } from '../../planning/volumes/copies.ts';
 import { hasOneHome, type VolumeView } from '../../planning/volumes/locate.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
@@ -109,6 +115,21 @@ export interface DataChoice extends BackupChoice {
 const nodeRequired = (name: string): BeltError =>
   new BeltError('usage', `Each node has its own copy of ${describeData(name)}. Specify one with --node.`);
 
+const EMPTY_DIRECTORY_KB = 4;
+
+/** The versions of `name` in one backup. A bind mount is also saved as an empty directory on the nodes that never used it. */
+function versionsIn(entry: CatalogEntry, name: string, view: VolumeView | null): DataVersion[] {
+  const all = dataVersions([entry]).filter((one) => one.name === name);
+  if (!isBindPath(name) || view === null || isPerNode(name, view)) return all;
+
+  const withFiles = all.filter(({ kb }) => kb > EMPTY_DIRECTORY_KB);
+  const isElsewhere = withFiles.length > 0 || entry.manifest.missing.some((part) => part.name === name);
+  return isElsewhere ? withFiles : all;
+}
+
+const isPerNode = (name: string, { record, workload }: VolumeView): boolean =>
+  record.get(name)?.perNode === true || !hasOneHome(name, workload);
+
 /** The version of the copy that the cluster uses. */
 function versionInCluster(
   { volume, node }: DataChoice,
@@ -116,7 +137,7 @@ function versionInCluster(
   view: VolumeView,
 ): DataVersion | undefined {
   const recorded = view.record.get(volume);
-  if (recorded?.perNode === true || !hasOneHome(volume, view.workload)) {
+  if (isPerNode(volume, view)) {
     if (node === undefined) throw nodeRequired(volume);
     return versions.find((one) => one.node === node);
   }
@@ -144,7 +165,7 @@ export function chooseVersion(
   choice: DataChoice,
   view: HistoryView | null,
 ): DataVersion | undefined {
-  const all = dataVersions(catalog.entries).filter(({ name }) => name === choice.volume);
+  const all = catalog.entries.flatMap((one) => versionsIn(one, choice.volume, view));
   const line = currentLine(all, mergeHistories(catalog.history, view?.history ?? []));
   const versions = choice.id === 'latest' ? line : all.filter(({ id }) => id === entry.manifest.id);
   const version = view === null ? versionInDestination(choice, versions) : versionInCluster(choice, versions, view);
