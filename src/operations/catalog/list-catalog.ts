@@ -4,6 +4,8 @@ import { describeBackupsIn, type ListedBackup } from '../backups/inspect-backups
 import { listOlderBackups, type OlderBackup } from '../recovery/older-backups.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { timeOfStamp } from '../../planning/volumes/backups.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
 
 /** What the listing tells about an older backup, without opening it. */
 export function describeOlder(ws: WorkspaceView, { id, files, archives }: OlderBackup): ListedBackup {
@@ -43,5 +45,16 @@ export function describeOlder(ws: WorkspaceView, { id, files, archives }: OlderB
 /** The older formats come last, because scripts take the first row for the newest backup of everything. */
 export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice): Promise<ListedBackup[]> {
   const current = await describeBackupsIn(ws, choice);
-  return [...current, ...(await listOlderBackups(ws, choice)).map((one) => describeOlder(ws, one))];
+  const all = [...current, ...(await listOlderBackups(ws, choice)).map((one) => describeOlder(ws, one))];
+  if (all.length === 0 && choice.location === undefined && (await lacksLeader(ws)))
+    ws.tell(
+      'old_backup',
+      "No manager reported the cluster's backup destination. If it has one, specify it with --from.",
+    );
+  return all;
+}
+
+async function lacksLeader(ws: WorkspaceView): Promise<boolean> {
+  const survey = await withSwarm(ws, ws.cluster(), (swarm) => swarm.survey()).catch(failureIn);
+  return !isBeltError(survey) && survey.voters.length > 0 && survey.leader === null;
 }

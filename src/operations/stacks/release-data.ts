@@ -117,7 +117,7 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const { pinned, labels, warnings } = planHomes({ stack, uses, starting, carried, allowDataLoss, problems }, view);
 
   const fresh = names.filter((name) => added.includes(name) && !carried.has(name));
-  for (const volume of newVolumes(file, fresh, view)) reportNewVolume(ws, volume);
+  for (const volume of newVolumes(stack, file, fresh, view)) reportNewVolume(ws, volume);
   for (const warning of [...warnings, ...unusedWarnings(stack, dropped, view), ...externalWarnings(file, names, view)])
     ws.tell('stack_warning', warning);
   // An update would run a job again.
@@ -134,11 +134,12 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
 
 function reportNewVolume(ws: Workspace, { name, key, unused }: NewVolume): void {
   const message = `Volume ${name} is new, and starts empty`;
+  const remedy = key === name ? 'mount a volume with the name' : `set volumes.${key}.name to`;
   if (unused.length === 0) ws.tell('new_volume', message);
   else
     ws.tell(
       'stack_warning',
-      `${message}. ${listSome([...unused])} has unused data. To use that, set volumes.${key}.name to ${unused[0]}.`,
+      `${message}. ${listSome([...unused])} has unused data. To use that, ${remedy} ${unused[0]}.`,
     );
 }
 

@@ -6,10 +6,14 @@ import { describeSwitch, type Repair, repairsFor, startRefusal, whyNotPin } from
 import { journalDecision } from '../../swarm/records/journal.ts';
 import { changedNames, saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import { type ObservedView, readVolumeView, type ViewOptions } from '../../swarm/volumes/read-view.ts';
-import { pinService, setHome } from '../../swarm/volumes/volume-services.ts';
+import { startService, awaitPins, pinService, setHome } from '../../swarm/volumes/volume-services.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { mayHoldData } from './inspect.ts';
 import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { stoppedIn } from '../../planning/volumes/stopped.ts';
+import { readRestores } from '../../swarm/records/restores.ts';
+import type { Service } from '../../planning/tasks/workload.ts';
+import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 
 /** Updates the record, derives the pin labels from it and sets outdated copies aside. Returns the resulting view. */
 export async function syncData(ws: Workspace, access: VolumeAccess, options: ViewOptions = {}): Promise<ObservedView> {
@@ -98,6 +102,25 @@ export function chooseCopies(ws: Workspace, node: string, labels: readonly strin
       for (const service of servicesUsing(name, view.workload))
         if (hostsRunning([service], view).some((host) => host.name !== node))
           await pinService(access.swarm, service, [name]);
+      await startAfterRestore(access, servicesUsing(name, view.workload), { volume: name, node });
     }
   });
+}
+
+const PIN_MS = 60_000;
+
+/** Choosing a copy ends its unfinished restore, so nothing else would start the services that the restore stopped. */
+async function startAfterRestore(
+  { swarm, signal }: VolumeAccess,
+  services: readonly Service[],
+  { volume, node }: VolumeCopy,
+): Promise<void> {
+  const stopped = services.filter(({ labels }) => stoppedIn(labels)?.from === null);
+  if (stopped.length === 0) return;
+
+  const unfinished = (await readRestores(swarm)).data.flatMap((one) => (one.from === null ? [] : one.volume));
+  await awaitPins(swarm, [volume], node, { timeoutMs: PIN_MS, signal });
+  for (const service of stopped)
+    if (!service.mounts.some(({ source }) => unfinished.includes(source)))
+      await startService(swarm, service, (copy) => copy.volume === volume);
 }

@@ -5,7 +5,7 @@ import type { DataProblem } from '../volumes/rules.ts';
 import type { Service } from '../tasks/workload.ts';
 import { type LiveSpec, shortName } from './live.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
-import { unescaped, StackFile } from './compose.ts';
+import { unescaped, type StackFile } from './compose.ts';
 import { isSystemPath, cleanPath } from '../volumes/storage-kinds.ts';
 import { compressNames } from '../../range/compress.ts';
 import { describeData } from '../volumes/copies.ts';
@@ -127,15 +127,20 @@ export interface NewVolume {
 }
 
 /** The volumes among `names` that the release starts to use, and that have no data anywhere. */
-export function newVolumes({ volumes }: StackFile, names: readonly string[], view: VolumeView): NewVolume[] {
+export function newVolumes(
+  stack: string,
+  { volumes }: StackFile,
+  names: readonly string[],
+  view: VolumeView,
+): NewVolume[] {
   return Object.entries(volumes).flatMap(([key, { name = key }]) => {
     if (!names.includes(name) || name.includes('{{') || view.hosts.some((host) => hasData(host, name))) return [];
 
+    // belt's name for an anonymous volume is also its key, and starts with the stack's name.
+    const suffix = key === name && key.startsWith(`${stack}_`) ? key.slice(stack.length) : `_${key}`;
     const unused = view.hosts
       .flatMap((host) => protectedItems(host, view.workload))
-      .filter((item) =>
-        item.stack === undefined ? item.name.endsWith(`_${key}`) : item.name === `${item.stack}_${key}`,
-      )
+      .filter((item) => (item.stack === undefined ? item.name.endsWith(suffix) : item.name === item.stack + suffix))
       .flatMap((item) => (servicesUsing(item.name, view.workload).length === 0 ? item.name : []));
     return { name, key, unused: [...new Set(unused)] };
   });

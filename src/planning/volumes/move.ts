@@ -5,7 +5,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { type Step, StepList } from '../steps/step.ts';
-import { unschedulableReason } from '../tasks/place.ts';
+import { satisfiesConstraint, unschedulableReason } from '../tasks/place.ts';
 import { activeTasks, type Service } from '../tasks/workload.ts';
 import { protectedItems } from './at-risk.ts';
 import {
@@ -25,6 +25,7 @@ import { isPin, namesNode, pinLabel } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
 import { copiesIn } from './copies.ts';
 import { isOutdated, whyNoHome, whyNotMoved } from './rules.ts';
+import { formatCommand } from '../../hint.ts';
 
 export interface MoveRequest {
   readonly volume: string;
@@ -193,7 +194,14 @@ export function placementProblems(
     const constraints = service.constraints.filter((one) => !isPin(one) && !namesNode(one));
     const why = unschedulableReason({ ...service, constraints }, node, others);
     others.push(service);
-    return why === null ? [] : [`Service ${service.name} cannot run on ${target.name}: ${why}.`];
+    if (why === null) return [];
+
+    // A deployment cannot change the constraint either, because the data has to move first.
+    const unmet = constraints.find((one) => !satisfiesConstraint(node, one));
+    const remove =
+      unmet && formatCommand(cmd`belt docker service update --detach --constraint-rm ${unmet} ${service.name}`);
+    const advice = remove ? ` If that constraint is obsolete, run ${remove} first.` : '';
+    return [`Service ${service.name} cannot run on ${target.name}: ${why}.${advice}`];
   });
 }
 

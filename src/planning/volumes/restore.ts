@@ -16,6 +16,7 @@ import { placementProblems, spotProblem } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
 import { isSetAside } from './copies.ts';
+import type { Hint } from '../../hint.ts';
 
 /** The volume in which overwritten data is kept. If it exists, a number is appended. */
 export const replacedName = (volume: string): string => `${volume}.replaced`;
@@ -81,12 +82,23 @@ export function planRestore({ volume, node: named, origin, overwrite }: RestoreR
   ];
   if (problems.length > 0)
     throw new BeltError('refused', `Cannot restore volume ${volume} on ${node}. ${problems.join(' ')}`, {
-      hint: cmd`belt volume ls`,
+      hint: returnHint(volume, others[0], services) ?? cmd`belt volume ls`,
     });
   const isElsewhere = ({ constraints }: Service, other: string): boolean =>
     other !== volume && constraints.includes(pinConstraint(other)) && !isPinned(host, other);
   const starts = services.filter((service) => !volumesOf(service).some((other) => isElsewhere(service, other)));
   return { node, services, starts, pins, replaces, isHome: isCurrent(host) };
+}
+
+/** The node with the current copy can come back while a restore on another node is interrupted. */
+function returnHint(volume: string, home: VolumeHost | undefined, services: readonly Service[]): Hint | undefined {
+  if (home === undefined) return undefined;
+  const isStopped = services.some(({ labels }) => stoppedIn(labels) !== null);
+  const start = isStopped ? `, and then belt volume move ${volume} ${home.name}` : '';
+  return {
+    commands: [cmd`belt volume ls`],
+    text: `To end an unfinished restore and keep the data on ${home.name}, run belt backup restore --abandon --volume ${volume}${start}.`,
+  };
 }
 
 /** A copy of a volume that a cluster backup lists. */

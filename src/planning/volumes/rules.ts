@@ -14,6 +14,7 @@ import { satisfiesConstraint } from '../tasks/place.ts';
 import type { Workload } from '../tasks/workload.ts';
 import { type DataHost, protectedItems } from './at-risk.ts';
 import {
+  type DataCopy,
   type BackupRef,
   type CopyState,
   copiesIn,
@@ -111,9 +112,19 @@ export function whyNoHome(volume: string, view: VolumeView): DataProblem | null 
   return {
     kind: host === undefined ? 'lost' : 'unreachable',
     volume,
-    message: `${cause} ${backup}${elsewhere}${restart}`,
+    message: `${cause} ${backup}${elsewhere}${restart}${rejoinAdvice(home, view)}`,
     next: (home?.backup && restoreCommand(volume, view)) || fallback,
   };
+}
+
+/** A machine that has left the swarm still has its data. */
+function rejoinAdvice(home: DataCopy | undefined, view: VolumeView): string {
+  if (home === undefined || hostOf(home, view) !== undefined || !view.machineExists(home)) return '';
+  const manager = view.hosts.find((host) => {
+    const node = dockerNodeOf(host, view);
+    return node?.role === 'manager' && node.ready;
+  });
+  return manager ? ` If the machine still exists, belt swarm join ${manager.name} ${home.node} keeps its data.` : '';
 }
 
 export const labelCommand = (node: string, volume: string): Command =>

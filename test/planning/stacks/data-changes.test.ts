@@ -66,8 +66,9 @@ test.each([
 });
 
 test('a new volume names unused data with the same key', () => {
-  const unusedWith = (services) => newVolumes(fileWith('store_data'), ['store_data'], viewWith(services))[0].unused;
+  const unusedWith = (services) =>
+    newVolumes('shop', fileWith('store_data'), ['store_data'], viewWith(services))[0].unused;
   expect(unusedWith([])).toEqual(['shop_data']);
   expect(unusedWith([other('shop_data')])).toEqual([]);
-  expect(newVolumes(fileWith('shop_data'), ['shop_data'], viewWith([]))).toEqual([]);
+  expect(newVolumes('shop', fileWith('shop_data'), ['shop_data'], viewWith([]))).toEqual([]);
 });
