@@ -1,34 +1,60 @@
 /** An operator who does what belt prints. Once the faults have stopped, that must bring every service back. */
 import { STACK } from './application.ts';
+import { putService } from './world/docker-api.ts';
 
 const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
-const ROUNDS = 10;
+const ROUNDS = 16;
 /** A command that changes something, up to the end of its line or clause. */
 const REPAIR =
-  /belt ((?:volume (?:move|restore)|backup restore|swarm (?:label|activate|rebuild|restore|join)|start|apply)\b.*?)(?=$|[,;)]|\.(?: |$)| (?:to|keeps|or|and|again|if|first|&&) )/gm;
+  /belt ((?:volume (?:move|restore)|backup restore|swarm (?:label|activate|rebuild|restore|join)|docker service update|group resume|start|apply)\b.*?)(?=$|[,;)"]|\.(?: |$)| (?:to|keeps|or|and|again|if|first|&&) )/gm;
 
 /** The commands in belt's output that can run as printed. Those of `next:` come first. */
 function adviceIn(output = '') {
   const text = `${/^next: .*/ms.exec(output) ?? ''}\n${output}`;
   return [...text.matchAll(REPAIR)]
-    .map(([, command]) => command.replaceAll("'", '').replace(' --dry-run', ''))
+    .map(([, command]) => command.replaceAll("'", '').replace(/ --(dry-run|yes|progress=none)/g, ''))
     .filter((command) => !/--help|<|\b[A-Z]{2,}\b/.test(command));
 }
 
-/** Ends the faults, and undoes the operators' own obstacles: drained or removed nodes, and broken Compose files. */
+/** `belt docker` is not simulated, so its one suggested use is applied directly. */
+async function follow(simulation, belt) {
+  const [, constraint, name] = /^docker service update .*--constraint-rm (\S+) (\S+)/.exec(belt) ?? [];
+  if (name === undefined) return simulation.step({ belt });
+
+  const spec = structuredClone(simulation.world.docker.services.find(({ Spec }) => Spec.Name === name).Spec);
+  const { Placement } = spec.TaskTemplate;
+  Placement.Constraints = Placement.Constraints.filter((one) => one !== constraint);
+  putService(simulation.world, spec);
+  return { exit: 0 };
+}
+
+/** Ends the faults, and repairs the Compose file. */
 async function calmDown(simulation) {
-  const { world, edits } = simulation;
+  const { ledger, edits } = simulation;
   for (const event of ['power-on', 'free-disks', 'reconnect']) await simulation.step({ do: event });
   await simulation.step({ do: 'wait', seconds: 130 });
-  for (const edit of Object.values(edits)) {
-    Object.assign(edit, { crashes: false, constraint: null, replicas: 1, suffix: '', autoscale: undefined });
+  for (const [name, edit] of Object.entries(edits)) {
+    const isRenamed = ledger.datasets.values().some(({ service, source }) => service === name && source?.endsWith('2'));
+    Object.assign(edit, {
+      crashes: false,
+      constraint: null,
+      replicas: 1,
+      suffix: isRenamed ? '2' : '',
+      autoscale: undefined,
+    });
     if (edit.migration?.fails) delete edit.migration;
   }
+}
 
+/** A restore can bring back a node that an operator had drained. Returns belt's output if no worker is left. */
+async function provideNodes(simulation) {
+  const { world } = simulation;
+  if (!world.leader) return '';
   for (const { name, availability } of world.belt.nodes)
     if (availability !== 'active' && world.named(name)) await simulation.step({ belt: `swarm activate ${name}` });
-  if (!world.belt.nodes.some((node) => node.role === 'worker' && world.hostOf(node)))
-    await simulation.step({ belt: 'apply --timeout 3m --drain-timeout 30s' });
+
+  if (world.belt.nodes.some((node) => node.role === 'worker' && world.hostOf(node))) return '';
+  return (await simulation.step({ belt: 'apply --timeout 3m --drain-timeout 30s' })).output;
 }
 
 /** Whether the output names data of which no disk or backup has a current write. */
@@ -44,20 +70,29 @@ async function recover(simulation) {
 
   const tried = new Set();
   const untried = (output) => adviceIn(output).find((command) => !tried.has(command));
+  const refused = [];
   let answer = '';
   let deployed;
   for (let round = 0; round < ROUNDS && ledger.violation === null; round += 1) {
+    answer += await provideNodes(simulation);
     deployed = await simulation.step({ belt: DEPLOY });
     if (deployed.exit === 0) return;
+    // The lease of a killed colleague can use up the whole timeout.
+    if (round === 0 && deployed.output.includes('next: belt deploy')) continue;
 
     let belt =
       untried(answer) ?? untried(deployed.output) ?? untried((await simulation.step({ belt: 'swarm status' })).output);
-    if (deployed.output.includes('--allow-data-loss') && namesLostData(ledger, deployed.output))
+    const hasAbandoned = simulation.trace.some((entry) => entry.belt?.includes('--abandon'));
+    if (deployed.output.includes('--allow-data-loss') && (hasAbandoned || namesLostData(ledger, deployed.output)))
       belt ??= `${DEPLOY} --allow-data-loss`;
     if (belt === undefined) break;
     tried.add(belt);
-    const { exit, output } = await simulation.step({ belt });
+    const { exit, output } = await follow(simulation, belt);
     answer = exit === 0 ? '' : output;
+    if (answer.includes('pass --force to accept')) answer = `belt ${belt} --force\n`;
+    // A command that was refused may work now.
+    if (exit === 0) for (const command of refused.splice(0)) tried.delete(command);
+    else refused.push(belt);
   }
   ledger.fail('stuck', `belt's advice did not bring ${STACK} back: ${/^belt: (?!warning).*/m.exec(deployed?.output)}`);
 }
@@ -65,7 +100,7 @@ async function recover(simulation) {
 export const ADVICE_EVENTS = {
   follow: async (simulation) => {
     const [belt] = adviceIn(simulation.trace.findLast((entry) => entry.belt)?.output);
-    if (belt !== undefined) await simulation.step({ belt });
+    if (belt !== undefined) await follow(simulation, belt);
   },
   recover,
 };

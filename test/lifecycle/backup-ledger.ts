@@ -81,10 +81,25 @@ export class BackupLedger {
     }
 
     const own = this.all().filter(({ id }) => id === manifest.id);
+    for (const one of own) this.#checkSameMoment(one, own);
     const missed = manifest.missing.length === 0 && this.missedBy(own, process.dataAtStart, manifest.takenAt);
     if (missed) this.#ledger.fail('lost-rows', `Backup ${manifest.id} is complete, but lacks writes to ${missed.name}`);
+    if (process.words.includes('--name')) for (const saved of own) this.hold(saved, 'has a name', Infinity);
     for (const { data } of own)
       if (this.#ledger.isCurrent(data)) this.#ledger.datasets.get(data.dataset).abandoned = [];
+  }
+
+  /** A service's directories must be saved as they were at one moment. */
+  #checkSameMoment({ data: { dataset, rows }, volume, node, readAt }, others) {
+    const { datasets, writtenAt } = this.#ledger;
+    const { accepted, service, source } = datasets.get(dataset);
+    const next = accepted.find((line) => isPrefix(rows, line))?.[rows.length];
+    if (volume !== source || !(writtenAt[next] >= readAt)) return;
+
+    const later = others.find(
+      (one) => one.node === node && one.data.dataset.startsWith(`${service}:`) && one.data.rows.at(-1) > next,
+    );
+    if (later) this.#ledger.fail('torn', `${volume} was saved before a write that ${later.volume} depends on`);
   }
 
   /** The first of `copies` with a write from before `time` that `saved` lacks. A restore may have undone the write. */
@@ -118,6 +133,9 @@ export class BackupLedger {
       if (named.length > 0 && !named.some(({ data }) => isSame(data.rows, rows))) fail(named[0]);
       return;
     }
+
+    // A rerun continues with the backup that the interrupted restore had chosen.
+    if (dataset.unfinished && isSame(dataset.unfinished, rows)) return;
 
     // With --from, belt reads no archives of `volume backup`.
     const candidates = this.all().filter(

@@ -88,8 +88,8 @@ async function loseAndRestore(simulation, { id, takenAt }, attempts = []) {
 }
 
 export function shareFolder() {
-  for (const [file, { text }] of [...files])
-    if (file.includes('/alice/')) writeFile(file.replace('/alice', '/bob'), text);
+  for (const [file, { text, bytes }] of [...files])
+    if (file.includes('/alice/')) writeFile(file.replace('/alice', '/bob'), bytes ?? text);
 }
 
 export const BACKUP_EVENTS = {

@@ -3,6 +3,7 @@ import { STACK } from './application.ts';
 import { isClusterRestore } from './backup-ledger.ts';
 import { isPrefix } from './rows.ts';
 import { LAG_MS } from './world/world.ts';
+import { usersOf } from './world/disks.ts';
 
 const tasksOf = (world, service) => world.running().filter((container) => container.service === service);
 
@@ -69,11 +70,27 @@ function missingWorkers(process, { world }) {
   return members.length < workers && `only ${members.length} of ${workers} workers have size ${size}`;
 }
 
+function listedVolumes({ words, stdout, dataAtStart }, ledger) {
+  if (!words.includes('--json')) return false;
+  const rows = JSON.parse(stdout);
+  for (const { machine, name, data, place } of dataAtStart) {
+    if (!machine.isOn || machine.isCutOff || !usersOf(machine, name).some(({ state }) => state === 'running')) continue;
+    const { status, copy } = rows.find((row) => row.node === machine.name && row.name === name) ?? {};
+    const isDecided = ledger.datasets.get(data.dataset).accepted.length === 1;
+    if (status !== 'protected' || (isDecided && !/current|undecided/.test(copy)))
+      return `it lists ${place} as ${status}, ${copy}`;
+  }
+  const wrong = rows.find(
+    ({ name, status, copy }) =>
+      /\.(replaced|superseded)$/.test(name) && status === 'protected' && copy !== 'superseded',
+  );
+  return wrong && `it lists ${wrong.name} as ${wrong.copy}`;
+}
+
 /** By command. Each function returns what is untrue after exit code 0, or a falsy value. */
 export const CLAIMS = {
   apply: missingWorkers,
-  keep: ({ isBackupDue, manifest, stdout, stderr }) =>
-    isBackupDue && manifest === undefined && !/backup/i.test(stdout + stderr) && 'it skipped a scheduled backup',
+  keep: ({ isBackupDue, manifest }) => isBackupDue && manifest === undefined && 'it skipped a scheduled backup',
   deploy: (process, { world }) => {
     const { compose } = process;
     const [name] =
@@ -116,18 +133,20 @@ export const CLAIMS = {
   },
   'volume backup': (process, { backups }) => {
     const written = backups.all().filter((backup) => backup.process === process);
-    const volumes = process.dataAtStart.filter(({ name }) => name.startsWith(`${STACK}_`));
+    const prefix = process.words.find((word) => word.startsWith(STACK)) ?? `${STACK}_`;
+    const volumes = process.dataAtStart.filter(({ name }) => name.startsWith(prefix));
     const missed = backups.missedBy(written, volumes, process.startedAt);
     return missed && `${missed.place} was not backed up`;
   },
+  'volume ls': listedVolumes,
   'volume restore': restoredVolume,
   'backup restore': (process, ledger) =>
     (isClusterRestore(process) ? restoredCluster : restoredVolume)(process, ledger),
   'backup create': ({ manifest }) => manifest?.missing.length !== 0 && 'it stored no complete backup',
   'backup rm': ({ words }, { backups }) =>
     backups.catalog().some(({ id }) => id === words[2]) && 'the backup still exists',
-  'backup ls': ({ stdout, words }, { backups }) => {
-    if (!words.includes('--json')) return false;
+  'backup ls': ({ stdout, stderr, words }, { backups }) => {
+    if (!words.includes('--json') || stderr.includes('--from')) return false;
     const listed = new Map(JSON.parse(stdout).map(({ id, status }) => [id, status]));
     const wrong = backups
       .catalog()

@@ -28,6 +28,17 @@ export function consentByWarning(process, text, ledger) {
   const { line, compose } = process;
   const isAccepted = /^(deploy|stack rollback) /.test(line) && (isForced(process) || compose.name !== STACK);
   if (isAccepted || line.startsWith('cluster detach')) ledger.waive(({ source }) => mentions(text, source));
+
+  const fresh = /Volume [^_]+_(\S+) is new/.exec(text)?.[1];
+  if (fresh !== undefined) ledger.waive((dataset) => isNewApplication(process, dataset, fresh));
+}
+
+/** A new service is another application if the old one still runs in its own stack, or had another Compose key. */
+function isNewApplication({ compose, servicesAtStart }, { service, source }, key) {
+  if (servicesAtStart.includes(`${compose.name}_${service}`)) return false;
+  const isRenamed =
+    compose.services[service]?.volumes.some((one) => one.source === key) && source !== `${STACK}_${key}`;
+  return isRenamed || servicesAtStart.includes(`${STACK}_${service}`);
 }
 
 /** Whether the command may delete the only copy in `place`. */

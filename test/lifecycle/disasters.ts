@@ -10,7 +10,7 @@ const WRITE = { do: 'write' };
 const wait = (seconds) => ({ do: 'wait', seconds });
 
 /** `[weight, generator]` by name. They extend and replace the operations of `history.ts`, whose helpers they get. */
-export function backupOperations(random, { service, home, spare, volume, flag, edit }) {
+export function backupOperations(random, { service, home, spare, volume, flag, edit, keepsEmptied }) {
   const maybe = (chance, ...steps) => (random.chance(chance) ? steps : []);
   const anyBackup = () => random.pick(['latest', 'latest', '@oldest', '@previous', '@newest']);
   const restore = (id, name, flags) => `backup restore ${id} --volume ${name}${flags} --timeout 30s`;
@@ -42,6 +42,7 @@ export function backupOperations(random, { service, home, spare, volume, flag, e
   const disaster = () => ({
     do: 'lose-cluster',
     survivors: random.pick([[], [], ['node1', 'node2', 'node3'], [random.pick(['node1', 'node2'])]]),
+    keepsEmptied,
     keepsFolder: random.chance(0.5),
     backup: random.chance(0.85) ? 'latest' : '@oldest',
     faults: maybe(0.65, fault(45), ...maybe(0.2, fault(45))),
@@ -60,10 +61,11 @@ export function backupOperations(random, { service, home, spare, volume, flag, e
   ];
 
   return {
-    backUp: [6, () => CREATE + flag('--full', 0.05)],
+    backUp: [6, () => CREATE + flag('--full', 0.05) + flag(`--name kept${random.int(1, 9)}`, 0.1)],
     archive: [1, () => 'volume backup --to @bucket'],
     schedule: [1, () => 'backup schedule --every 5m --to @bucket --keep last=1,daily=0,weekly=0 --timeout 1s'],
     restore: [3, () => restore(anyBackup(), volume(), flag(`--node ${spare()}`, 0.3) + flag('--overwrite', 0.8))],
+    beside: [1, () => restore(anyBackup(), volume(), ` --as copy${random.int(1, 9)}`)],
     failOver: [2, failOver],
     undoMigration: [
       2,
@@ -115,6 +117,13 @@ export const renameStack = (random) => [
 const ownFile = (name) =>
   files.keys().find((file) => file.startsWith(`${ROOT}/alice/shop/.belt`) && file.endsWith(name));
 
+/** Whether a backup has data on this machine that has left it since. */
+const wasEmptied = ({ name, volumes, paths }, ledger) =>
+  ledger.backups.all().some(({ node, volume }) => {
+    const data = (volumes[volume] ?? paths[volume])?.data;
+    return node === name && !(data && ledger.isCurrent(data));
+  });
+
 function destroyAll(simulation, machines) {
   simulation.audit();
   for (const machine of machines) simulation.world.destroy(machine);
@@ -138,7 +147,8 @@ export const DISASTER_EVENTS = {
     await simulation.step({ belt: 'swarm rebuild --create', exit: 0 });
   },
   /** Destroys all machines but the survivors, and restores. After a failure, `interlude` runs before the rerun. */
-  'lose-cluster': async (simulation, { survivors = [], keepsFolder, backup = 'latest', faults, interlude = [] }) => {
+  'lose-cluster': async (simulation, step) => {
+    const { survivors = [], keepsFolder, backup = 'latest', command, exit, faults, interlude = [] } = step;
     const { world, ledger } = simulation;
     const catalog = ledger.backups.catalog();
     if (catalog.length === 0 || catalog.some(({ missing }) => missing.some(({ part }) => part === 'state'))) return;
@@ -146,14 +156,16 @@ export const DISASTER_EVENTS = {
     writeFile(KEY, files.get(ownFile('/backup.key')).text);
     destroyAll(
       simulation,
-      world.machines.filter(({ name }) => !survivors.includes(name)),
+      world.machines.filter(
+        (one) => !survivors.includes(one.name) || (!step.keepsEmptied && exit === undefined && wasEmptied(one, ledger)),
+      ),
     );
     if (world.machines.length === 0) world.forgetSwarm();
     if (!keepsFolder) for (const file of files.keys()) if (file.includes('/shop/.belt')) files.delete(file);
     await simulation.step(wait(20));
 
-    const belt = `backup restore ${backup} --from @bucket --identity @key --create --timeout 30s`;
-    const first = await simulation.step({ belt, during: faults });
+    const belt = command ?? `backup restore ${backup} --from @bucket --identity @key --create --timeout 30s`;
+    const first = await simulation.step({ belt, exit, during: faults });
     if (first.exit !== 0) {
       // Without a folder, `apply` rightly creates another cluster.
       const steps = [

@@ -201,6 +201,7 @@ export class Ledger {
   /** After a restore has succeeded, only its data is current. */
   settle({ restored }) {
     for (const { dataset, data, readAt } of restored) {
+      delete dataset.unfinished;
       const rivals = restored.filter((one) => one.dataset === dataset && !one.isBeside);
       if (dataset.accepted.includes(data.rows)) dataset.accepted = rivals.map((one) => one.data.rows);
       const saved = this.backups.all().find((one) => one.id && one.readAt === readAt);

@@ -13,6 +13,7 @@ import { autoscalingStories } from './autoscaling-stories.ts';
 import { generateWeek } from './autoscaling-week.ts';
 import { generateOutages } from './provider-outages.ts';
 import { generateRecoveries } from './recoveries.ts';
+import { generateDrills } from './drills.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -29,6 +30,8 @@ const { values: options } = parseArgs({
     autoscaling: { type: 'boolean' },
     recoveries: { type: 'boolean' },
     backups: { type: 'boolean' },
+    drills: { type: 'boolean' },
+    'emptied-survivors': { type: 'boolean' },
     ignore: { type: 'string' },
     without: { type: 'string' },
     'no-shrink': { type: 'boolean' },
@@ -55,13 +58,18 @@ function* histories() {
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
     else if (options.recoveries) yield [`seed ${seed}`, generateRecoveries(seed, count('steps'))];
+    else if (options.drills) yield [`seed ${seed}`, generateDrills(seed)];
     else if (options.outages) yield [`seed ${seed}`, generateOutages(seed, count('outages'))];
     else
       yield [
         `seed ${seed}`,
         options.year
           ? generateYear(seed, count('year'))
-          : generate(seed, count('steps'), { backups: options.backups, without: options.without?.split(',') }),
+          : generate(seed, count('steps'), {
+              backups: options.backups,
+              keepsEmptied: options['emptied-survivors'],
+              without: options.without?.split(','),
+            }),
       ];
 }
 
@@ -107,6 +115,7 @@ async function search(patches) {
     const short =
       violation.rule === 'exit' ||
       options['no-shrink'] ||
+      options.drills ||
       options.year ||
       options.traffic ||
       options.outages ||

@@ -26,6 +26,7 @@ import { controllerEnvironment } from './world/controller.ts';
 import { consentByArguments, consentByWarning, mayDelete } from './consent.ts';
 import { ADVICE_EVENTS } from './advice.ts';
 import { DISASTER_EVENTS } from './disasters.ts';
+import { DRILL_EVENTS } from './drills.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -48,6 +49,7 @@ const EVENTS = {
   ...RECOVERY_EVENTS,
   ...ADVICE_EVENTS,
   ...DISASTER_EVENTS,
+  ...DRILL_EVENTS,
   write: ({ ledger }, { truncates }, process) => ledger.write({ isAlone: process === undefined, truncates }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
@@ -119,6 +121,7 @@ class Simulation {
     const ids = this.ledger.backups.catalog().map(({ id }) => id);
     const names = {
       key: KEY,
+      former: this.formerNode,
       oldest: ids[0],
       previous: ids.at(-2),
       newest: ids.at(-1),
@@ -188,7 +191,7 @@ class Simulation {
 
   async #command(
     entry,
-    { during, killedAfter, isKilledAtStop, exit: expected, stack, keepsVolumes, isBackupDue },
+    { during, killedAfter, isKilledAtStop, exit: expected, prints = '', stack, keepsVolumes, isBackupDue },
     interrupted,
   ) {
     const { world, ledger } = this;
@@ -196,6 +199,7 @@ class Simulation {
     const ended = Promise.withResolvers();
     const startedAt = clock.now;
     this.rowsAt.push({ at: startedAt, rows: rowsInUse(world) });
+    const before = line.includes('--dry-run') && world.fingerprint();
     const concurrent = [];
     if (interrupted && !isBackup(line)) interrupted.hasRival = true;
     const process = {
@@ -207,8 +211,10 @@ class Simulation {
       cluster: this.cluster,
       startedAt,
       dataAtStart: ledger.copiesInUse(),
+      servicesAtStart: world.docker.services.map(({ Spec }) => Spec.Name),
       backupsAtStart: ledger.backups.all(),
       isBackupDue,
+      staged: [],
       restored: [],
       hasRival: interrupted !== undefined && !isBackup(interrupted.line),
       stop: new AbortController(),
@@ -275,10 +281,13 @@ class Simulation {
 
     if (exit !== (expected ?? exit))
       ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}:\n${entry.output.slice(-1_500)}`);
+    if (!new RegExp(prints).test(entry.output)) ledger.fail('exit', `belt ${line} did not print /${prints}/`);
+    if (before && before !== world.fingerprint()) ledger.fail('untrue', `belt ${line} changed the cluster`);
     if (exit === 'hung') ledger.fail('hung', `belt ${line} did not end`);
     if (process.stderr.includes('Internal error')) ledger.fail('crash', `belt ${line} printed ${process.stderr}`);
     if (exit === 0) ledger.settle(process);
-    const untrue = exit === 0 && !/--help|--dry-run/.test(line) && CLAIMS[name]?.(process, ledger);
+    else for (const { dataset, rows } of process.staged) ledger.datasets.get(dataset).unfinished = rows;
+    const untrue = exit === 0 && !/--help|--dry-run|--abandon/.test(line) && CLAIMS[name]?.(process, ledger);
     if (untrue) ledger.fail('untrue', `belt ${name} exited with 0, but ${untrue}`);
     checkTarget(world, process, exit);
     await Promise.all(concurrent);

@@ -15,6 +15,16 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(Object.entries(summary.commands).filter(([, exits]) => !exits[0])).toEqual([]);
   });
 
+  test('finds no fault in histories with backups, restores and lost clusters', async () => {
+    const summary = await launch('--backups', '--seeds', '20');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands['backup restore'][0]).toBeGreaterThan(20);
+  });
+
+  test('every drill has its known outcome', async () => {
+    expect(reportsOf(await launch('--drills', '--seeds', '12'))).toBe('');
+  });
+
   test('passes the histories that once failed', async () => {
     const summary = await launch('--replay', REGRESSIONS, '--failures', '100');
     expect(reportsOf(summary)).toBe('');

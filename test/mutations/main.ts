@@ -18,6 +18,7 @@ import { parseArgs } from 'node:util';
 import { generate } from '../lifecycle/history.ts';
 import { INTEGRATION } from '../suites.ts';
 import { codeOf, sampleMutations, TARGETS } from './generate.ts';
+import { generateDrills } from '../lifecycle/drills.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -75,12 +76,12 @@ async function simulate(history, id) {
   return reply();
 }
 
+const historyOf = (seed) => (seed % 2 === 0 ? generateDrills(seed / 2) : generate(seed, 40, { backups: seed % 8 > 1 }));
+
 /** The histories that pass without a mutation, each with the mutations that it reaches. */
 async function recordHistories() {
   const stored = Object.values(JSON.parse(readFileSync('test/lifecycle/regressions.json', 'utf8')));
-  const generated = Array.from({ length: count('histories') }, (_, at) =>
-    generate(count('seed') * 100_000 + at, 40, { backups: at % 4 > 0 }),
-  );
+  const generated = Array.from({ length: count('histories') }, (_, at) => historyOf(count('seed') * 100_000 + at));
   const passed = [];
   for (const history of [...stored, ...generated]) {
     const result = await simulate(history, 0);

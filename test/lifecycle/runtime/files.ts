@@ -12,7 +12,8 @@ let inodes = 0;
 
 export function writeFile(file, content) {
   if (file !== ROOT && !files.has(path.dirname(file))) writeFile(path.dirname(file), null);
-  files.set(file, { text: content === null ? null : Buffer.from(content).toString(), inode: ++inodes });
+  const bytes = content instanceof Uint8Array ? Buffer.from(content) : undefined;
+  files.set(file, { text: bytes?.toString() ?? content, bytes, inode: ++inodes });
 }
 
 function fail(code, file) {
@@ -25,9 +26,16 @@ const uid = process.getuid();
 
 function stat(file, options) {
   if (options?.throwIfNoEntry === false && !files.has(file)) return undefined;
-  const { text, inode } = entry(file);
+  const { text, bytes, inode } = entry(file);
   const kind = { isFile: () => text !== null, isDirectory: () => text === null, isSymbolicLink: () => false };
-  return { ...kind, ino: inode, uid, size: text?.length ?? 0, mode: text === null ? 0o40700 : 0o100600, mtimeMs: 0 };
+  return {
+    ...kind,
+    ino: inode,
+    uid,
+    size: (bytes ?? text)?.length ?? 0,
+    mode: text === null ? 0o40700 : 0o100600,
+    mtimeMs: 0,
+  };
 }
 
 /** A descriptor is the file's path, and a read returns the whole file. */
@@ -55,7 +63,7 @@ function readProc(file) {
 
 const IN_MEMORY = {
   openSync: open,
-  readSync: (file, buffer, offset) => (unread.delete(file) ? buffer.write(entry(file).text, offset) : 0),
+  readSync: (file, buffer, offset) => (unread.delete(file) ? IN_MEMORY.readFileSync(file).copy(buffer, offset) : 0),
   closeSync: (file) => void unread.delete(file),
   fchmodSync: () => undefined,
   fsyncSync: () => undefined,
@@ -65,7 +73,7 @@ const IN_MEMORY = {
   statSync: stat,
   lstatSync: stat,
   realpathSync: (file) => entry(file) && file,
-  readFileSync: (file, encoding) => (encoding ? entry(file).text : Buffer.from(entry(file).text)),
+  readFileSync: (file, encoding) => (encoding ? entry(file).text : Buffer.from(entry(file).bytes ?? entry(file).text)),
   writeFileSync: writeFile,
   appendFileSync: (file, text) => writeFile(file, (files.get(file)?.text ?? '') + text),
   mkdtempSync: (prefix) => {

@@ -50,6 +50,12 @@ export class VolumeShell {
     return data === this.#home(volume).data ? snapshot : { ...snapshot, data: { ...data, isTorn: true } };
   }
 
+  #stage(volume, text) {
+    const saved = JSON.parse(text);
+    this.#home(volume).incoming = { ...saved, isBackup: true };
+    if (saved.data) this.session.process.staged.push(saved.data);
+  }
+
   describe_node() {
     const isManager = nodeOn(this.world, this.machine)?.role === 'manager';
     this.#ready(
@@ -205,7 +211,7 @@ export class VolumeShell {
     delete this.#home(volume).incoming;
     const saved = await (await startRestic(this.session)).restore(snapshot);
     this.#requireSpace();
-    this.#home(volume).incoming = { ...JSON.parse(saved), isBackup: true };
+    this.#stage(volume, saved);
   }
 
   async restic_prune() {
@@ -220,7 +226,7 @@ export class VolumeShell {
     await this.await_idle(path, seconds);
     delete this.machine.emptyMarks?.[path];
     // Every machine has the directory, so most backups of it are empty.
-    if (this.#home(path).incoming.data !== null) this.activate(path, keepAs);
+    if (this.#home(path).incoming.data !== null || this.#home(path).data?.rows.length > 0) this.activate(path, keepAs);
   }
 
   async snapshot(pause, ...volumes) {
@@ -244,7 +250,7 @@ export class VolumeShell {
     this.#ready();
     const input = await this.session.input;
     this.#requireSpace();
-    this.#home(volume).incoming = { ...JSON.parse(input.slice(input.indexOf('{'))), isBackup: true };
+    this.#stage(volume, input.slice(input.indexOf('{')));
   }
 
   /** The lists of changed files only save time, and are not simulated. */

@@ -73,6 +73,13 @@ export class World {
     );
   }
 
+  /** What a dry run must leave as it is. */
+  fingerprint() {
+    const volumes = this.machines.map((machine) => Object.keys(machine.volumes));
+    const nodes = this.belt.nodes.map(({ labels, availability }) => [labels, availability]);
+    return JSON.stringify([volumes, nodes, Object.keys(this.bucket), this.docker.services.map(({ Spec }) => Spec)]);
+  }
+
   isPaused(container) {
     return this.locks.values().some(({ paused, process }) => !process.hasEnded && paused.includes(container));
   }
