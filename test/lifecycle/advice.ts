@@ -2,7 +2,8 @@
 import { STACK } from './application.ts';
 import { putService } from './world/docker-api.ts';
 
-const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
+/** Taking over the lease of a killed colleague takes 90 seconds. */
+const DEPLOY = 'deploy --healthy-for 2s --timeout 4m';
 const ROUNDS = 16;
 /** A command that changes something, up to the end of its line or clause. */
 const REPAIR =
@@ -77,8 +78,6 @@ async function recover(simulation) {
     answer += await provideNodes(simulation);
     deployed = await simulation.step({ belt: DEPLOY });
     if (deployed.exit === 0) return;
-    // The lease of a killed colleague can use up the whole timeout.
-    if (round === 0 && deployed.output.includes('next: belt deploy')) continue;
 
     let belt =
       untried(answer) ?? untried(deployed.output) ?? untried((await simulation.step({ belt: 'swarm status' })).output);

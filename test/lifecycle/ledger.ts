@@ -178,7 +178,7 @@ export class Ledger {
     const data = { ...saved.data, dataset: dataset.key };
     dataset.source ??= origin.source;
 
-    const isSetAside = /\.(replaced|superseded)/.test(saved.volume);
+    const isSetAside = /^copy|\.(replaced|superseded)/.test(saved.volume);
     if (!isSetAside) this.backups.checkChoice(data, origin, process);
     if (replaced && !isPrefix(replaced.rows, data.rows) && !process.line.includes('--overwrite'))
       this.fail('replaced', `A restore replaced ${show(replaced.rows)} of ${dataset.key} without --overwrite`);
