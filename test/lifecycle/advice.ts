@@ -4,17 +4,17 @@ import { putService } from './world/docker-api.ts';
 
 /** Taking over the lease of a killed colleague takes 90 seconds. */
 const DEPLOY = 'deploy --healthy-for 2s --timeout 4m';
-const ROUNDS = 16;
+const ROUNDS = 30;
 /** A command that changes something, up to the end of its line or clause. */
 const REPAIR =
-  /belt ((?:volume (?:move|restore)|backup restore|swarm (?:label|activate|rebuild|restore|join)|docker service update|group resume|start|apply)\b.*?)(?=$|[,;)"]|\.(?: |$)| (?:to|keeps|or|and|again|if|first|&&) )/gm;
+  /belt ((?:volume (?:move|restore)|backup restore|swarm (?:label|activate|rebuild|restore|join)|docker service update|group resume|start|apply)\b.*?)(?=$|[,;)"]|\.(?: |$)| (?:to|keeps|or|and|again|if|first|has|instead)\b)/gm;
 
 /** The commands in belt's output that can run as printed. Those of `next:` come first. */
 function adviceIn(output = '') {
   const text = `${/^next: .*/ms.exec(output) ?? ''}\n${output}`;
   return [...text.matchAll(REPAIR)]
     .map(([, command]) => command.replaceAll("'", '').replace(/ --(dry-run|yes|progress=none)/g, ''))
-    .filter((command) => !/--help|<|\b[A-Z]{2,}\b/.test(command));
+    .filter((command) => !/^backup restore$|--help|<|\b[A-Z]{2,}\b/.test(command));
 }
 
 /** `belt docker` is not simulated, so its one suggested use is applied directly. */

@@ -1,6 +1,6 @@
 /** The data in a backup, as the source of a restore. */
 import { cmd, BeltError, isBeltError } from '../../errors.ts';
-import { versionOfCopy } from '../../planning/backups/coverage.ts';
+import { isEmptyDirectory, versionOfCopy } from '../../planning/backups/coverage.ts';
 import {
   type CatalogEntry,
   contentFile,
@@ -115,14 +115,12 @@ export interface DataChoice extends BackupChoice {
 const nodeRequired = (name: string): BeltError =>
   new BeltError('usage', `Each node has its own copy of ${describeData(name)}. Specify one with --node.`);
 
-const EMPTY_DIRECTORY_KB = 4;
-
 /** The versions of `name` in one backup. A bind mount is also saved as an empty directory on the nodes that never used it. */
 function versionsIn(entry: CatalogEntry, name: string, view: VolumeView | null): DataVersion[] {
   const all = dataVersions([entry]).filter((one) => one.name === name);
   if (!isBindPath(name) || view === null || isPerNode(name, view)) return all;
 
-  const withFiles = all.filter(({ kb }) => kb > EMPTY_DIRECTORY_KB);
+  const withFiles = all.filter((one) => !isEmptyDirectory(one));
   const isElsewhere = withFiles.length > 0 || entry.manifest.missing.some((part) => part.name === name);
   return isElsewhere ? withFiles : all;
 }

@@ -82,7 +82,7 @@ export async function planRelease(
       },
     );
   const { services: live } = before;
-  for (const { Spec } of live) refuseStopped(Spec, ws.choice.allowDataLoss === true);
+  for (const { Spec } of live) refuseStopped(ws, Spec);
   const [other] = modeChanges(file, live);
   if (other !== undefined)
     throw new BeltError(
@@ -224,9 +224,15 @@ function earlierImage(
 }
 
 /** A deployment would start a service that is waiting for its data. */
-function refuseStopped({ Name, Labels }: LiveSpec, allowDataLoss: boolean): void {
+function refuseStopped(ws: Workspace, { Name, Labels }: LiveSpec): void {
   const stopped = stoppedIn(Labels);
-  if (stopped === null || (allowDataLoss && stopped.from === null)) return;
+  if (stopped === null) return;
+  if (ws.choice.allowDataLoss === true && stopped.from === null) {
+    for (const { volume, node } of stopped.awaits)
+      ws.tell('stack_warning', `Service ${Name} starts although ${volume} was not restored on ${node}.`);
+    return;
+  }
+
   throw new BeltError('refused', `Service ${Name} is ${describeStopped(stopped)}`, {
     hint: {
       commands: [cmd`belt volume ls`],

@@ -1,7 +1,15 @@
 /** Decides which data a backup covers, and which version of it a restore uses. Versions are newest first. Pure. */
 import { itemsOf } from '../volumes/at-risk.ts';
 import { type Snapshot, snapshotRules } from '../volumes/backups.ts';
-import { isSetAside, type DataEntry, type DataCopy, type DataRecord, describeData, homeOf } from '../volumes/copies.ts';
+import {
+  isBindPath,
+  isSetAside,
+  type DataEntry,
+  type DataCopy,
+  type DataRecord,
+  describeData,
+  homeOf,
+} from '../volumes/copies.ts';
 import { currentHome, servicesUsing, unmanagedNodes, type VolumeHost, type VolumeView } from '../volumes/locate.ts';
 import { formatBytes } from '../volumes/messages.ts';
 import type { DataItem } from '../volumes/model.ts';
@@ -161,6 +169,18 @@ export function versionOfCopy(
   );
 }
 
+const EMPTY_DIRECTORY_KB = 4;
+
+export const isEmptyDirectory = ({ name, kb, isFile }: SavedData): boolean =>
+  isBindPath(name) && !isFile && kb <= EMPTY_DIRECTORY_KB;
+
+/** The empty directory of a bind mount that is pinned elsewhere. Files that are found there later are newer data. */
+function isUnusedDirectory(data: SavedData, record: DataRecord): boolean {
+  const entry = record.get(data.name);
+  const home = entry?.perNode === false ? homeOf(entry) : undefined;
+  return isEmptyDirectory(data) && home?.pinned === true && home.node !== data.node;
+}
+
 /** Data that a cluster restore must bring to a node. Without a version, its services stay stopped. */
 export interface WantedData {
   readonly name: string;
@@ -181,7 +201,8 @@ export function dataToRestore(
   const want = (name: string, node: string, version: DataVersion | undefined): void => {
     if (!wanted.has(`${node} ${name}`)) wanted.set(`${node} ${name}`, { name, node, version });
   };
-  for (const one of dataVersions([entry])) want(one.name, one.node, one);
+  for (const one of dataVersions([entry]).filter((data) => !isUnusedDirectory(data, record)))
+    want(one.name, one.node, one);
   for (const part of entry.manifest.missing) {
     const names =
       part.name === null ? earlier.filter((one) => concerns(part, one)).map(({ name }) => name) : [part.name];

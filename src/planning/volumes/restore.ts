@@ -15,8 +15,9 @@ import {
 import { placementProblems, spotProblem } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
-import { isSetAside } from './copies.ts';
-import type { Hint } from '../../hint.ts';
+import { isBindPath, isSetAside } from './copies.ts';
+import { formatCommand, type Hint } from '../../hint.ts';
+import { labelCommand } from './rules.ts';
 
 /** The volume in which overwritten data is kept. If it exists, a number is appended. */
 export const replacedName = (volume: string): string => `${volume}.replaced`;
@@ -63,7 +64,11 @@ export function planRestore({ volume, node: named, origin, overwrite }: RestoreR
     view.hosts.some(({ name, data }) => name === stoppedIn(labels)?.from && data.source === 'live'),
   );
   const isStopped = replaces && services.some(({ labels }) => stoppedIn(labels) !== null);
-  const resume = isStopped ? ` To start its services with that data, run belt volume move ${volume} ${node}.` : '';
+  const keep =
+    pins && !isBindPath(volume)
+      ? `belt volume move ${volume} ${node}`
+      : `belt backup restore --abandon --volume ${volume}, and deploy with --allow-data-loss`;
+  const resume = isStopped ? ` To start its services with that data, run ${keep}.` : '';
   // A recovery is never blocked if only spot machines can run the services.
   const durable =
     host.isSpot && pins && node !== origin && !isCurrent(host)
@@ -94,7 +99,7 @@ export function planRestore({ volume, node: named, origin, overwrite }: RestoreR
 function returnHint(volume: string, home: VolumeHost | undefined, services: readonly Service[]): Hint | undefined {
   if (home === undefined) return undefined;
   const isStopped = services.some(({ labels }) => stoppedIn(labels) !== null);
-  const start = isStopped ? `, and then belt volume move ${volume} ${home.name}` : '';
+  const start = isStopped ? `, and then ${formatCommand(labelCommand(home.name, volume))}` : '';
   return {
     commands: [cmd`belt volume ls`],
     text: `To end an unfinished restore and keep the data on ${home.name}, run belt backup restore --abandon --volume ${volume}${start}.`,

@@ -7,7 +7,7 @@
  * 3. An outdated copy is set aside, and never used or backed up: {@link isOutdated}, {@link repairsFor}.
  */
 import { BeltError, cmd } from '../../errors.ts';
-import type { Command } from '../../hint.ts';
+import { type Command, formatCommand } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import { spanOf } from '../../range/counted.ts';
 import { satisfiesConstraint } from '../tasks/place.ts';
@@ -106,13 +106,15 @@ export function whyNoHome(volume: string, view: VolumeView): DataProblem | null 
     ? `Last backup: ${spanOf(Math.max(0, view.now - home.backup.at))} ago.`
     : 'No backup is recorded.';
   const elsewhere = others.length === 0 ? '' : ` ${compressNames(others)} has another copy, which may be outdated.`;
+  const choose =
+    others[0] && !home?.backup ? ` To use the other copy, run ${formatCommand(labelCommand(others[0], volume))}.` : '';
   const restart =
     host && home?.backup ? ` If the machine is only off, belt start ${host.name} keeps the newer writes.` : '';
   const fallback = host === undefined ? cmd`belt volume ls --all` : cmd`belt start ${host.name}`;
   return {
     kind: host === undefined ? 'lost' : 'unreachable',
     volume,
-    message: `${cause} ${backup}${elsewhere}${restart}${rejoinAdvice(home, view)}`,
+    message: `${cause} ${backup}${elsewhere}${restart}${rejoinAdvice(home, view)}${choose}`,
     next: (home?.backup && restoreCommand(volume, view)) || fallback,
   };
 }
