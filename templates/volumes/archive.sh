@@ -14,13 +14,6 @@ mirror() {
   return "$status"
 }
 
-# dump NAME SERVICE COMMAND: runs the command in a container of the service, if there is one.
-dump() {
-  ids=$(docker ps -q --filter "label=com.docker.swarm.service.name=$2") || exit 1
-  id=$(users_of "$1" | grep -xF -e "${ids:-none}" | head -n 1)
-  [ -z "$id" ] || docker exec "$id" sh -c "$3" >/dev/null </dev/null
-}
-
 clean_up() {
   [ -z "$paused" ] || docker unpause $paused >/dev/null 2>&1
   echo "$homes" | while read -r one; do rm -rf "$one/belt-snapshot" "$one/belt-stamp" "$one/belt-changed"; done
@@ -56,7 +49,7 @@ final_pass() {
   if [ -n "$paused" ]; then
     # Even if this script is killed, the lock becomes free and the containers resume.
     setsid flock /run/belt-volume-backup.lock docker unpause $paused </dev/null >/dev/null 2>&1 9>&- &
-    docker pause $paused >/dev/null || exit 1
+    pause_containers $paused || exit 1
   fi
   for volume; do
     own=$(home "$volume")

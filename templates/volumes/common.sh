@@ -6,7 +6,7 @@ fail() { echo "$1" >&2; exit "${2:-1}"; }
 # The name of a bind mount is its path. It gets a home for temporary copies, but its data stays where it is.
 key_of() { printf %s "$1" | sha256sum | cut -c 1-24; }
 home() { case $1 in /*) echo "$root/belt-binds/$(key_of "$1")" ;; *) echo "$root/volumes/$1" ;; esac; }
-data_of() { case $1 in /*) realpath -m "$1" ;; *) echo "$root/volumes/$1/_data" ;; esac; }
+data_of() { case $1 in /*) realpath -m "$1" ;; *) realpath -m "$root/volumes/$1/_data" ;; esac; }
 has_data() { [ -f "$(data_of "$1")" ] || [ -n "$(find "$(data_of "$1")" -mindepth 1 -print -quit 2>/dev/null)" ]; }
 empty_mark() { echo "$root/belt-empty-$(key_of "$1")"; }
 incoming() {
@@ -52,6 +52,25 @@ users_of() {
   done | sort -u
 }
 
+# A pause sets a container's status to unhealthy without an event. If no later check passes, the status never changes
+# again, so Swarm would keep the failed task. This ends such a task after its own number of retries, as Swarm would.
+watch_health='
+for _ in $(seq 1800); do
+  sleep 2
+  set -- $(docker inspect --format "{{.State.Status}} {{.State.Health.Status}} {{.State.Health.FailingStreak}} {{or .Config.Healthcheck.Retries 3}}" "$0")
+  [ "$1" != paused ] || continue
+  [ "$1 $2" = "running unhealthy" ] || exit 0
+  [ "$3" -lt "$4" ] || exec docker kill "$0"
+done'
+
+# pause_containers ID...
+pause_containers() {
+  [ $# -gt 0 ] || return 0
+  healthy=$(docker ps -q --filter health=healthy --filter label=com.docker.swarm.task.id $(printf -- '--filter id=%s ' "$@"))
+  docker pause "$@" >/dev/null || return 1
+  for id in $healthy; do setsid sh -c "$watch_health" "$id" </dev/null >/dev/null 2>&1 8>&- 9>&- & done
+}
+
 describe_node() {
   ready
   timeout 30 docker info --format '{{.Swarm.NodeAddr}} {{.Swarm.ControlAvailable}} {{.DockerRootDir}}' || fail 'Docker is not responding'
@@ -70,13 +89,16 @@ describe() {
 
 size() {
   ready
-  used_kb "$(home "$1")/$2"
+  used_kb "$(home "$1")/$2/"
 }
 
 # prepare VOLUME KB [LABEL...]: creates the empty volume, and checks that the data will fit.
 prepare() {
   volume=$1 kb=$2
   shift 2
+  if [ -L "$(home "$volume")/_data" ] || mountpoint -q "$(home "$volume")/_data"; then
+    fail "$(home "$volume")/_data is a link or a mount point, which belt cannot replace. Use another node, or restore with --as."
+  fi
   require_space $((kb - $(used_kb "$(home "$volume")/belt-incoming")))
   for label; do set -- "$@" --label "$label" && shift; done
   docker volume create "$@" "$volume" >/dev/null || exit 1
@@ -109,6 +131,7 @@ set_aside() {
     docker volume rm "$2" >/dev/null || exit 1
   fi
   docker volume create --label "belt.data=$kind" "$2" >/dev/null || exit 1
+  [ ! -L "$(home "$1")/_data" ] || rmdir "$(home "$2")/_data" || exit 1
   mv -T "$(home "$1")/_data" "$(home "$2")/_data" || exit 1
   sync "$(home "$1")" "$(home "$2")"
 }

@@ -72,7 +72,7 @@ serve() {
       pause)
         patience=20
         users_of "$@" >"$work/paused"
-        xargs -r docker pause <"$work/paused" >/dev/null || exit 1
+        pause_containers $(cat "$work/paused") || exit 1
         invalidate "$@"
         changes "$@" ;;
       resume)

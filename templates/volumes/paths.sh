@@ -39,6 +39,7 @@ mark_empty() {
 
 # prepare_path PATH KB
 prepare_path() {
+  ! mountpoint -q "$1" || ! has_own_data "$1" || fail 'it is a mount point with data. Move that data away first, or restore with --as.'
   folder=$(incoming "$1")
   mkdir -p "${folder%/*}/" && rm -rf "$folder" "$folder.part" || exit 1
   require_space "$2" "${folder%/*}/"

@@ -10,6 +10,14 @@ relayed() {
     -o rclone.connections=2 "$@" 6<&0 7>&1 >&2 </dev/null
 }
 
+# Without a cache, restic requests each directory's listing from the store separately, and one after the other.
+with_temporary_cache() (
+  cache=$(mktemp -d "${TMPDIR:-/tmp}/belt-restic.XXXXXX") || exit 1
+  trap 'rm -rf "$cache"' EXIT
+  trap 'exit 1' HUP INT TERM PIPE
+  relayed --cache-dir "$cache" "$@"
+)
+
 on_node() {
   # If memory runs out, the kernel ends the backup and not the database.
   echo 1000 2>/dev/null >/proc/self/oom_score_adj
@@ -20,18 +28,25 @@ on_node() {
     relayed --cache-dir "$cache" --cleanup-cache "$@"
   else
     export TMPDIR=/dev/shm
-    relayed --no-cache "$@"
+    with_temporary_cache "$@"
   fi
 }
 
 restic_init() { on_node init --quiet --repository-version 2; }
 
-# restic_backup NAME TAG PARENT: the snapshot has one entry, so that it includes the directory's own owner and mode.
+# restic_backup NAME TAG PARENT [live]: the snapshot has one entry, so that it includes the directory's own owner and mode.
+# With `live`, the containers are never paused, so a file may vanish. Any other file that cannot be read is a failure.
 restic_backup() {
   data=$(data_of "$1")
   cd "${data%/*}/" || exit 1
   if [ -n "$3" ]; then base=--parent=$3; else base=--force; fi
-  on_node backup --quiet --host belt --tag "$2" "$base" "./${data##*/}"
+  { errors=$(on_node backup --quiet --host belt --tag "$2" "$base" "./${data##*/}" 2>&1 >&5 5>&-); } 5>&1
+  status=$?
+  if [ "$status" = 3 ] && [ "${4-}" = live ]; then
+    errors=$(printf '%s\n' "$errors" | grep -v -e ': no such file or directory$' -e '^Warning: at least one' -e '^$') || return 0
+  fi
+  printf '%s\n' "$errors" >&2
+  return "$status"
 }
 
 # restic_restore NAME SNAPSHOT: leaves the data where `unpack` does.
@@ -48,6 +63,6 @@ restic_restore() {
 sparse() { restic restore --help </dev/null | grep -o -m 1 -e --sparse; }
 
 # restic_extract DIRECTORY [OPTION...] SNAPSHOT: on the operator's computer.
-restic_extract() { relayed restore --quiet --no-lock --no-cache --verify $(sparse) --target "$@"; }
+restic_extract() { with_temporary_cache restore --quiet --no-lock --verify $(sparse) --target "$@"; }
 
 restic_prune() { on_node prune --quiet --max-unused 10%; }

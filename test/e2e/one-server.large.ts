@@ -9,6 +9,7 @@ import { asOneSession } from './one-session.ts';
 import { ProductionCluster } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 import { recoverData } from './one-server/recover-data.ts';
+import { completeBackups } from './one-server/complete-backups.ts';
 
 const DECLARATION = `driver: docker
 image: debian-13-docker
@@ -27,7 +28,7 @@ describe.skipIf(skipReason !== null)('one server', () => {
   });
   afterAll(() => cluster.close());
 
-  for (const [name, chapter] of Object.entries({ recoverData, exited, logins, backupFormats }))
+  for (const [name, chapter] of Object.entries({ recoverData, completeBackups, exited, logins, backupFormats }))
     describe(`${name}:`, () => {
       asOneSession();
       chapter(cluster);

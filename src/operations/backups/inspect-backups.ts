@@ -18,9 +18,8 @@ import {
 import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
-import { type BackupCatalog, readBackupCatalog, readInventory } from '../../swarm/backups/catalog.ts';
+import { openForRestore, type BackupCatalog, readBackupCatalog, readInventory } from '../../swarm/backups/catalog.ts';
 import { markDamage, unmarkRepaired } from '../../swarm/backups/damage-markers.ts';
-import { Repository } from '../../swarm/backups/repository.ts';
 import {
   findDamage,
   readChecked,
@@ -258,11 +257,17 @@ export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, reads
   const { destination, catalog, entry } = chosen;
   const { id, state } = entry.manifest;
   const files = storedFilesOf(entry.manifest).map((one) => ({ ...one, place: one.file }));
+  const unchecked = new Map<string, string>();
   for (const { repository: place, snapshot } of resticSnapshotsOf(entry.manifest)) {
-    const repository = await Repository.open(destination.store.within(place));
+    const repository = await openForRestore(destination, place);
     for (const check of repositoryChecks(place, snapshot, repository.files)) files.push(check);
     const inventory = await readInventory(destination, place);
-    if (inventory !== null)
+    if (inventory === null)
+      unchecked.set(
+        place,
+        `${place} has no inventory, so a missing file would go unnoticed. Unless a prune is running, test it with belt backup drill.`,
+      );
+    else
       files.push({
         place,
         file: `${place}/config`,
@@ -272,7 +277,12 @@ export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, reads
   }
   const sample = readsAll
     ? files
-    : [...new Set([...files.filter(({ file }) => file === state?.file), ...sampleOf(files, SAMPLE_BYTES_MAX)])];
+    : [
+        ...new Set([
+          ...files.filter(({ file }) => file === state?.file),
+          ...sampleOf(files, SAMPLE_BYTES_MAX, { filesMax: files.length }),
+        ]),
+      ];
   const bytesIn = (some: readonly StoredFile[]): number => some.reduce((sum, { bytes }) => sum + bytes, 0);
   let readBytes = 0;
   const total = formatBytes(bytesIn(sample));
@@ -299,7 +309,7 @@ export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, reads
   const { entries } = isRepaired || damage.length > 0 ? await readBackupCatalog(destination) : catalog;
   if (isRepaired || damage.length > 0 || entry.damage.size > 0) await updateStatus(ws, destination.to, entries);
   const listed = entries.find(({ manifest }) => manifest.id === id) ?? entry;
-  const found = new Map([...damage.map(({ place, why }) => [place, why] as const), ...listed.damage]);
+  const found = new Map([...damage.map(({ place, why }) => [place, why] as const), ...unchecked, ...listed.damage]);
   if (state !== null && !found.has(state.file)) await openState(ws, chosen, choice.force);
   return {
     ...describeEntry({ ...entry, damage: found }),

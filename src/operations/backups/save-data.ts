@@ -27,12 +27,14 @@ import { Repository } from '../../swarm/backups/repository.ts';
 import { ResticSnapshot, type SnapshotTarget } from '../../swarm/backups/snapshot.ts';
 import { type CheckedFile, repositoryChecks, writeEncrypted } from '../../swarm/backups/stored-files.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
-import { packedCopy, runDumps, withLocalCopy } from '../../swarm/volumes/local-copy.ts';
+import { packedCopy, withLocalCopy } from '../../swarm/volumes/local-copy.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { BackupRun } from './backup-run.ts';
 import { marksOf, currentLine } from '../../planning/backups/history.ts';
 import { readRestores } from '../../swarm/records/restores.ts';
+import { runDumps } from '../../swarm/volumes/dumps.ts';
+import { describeData } from '../../planning/volumes/copies.ts';
 
 /** A run that writes a backup. */
 export interface SaveRun extends BackupRun {
@@ -57,6 +59,7 @@ type Described = Omit<SavedData, 'content'> & { readonly previous: DataVersion |
 
 /** Each node's uploads pass through this process's memory. */
 const NODE_CONCURRENCY = 2;
+const DUMP_CONCURRENCY = 8;
 
 /** The data of `resumed`, a partial backup, is not saved again. */
 export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogEntry | undefined): Promise<void> {
@@ -64,8 +67,9 @@ export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogE
   const { sets, missing } = coverData(view, (await readRestores(run.nodes.swarm)).data);
   const versions = currentLine(dataVersions(catalog.entries), catalog.history);
   draft.missing.push(...missing);
-  const due = sets.filter(({ host: { nodeId }, volumes }) => {
+  const due = sets.filter(({ host: { nodeId }, node, volumes }) => {
     const done = volumes.flatMap((name) => {
+      if (resumed?.manifest.missing.some((part) => part.name === name && part.node === node)) return [];
       const last = previousVersion({ name, nodeId, mount: null }, versions, view.record);
       if (!last?.isIntact || last.id !== resumed?.manifest.id || last.nodeId !== nodeId) return [];
       return marksOf(last, catalog.history).some(({ at }) => at >= last.savedAt) ? [] : last;
@@ -80,8 +84,42 @@ export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogE
         await saveSet(run, node, set, await describeSet(run, node, set, view, versions));
       });
   };
-  await eachOf([...Map.groupBy(due, ({ node }) => node).values()], saveOn, NODE_CONCURRENCY);
+
+  // A dump can take hours, so its data only joins the queue when it has finished.
+  const plain = due.filter(({ dumps }) => dumps.length === 0);
+  let queue: Promise<unknown> = eachOf([...Map.groupBy(plain, ({ node }) => node).values()], saveOn, NODE_CONCURRENCY);
+  queue.catch(() => undefined);
+  const dumpFirst = (set: DataSet): Promise<void> =>
+    attempt(run, set, set.volumes, async () => {
+      await dumpSet(run, set, view);
+      queue = queue.then(() => saveOn([set]));
+      queue.catch(() => undefined);
+    });
+  try {
+    await eachOf(
+      due.filter(({ dumps }) => dumps.length > 0),
+      dumpFirst,
+      DUMP_CONCURRENCY,
+    );
+  } finally {
+    await queue;
+  }
+
   draft.warnings.push(...shrinkWarnings(draft.data, versions, view));
+}
+
+/** The files of a service that is down are still saved, but the backup is partial without the dump. */
+async function dumpSet({ nodes, draft, report }: SaveRun, set: DataSet, { workload }: VolumeView): Promise<void> {
+  await using node = await nodes.open(set.node);
+  const { skipped, warnings } = await runDumps(node, set.dumps, report);
+  draft.warnings.push(...warnings);
+
+  for (const { volume, service: name } of skipped) {
+    const service = workload.services.find((one) => one.name === name);
+    const why = `its dump did not run, because service ${name} has no container there`;
+    if (service?.replicas === 1 || service?.mode === 'global') draft.missing.push(missingData(volume, set.node, why));
+    else draft.warnings.push(`The ${describeData(volume)} on ${set.node} was saved, but ${why}.`);
+  }
 }
 
 /** Notes a failure for each of `names` that has no result yet. A full destination ends the whole run. */
@@ -156,7 +194,6 @@ async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: rea
   const volumes = items.map(({ source }) => source);
   if (resticProblem === null) {
     await using lock = await DataLock.take(node, volumes);
-    await runDumps(node, set.dumps, run.report);
     return await saveWithRestic(
       run,
       new ResticSnapshot(node, lock, { tag: run.id, pauses: set.pauses, report: run.report }),
@@ -167,7 +204,7 @@ async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: rea
   run.draft.warnings.push(
     `The data on ${node.name} is saved as full archives, because restic is unavailable. ${resticProblem}`,
   );
-  await withLocalCopy(node, { ...set, volumes }, run.report, async () => {
+  await withLocalCopy(node, { ...set, volumes, dumps: [] }, run.report, async () => {
     const savedAt = run.now();
     for (const item of items)
       await attempt(run, set, [item.name], async () => {

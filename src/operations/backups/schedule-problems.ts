@@ -54,6 +54,14 @@ export function backupProblems(state: BackupState, now: number): CheckResult {
     problems.unshift(warning('backup/failing', `Scheduled backups are failing: ${problem}`, cmd`belt backup create`));
     unknown.push('backup/partial');
   }
+  if (schedule !== null && run !== null && run.until > now && now - run.since > Math.max(schedule.everyMs, LATE_MS))
+    problems.push(
+      warning(
+        'backup/overdue',
+        `A backup has been running for ${spanOf(now - run.since)}, longer than its interval`,
+        cmd`belt controller logs`,
+      ),
+    );
   if (schedule !== null && now - dueAt > LATE_MS && (run?.until ?? 0) < now)
     problems.push(
       warning(

@@ -11,11 +11,10 @@ import {
 import { isBindPath, describeData, homeOf } from '../../planning/volumes/copies.ts';
 import { hasOneHome, type VolumeView } from '../../planning/volumes/locate.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
-import type { Destination } from '../../swarm/backups/catalog.ts';
+import { type Destination, openForRestore } from '../../swarm/backups/catalog.ts';
 import { repositoryPassword } from '../../swarm/backups/keys.ts';
 import { prepareData } from '../../swarm/backups/node-data.ts';
 import { type ResticRun, runRestic, type ScriptRunner } from '../../swarm/backups/relay.ts';
-import { Repository } from '../../swarm/backups/repository.ts';
 import { findDamage, repositoryChecks } from '../../swarm/backups/stored-files.ts';
 import { unpackInto } from '../../swarm/volumes/local-copy.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
@@ -63,12 +62,13 @@ export function sourceOf(destination: OpenDestination, version: DataVersion): Da
 /** Runs a function that restores a snapshot. If restic fails, the files that it has read are checked for damage. */
 export async function readSnapshot(
   runner: ScriptRunner,
-  { store, keys }: Destination,
+  destination: Destination,
   { repository: place, snapshot }: Extract<DataContent, { format: 'restic' }>,
   words: readonly string[],
   report: (note: string) => void,
 ): Promise<void> {
-  const repository = await Repository.open(store.within(place));
+  const { store, keys } = destination;
+  const repository = await openForRestore(destination, place);
   const read = new Set<string>();
   let bytes = 0;
   const around: ResticRun['around'] = async ({ path }, answer) => {

@@ -24,13 +24,37 @@ export interface StatefulTasks {
 /** A report can miss a task that started up to this long before the managers received it, ms. */
 const REPORT_LAG_MS = 30_000;
 
-/** Whether a service's mount refers to an item. A source may contain templates such as `{{.Task.Slot}}`. */
-function refersTo({ kind, source }: ServiceMount, item: Pick<DataItem, 'kind' | 'name'>): boolean {
+/** The pattern of the values that Swarm gives a template. A global service's tasks have their node's ID as their slot. */
+function templatePattern(template: string, { id, name, mode }: Service): string {
+  const slot = mode === 'replicated' ? '\\d+' : '[a-z\\d]+';
+  const patterns = new Map([
+    ['.Service.ID', escapePattern(id)],
+    ['.Service.Name', escapePattern(name)],
+    ['.Task.Slot', slot],
+    ['.Task.Name', `${escapePattern(name)}\\.${slot}\\.[a-z\\d]+`],
+  ]);
+  return patterns.get(template.trim()) ?? '.*';
+}
+
+const escapePattern = (text: string): string => text.replaceAll(/\W/g, '\\$&');
+/** More templates than this could make a pattern slow. */
+const TEMPLATES_MAX = 3;
+
+/**
+ * Whether a service's mount refers to an item. If templates could turn its source into any name, only the containers
+ * that a node reports show which volumes the service uses.
+ */
+function refersTo(service: Service, { kind, source }: ServiceMount, item: Pick<DataItem, 'kind' | 'name'>): boolean {
   if (kind !== item.kind) return false;
-  const [prefix = '', ...rest] = source.split(/\{\{.*?\}\}/);
-  return rest.length === 0
-    ? source === item.name
-    : item.name.startsWith(prefix) && item.name.endsWith(rest.at(-1) ?? '');
+  if (source === item.name || !source.includes(TEMPLATE)) return source === item.name;
+
+  const parts = source.split(/\{\{(.*?)\}\}/);
+  const isSpecific = parts.some((part, at) =>
+    at % 2 === 0 ? /[a-z\d]/i.test(part) : /Service\.(ID|Name)|Task\.Name/.test(part),
+  );
+  if (!isSpecific || parts.length > 2 * TEMPLATES_MAX + 1) return false;
+  const pattern = parts.map((part, at) => (at % 2 === 0 ? escapePattern(part) : templatePattern(part, service)));
+  return new RegExp(`^${pattern.join('')}$`).test(item.name);
 }
 
 /**
@@ -57,7 +81,7 @@ const byName = indexed(({ name }: Service) => [name]);
 
 export function servicesMounting(item: Pick<DataItem, 'kind' | 'name'>, services: readonly Service[]): Service[] {
   const candidates = new Set([...bySource(services, item.name), ...bySource(services, TEMPLATE)]);
-  return [...candidates].filter(({ mounts }) => mounts.some((mount) => refersTo(mount, item)));
+  return [...candidates].filter((service) => service.mounts.some((mount) => refersTo(service, mount, item)));
 }
 
 function usersOf(item: DataItem, services: readonly Service[]): DataUser[] {
@@ -83,8 +107,8 @@ function unreportedItems(
       .map(({ service }) => service),
   );
   const mounts = [...started]
-    .flatMap((id) => byId(workload.services, id)[0]?.mounts ?? [])
-    .filter((mount) => !reported.some((item) => refersTo(mount, item)));
+    .flatMap((id) => byId(workload.services, id))
+    .flatMap((service) => service.mounts.filter((mount) => !reported.some((item) => refersTo(service, mount, item))));
   return [...new Map(mounts.map((mount) => [mount.source, mount])).values()].map(({ kind, source }) => ({
     kind,
     name: source,

@@ -18,8 +18,8 @@ import { pinLabel } from './pin-label.ts';
 import { isOutdated, outdatedInUse, protectedBackups, whyNoHome, whyUnmanaged } from './rules.ts';
 import { hasShrunk, keptBy } from './retention.ts';
 
-/** Service labels: a shell command that runs in the container before the copy, and `false` to skip the pause. */
-const LABEL = { dump: 'belt.backup.dump', pause: 'belt.backup.pause' } as const;
+/** Service labels: a shell command that runs in the container first, its time limit, and `false` to skip the pause. */
+const LABEL = { dump: 'belt.backup.dump', timeout: 'belt.backup.timeout', pause: 'belt.backup.pause' } as const;
 
 export const ARCHIVE_SUFFIX = '.tar.gz.age';
 export const MANIFEST_SUFFIX = '.json';
@@ -30,7 +30,12 @@ export const INCLUDED_SUFFIX = '.keep';
 export interface Snapshot {
   readonly node: string;
   readonly volumes: readonly string[];
-  readonly dumps: readonly { readonly volume: string; readonly service: string; readonly command: string }[];
+  readonly dumps: readonly {
+    readonly volume: string;
+    readonly service: string;
+    readonly command: string;
+    readonly timeout?: string | undefined;
+  }[];
   readonly pauses: boolean;
 }
 
@@ -106,7 +111,9 @@ export function snapshotRules(
 ): Pick<Snapshot, 'dumps' | 'pauses'> {
   const dumps = uses.flatMap(({ service, volume }) => {
     const command = service.labels[LABEL.dump];
-    return volume === undefined || command === undefined ? [] : [{ volume, service: service.name, command }];
+    return volume === undefined || command === undefined
+      ? []
+      : [{ volume, service: service.name, command, timeout: service.labels[LABEL.timeout] }];
   });
   return { dumps, pauses: uses.length === 0 || !uses.every(({ service }) => service.labels[LABEL.pause] === 'false') };
 }

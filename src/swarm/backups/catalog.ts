@@ -17,7 +17,7 @@ import {
   storedFilesOf,
 } from '../../planning/backups/manifest.ts';
 import { readDocument, sha256Of, signDocument, type WriterKeys } from './keys.ts';
-import type { Repository } from './repository.ts';
+import { Repository } from './repository.ts';
 import { type DataHistory, mergeHistories, RestoreMark } from '../../planning/backups/history.ts';
 
 /** One cluster's folder in a destination. */
@@ -107,6 +107,20 @@ export const readInventory = (destination: Destination, repository: string): Pro
     isNotFound(error) ? null : Promise.reject(error),
   );
 
+/** A node can add an index file that restic rejects. Earlier snapshots only require those of the last inventory. */
+export async function openForRestore(destination: Destination, place: string): Promise<Repository> {
+  const repository = await Repository.open(destination.store.within(place));
+  const inventory = await readInventory(destination, place).catch((error: unknown) =>
+    isBeltError(error, 'state_damaged') ? null : Promise.reject(error),
+  );
+  if (inventory === null) return repository;
+
+  const known = new Set(inventory.files.map(([file]) => file));
+  for (const file of repository.files.keys())
+    if (file.startsWith('index/') && !known.has(file)) repository.files.delete(file);
+  return repository;
+}
+
 export async function writeInventory(destination: Destination, place: string, repository: Repository): Promise<void> {
   const { store, keys } = destination;
   const config = sha256Of(await readWhole(repository.store, 'config', 65_536));
@@ -184,5 +198,7 @@ function repositoryDamage(
     const why = fileDamage(`${place}/${file}`, bytes, files);
     if (why !== null) return why;
   }
+  for (const folder of inventory === null ? ['keys', 'index', 'data'] : [])
+    if (![...files.keys()].some((file) => file.startsWith(`${place}/${folder}/`))) return `${place}/${folder} is missing`;
   return fileDamage(`${place}/config`, null, files);
 }

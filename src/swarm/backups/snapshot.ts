@@ -119,7 +119,7 @@ export class ResticSnapshot {
 
   async #save(target: SnapshotTarget, around: ResticRun['around'] = (_request, answer) => answer()): Promise<void> {
     const { source, repository, password, snapshot: parent } = target;
-    const { tag, report } = this.#options;
+    const { tag, report, pauses } = this.#options;
     const session = { repository, password, access: 'append' } as const;
     const known = repository.added.length;
     try {
@@ -131,7 +131,7 @@ export class ResticSnapshot {
       await runRestic(this.#node, {
         ...session,
         action: 'run restic',
-        words: ['restic_backup', source, tag, parent ?? ''],
+        words: ['restic_backup', source, tag, parent ?? '', pauses ? '' : 'live'],
         around: (request, answer) => {
           report(`saving ${source}: ${formatBytes(repository.addedBytes)} added`);
           return around(request, answer);

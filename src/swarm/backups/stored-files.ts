@@ -56,11 +56,15 @@ const SAMPLE_FILES_MAX = 32;
 export const SAMPLE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Random files that have `bytesMax` in total. */
-export function sampleOf<T extends StoredFile>(files: readonly T[], bytesMax: number): T[] {
+export function sampleOf<T extends StoredFile>(
+  files: readonly T[],
+  bytesMax: number,
+  { filesMax = SAMPLE_FILES_MAX } = {},
+): T[] {
   const sample: T[] = [];
   let left = Math.min(bytesMax, SAMPLE_BYTES_MAX);
   for (const { file } of files.map((one) => ({ file: one, rank: Math.random() })).sort((a, b) => a.rank - b.rank)) {
-    if (file.bytes > left || sample.length === SAMPLE_FILES_MAX) continue;
+    if (file.bytes > left || sample.length === filesMax) continue;
     sample.push(file);
     left -= file.bytes;
   }

@@ -3,19 +3,9 @@ import { renderShell } from '../../files/template.ts';
 import type { Snapshot } from '../../planning/volumes/backups.ts';
 import { DataLock } from './data-lock.ts';
 import type { CallOptions, NodeVolumes } from './node-volumes.ts';
+import { runDumps } from './dumps.ts';
 
 const script = (): CallOptions => ({ script: renderShell('volumes/archive.sh') });
-
-export async function runDumps(
-  node: NodeVolumes,
-  dumps: Snapshot['dumps'],
-  report: (note: string) => void,
-): Promise<void> {
-  for (const { volume, service, command } of dumps) {
-    report(`running the dump command of ${service}`);
-    await node.run(`run the dump command of service ${service}`, ['dump', volume, service, command], script());
-  }
-}
 
 /** Runs `act` while the copy exists. Throws `disk` if the copy does not fit. */
 export async function withLocalCopy<T>(

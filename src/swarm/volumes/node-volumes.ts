@@ -43,6 +43,8 @@ export interface CallOptions {
   readonly script?: string;
   /** The first input. */
   readonly input?: string;
+  /** Replaces the usual time limit of {@link NodeVolumes.run}, ms. */
+  readonly timeoutMs?: number;
   readonly onLine?: (line: string) => void;
 }
 
@@ -197,7 +199,12 @@ export class NodeVolumes implements AsyncDisposable {
 
   /** Runs a function to its end, and returns what it printed once it was ready. */
   async run(action: string, words: readonly string[], options: CallOptions = {}): Promise<string> {
-    const { stream, done } = await this.#start(action, words, options, AbortSignal.timeout(CALL_MS));
+    const { stream, done } = await this.#start(
+      action,
+      words,
+      options,
+      AbortSignal.timeout(options.timeoutMs ?? CALL_MS),
+    );
     let output = '';
     stream.stdout.setEncoding('utf8').on('data', (text: string) => {
       output = (output + text).slice(-OUTPUT_MAX);

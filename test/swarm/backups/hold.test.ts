@@ -14,7 +14,11 @@ test.each([
   const root = mkdtempSync(`${tmpdir()}/belt-hold-`);
   onTestFinished(() => rmSync(root, { recursive: true, force: true, maxRetries: 5 }));
   mkdirSync(`${root}/volumes/db/_data`, { recursive: true });
-  writeFileSync(`${root}/docker`, `#!/bin/sh\n[ $1 = ps ] && echo c1 || echo "$*" >>${root}/log`, { mode: 0o755 });
+  writeFileSync(
+    `${root}/docker`,
+    `#!/bin/sh\ncase $* in *health=*) ;; ps*) echo c1 ;; *) echo "$*" >>${root}/log ;; esac`,
+    { mode: 0o755 },
+  );
   const functions = renderShell('volumes/hold.sh').replaceAll('/run/', `${root}/`);
   const script = `PATH=${root}:$PATH\n${renderShell('volumes/common.sh', { root })}${functions}sync() { :; }; hold db`;
   const hold = () => {

@@ -27,7 +27,7 @@ describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through t
     data = `${folder}/volumes/db/_data`;
     mkdirSync(data, { recursive: true, mode: 0o750 });
     writeFileSync(`${data}/large`, large);
-    // A node without free space uses no cache.
+    // A node without free space uses a temporary cache.
     node = localRunner(
       { ports: { env: process.env, signal } },
       `${renderShell('volumes/common.sh', { root: folder })}free_kb() { echo 0; }\n`,
@@ -86,6 +86,20 @@ describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through t
     expect(await status('POST', `/keys/${sha256Of('x')}`)).toBe(403);
     expect(await status('POST', `/data/${sha256Of('x')}`, 'read')).toBe(403);
     expect(await destination.store.list('', true)).toEqual(before);
+  });
+
+  test('the number of reads does not grow with the number of directories', async () => {
+    for (let at = 0; at < 200; at += 1) mkdirSync(`${data}/tree/${at}/${at}`, { recursive: true });
+    await take({});
+
+    const { store, files } = target.repository;
+    const reads = [];
+    const counting = { ...store, read: (...args) => reads.push(args) && store.read(...args) };
+    target.repository = new Repository(counting, files);
+    await take({});
+    expect(target.failure).toBeUndefined();
+    expect(reads.length).toBeLessThan(30);
+    rmSync(`${data}/tree`, { recursive: true });
   });
 
   test('a full store fails the snapshot with its own error', async () => {

@@ -1,0 +1,36 @@
+# Runs a service's dump command before its data is saved.
+
+# Without pipefail, `pg_dump | gzip` succeeds whatever pg_dump does. Older versions of dash lack that option.
+in_container='
+if (set -o pipefail) 2>/dev/null; then exec sh -o pipefail -c "$0" >/dev/null; fi
+case $0 in *[!\|]\|[!\|]*)
+  if command -v bash >/dev/null; then exec bash --posix -o pipefail -c "$0" >/dev/null; fi
+  echo unchecked
+esac
+exec sh -c "$0" >/dev/null'
+
+# Docker cannot stop a command that it has started with exec, so its processes are found by a variable that they inherit.
+stop_dump() { grep -lsxzF "$mark" /proc/[0-9]*/environ | cut -d / -f 3 | xargs -r kill -KILL 2>/dev/null; }
+
+# dump NAME SERVICE COMMAND SECONDS: prints `idle` if the service has no container here, and `unchecked` if a failure
+# inside a pipeline would go unnoticed.
+dump() {
+  ready
+  ids=$(docker ps -q --filter "label=com.docker.swarm.service.name=$2") || exit 1
+  id=$(users_of "$1" | grep -xF -e "${ids:-none}" | head -n 1)
+  if [ -z "$id" ]; then echo idle && return; fi
+
+  mark=BELT_DUMP=$(cat /proc/sys/kernel/random/uuid) deadline=$(($(date +%s) + $4))
+  trap 'stop_dump; exit 1' HUP INT TERM PIPE
+  docker exec -e "$mark" "$id" sh -c "$in_container" "$3" </dev/null &
+  client=$!
+  while kill -0 "$client" 2>/dev/null; do
+    # The write fails once belt is gone.
+    if ! echo || [ "$(date +%s)" -gt "$deadline" ]; then
+      stop_dump
+      fail "it did not finish within $4 seconds. Raise the label belt.backup.timeout."
+    fi
+    sleep 0.2
+  done
+  wait "$client"
+}
