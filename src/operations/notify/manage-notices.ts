@@ -1,15 +1,15 @@
 /** `belt notify`: turns notifications on and off, tests them, and lists the tracked problems. */
-import { lookFor, whileFailing } from '../../concurrency/poll.ts';
+import { lookFor } from '../../concurrency/poll.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Tracked } from '../../planning/problems/notices.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
 import { noticesRecord, testRecord } from '../../swarm/notify/record.ts';
-import { CONFLICTS, type RecordClient } from '../../swarm/records/cluster-record.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { endDryRun } from '../../workspace/propose.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { NOTIFY_SECRETS } from './channel.ts';
-import { NOTIFY_PURPOSE, notifySecrets } from './notify-settings.ts';
+import { setEnabled, NOTIFY_PURPOSE, notifySecrets } from './notify-settings.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
 
 /** A standby may have to take over first, and each request can take 20 s. */
@@ -46,12 +46,6 @@ export async function disableNotices(ws: Workspace): Promise<void> {
   await withSwarm(ws, ws.cluster(), (swarm) => setEnabled(ws, swarm, false));
   if ((await notifySecrets(ws)).length > 0)
     ws.tell('controller', 'belt apply enables notifications again until you remove the URLs from the configuration.');
-}
-
-async function setEnabled(ws: WorkspaceView, swarm: RecordClient, isEnabled: boolean): Promise<void> {
-  const update = (): Promise<unknown> =>
-    noticesRecord.update(swarm, (record) => ({ ...record, isEnabled, problems: isEnabled ? record.problems : [] }));
-  await whileFailing('refused', update, CONFLICTS, ws.signal);
 }
 
 export function testNotices(ws: WorkspaceView): Promise<void> {

@@ -8,6 +8,10 @@ import { failureIn } from '../../errors.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { SecretChange } from '../controller/setup.ts';
 import { NOTIFY_SECRETS } from './channel.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import { noticesRecord } from '../../swarm/notify/record.ts';
+import { CONFLICTS, type RecordClient } from '../../swarm/records/cluster-record.ts';
+import { whileFailing } from '../../concurrency/poll.ts';
 
 export const NOTIFY_PURPOSE = 'send notifications';
 
@@ -38,10 +42,17 @@ export async function applyNotifySettings(ws: Workspace): Promise<void> {
     if (secrets.length === 0) return;
     const { ensureController } = await import('../controller/ensure-controller.ts');
     await ensureController(ws, { purpose: NOTIFY_PURPOSE, secrets });
+    await withSwarm(ws, ws.cluster(), (swarm) => setEnabled(ws, swarm, true));
   } catch (error) {
     ws.tell(
       'controller_problem',
       `Failed to set up notifications: ${failureIn(error).message} Run: belt notify enable`,
     );
   }
+}
+
+export async function setEnabled(ws: WorkspaceView, swarm: RecordClient, isEnabled: boolean): Promise<void> {
+  const update = (): Promise<unknown> =>
+    noticesRecord.update(swarm, (record) => ({ ...record, isEnabled, problems: isEnabled ? record.problems : [] }));
+  await whileFailing('refused', update, CONFLICTS, ws.signal);
 }

@@ -19,7 +19,7 @@ export function completeBackups(cluster) {
   const deploy = (services) => {
     const volumes = Object.fromEntries(Object.keys(services).map((name) => [name, {}]));
     cluster.write('whole/compose.yaml', { name: 'whole', services, volumes });
-    return cluster.belt('deploy -c whole/compose.yaml --healthy-for 1s --allow-data-loss');
+    return cluster.belt('deploy -c whole/compose.yaml --healthy-for 1s --allow-data-loss --yes');
   };
   const CHURN = 'while :; do for i in $$(seq 300); do : >/data/t$$i; done; rm /data/t*; sleep 0.02; done';
   afterAll(async () => {
