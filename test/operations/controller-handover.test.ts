@@ -12,6 +12,7 @@ import { withSwarmAccess } from '../../src/workspace/swarm-session.ts';
 vi.mock('../../src/operations/controller/controller-secret.ts', () => ({
   ownSetup: () => null,
   hiddenValues: () => [],
+  redactorOf: () => (text) => text,
 }));
 vi.mock('../../src/operations/control-loop/duty-workspace.ts');
 vi.mock('../../src/operations/control-loop/run-duties.ts');

@@ -137,6 +137,8 @@ export const show = defineCommand({
           FORMAT: ({ format }) => format,
         });
       for (const line of [...backup.problems, ...backup.warnings]) ui.warn(line);
+      if (backup.abandoned?.length)
+        ui.note(`A restore has undone ${listSome([...backup.abandoned])} in this backup, so latest skips that.`);
     });
   },
 });

@@ -30,7 +30,13 @@ export const command = defineCommand({
       row.next == null ? row : { ...row, next: ctx.ui.suggest(row.next) };
     const rows = findings.map(({ document }) => scoped(document));
     const isSilent = all.some(({ document }) => document.finding === 'silent swarm');
-    const diagnosis = names.length > 0 || isSilent ? NO_DIAGNOSIS : await diagnose(ctx);
+    const diagnosis =
+      names.length > 0 || isSilent
+        ? NO_DIAGNOSIS
+        : await diagnose(
+            ctx,
+            findings.map(({ document }) => document.name),
+          );
     const advice = diagnosis.advice.map(scoped);
     const healthy = strict && advice.some(failsStrict) ? EXIT.failed : EXIT.done;
     const mends = adopt || fix || remove;

@@ -9,7 +9,10 @@ import type { RestoredCluster } from '../recovery/restore-cluster.ts';
 import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
 
 export interface BackupReader {
-  show(ws: WorkspaceView, choice: BackupChoice): Promise<BackupDescription & { readonly location: string }>;
+  show(
+    ws: WorkspaceView,
+    choice: BackupChoice,
+  ): Promise<BackupDescription & { readonly location: string; readonly abandoned?: readonly string[] }>;
   verify(ws: WorkspaceView, choice: BackupChoice, readsAll: boolean): Promise<VerifiedBackup>;
   /** Undefined if the backup lacks the data. */
   data(ws: WorkspaceView, choice: DataChoice): Promise<LocalSource | undefined>;

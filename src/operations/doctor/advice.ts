@@ -1,5 +1,5 @@
 /** The cluster's problems as rows of `belt doctor`. */
-import { failureIn, isBeltError } from '../../errors.ts';
+import { cmd, failureIn, isBeltError } from '../../errors.ts';
 import { firstCommand, isInScope, type Problem } from '../../planning/problems/problem.ts';
 import { describeService, type UnhealthyService } from '../../planning/tasks/service-health.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -82,14 +82,18 @@ export interface Diagnosis {
 export const NO_DIAGNOSIS: Diagnosis = { advice: [], notices: [] };
 
 /** Nothing if there is no swarm. A swarm that does not answer is a finding of its own, so it adds nothing here. */
-export async function diagnose(ws: WorkspaceView): Promise<Diagnosis> {
+export async function diagnose(ws: WorkspaceView, examined: readonly (string | null)[] = []): Promise<Diagnosis> {
   const cluster = ws.cluster();
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return NO_DIAGNOSIS;
 
   const diagnosis = await withSwarm(ws, cluster, async (swarm) => {
     const context = checkContext({ ws, swarm, status: await swarm.cluster('cluster.status', {}), isThorough: true });
-    // `examine()` reports unreachable nodes and engine bugs, together with what it knows of the machines.
-    const { problems } = await findProblems(context, ['node', 'engine-bug']);
+    // `examine()` reports engine bugs and most unreachable nodes, together with what it knows of the machines.
+    const problems = (await findProblems(context, ['engine-bug'])).problems.flatMap((problem): Problem[] => {
+      const node = isInScope(problem.id, ['node']) ? problem.subject?.name : undefined;
+      if (node === undefined) return [problem];
+      return examined.includes(node) ? [] : [{ ...problem, commands: [cmd`belt start ${node}`] }];
+    });
     await warnOfUnboundedLogs(context);
 
     const { unhealthy } = serviceHealthOf((await context.read(readServices)) ?? []);

@@ -165,6 +165,16 @@ export function chooseVersion(
 ): DataVersion | undefined {
   const all = catalog.entries.flatMap((one) => versionsIn(one, choice.volume, view));
   const line = currentLine(all, mergeHistories(catalog.history, view?.history ?? []));
+  if (choice.id === 'latest' && line.length === 0 && all[0] !== undefined)
+    throw new BeltError(
+      'failed',
+      `The ${describeData(choice.volume)} was restored from other data, and has no backup here since`,
+      {
+        reason: 'not_found',
+        hint: `Repeat that restore, or specify an ID. Backup ${all[0].id} has the data that it replaced.`,
+      },
+    );
+
   const versions = choice.id === 'latest' ? line : all.filter(({ id }) => id === entry.manifest.id);
   const version = view === null ? versionInDestination(choice, versions) : versionInCluster(choice, versions, view);
   if (version?.isIntact !== false || choice.force === true) return version;
@@ -180,7 +190,7 @@ export const noVersion = ({ id, volume, location, identity }: DataChoice): BeltE
     'failed',
     `${id === 'latest' ? 'No backup has' : `Backup ${id} does not have`} ${describeData(volume)}`,
     {
-      hint: cmd`belt backup show ${id} ${location === undefined ? [] : ['--from', location]} ${identityOption(identity)}`,
+      hint: cmd`belt backup show ${id} ${location === undefined ? [] : ['--from', location]} ${identity === undefined ? [] : ['--identity', identity]}`,
     },
   );
 

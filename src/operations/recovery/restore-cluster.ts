@@ -33,6 +33,8 @@ import { protectProject } from '../keys/ignore-files.ts';
 import { restoredCredentials } from './restore-resources.ts';
 import { type ClusterRestoreRequest, ClusterTasks } from './cluster-tasks.ts';
 import { unsavedCopies } from '../../planning/volumes/remains.ts';
+import { migrationBetween } from '../../planning/backups/migrations.ts';
+import { describeData } from '../../planning/volumes/copies.ts';
 
 export interface RestoredCluster {
   readonly backup: BackupDescription;
@@ -103,7 +105,12 @@ export async function restoreClusterAndNodes(
   const { schedule } = await withSwarm(ws, ws.cluster(), readBackupState);
   const lost = restoreFailure({ ...restored, volumes: outcomes });
   const problems = [...(lost === null ? [] : [lost.message]), ...failures, ...health.problems];
-  const unreachable = restored.silent.length === 0 ? [] : [`${compressNames(restored.silent)} did not respond`];
+  const unreachable =
+    restored.silent.length === 0
+      ? []
+      : [
+          `${compressNames(restored.silent)} did not respond. Start the machines, and rerun this restore with the ID ${entry.manifest.id} to rejoin them before belt apply replaces them.`,
+        ];
   const again = request.isNewest ? 'run belt backup restore' : 'rerun the command';
   const hint = `Fix the cause, and ${again} with the ID ${entry.manifest.id}. To use another backup of one volume, add --volume.`;
   return {
@@ -177,7 +184,20 @@ async function describeRestore(ws: Workspace, inputs: RestoreInputs): Promise<st
   return [
     ...gapsOf(inputs),
     ...unsavedCopies(inputs.backup.data ?? []),
+    ...olderThanMigrations(inputs),
     `The restored cluster takes over ${inputs.destination.to}.`,
     ...(credentials.length === 0 ? [] : [`These go onto the managers: ${credentials.join('; ')}.`]),
   ];
+}
+
+/** The releases, which name the migrations, can only be read once the swarm is back. */
+function olderThanMigrations({ entry, wanted }: RestoreInputs): string[] {
+  return wanted.flatMap(({ name, version }) => {
+    if (version === undefined || version.id >= entry.manifest.id) return [];
+    const releases = entry.manifest.releases?.filter(({ stack }) =>
+      version.releases?.some((one) => one.stack === stack),
+    );
+    const hasMigrated = migrationBetween(version, { ...version, releases }) !== null;
+    return hasMigrated ? `The ${describeData(name)} is from before a migration of the restored release.` : [];
+  });
 }

@@ -98,12 +98,16 @@ async function findInAnyFormat(
   if (id !== 'latest' || location !== undefined || isBindPath(volume)) return findDataSource(ws, choice, view);
 
   const { newest, recorded } = await newestArchive(ws, access, { ...choice, backup: id }, view);
-  let source = await findDataSource(ws, choice, view).catch(unlessNotFound);
+  const usual = findDataSource(ws, choice, view);
+  let source = await usual.catch(unlessNotFound);
   // The copy's last backup may have gone to another destination than the usual one.
   if (recorded?.to != null && recorded.to !== source?.to && stampOf(recorded.at) > (newest?.stamp ?? '')) {
     const other = await findDataSource(ws, { ...choice, location: recorded.to }, view).catch(unlessNotFound);
     if (other !== undefined && other.savedAt > (source?.savedAt ?? 0)) source = other;
   }
+
+  // After a restore, that error says why the earlier backups do not count.
+  if (source === undefined && newest === undefined && view.history.some(({ name }) => name === volume)) return usual;
 
   const isNewer = newest !== undefined && newest.stamp > stampOf(source?.savedAt ?? 0);
   return isNewer ? archiveSource(ws, newest, choice, volume, true, as) : source;

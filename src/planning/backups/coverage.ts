@@ -111,7 +111,7 @@ function whyIncomplete(name: string, view: VolumeView): string | null {
   const user = outdatedInUse(name, view);
   if (user !== undefined) return `the copy in use on ${user.name} is superseded`;
   if (servicesUsing(name, view.workload).some(({ labels }) => stoppedIn(labels) !== null))
-    return 'its service is stopped for a move or restore';
+    return 'its service is stopped for a move or restore, so any saved copy may be outdated';
   if (entry?.perNode === true) return whyUnmanaged(name, view)?.message ?? null;
   const home = currentHome(name, view);
   return (

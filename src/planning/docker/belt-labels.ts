@@ -52,6 +52,7 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     pattern: /\S/,
     meaning: 'Runs in the container before each backup',
   },
+  { key: 'belt.backup.timeout', ...ON_SERVICE, syntax: 'a duration up to 24h', meaning: 'Time limit of the dump' },
   { key: 'belt.backup.pause', ...ON_SERVICE, ...BOOLEAN, meaning: 'Whether a backup pauses the containers' },
   { key: 'belt.schedule', ...ON_SERVICE, syntax: 'a cron expression', meaning: 'Runs the service as a scheduled job' },
   {
@@ -133,12 +134,12 @@ export function labelProblem(place: LabelPlace, key: string, value: string): str
   if (label === undefined) {
     const shown = key.slice(0, 80);
     const suggestion = closest(shown, USER_KEYS);
-    return `belt ignores the unknown label ${shown}.${suggestion === null ? '' : ` Did you mean ${suggestion}?`}`;
+    return `Ignoring the unknown label ${shown}.${suggestion === null ? '' : ` Did you mean ${suggestion}?`}`;
   }
 
   if (label.setBy !== 'user') return `the label ${key} is reserved for belt. Remove it.`;
   if (!label.places.includes(place))
-    return `belt ignores the label ${key} here. Move it to ${label.places.map((one) => LABEL_PLACES[one]).join(' or ')}.`;
+    return `Ignoring the label ${key} here. Move it to ${label.places.map((one) => LABEL_PLACES[one]).join(' or ')}.`;
   return label.pattern?.test(value) === false
     ? `the label ${key} has an invalid value. Expected ${label.syntax}.`
     : null;

@@ -70,6 +70,6 @@ function warnOfDoubt(ws: WorkspaceView, { members, unknown }: Findings, risk: st
   const cause =
     members.length > 0
       ? `${compressNames(members)} reported managers that do not respond`
-      : `belt could not query ${compressNames(unknown)}`;
+      : `${compressNames(unknown)} did not answer`;
   ws.tell('swarm_unverified', `Cannot verify whether cluster ${ws.clusterName} has a swarm, because ${cause}. ${risk}`);
 }

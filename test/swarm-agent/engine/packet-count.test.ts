@@ -5,11 +5,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { PacketCount, readCounts } from '../../../src/swarm-agent/engine/packet-count.ts';
 import type { RunProgram } from '../../../src/swarm-agent/engine/run-program.ts';
+import { OWN_MACHINES } from '../../shared-cache.ts';
 
 const FROM = `belt-a${process.pid}`;
 const TO = `belt-b${process.pid}`;
 const run = (program: string, args: readonly string[], stdin = ''): string => {
-  const { status, stdout, stderr } = spawnSync(program, args, { input: stdin, encoding: 'utf8' });
+  const env = { ...process.env, ...OWN_MACHINES };
+  const { status, stdout, stderr } = spawnSync(program, args, { input: stdin, encoding: 'utf8', env });
   if (status !== 0) throw new Error(`${program} ${args.join(' ')}: ${stderr}`);
   return stdout;
 };
