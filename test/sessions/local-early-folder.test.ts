@@ -54,7 +54,7 @@ test('an unreachable machine causes a warning before the prompt, and one without
   const BLOCKED_HOSTS = (await run(site, 'ip s1')).stdout.trim();
   const preload = ['--import', import.meta.resolve('./block-hosts.ts')];
   const { stderr } = await temporary(copyOf(early.without)).belt(['rm', 's2'], { BLOCKED_HOSTS }, preload);
-  expect(stderr).toMatch(/Cannot verify .* could not query s1\..*--yes/s);
+  expect(stderr).toMatch(/Cannot verify .* s1 did not answer\..*--yes/s);
 });
 
 test('a machine that was replaced without the managers is recognized', async () => {
