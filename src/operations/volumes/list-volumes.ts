@@ -74,6 +74,8 @@ export async function listVolumes(ws: WorkspaceView, names: readonly string[] | 
     itemsOf(host, workload).map(({ kind, name, bytes, users, ignored }): VolumeRow => {
       const copy = copies.get(`${nodeIds.get(host.name)} ${name}`);
       const isUnused = kind === 'bind' && record.has(name) && nodeIds.has(host.name);
+      // A set-aside volume gets a record of its own when it is restored.
+      const recorded = isSetAside(name) && users.length === 0 ? undefined : copy?.state;
       const untracked = isSetAside(name) || host.superseded?.includes(name) ? 'superseded' : 'current';
       return {
         node: host.name,
@@ -82,7 +84,7 @@ export async function listVolumes(ws: WorkspaceView, names: readonly string[] | 
         bytes,
         users: users.map((user) => user.name),
         status: ignored ?? 'protected',
-        copy: copy?.state ?? (ignored === null && !isUnused ? untracked : null),
+        copy: recorded ?? (ignored === null && !isUnused ? untracked : null),
         backupAt: copy?.backup ? new Date(copy.backup.at).toISOString() : null,
         reportedAt: host.data.source === 'report' ? new Date(host.data.at).toISOString() : null,
       };

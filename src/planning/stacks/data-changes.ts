@@ -1,7 +1,7 @@
 /** Compares the mounts of a release with those of the whole cluster: second writers, switches and new volumes. Pure. */
 import { cmd } from '../../errors.ts';
 import { hasData, itemOn, servicesUsing, type VolumeView } from '../volumes/locate.ts';
-import type { DataProblem } from '../volumes/rules.ts';
+import { type DataProblem, whyNoHome } from '../volumes/rules.ts';
 import type { Service } from '../tasks/workload.ts';
 import { type LiveSpec, shortName } from './live.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
@@ -98,7 +98,11 @@ function switchAway(
   view: VolumeView,
 ): DataProblem[] {
   const nodes = nodesWith(former, view);
-  if (nodes.length === 0) return [];
+  if (nodes.length === 0) {
+    // The data may be in a backup, or on a machine that has left the swarm.
+    const problem = whyNoHome(former, view);
+    return problem?.kind === 'lost' ? [problem] : [];
+  }
 
   const content = view.hosts.some((host) => hasData(host, name)) ? 'has other data, which may be older' : 'is empty';
   const message = `Service ${service} would switch ${target} from ${describeData(former)}, which has data on ${compressNames(nodes)}, to ${describeData(name)}, which ${content}. To keep using the data, mount ${former} under that name.`;

@@ -138,7 +138,10 @@ function restoreCommand(volume: string, view: VolumeView): Command | undefined {
   const own = constraints.filter((one) => !isPin(one));
   const hosts = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
   const withSiblings = constraints.filter(isPin).flatMap((pin) => eligibleHosts([...own, pin], view));
-  const target = withSiblings[0] ?? hosts[0];
+  // A removed service's constraints are unknown, and most exclude the managers.
+  const worker =
+    constraints.length === 0 ? hosts.find((host) => dockerNodeOf(host, view)?.role === 'worker') : undefined;
+  const target = withSiblings[0] ?? worker ?? hosts[0];
   return (
     target &&
     cmd`belt backup restore --volume ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`

@@ -36,7 +36,11 @@ function viewWith(services, ignored = null) {
     users: [],
   }));
   const nodes = ['n1', 'n2'].map((hostname) => ({ hostname, labels: {} }));
-  return { hosts: [{ name: 'n1', data: { source: 'live', items } }], workload: { services, nodes, tasks: [] } };
+  return {
+    hosts: [{ name: 'n1', data: { source: 'live', items } }],
+    record: new Map(),
+    workload: { services, nodes, tasks: [] },
+  };
 }
 const refused = (file, specs, view) =>
   mountProblems('store', file, mountChanges(file, specs), view).map(({ volume }) => volume);
