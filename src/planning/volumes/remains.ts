@@ -1,5 +1,5 @@
 /** What only the data record knows, for an operator who is about to lose that knowledge or that data. Pure. */
-import { copiesIn, type DataCopy, DataEntry, type DataRecord, describeData, isSetAside } from './copies.ts';
+import { copiesIn, type DataCopy, type DataEntry, type DataRecord, describeData, isSetAside } from './copies.ts';
 
 function describeCopy(name: string, { state, node, backup }: DataCopy): string[] {
   const what = describeData(name);

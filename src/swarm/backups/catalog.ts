@@ -199,6 +199,7 @@ function repositoryDamage(
     if (why !== null) return why;
   }
   for (const folder of inventory === null ? ['keys', 'index', 'data'] : [])
-    if (![...files.keys()].some((file) => file.startsWith(`${place}/${folder}/`))) return `${place}/${folder} is missing`;
+    if (![...files.keys()].some((file) => file.startsWith(`${place}/${folder}/`)))
+      return `${place}/${folder} is missing`;
   return fileDamage(`${place}/config`, null, files);
 }
