@@ -19,7 +19,7 @@ probe() {
   printf '{"kind":"%s","kb":%s,"definition":%s,"mounts":%s}\n' "$kind" "$(used_kb "$data")" "$definition" "${mounts:-null}"
 }
 
-# mark_empty NAME TAKEN: prints `empty` if it had no data before this engine got a restored swarm. The mark serves a
+# mark_empty NAME TAKEN ROLE: prints `empty` if it had no data before this engine got a restored swarm. The mark serves a
 # rerun, and lasts until a copy is activated, or until an operator has started a service without one. TAKEN is the
 # backup's time in seconds: an older mark belongs to an earlier disaster, and the cluster has run since.
 mark_empty() {
@@ -28,9 +28,11 @@ mark_empty() {
   if [ "$state" = inactive ]; then
     if has_own_data "$(data_of "$1")" || [ -n "$(users_of "$1")" ]; then rm -f "$mark"; else touch "$mark"; fi || exit 1
     sync "$root"
+  elif [ "${3-}" = survivor ] && ! has_own_data "$(data_of "$1")" && [ -z "$(users_of "$1")" ]; then
+    touch "$mark" && sync "$root" || exit 1
   elif [ -e "$mark" ] && [ "$(stat -c %Y "$mark")" -lt "$2" ]; then
     rm "$mark" || exit 1
-  elif grep -qs '^done ' "$root/swarm/belt-restored" && [ -n "$(users_of "$1")" ]; then
+  elif [ "${3-}" != survivor ] && grep -qs '^done ' "$root/swarm/belt-restored" && [ -n "$(users_of "$1")" ]; then
     [ "$(timeout 30 docker node inspect --format '{{.Spec.Availability}}' self)" = drain ] || rm -f "$mark"
   fi
   ready

@@ -141,12 +141,13 @@ function versionInCluster(
   }
 
   const home = homeOf(recorded);
+  const known = home && versionOfCopy(volume, home, versions);
+  // The record can name an older backup: its own was removed, or a cluster restore brought back an earlier record.
+  if (known !== undefined)
+    return versions.find(({ lineage, id }) => lineage === known.lineage && id > known.id) ?? known;
+
   const newest = versions.filter(({ id }) => id === versions[0]?.id);
-  return (
-    (home && versionOfCopy(volume, home, versions)) ??
-    newest.find((one) => one.node === (home?.node ?? node)) ??
-    newest[0]
-  );
+  return newest.find((one) => one.node === (home?.node ?? node)) ?? newest[0];
 }
 
 /** The newest version according to the destination alone. */

@@ -14,6 +14,7 @@ import type { OpenOptions } from '../backup-store/backup-files.ts';
 import type { CatalogBackup } from './newest-backup.ts';
 import type { VolumeSource } from './restore-volumes.ts';
 import { currentLine, type DataHistory } from '../../planning/backups/history.ts';
+import { copiesIn, isBindPath } from '../../planning/volumes/copies.ts';
 
 export interface VolumeSourceOptions extends OpenOptions {
   /** The cluster backup as the operator named it, and the one that was found. */
@@ -86,7 +87,20 @@ export async function findVolumeSources(
         sources.push({ ...copy, open, isRequired: stamp !== null || (open !== null && known.length > 0) });
     }
   }
-  return sources;
+  return [...sources, ...savedBindMounts(backup, options.saved)];
+}
+
+/** Only `belt backup` saves bind mounts, so they come from its catalog even if the file has the newer state. */
+function savedBindMounts({ data }: FullBackup, saved: CatalogBackup | undefined): VolumeSource[] {
+  return (data ?? [])
+    .filter(({ name }) => isBindPath(name))
+    .flatMap((entry) =>
+      copiesIn(entry, 'current').flatMap(({ node }) => {
+        const copy = { volume: entry.name, node };
+        const open = newerSavedData(saved, { ...copy, isOnly: !entry.perNode });
+        return open === null ? [] : { ...copy, open, isRequired: true };
+      }),
+    );
 }
 
 /** Opens the copy's data from `saved`, if that is newer than `stamp`. The only copy may have moved since. */

@@ -79,7 +79,7 @@ export class VolumeRestore {
   #order: StartOrder = new Map();
   /** The copies that are in place. */
   readonly #back: CopyDecision[] = [];
-  /** The first manager's copies that had no data before Swarm's state was restored. */
+  /** The copies that had no data before Swarm's state was restored. */
   readonly #empty = new Set<VolumeSource | undefined>();
 
   /** `startMs`: how long to wait for the services. Zero if the caller waits, or their images are missing. */
@@ -103,18 +103,25 @@ export class VolumeRestore {
   }
 
   /**
-   * Call it before Swarm's state is restored. Docker restarts the first manager's tasks before belt can drain it, and
-   * the files of such a task must not count as data that is newer than the backup.
+   * Call it before Swarm's state is restored. Docker starts tasks on the first manager and on surviving workers before
+   * belt can stop them, and the files of such a task must not count as data that is newer than the backup.
    */
-  async markEmpty({ open }: VolumeAccess, manager: string): Promise<void> {
-    const own = this.#sources.filter(({ node }) => node === manager);
+  async markEmpty(access: VolumeAccess, manager: string, survivors: readonly string[]): Promise<void> {
+    await this.#markOn(access, manager, 'manager');
+    // A survivor that rejects the SSH key is reported at the end of the restore.
+    await eachOf(survivors, (name) => this.#markOn(access, name, 'survivor').catch(failureIn), NODE_CONCURRENCY);
+  }
+
+  async #markOn({ open }: VolumeAccess, name: string, role: 'manager' | 'survivor'): Promise<void> {
+    const own = this.#sources.filter(({ node }) => node === name);
     if (own.length === 0) return;
+
     const takenAt = Date.parse(this.#backup.agents.takenAt);
-    await using node = await open(manager);
+    await using node = await open(name);
     for (const copy of own) {
       // The transfer reports a backup that does not open.
       const backup = await copy.open?.().catch(() => undefined);
-      if (await markIfEmpty(node, backup?.source ?? copy.volume, takenAt)) this.#empty.add(copy);
+      if (await markIfEmpty(node, backup?.source ?? copy.volume, takenAt, role)) this.#empty.add(copy);
     }
   }
 

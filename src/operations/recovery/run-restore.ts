@@ -168,7 +168,8 @@ function execute(ws: Workspace, plan: PlannedRestore, parts: RestoreParts): Prom
           if (backup.docker !== null) {
             early.sendLayers(plan.target.name, images?.layers ?? layersOf(backup.images));
             if (!defersData) early.sendVolumes(volumes?.requiredOn([...managers, ...bare]) ?? [], progress);
-            await volumes?.markEmpty(volumeAccess(access), plan.target.name);
+            const survivors = plan.workers.map(({ name }) => name);
+            await volumes?.markEmpty(volumeAccess(access), plan.target.name, survivors);
           }
           await jobActions.restore?.(step, reportFailure);
           if (record !== undefined) await handOverRecord(access.swarm, record);

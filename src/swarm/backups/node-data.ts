@@ -61,8 +61,13 @@ export async function holdsData(node: NodeVolumes, source: string): Promise<bool
 }
 
 /** Whether `source` had no data before the node got a restored swarm. The node keeps the answer for a rerun. */
-export async function markIfEmpty(node: NodeVolumes, source: string, backupAtMs: number): Promise<boolean> {
-  const words = ['mark_empty', source, String(Math.floor(backupAtMs / 1000))];
+export async function markIfEmpty(
+  node: NodeVolumes,
+  source: string,
+  backupAtMs: number,
+  role: 'manager' | 'survivor',
+): Promise<boolean> {
+  const words = ['mark_empty', source, String(Math.floor(backupAtMs / 1000)), role];
   return (await node.run(`inspect ${source}`, words, script())).trim() === 'empty';
 }
 

@@ -191,10 +191,11 @@ export class VolumeShell {
     );
   }
 
-  mark_empty(name) {
+  mark_empty(name, _takenAt, role) {
     this.machine.emptyMarks ??= {};
     const hasData = Boolean((this.volumes[name] ?? this.machine.paths[name])?.data);
     if (!this.machine.dockerId && !this.machine.restoredSwarm) this.machine.emptyMarks[name] = !hasData;
+    else if (role === 'survivor') this.machine.emptyMarks[name] ||= !hasData && !this.#isBusy(name);
     else if (this.#isBusy(name)) delete this.machine.emptyMarks[name];
     this.#ready(this.machine.emptyMarks[name] ? 'empty\n' : '');
   }

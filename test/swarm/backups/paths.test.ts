@@ -46,3 +46,20 @@ test.each([
     mark_empty db 1000`;
   expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' })).toMatchObject({ stdout, stderr: '', status: 0 });
 });
+
+test.each([
+  ['was empty', '', 'empty\n'],
+  ['had data', 'touch volumes/db/_data/old', ''],
+  ['was empty, but in use', 'users=task', ''],
+])("a rerun knows that a surviving worker's volume %s before a restored task wrote to it", (_case, before, stdout) => {
+  const root = mkdtempSync(`${tmpdir()}/belt-paths-`);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const script = `${renderShell('volumes/common.sh', { root })}${renderShell('volumes/paths.sh')}
+    docker() { case $1 in info) echo active ;; ps) echo $users ;; esac; }
+    timeout() { shift; "$@"; }; ready() { :; }; sync() { :; }
+    cd "$root"; mkdir -p volumes/db/_data; users=; ${before}
+    mark_empty db 1000 survivor >/dev/null
+    users=task; touch volumes/db/_data/new
+    mark_empty db 1000 survivor`;
+  expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' })).toMatchObject({ stdout, stderr: '', status: 0 });
+});
