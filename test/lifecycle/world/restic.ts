@@ -24,8 +24,9 @@ export async function startRestic(session) {
   return {
     init: () => save('keys', `${clock.now}`).then(() => send('POST', '/config', 'config')),
     backup: async (read) => {
-      await names('index');
+      const indexes = await names('index');
       const pack = await save('data', await read());
+      if (indexes.length === 0) await save('index', pack);
       await save('snapshots', JSON.stringify({ pack, at: clock.now }));
     },
     restore: async (id) => send('GET', `/data/${await packOf(id)}`),
