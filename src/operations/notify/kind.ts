@@ -8,7 +8,7 @@ export const notifications: ResourceKind = {
   // `notify` is an ordinary setting, which the plan shows. Its URLs are secrets, which no cluster file may contain.
   schema: null,
   records: [noticesRecord, testRecord, openProblemsRecord],
-  plan: null,
+  plan: async ({ ws }) => ({ changes: await (await import('./manage-notices.ts')).plannedNotices(ws) }),
   apply: { finish: async ({ ws }) => (await import('./notify-settings.ts')).applyNotifySettings(ws) },
   describe: null,
   backup: { omits: [testRecord, openProblemsRecord] },

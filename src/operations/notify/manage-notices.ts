@@ -1,22 +1,34 @@
 /** `belt notify`: turns notifications on and off, tests them, and lists the tracked problems. */
 import { lookFor } from '../../concurrency/poll.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { failureIn, BeltError, cmd } from '../../errors.ts';
 import type { Tracked } from '../../planning/problems/notices.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
 import { noticesRecord, testRecord } from '../../swarm/notify/record.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { endDryRun } from '../../workspace/propose.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
+import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { NOTIFY_SECRETS } from './channel.ts';
 import { setEnabled, NOTIFY_PURPOSE, notifySecrets } from './notify-settings.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import type { ResourceChange } from '../declaration/resource-kind.ts';
 
 /** A standby may have to take over first, and each request can take 20 s. */
 const TEST = { forMs: 150_000, everyMs: 500 } as const;
 
 export async function areNoticesEnabled(swarm: RecordClient): Promise<boolean> {
   return (await noticesRecord.read(swarm))?.value.isEnabled === true && (await readInstallation(swarm)) !== null;
+}
+
+/** `belt apply` enables notifications if this computer has a URL. It only warns about an invalid one. */
+export async function plannedNotices(ws: WorkspaceView): Promise<ResourceChange[]> {
+  const secrets = await notifySecrets(ws).catch((error: unknown) => failureIn(error) && []);
+  if (secrets.length === 0) return [];
+
+  const isFormed = clusterExists(ws.home, ws.clusterName) && (await hasSwarm(ws));
+  if (isFormed && (await withSwarm(ws, ws.cluster(), areNoticesEnabled))) return [];
+  return [{ kind: 'notification channel', name: 'notify', change: 'create', summary: 'Notifications: enable' }];
 }
 
 async function requireEnabled(swarm: RecordClient): Promise<void> {

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import type { Group } from '../../../src/planning/groups/group.ts';
 import { observe } from '../../../src/operations/groups/observe.ts';
-import { planObserved } from '../../../src/operations/apply/plan-groups.ts';
+import { planGroups, planObserved } from '../../../src/operations/apply/plan-groups.ts';
 import { openContext } from '../../../src/operations/apply/open-context.ts';
 import { newCluster } from '../../../src/workspace/new-cluster.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
@@ -45,4 +45,17 @@ test('plans to destroy duplicate machines, and ignores machines outside all grou
   const desired = { ...context.desired, groups: [...context.desired.groups, old] };
   const { price } = await planObserved({ ...context, desired }, await observe(context), false);
   expect(price?.before).toBeCloseTo(0.5 + 3 * 0.01024);
+});
+
+test('plans the notifications that a variable enables', async () => {
+  const cwd = mkdtempSync(path.join(tmpdir(), 'belt-plan-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const groups = 'm: { role: manager, topology: 1/1, size: 1gb }';
+  writeFileSync(path.join(cwd, 'belt.cluster.yml'), `driver: local\ngroups: { ${groups} }\n`);
+  const { signal } = new AbortController();
+  const ports = { cwd, now: Date.now, signal, drivers: { local: memoryDriver(new MemoryCloud()) } };
+  const planWith = async (env) => (await planGroups(new Workspace({ ...ports, env }, SILENT, {}, 'plan'))).resources;
+
+  expect(await planWith({})).toEqual([]);
+  expect(await planWith({ BELT_NOTIFY_WEBHOOK: 'http://127.0.0.1/hook' })).toMatchObject([{ name: 'notify' }]);
 });

@@ -13,8 +13,8 @@ test.each([
   [{ labels: { 'belt.hold': '1' } }, {}, 'reserved'],
   [{ labels: { 'belt.backup.dump': 'a' }, deploy: { labels: { 'belt.backup.dump': 'b' } } }, {}, 'different values'],
   [{ labels: { 'belt.backup.dump': 'a' }, deploy: { mode: 'replicated-job' } }, {}, 'labels of a job'],
-  [{}, { volumes: { db: { labels: { 'belt.backup.dump': 'a' } } } }, 'The volume db: belt ignores'],
-  [{}, { networks: { back: { labels: { 'belt.data': 'disposable' } } } }, 'The network back: belt ignores'],
+  [{}, { volumes: { db: { labels: { 'belt.backup.dump': 'a' } } } }, 'The volume db: Ignoring'],
+  [{}, { networks: { back: { labels: { 'belt.data': 'disposable' } } } }, 'The network back: Ignoring'],
 ])('deploys %j %j with a warning', (service, top, warning) => {
   expect(convert(service, top)).toMatchObject({ refusals: [], warnings: [expect.stringContaining(warning)] });
 });
