@@ -262,7 +262,7 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
   test('the stopped service starts once its volume is restored from S3, and existing data is never overwritten', async () => {
     expect(await session.tried('deploy')).toMatchObject({
       code: 5,
-      stderr: expect.stringContaining('shop_files is stopped'),
+      stderr: expect.stringContaining('restore of volume shop_files on mg0 has not finished'),
     });
     await session.belt('volume restore shop_files s3://backups/shop');
     const read = () => inMachine('mg0', 'cd /var/lib/docker/volumes/shop_files/_data && cat dump && wc -l <starts');
