@@ -8,7 +8,7 @@ export const loadBalancers: ResourceKind = {
   name: 'load balancers',
   schema: {
     section: 'load_balancers',
-    conflicts: async (file, settings) => [...(await lifecycle()).balancerConflicts(file, settings)],
+    conflicts: async (file, settings) => (await lifecycle()).checkDeclared(file, settings),
   },
   records: [balancersRecord],
   plan: async (input) => (await lifecycle()).planDeclared(input),

@@ -14,7 +14,7 @@ import { findOrphans, findBalancers } from './find-balancers.ts';
 import { namesDriver, groupDrivers } from '../../planning/groups/providers.ts';
 import { notServing } from '../../planning/load-balancers/maintenance.ts';
 
-export function* balancerConflicts({ groups, sections }: Declared, settings: Settings): Generator<Conflict> {
+function* balancerConflicts({ groups, sections }: Declared, settings: Settings): Generator<Conflict> {
   for (const [name, { group }] of Object.entries(sections.load_balancers ?? {})) {
     const entry = groups[group] ?? {};
     const [driver = '', ...others] = groupDrivers(entry, settings.driver);
@@ -24,6 +24,14 @@ export function* balancerConflicts({ groups, sections }: Declared, settings: Set
     else if (namesDriver(entry) && DRIVERS[driver]?.loadBalancers === undefined)
       yield [at, `group ${group} uses driver ${driver}, which has no load balancers`];
   }
+}
+
+/** Throws `config` if the cluster's only driver has no load balancers, before that driver is asked for anything. */
+export async function checkDeclared(file: Declared, settings: Settings): Promise<Conflict[]> {
+  const { ws, sections } = file;
+  const hasBalancers = Object.keys(sections.load_balancers ?? {}).length > 0;
+  if (hasBalancers && ws.choice.drivers === undefined) await requireBalancers(ws, settings.driver);
+  return [...balancerConflicts(file, settings)];
 }
 
 export async function balancersOf({ ws, sections, groups }: KindInput): Promise<DeclaredBalancers> {
@@ -39,9 +47,6 @@ function balancerLine({ name, region, change, why, opens, pricePerHour }: Balanc
 export async function planDeclared(input: KindInput): Promise<KindPlan> {
   const { ws, unavailable } = input;
   const declared = await balancersOf(input);
-  if (ws.choice.drivers === undefined)
-    for (const { driver } of Object.values(declared)) await requireBalancers(ws, driver);
-
   const { changes, price } = await planLoadBalancers(ws, declared, unavailable);
   return {
     changes: changes.map((one) => ({
