@@ -6,6 +6,7 @@ import path from 'node:path';
 import { writeWebContext } from '../e2e/stack-images.ts';
 import { keysPrinted } from './json-keys.ts';
 import { load } from './surface.ts';
+import { OWN_MACHINES } from '../shared-cache.ts';
 
 const IMAGE = 'belt-test-interfaces';
 
@@ -43,7 +44,7 @@ const SCRIPT = `apply; swarm status; image push ${IMAGE}; swarm drain node1; sta
 /** Rejects if a command fails. */
 export async function engineKeys(root) {
   const site = new (await load(root, 'test/crash/crash.ts')).CrashSite();
-  site.env.DOCKER_HOST = process.env['DOCKER_HOST'];
+  Object.assign(site.env, OWN_MACHINES, { DOCKER_HOST: process.env['DOCKER_HOST'] });
   const files = { 'belt.cluster.yml': CLUSTER_FILE, 'compose.yaml': composeFile('a'), 'next.yaml': composeFile('b') };
   for (const [name, text] of Object.entries(files)) writeFileSync(path.join(site.folder, name), text);
   writeWebContext(path.join(site.folder, 'image'), 'interfaces');
