@@ -10,6 +10,7 @@ import { withRecordedSwarm } from '../open-swarm.ts';
 import type { WorkspaceView } from '../workspace.ts';
 import { refreshInventory } from './refresh.ts';
 import { findManagers, searchableMachines } from './search.ts';
+import { keepHeapSmall, MANY_MACHINES } from '../small-heap.ts';
 
 /** A firewall that drops packets costs one timeout for this many machines. */
 const CONCURRENCY = 200;
@@ -37,6 +38,7 @@ export async function ruleOutSwarm(ws: WorkspaceView, intent: keyof typeof RISKS
   if (!clusterExists(ws.home, ws.clusterName) || knowsManagers(ws) || ws.recent.get(ws, 'searched')) return;
   const machines = await searchableMachines(ws);
   if (machines.length === 0) return;
+  if (machines.length >= MANY_MACHINES) keepHeapSmall();
 
   const names = machines.map(({ name }) => name);
   const answer = await withRecordedSwarm(ws, ws.cluster(), [], (swarm) => askAll(ws, swarm, names)).catch(failureIn);
