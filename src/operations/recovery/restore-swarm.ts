@@ -18,7 +18,9 @@ import { reconnectBalancers } from './restore-balancers.ts';
 import { storedDigest } from '../../planning/images/reference.ts';
 import { IMAGES_ADVICE } from '../../planning/volumes/excluded.ts';
 import { findVolumeSources, type VolumeSourceOptions } from './find-volumes.ts';
-import { formatHint } from '../../hint.ts';
+import { cmd, formatHint, type HintInput } from '../../hint.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
+import { completeListener, type Question } from '../../workspace/listener.ts';
 import { allSteps, type Restored, type RestoreParts, restoreBackup, volumeLines } from './run-restore.ts';
 import { endClusterRestore, commonOptions } from './restore-record.ts';
 import { publishHistory } from './after-restore.ts';
@@ -61,13 +63,30 @@ async function findVolumes(ws: Workspace, backup: FullBackup, options: VolumeSou
 const lacksImages = ({ excluded }: FullBackup): boolean =>
   excluded?.images.some((image) => storedDigest(image) !== null) === true;
 
+/** An approval belongs to a project, so none can be given in advance for a temporary one. */
+const TRUST_WITHOUT_FOLDER: HintInput = {
+  text: "Approving the backup's settings requires the cluster's folder. Recreate it first: rerun the command with --folder-only instead of --dry-run and --create.",
+  commands: [cmd`belt cluster config --trust`],
+};
+
 /** Runs `preview` in a temporary project if the cluster's folder is lost. */
 export async function withScratchFolder(ws: Workspace, preview: (ws: Workspace) => Promise<Preview>): Promise<Preview> {
   if (clusterExists(ws.home, ws.clusterName)) return preview(ws);
   const scratch = mkdtempSync(path.join(tmpdir(), 'belt-dry-run-'));
   const home = { ...ws.home, folder: path.join(scratch, '.belt') };
+  const listener = completeListener(ws.listener);
+  const ask = async (question: Question): Promise<boolean> => {
+    await ws.ask(question).catch((error: unknown) => {
+      if (question.code !== 'file_effects' || !isBeltError(error, 'protected')) throw error;
+      throw new BeltError('protected', error.message, { hint: TRUST_WITHOUT_FOLDER });
+    });
+    return true;
+  };
+
   try {
-    return await preview(new Workspace(ws.ports, ws.listener, { ...ws.choice, home }, ws.command, ws.consents));
+    return await preview(
+      new Workspace(ws.ports, { ...listener, ask }, { ...ws.choice, home }, ws.command, ws.consents),
+    );
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
