@@ -30,6 +30,8 @@ export class Session {
   readonly folder: string;
   readonly env: NodeJS.ProcessEnv;
   readonly cluster: string;
+  /** The executable. A test of an upgrade starts with an earlier release. */
+  program = BELT;
 
   constructor(cluster: string, folder?: string) {
     this.cluster = cluster;
@@ -49,7 +51,7 @@ export class Session {
 
   /** A line of belt, whatever comes of it. */
   tried(line: string, input?: string): Promise<Said> {
-    return this.shell(`"${BELT}" ${line}`, input);
+    return this.shell(`"${this.program}" ${line}`, input);
   }
 
   /** A line of belt that must work; it is shown with what it said and how long it took. */
@@ -65,7 +67,7 @@ export class Session {
 
   /** A line of belt that goes on until it is killed. What it says is shown as it comes. */
   begin(line: string): ChildProcess {
-    const child = spawn('bash', ['-c', `exec "${BELT}" ${line}`], { cwd: this.folder, env: this.env });
+    const child = spawn('bash', ['-c', `exec "${this.program}" ${line}`], { cwd: this.folder, env: this.env });
     for (const stream of [child.stdout, child.stderr])
       stream.on('data', (text: Buffer) => console.log(`[${line.split(' ')[0]}] ${text.toString().trimEnd()}`));
     return child;
@@ -103,7 +105,7 @@ export class Session {
 
   /** A line of the plain docker client, pointed at a machine by `belt env`. Rejects with what it said. */
   async docker(by: string, line: string): Promise<string> {
-    const said = await this.shell(`eval $("${BELT}" env ${by}) && timeout 20 docker ${line}`);
+    const said = await this.shell(`eval $("${this.program}" env ${by}) && timeout 20 docker ${line}`);
     if (said.code !== 0) throw new Error(said.stderr);
     return said.stdout;
   }

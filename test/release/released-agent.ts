@@ -1,6 +1,6 @@
 /** Runs and builds earlier releases from git history, with today's `node_modules`. Requires a full clone. */
 import { execFile, execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -29,6 +29,16 @@ export function releasedAgent(folder: string): string {
     env: { PATH: process.env['PATH'] },
     encoding: 'utf8',
   });
+}
+
+/** Builds `commit` below `folder` like an installed package, and returns its executable. */
+export async function releasedProgram(folder: string, commit: string): Promise<string> {
+  const root = checkOut(folder, commit);
+  await promisify(execFile)(process.execPath, ['scripts/build.ts'], { cwd: root });
+
+  // bin/belt prefers the sources, which start more slowly.
+  rmSync(path.join(root, 'src'), { recursive: true });
+  return path.join(root, 'bin/belt');
 }
 
 /** Returns a function that runs a command with the CLI of `commit`. It resolves with stdout, or rejects on failure. */

@@ -1,0 +1,150 @@
+/** Follows docs/guides/upgrading.md from a running cluster of 0.4.0, with a controller, a schedule and Traefik. */
+import { readFileSync, renameSync, rmSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { connect } from '../../drivers/docker/driver.ts';
+import { ensureImage } from '../../drivers/docker/image.ts';
+import { BELT } from '../program.ts';
+import { releasedProgram } from '../release/released-agent.ts';
+import { fetchTls, startPebble } from './acme.ts';
+import { asOneSession } from './one-session.ts';
+import { awaitCompleteBackup, DESTINATION } from './production/backups.ts';
+import { awaitMembers, balancer } from './production/clients.ts';
+import { eventually, MANAGERS, ProductionCluster } from './production/cluster.ts';
+import { awaitCheck } from './production/controller.ts';
+import { writeWebContext } from './stack-images.ts';
+import { OPTIONS, sh, skipReason } from './stage.ts';
+
+const { version: VERSION } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
+const IMAGES = { web: 'belt-test-upgrade-web', traefik: 'belt-test-upgrade-traefik', helper: 'traefik-helper' };
+const DOMAIN = 'shop.example.com';
+const NODES = "'mg[0:2],node[1:2]'";
+const DEPLOY = 'deploy -c site/compose.yaml --healthy-for 1s';
+
+/** Serves the files of its volume. */
+const WEB = { build: 'web', image: IMAGES.web, volumes: ['pages:/www'] };
+const site = (web, networks = {}) => ({ name: 'site', services: { web }, volumes: { pages: {} }, networks });
+const TRAEFIK_LABELS = {
+  'traefik.enable': 'true',
+  'traefik.http.routers.shop.rule': `Host(\`${DOMAIN}\`)`,
+  'traefik.http.services.shop.loadbalancer.server.port': '80',
+};
+
+describe.skipIf(skipReason !== null)('the upgrade from 0.4.0', { timeout: 1_800_000 }, () => {
+  const cluster = new ProductionCluster();
+  let released;
+  let pebble;
+  let tls;
+  let oldBackup;
+  asOneSession();
+
+  const page = async () => (await fetchTls(tls)).trim();
+  const awaitPage = (text) => eventually(`the site shows "${text}"`, async () => (await page()) === text);
+  const publish = (text) => cluster.belt(`service exec site_web -- sh -c 'echo ${text} >/www/index.html'`);
+  const agentVersions = async () => new Set((await cluster.nodes()).map(({ agentVersion }) => agentVersion));
+  const containers = async () => {
+    const nodes = [...MANAGERS, 'node1', 'node2'];
+    return Promise.all(nodes.map((name) => cluster.inside(name, 'docker ps -qf label=com.docker.swarm.task')));
+  };
+
+  beforeAll(async () => {
+    released = await releasedProgram(cluster.folder, 'd74d8bfe');
+    cluster.program = released;
+    await cluster.open();
+  }, 1_800_000);
+  afterAll(async () => {
+    await pebble?.stop();
+    await cluster.close();
+    await sh('docker', ['image', 'rm', '-f', ...Object.values(IMAGES)]);
+  });
+
+  test('0.4.0 serves a site through the traefik template, and backs it up on a schedule', async () => {
+    const web = { group: 'workers', ports: [80, 443], health: { port: 80, path: '/ping' }, proxy_protocol: true };
+    await cluster.apply({ load_balancers: { web } });
+    const { address } = await balancer(cluster);
+    pebble = await startPebble(cluster.file('pebble'), cluster.gateway, address);
+    await pebble.buildTraefik(IMAGES.traefik);
+    tls = { host: address, servername: DOMAIN, headers: { host: DOMAIN }, ca: await pebble.root() };
+
+    await cluster.belt('stack init traefik');
+    const base = await ensureImage(connect(OPTIONS), OPTIONS, AbortSignal.timeout(600_000));
+    const images = `TRAEFIK_IMAGE=${IMAGES.traefik}\nBASE=${base}\n`;
+    cluster.write('traefik/.env', `ACME_EMAIL=ops@example.com\nACME_SERVER=${pebble.directory}\n${images}`);
+    await cluster.belt('deploy -c traefik/compose.yaml --healthy-for 1s --timeout 20m');
+    await awaitMembers(cluster);
+
+    const routed = { networks: ['traefik_public'], deploy: { endpoint_mode: 'dnsrr', labels: TRAEFIK_LABELS } };
+    writeWebContext(cluster.file('site/web'), 'empty');
+    cluster.write('site/compose.yaml', site({ ...WEB, ...routed }, { traefik_public: { external: true } }));
+    await cluster.belt(DEPLOY);
+    await publish('before');
+    await awaitPage('before');
+
+    await cluster.belt('controller install --yes --every 10s');
+    await cluster.apply({ backup: { to: DESTINATION, every: '1h' } });
+    oldBackup = (await awaitCompleteBackup(cluster, 0)).id;
+    expect(await agentVersions()).toEqual(new Set(['0.4.0']));
+  });
+
+  test('the new CLI upgrades the agents and the controller, and restarts no task', async () => {
+    cluster.program = BELT;
+    const before = await containers();
+    await cluster.belt(`swarm upgrade --agent ${NODES}`);
+
+    expect(await agentVersions()).toEqual(new Set([VERSION]));
+    await awaitCheck(cluster);
+    for (const name of MANAGERS) {
+      const installed = JSON.parse(await cluster.inside(name, 'cat /opt/belt/controller/package.json'));
+      expect(installed.version).toBe(VERSION);
+    }
+    expect(await containers()).toEqual(before);
+    expect(await page()).toBe('before');
+  });
+
+  test('doctor finds no key in the images, and the cluster has the settings of the folder', async () => {
+    expect(await cluster.belt('doctor')).not.toContain('exposed key');
+    expect(await cluster.belt('cluster config')).toContain(DESTINATION);
+    expect(await cluster.json('plan')).toMatchObject({ steps: [], configuration: [] });
+    expect((await cluster.json(DEPLOY)).changes).toMatchObject([{ service: 'web', change: 'unchanged' }]);
+  });
+
+  test('the CLI of 0.4.0 keeps working', async () => {
+    for (const command of ['swarm status', 'backup verify', DEPLOY]) {
+      const { code, stderr } = await cluster.shell(`${released} ${command}`);
+      expect(code, stderr).toBe(0);
+    }
+  });
+
+  test('the site moves to belt.domain with its data', async () => {
+    const authority = `--acme-server ${pebble.directory} --acme-ca ${pebble.caFile}`;
+    await cluster.belt(`proxy config --image ${IMAGES.traefik} ${authority} --resolver ${cluster.gateway}:8053`);
+    cluster.write('site/compose.yaml', site({ ...WEB, labels: { 'belt.domain': DOMAIN } }));
+
+    await cluster.belt('stack rm --yes traefik');
+    await cluster.belt(`${DEPLOY} --yes`);
+    await awaitPage('before');
+  });
+
+  test("the old schedule's backup restores a volume", async () => {
+    await publish('after');
+    await awaitPage('after');
+
+    const since = Date.now();
+    await cluster.belt(`backup restore ${oldBackup} --volume site_pages --overwrite --yes`);
+    await awaitPage('before');
+    await awaitCompleteBackup(cluster, since);
+  });
+
+  test('the same backup restores the whole cluster, with the traefik template', async () => {
+    await cluster.destroy(...MANAGERS);
+    await cluster.destroy('node1', 'node2');
+    renameSync(cluster.file(`.belt/${cluster.cluster}/backup.key`), cluster.file('backup.key'));
+    for (const name of ['.belt', 'site', 'traefik', 'belt.cluster.yml'])
+      rmSync(cluster.file(name), { recursive: true });
+
+    await cluster.belt(`backup restore ${oldBackup} --from ${DESTINATION} --identity backup.key --create --yes`);
+    await awaitPage('before');
+    expect((await cluster.json('stack ls')).map(({ name }) => name).sort()).toEqual(['site', 'traefik']);
+    await awaitCheck(cluster);
+  });
+});
