@@ -5,11 +5,11 @@ x-build-args: &build-args
 
 services:
   wordpress:
+    # With DOMAIN in .env, the site has HTTPS at that name. Otherwise it publishes a port.
+    extends: { file: access.yaml, service: "access${DOMAIN:+-by-domain}" }
     build:
       context: wordpress
       args: *build-args
-    ports:
-      - { target: 80, published: "${PORT:-80}", mode: "${PORT_MODE:-ingress}" }
     secrets: [db_password, salt]
     volumes:
       - content:/var/lib/wordpress/wp-content
@@ -25,6 +25,8 @@ services:
     secrets: [db_password]
     volumes:
       - db:/var/lib/mysql
+    labels:
+      belt.backup.dump: mariadb-dump --single-transaction --result-file=/var/lib/mysql/wordpress.sql wordpress
     stop_grace_period: 1m
     deploy:
       endpoint_mode: dnsrr

@@ -5,6 +5,8 @@ define('DB_USER', 'wordpress');
 define('DB_PASSWORD', trim(file_get_contents('/run/secrets/db_password')));
 define('WP_CONTENT_DIR', '/var/lib/wordpress/wp-content');
 define('WP_DEFAULT_THEME', 'twentytwentythree');
+// WordPress would ask for an FTP login to install a plugin, because root owns its own files.
+define('FS_METHOD', 'direct');
 
 foreach (['AUTH', 'SECURE_AUTH', 'LOGGED_IN', 'NONCE'] as $scheme) {
     foreach (['KEY', 'SALT'] as $kind) {
