@@ -52,3 +52,19 @@ describe.skipIf(skipReason !== null)('a single server without the mesh', () => {
     await heir.shown('vps1', 2, 2);
   });
 });
+
+describe.skipIf(skipReason !== null)('two servers with the mesh', () => {
+  const site = new Site(['vps1', 'vps2', 'spare'], 'pair-provider');
+  beforeAll(() => site.open(undefined));
+  afterAll(() => site.close());
+
+  test('return on one server, which would need no mesh, from the project that has their folder', async () => {
+    await site.user.belt(`swarm add --yes ${site.login('vps2')}`);
+    await site.user.belt(`backup create --to ${site.file('safe')} --yes`);
+    await sh('docker', ['kill', ...['vps1', 'vps2'].map((name) => site.provider.container(name))]);
+
+    await site.user.belt(`backup restore --from ${site.file('safe')} --onto ${site.login('spare')} --yes`);
+    expect(await site.json('swarm status')).toMatchObject({ network: { kind: 'mesh' } });
+    expect(await site.page('spare')).toBe('site');
+  });
+});

@@ -151,8 +151,10 @@ export function volumeLines(volumes: VolumeRestore | undefined): string[] {
 function execute(ws: Workspace, plan: PlannedRestore, parts: RestoreParts): Promise<Restored> {
   const { record, volumes, images, defersData = false } = parts;
   const { steps, backup, recreation, bare } = plan;
-  return withSwarmAccess(ws, (access, open) =>
+  return withSwarmAccess(ws, (current, open) =>
     ws.during('restore', 'restoring the swarm', 1, async (report) => {
+      // The folder forgets the kind of network with its last manager, and a migration may have followed the backup.
+      const access = { ...current, cluster: { ...current.cluster, mesh: backup.agents.mesh !== null } };
       const managers = [plan.target, ...plan.others].map(({ name }) => name);
       await using recovery = startRecovery(ws, { access, open, report, managers }, recreation);
       const context = { ...recovery.context, takesWorkers: plan.verdict.isOverridden };
