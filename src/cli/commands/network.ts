@@ -7,7 +7,7 @@ import { checkFlows } from '../../operations/network/check-flows.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { defineCommand } from '../command.ts';
-import { readChangeOptions, DATA_FORCE, DRY_RUN, flag, ROLLING } from '../options.ts';
+import { readChangeOptions, DATA_FORCE, DRY_RUN, flag, QUORUM_LOSS, ROLLING } from '../options.ts';
 import { blockedFlows } from '../../operations/network/blocked-flows.ts';
 import { showPreview, showChanged } from '../views/steps.ts';
 import { showCheck } from '../views/network-check.ts';
@@ -60,9 +60,12 @@ export const apply = defineCommand({
 /** Migrates a running swarm to or from the mesh. */
 export const migrate = defineCommand({
   positionals: { to: 'one' },
-  options: { ...ROLLING, ...DATA_FORCE },
+  options: { ...ROLLING, ...QUORUM_LOSS, ...DATA_FORCE },
   examples: ['belt network migrate mesh --dry-run', 'belt network migrate private'],
-  run: async (ctx, args) => showChanged(ctx, await migrateNetwork(ctx, args, readChangeOptions(args))),
+  async run(ctx, args) {
+    const options = { ...readChangeOptions(args), allowQuorumLoss: args['allow-quorum-loss'] === true };
+    showChanged(ctx, await migrateNetwork(ctx, args, options));
+  },
 });
 
 export const rotate = defineCommand({

@@ -175,6 +175,29 @@ async function awaitMoved(target: MigrationTarget, names: readonly string[], tim
     });
 }
 
+/**
+ * Waits until no node has a mesh address, which `belt cluster detach` would refuse. The leader does not wait for a
+ * temporary manager that has just been demoted, and has no session yet.
+ */
+async function awaitMeshRemoved({ access, subnet }: MigrationTarget, names: readonly string[]): Promise<void> {
+  const { swarm, limit, signal } = access;
+  const awaitNode = (name: string) => {
+    const poll = async () => {
+      const { interfaces } = await swarm.node(name, 'node.network', {});
+      return interfaces.some(({ name, address }) => name === 'belt0' && isInSubnet(subnet, address)) ? null : true;
+    };
+    return lookFor(poll, { forMs: MESH_TIMEOUT_MS, everyMs: POLL_MS }, signal);
+  };
+  const outcomes = await runAll(names, awaitNode, { limit, signal, nameOf: (name) => name });
+
+  // An unreachable node removes its address when it returns.
+  const late = outcomes.flatMap((one) => (one.ok && one.value === null ? one.name : []));
+  if (late.length > 0)
+    throw new BeltError('timeout', `Timed out waiting for ${late.join(', ')} to leave the mesh`, {
+      hint: cmd`belt swarm status`,
+    });
+}
+
 /** Sets the mesh phase on all nodes. From then on, firewall rules follow the phase that the managers report. */
 async function setPhase({ access: { swarm }, subnet }: MigrationTarget, phase: MeshPhase): Promise<void> {
   await swarm.cluster('mesh.phase', { phase, ...(subnet === null ? {} : { subnet }) }, { timeoutMs: MESH_TIMEOUT_MS });
@@ -210,9 +233,10 @@ function actionsOf(
       await restoreAvailability(context, on);
       await awaitHealthy(swarm, on, health, context.progress);
     },
-    close: async () => {
+    close: async ({ on }) => {
       await setPhase(target, finalPhase(to));
       await openPaths(ws, store, {});
+      if (to === 'private') await awaitMeshRemoved(target, on);
     },
   };
 }

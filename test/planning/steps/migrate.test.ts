@@ -49,3 +49,21 @@ test('completes a run that was killed before closing the old network, and does n
   expect(plan(fleetOf(3, 1), { due: [], isSettled: false }).map(({ do: action }) => action)).toEqual(['open', 'close']);
   expect(plan(fleetOf(3, 1), { due: [] })).toEqual([]);
 });
+
+test.each([{}, { force: true }, { allowsPair: true }])(
+  'refuses to drain a single node that cannot move: %j',
+  (flags) => {
+    expect(() => plan(fleetOf(1, 0), flags)).toThrow(/single node/);
+  },
+);
+
+test('two nodes migrate if the loss of quorum is accepted, with the worker as a temporary manager', () => {
+  expect(() => plan(fleetOf(1, 1))).toThrow(/lose quorum/);
+  const steps = plan(fleetOf(1, 1), { allowsPair: true }).map(({ do: action, on }) => `${action} ${on.join()}`);
+  expect(steps.filter((step) => /^(move|promote|demote)/.test(step))).toEqual([
+    'move node0',
+    'promote node0',
+    'move mg0',
+    'demote node0',
+  ]);
+});
