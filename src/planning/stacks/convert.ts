@@ -25,7 +25,7 @@ import { withDiskOptions } from './disk-label.ts';
 /** Swarm's limits. */
 export const CONTENT_BYTES_MAX = { config: 1000 * 1024 - 1, secret: 500 * 1024 - 1 } as const;
 const NAME_MAX = { service: 63, object: 64 } as const;
-const MTU_OPTION = 'com.docker.network.driver.mtu';
+export const MTU_OPTION = 'com.docker.network.driver.mtu';
 
 export type ObjectKind = keyof typeof CONTENT_BYTES_MAX;
 

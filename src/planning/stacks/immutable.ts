@@ -4,6 +4,7 @@ import * as v from 'valibot';
 import { STACK_LABEL } from '../docker/objects.ts';
 import type { DockerNode } from '../tasks/workload.ts';
 import { extensionOf, type Findings, mapValues, type StackFile, unescaped } from './compose.ts';
+import { MTU_OPTION } from './convert.ts';
 import { canonical } from './live.ts';
 import { settingAt } from './settings.ts';
 import { keyIn } from '../disks/keys.ts';
@@ -48,7 +49,7 @@ function changedKeys(prefix: string, declared: unknown, live: Readonly<Record<st
 /** A network that would stay less protected than the file says is refused. Other differences warn. */
 export function networkFindings({ networks }: StackFile, live: readonly LiveNetwork[]): Findings {
   const findings: Findings = { warnings: [], refusals: [] };
-  for (const wanted of Object.values(networks)) {
+  for (const [key, wanted] of Object.entries(networks)) {
     const network = live.find(({ Name }) => Name === wanted.name);
     if (network === undefined || wanted['external'] === true) continue;
     const ipam = (wanted['ipam'] ?? {}) as { driver?: string; config?: { subnet?: string }[] };
@@ -63,14 +64,20 @@ export function networkFindings({ networks }: StackFile, live: readonly LiveNetw
         canonical(subnets) !== canonical(network.IPAM.Config.map(({ Subnet }) => Subnet).toSorted()),
     };
     const keys = [
-      ...Object.entries(differs).flatMap(([key, isChanged]) => (isChanged ? key : [])),
+      ...Object.entries(differs).flatMap(([setting, isChanged]) => (isChanged ? setting : [])),
       ...changedKeys('driver_opts', wanted['driver_opts'], network.Options),
       ...changedKeys('labels', wanted['labels'], network.Labels),
     ];
     const isExposed =
       (differs.internal && !network.Internal) ||
       (keys.includes('driver_opts.encrypted') && !('encrypted' in network.Options));
-    if (keys.length > 0)
+    // belt adds the MTU itself, so after a migration to the mesh the user finds no such key in the file.
+    const lacksOnlyMtu = keys.join() === `driver_opts.${MTU_OPTION}` && !(MTU_OPTION in network.Options);
+    if (lacksOnlyMtu)
+      findings.warnings.push(
+        `Network ${network.Name} has Docker's default MTU, so large packets may be fragmented. Docker cannot change a network. To replace it, set networks.${key}.name in the file to a new name.`,
+      );
+    else if (keys.length > 0)
       findings[isExposed ? 'refusals' : 'warnings'].push(
         `Network ${network.Name} differs from the file in ${keys.join(', ')}, and Docker cannot change a network. Give it a new name to apply the change.`,
       );

@@ -117,6 +117,12 @@ test.each([
   expect([warnings.length, refusals.length]).toEqual(counts);
 });
 
+test('a network from before the mesh is reported by its MTU, with the key that replaces it', () => {
+  const { file } = convert({}, { networks: { default: { name: 'n' } } }, {}, { mtu: 1370 });
+  const { warnings } = networkFindings(file, [v.parse(LiveNetwork, { Id: 'a', Name: 'n', Driver: 'overlay' })]);
+  expect(warnings).toEqual([expect.stringMatching(/default MTU.*networks\.default\.name/)]);
+});
+
 test.each([
   ['20.10.24+dfsg1', 1, 1],
   ['26.0.1', 0, 1],
