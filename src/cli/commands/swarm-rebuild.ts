@@ -51,9 +51,9 @@ function report(ctx: Context, rebuilt: Rebuilt, services: ServiceHealth | null):
         ? `Rebuilt the swarm from the state on ${survivor}`
         : `The swarm has a quorum (leader ${survivor}), so no rebuild is needed`,
     );
+    if (removed.length > 0) ui.line(`Removed: ${compressNames(removed)}`);
     for (const outcome of rejoined) if (outcome.ok) ui.text(`${outcome.name}: rejoined as a ${outcome.value}`);
     for (const outcome of replaced) if (outcome.ok) ui.text(`${outcome.name}: ${outcome.value}`);
-    if (removed.length > 0) ui.line(`Removed: ${compressNames(removed)}`);
     showServices(ui, services);
   });
   for (const warning of rebuildWarnings(rebuilt)) ctx.ui.warn(warning);
