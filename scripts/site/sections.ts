@@ -4,7 +4,10 @@ export const SECTIONS = {
     Overview: 'README.md',
     Install: 'docs/guides/install.md',
     'Getting started': 'docs/getting-started.md',
-    'Going to production': 'docs/guides/production.md',
+  },
+  Tutorials: {
+    'Run an application': 'docs/tutorials/application.md',
+    'Build a cluster': 'docs/tutorials/cluster.md',
   },
   Guides: {
     'Existing servers and swarms': 'docs/guides/adoption.md',

@@ -1,20 +1,30 @@
-/** Every belt command in the documentation exists, and has the flags that it is shown with. */
+/** belt accepts every command and every example of its settings in the documentation. */
 import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { parse, stringify } from 'yaml';
 
+import { driverBlocks } from '../../drivers/registry.ts';
 import { parseLine } from '../../src/cli/args/parse.ts';
 import { splitLine } from '../../src/cli/args/split.ts';
 import { ALL_COMMANDS } from '../../src/cli/commands.ts';
+import { readClusterFile } from '../../src/config/cluster-file.ts';
 
 const ROOT = path.join(import.meta.dirname, '../..');
 const PAGES = globSync(['README.md', 'docs/**/*.md', 'templates/**/README.md'], { cwd: ROOT });
 const BLOCK = /^ *```(\w*)\n([\s\S]*?)^ *```$/gm;
 /** Prose names a command without its arguments, or with placeholders. */
 const ABBREVIATED = /^Missing argument|requires a (value|number)$|^Invalid value '[A-Z]|^Wrong argument order/;
+/** Top-level keys of Compose files, CI pipelines and Prometheus. */
+const OTHER_FORMATS = ['services', 'volumes', 'secrets', 'jobs', 'deploy', 'scrape_configs'];
+/** What a partial example leaves out. */
+const GROUPS = { managers: { role: 'manager', topology: '1/1', size: '2gb' }, web: { count: 1, size: '2gb' } };
 
 function commandsIn(text) {
-  const scripts = [...text.matchAll(BLOCK)].flatMap(([, language, body]) => (/^(sh|yaml)$/.test(language) ? body : []));
+  const scripts = [...text.matchAll(BLOCK)].flatMap(([, language, body]) => {
+    if (language === 'console') return body.match(/(?<=^\w*\$ ).*\n/gm);
+    return /^(sh|yaml)$/.test(language) ? body : [];
+  });
   const examples = scripts
     .join('')
     .replaceAll('\\\n', ' ')
@@ -46,4 +56,25 @@ test('belt parses the commands of every page', async () => {
     }
   expect(problems).toEqual([]);
   expect(parsed).toContain('backup restore');
+});
+
+test('the settings in the guides are valid in a cluster file', async () => {
+  const blocks = await driverBlocks();
+  const problems = [];
+  const checked = new Set();
+  for (const page of globSync('docs/guides/*.md', { cwd: ROOT }))
+    for (const [, language, body] of readFileSync(path.join(ROOT, page), 'utf8').matchAll(BLOCK)) {
+      const example = language === 'yaml' ? parse(body) : null;
+      if (example === null || Object.keys(example).some((key) => OTHER_FORMATS.includes(key))) continue;
+
+      const content = stringify({ ...example, groups: { ...GROUPS, ...example.groups } });
+      try {
+        readClusterFile({ name: page, content }, blocks);
+        checked.add(page);
+      } catch ({ message }) {
+        problems.push(message);
+      }
+    }
+  expect(problems).toEqual([]);
+  expect(checked).toContain('docs/guides/https.md');
 });

@@ -1,4 +1,4 @@
-/** Runs the cloud example of the getting-started page on the DigitalOcean fake. */
+/** Runs the cloud example of the cluster tutorial on the DigitalOcean fake. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -13,7 +13,7 @@ import { startEc2 } from '../fakes/ec2/service.ts';
 import { ec2Line } from './cloud-lines.ts';
 import { commandLine } from './command-line.ts';
 
-const PAGE = readFileSync(new URL('../../docs/getting-started.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/tutorials/cluster.md', import.meta.url), 'utf8');
 const BIN = new URL('../../bin', import.meta.url).pathname;
 const cleanups: (() => unknown)[] = [];
 afterAll(async () => {
@@ -45,7 +45,20 @@ test('every command of the cloud example succeeds', async () => {
   const env = { ...cli.env, PATH: `${BIN}:${cli.env['PATH']}` };
   for (const command of commands) await promisify(execFile)('bash', ['-c', command], { cwd: cli.folder, env });
   const names = [...fake.account.droplets.values()].map(({ name }) => name).sort();
-  expect(names).toEqual(['copy1', 'copy2', 'copy3', 'mg0', 'mg1', 'mg2', 'node1', 'node2', 'node3', 'node4']);
+  expect(names).toEqual([
+    'copy1',
+    'copy2',
+    'copy3',
+    'mg0',
+    'mg1',
+    'mg2',
+    'mg3',
+    'mg4',
+    'node1',
+    'node2',
+    'node3',
+    'node4',
+  ]);
   const sources = JSON.stringify([...fake.account.firewalls.values()]);
   expect([sources.includes('203.0.113.7'), sources.includes('"0.0.0.0/0"]},"protocol":"tcp","ports":"22"')]).toEqual([
     true,
