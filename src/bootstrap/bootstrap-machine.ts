@@ -8,7 +8,7 @@ import { parseFacts, unreadable, type Facts } from './facts.ts';
 import { openShell } from './login.ts';
 import { versionWarnings } from './evaluate-engine.ts';
 import type { HostFacts } from './host-facts.ts';
-import { describeHost, requireSuitableHost, hostWarnings } from './preflight.ts';
+import { describeHost, requireSuitableHost, hostWarnings, skippedConfigKeys } from './preflight.ts';
 import { checkForeignIdentity, type OtherHost, duplicateMachineIdWarning, foreignOwnerOf } from './origin.ts';
 import { renderShell } from '../files/template.ts';
 import type { Deed, StepTools, BootstrapStep } from './step.ts';
@@ -55,6 +55,8 @@ export interface Bootstrapped {
   readonly found: string | null;
   /** What is good to know, each a sentence without the machine's name. */
   readonly notes: readonly string[];
+  /** The keys of `engine_config` that were not applied, because that requires a restart of the running engine. */
+  readonly skippedConfig?: readonly string[];
   /** SHA-256 (hex) of the agent's public key, to be pinned; null in a dry run of a machine without one. */
   readonly agentKey: string | null;
   /** When the agent's certificate runs out, ISO 8601; null as above. */
@@ -107,8 +109,9 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
       ...hostWarnings(facts, wanted),
       ...(twin === null ? [] : [duplicateMachineIdWarning(wanted, twin)]),
     ];
+    const skippedConfig = skippedConfigKeys(facts, wanted);
     if (job.dryRun || steps.length === 0)
-      return { planned, found, notes: remarks, signed: null, ...describe(facts.certificate) };
+      return { planned, found, skippedConfig, notes: remarks, signed: null, ...describe(facts.certificate) };
     const exchanges = steps.map((step) => ({ step, exchange: step.exchange?.(facts, wanted, job) ?? null }));
     const scripted = exchanges.flatMap(({ step, exchange }) => (exchange === null ? [step] : []));
     const early = scripted.length < steps.length ? overlappingSteps(scripted, facts, wanted) : [];
@@ -129,6 +132,7 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     return {
       planned,
       found,
+      skippedConfig,
       notes: [...remarks, ...(first?.notes ?? []), ...notes],
       signed,
       ...describe(signed ?? facts.certificate),

@@ -188,17 +188,25 @@ function diskBlockers(
   return found;
 }
 
+/** Returns the keys of `engine_config` that bootstrap skips, because it may not restart the running engine. */
+export function skippedConfigKeys({ host }: Facts, desired: DesiredState): readonly string[] {
+  if (host === null) return [];
+  const config = evaluateConfig(host, desired.engine, desired.asRoot, desired.mayRestart);
+  return config.do === 'wait' ? config.keys : [];
+}
+
 /** Returns warnings about a usable host. They do not include the machine's name. */
-export function hostWarnings({ host }: Facts, desired: DesiredState): string[] {
+export function hostWarnings(facts: Facts, desired: DesiredState): string[] {
+  const { host } = facts;
   if (host === null) return [];
   const { aheadMs, firewall, noExec, memoryMb, fileSystem } = host;
   const hasEngine = desired.engine.kind !== 'none';
-  const config = evaluateConfig(host, desired.engine, desired.asRoot, desired.mayRestart);
+  const skipped = skippedConfigKeys(facts, desired);
   return [
     ...engineWarnings(host, desired.engine),
-    ...(config.do === 'wait'
+    ...(skipped.length > 0
       ? [
-          `changing ${config.keys.join(', ')} in engine_config requires a restart of Docker Engine: belt bootstrap --restart-engine ${desired.machine}`,
+          `changing ${skipped.join(', ')} in engine_config requires a restart of Docker Engine: belt bootstrap --restart-engine ${desired.machine}`,
         ]
       : []),
     ...(aheadMs !== null && Math.abs(aheadMs) > CLOCK_WARNING_MS ? [clockText(aheadMs)] : []),

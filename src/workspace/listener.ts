@@ -62,6 +62,7 @@ export const EVENTS = {
   own_address: 'note',
   engine_missing: 'note',
   engine_version: 'warning',
+  engine_config_skipped: 'warning',
   line_completed: 'note',
   another_swarm: 'warning',
   certificate_unlisted: 'warning',

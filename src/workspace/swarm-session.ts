@@ -28,6 +28,7 @@ import { isSameMachine } from '../machines/identity.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 import { openSwarm, withRecordedSwarm } from './open-swarm.ts';
 import { resticSourceOf } from './restic-source.ts';
+import { warnOfSkippedConfig } from './skipped-engine-config.ts';
 
 /** Machines worked on at once over SSH or TLS, where the configuration says nothing. */
 const CONCURRENCY = 50;
@@ -162,6 +163,7 @@ export async function withSwarmAccess<T>(
           signal: ctx.signal,
           limit,
           prepared: ctx.choice.prepared ?? new Map(),
+          onBootstrapped: (outcomes) => warnOfSkippedConfig(ctx, outcomes),
           beforeJoin: () => shareControllerKeys(ctx, open),
         },
         open,

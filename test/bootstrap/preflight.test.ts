@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { formatHint } from '../../src/hint.ts';
-import { bootstrapBlockers, hostWarnings } from '../../src/bootstrap/preflight.ts';
+import { bootstrapBlockers, hostWarnings, skippedConfigKeys } from '../../src/bootstrap/preflight.ts';
 import { evaluateEngine } from '../../src/bootstrap/evaluate-engine.ts';
 import type { EngineSpec, DesiredState } from '../../src/bootstrap/desired-state.ts';
 import { DEBIAN, DOCKER_IO, hostFacts, unit } from './host-lines.ts';
@@ -306,6 +306,15 @@ test.each([
   const facts = hostFacts([`engine-version Docker version ${version}`, ...lines]);
   const wanted = { ...DESIRED, engine: { ...DOCKER, config: { 'data-root': '/data/docker', ...config } } };
   expect(hostWarnings(facts, wanted).join().includes('/var/lib/containerd')).toBe(isReported);
+});
+
+test.each([
+  ['a running engine', DOCKER_IO, false, ['log-driver']],
+  ['an engine that may be restarted', DOCKER_IO, true, []],
+  ['a host without an engine', [], false, []],
+])('the keys of engine_config that are skipped on %s', (_what, lines, mayRestart, keys) => {
+  const wanted = { ...DESIRED, mayRestart, engine: { ...DOCKER, config: { 'log-driver': 'local' } } };
+  expect(skippedConfigKeys(hostFacts(lines), wanted)).toEqual(keys);
 });
 
 test('tolerates malformed host facts', () => {

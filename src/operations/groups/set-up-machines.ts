@@ -13,6 +13,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { updateFirewalls } from '../../workspace/network/network-plan.ts';
+import { warnOfSkippedConfig } from '../../workspace/skipped-engine-config.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import type { GroupContext } from './context.ts';
@@ -30,9 +31,13 @@ interface SetupResults {
 async function bootstrapFirst({ ws }: GroupContext, joining: readonly string[]): Promise<Outcome<unknown>[]> {
   // The firewall has to admit a controller before it can log in.
   await updateFirewalls(ws, { joining });
+  if (joining.length === 0) return [];
+
   // Also those in the agent cache, which goes by name and may describe an earlier machine.
   const choice = { anew: false, restartEngine: false, acceptNewHostKey: false };
-  return joining.length === 0 ? [] : (await bootstrapMachines(ws, joining, choice)).filter(({ ok }) => !ok);
+  const outcomes = await bootstrapMachines(ws, joining, choice);
+  warnOfSkippedConfig(ws, outcomes);
+  return outcomes.filter(({ ok }) => !ok);
 }
 
 async function setUpOne(

@@ -62,8 +62,11 @@ async function bootstrap(
         await store.change((state) => {
           for (const { name } of machines) delete state.hostKeys[name];
         });
+
+      // The caller reports the warnings in the outcomes.
+      const silent = { ...access, onBootstrapped: undefined };
       return ws.during('bootstrap', dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
-        bootstrapAll(access, machines, { ...options, dryRun }, report),
+        bootstrapAll(silent, machines, { ...options, dryRun }, report),
       );
     },
     names,

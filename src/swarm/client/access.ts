@@ -1,6 +1,8 @@
 /** The connections and credentials that swarm operations use. */
+import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import type { BootstrapCluster, EngineSpec } from '../../bootstrap/desired-state.ts';
 import type { Authority } from '../../certs/authority.ts';
+import type { Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { MachineConnections } from './machine-connections.ts';
 import type { Swarm } from './swarm.ts';
@@ -26,6 +28,8 @@ export interface SwarmAccess {
   readonly limit: number;
   /** The IDs of the machines that this command bootstrapped in advance, and whether they got the mesh. */
   readonly prepared?: Map<string, boolean> | undefined;
+  /** Receives the results of each bootstrap that is not a dry run. */
+  readonly onBootstrapped?: ((outcomes: readonly Outcome<Bootstrapped>[]) => void) | undefined;
   /** Runs after machines are bootstrapped, and before they join. */
   readonly beforeJoin?: (() => Promise<void>) | undefined;
 }

@@ -12,6 +12,8 @@ export async function recordBootstrapped(
   dryRun = false,
 ): Promise<void> {
   const { swarm } = access;
+  if (!dryRun) access.onBootstrapped?.(outcomes);
+
   const agents = outcomes.flatMap((outcome) =>
     outcome.ok && outcome.value.agentKey !== null
       ? [{ machine: outcome.name, key: outcome.value.agentKey, expires: outcome.value.certificateExpires }]

@@ -1,9 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 
 import { scaled } from '../../../src/config/cluster-file.ts';
+import { BeltError } from '../../../src/errors.ts';
 import { applyGroups } from '../../../src/operations/apply/apply-groups.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
@@ -56,4 +57,38 @@ test('the wait for booting machines is one task, however often the cloud is poll
   } finally {
     rmSync(cwd, { recursive: true });
   }
+});
+
+test('warns when a new machine already runs Docker and skips keys of engine_config', async () => {
+  const cwd = mkdtempSync(path.join(tmpdir(), 'belt-apply-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  writeFileSync(path.join(cwd, 'belt.cluster.yml'), 'groups:\n  m: { role: manager, topology: 3/1, size: 1gb }\n');
+
+  const install = async ({ machines }) =>
+    machines.map(({ name }) => {
+      const skippedConfig = name === 'm3' ? [] : ['log-driver'];
+      const planned = [{ step: 'service', does: 'install the agent service' }];
+      const agent = { agentKey: 'a'.repeat(64), certificateExpires: null, signed: null };
+      return { name, ok: true, value: { planned, skippedConfig, notes: [], ...agent } };
+    });
+  const createClient = () => ({
+    call: () => Promise.reject(new BeltError('unreachable', 'no agent')),
+    dropOthersThanManagers() {},
+    close() {},
+  });
+  const stop = new AbortController();
+  const drivers = { local: memoryDriver(new MemoryCloud()) };
+  const ports = { cwd, env: {}, now: Date.now, signal: stop.signal, drivers, agents: { install, createClient } };
+
+  const warnings: string[] = [];
+  const tell = ({ code, message }) => {
+    if (code === 'engine_config_skipped') warnings.push(message);
+    // The machines have no agents that could form a swarm.
+    if (code === 'group_step' && message.startsWith('init')) stop.abort();
+  };
+  const ws = new Workspace(ports as never, { ...SILENT, tell, ask: () => Promise.resolve(true) }, {}, 'apply');
+  const error = await applyGroups(ws, { timeoutMs: 60_000, drainMs: 1, force: false }, () => undefined).catch((e) => e);
+
+  expect(stop.signal.aborted, String(error)).toBe(true);
+  expect(warnings).toEqual([expect.stringMatching(/log-driver.* belt bootstrap --restart-engine 'm\[1:2\]'$/)]);
 });
