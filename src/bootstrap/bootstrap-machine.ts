@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 
 import { keyDigest } from '../certs/identity.ts';
+import { together } from '../concurrency/together.ts';
 import { BeltError, cmd } from '../errors.ts';
 import type { Conversation, Remote } from './conversation.ts';
 import { parseFacts, unreadable, type Facts } from './facts.ts';
@@ -126,8 +127,7 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     };
     const [installing, exchanging] = [early.length === 0 ? null : run(early), exchangeAll().finally(settle)];
     // A failed transfer must not interrupt the package manager.
-    await Promise.allSettled([installing, exchanging]);
-    const [first] = await Promise.all([installing, exchanging]);
+    const [first] = await together(installing, exchanging);
     const { notes, signed } = await run(scripted.slice(early.length));
     return {
       planned,

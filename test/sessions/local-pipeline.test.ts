@@ -5,10 +5,12 @@ import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { createDriver } from '../../drivers/local/driver.ts';
+import { executeBootstrap } from '../../src/bootstrap/bootstrap-machines.ts';
 import { run } from '../../src/cli/run.ts';
 import { BeltError } from '../../src/errors.ts';
 import type { Driver } from '../../src/provision/driver.ts';
 import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';
+import { createAgentClient } from '../../src/swarm/client/agent-client.ts';
 
 const CLUSTER_FILE = `cluster: shop
 driver: local
@@ -20,7 +22,7 @@ const POLL = { timeout: 90_000, interval: 200 };
 const { signal } = new AbortController();
 
 /** Machines in `booting` are listed as new, and those in `refused` cannot be created. */
-function slowCloud() {
+function slowCloud({ beforeJoin = async (_machine) => {} } = {}) {
   const cwd = mkdtempSync(path.join(tmpdir(), 'belt-pipeline-'));
   const local = createDriver({ home: path.join(cwd, 'm'), ssh_port: 2222 });
   const [booting, refused, ordered] = [new Set<string>(), new Set<string>(), [] as string[]];
@@ -36,11 +38,20 @@ function slowCloud() {
     },
     list: async (tag, until) => (await local.list(tag, until)).map(asSeen),
   };
+  const createClient = (credentials, options) => {
+    const client = createAgentClient(credentials, options);
+    const call = async (agent, name, params, how) => {
+      if (name === 'node.join') await beforeJoin(agent.machine);
+      return client.call(agent, name, params, how);
+    };
+    return { ...client, call };
+  };
   async function belt(command: string) {
     const output = { stdout: '', stderr: '' };
     const into = (to) => ({ write: (part) => void (output[to] += String(part)) });
     const env = { PATH: process.env['PATH'], HOME: cwd, BELT_LOCAL_HOME: path.join(cwd, 'm') };
-    const ports = { cwd, env, now: Date.now, signal, drivers: { local: driver } };
+    const agents = { install: executeBootstrap, createClient } as never;
+    const ports = { cwd, env, now: Date.now, signal, drivers: { local: driver }, agents };
     const streams = { stdout: into('stdout'), stderr: into('stderr'), stdin: null };
     return { exit: await run(command.split(' '), streams, ports, '0'), ...output };
   }
@@ -88,6 +99,21 @@ test('apply and restore do not wait for a machine that is still booting', async 
   expect(await restoring).toMatchObject({ exit: 0 });
   expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
 }, 300_000);
+
+test('workers join while a manager is still joining', async () => {
+  const slowJoin = Promise.withResolvers<void>();
+  const { belt, readyNodes } = slowCloud({
+    beforeJoin: async (name) => (name === 'mg2' ? slowJoin.promise : undefined),
+  });
+
+  const applying = belt('apply --yes');
+  await vi
+    .waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'node1', 'node2']), POLL)
+    .finally(slowJoin.resolve);
+
+  expect(await applying).toMatchObject({ exit: 0 });
+  expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
+}, 180_000);
 
 test('apply orders no workers without the managers, and lists the machines that it leaves running', async () => {
   const { belt, refused, ordered, readyNodes } = slowCloud();

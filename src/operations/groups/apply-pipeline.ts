@@ -86,6 +86,19 @@ export class ApplyPipeline implements AsyncDisposable {
     }
   }
 
+  /** Waits until the machines that are being bootstrapped can be released. Returns false if `end` settles first. */
+  async awaitBatchBefore(end: Promise<unknown>): Promise<boolean> {
+    const pipeline = this.#session?.pipeline;
+    if (pipeline === undefined) return true;
+
+    const ended = Promise.allSettled([end]).then(() => 'ended' as const);
+    for (;;) {
+      const delayMs = batchDelayMs(pipeline.progressOf(this.#unreleased()), BATCH_MS);
+      if (delayMs <= 0) return true;
+      if ((await Promise.race([ended, pipeline.changed(delayMs)])) === 'ended') return false;
+    }
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.#close();
   }

@@ -12,7 +12,7 @@ import { expandRanges } from '../../range/expand.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { folderId } from '../../workspace/with-lease.ts';
 import type { StoredGroups } from '../declaration/group-state.ts';
-import { runRound, type RoundOptions } from './run-round.ts';
+import { announceSteps, runRound, type RoundOptions } from './run-round.ts';
 import { journalPauses, withCost } from './decisions.ts';
 import { destroyDuplicates, checkDuplicates, withDuplicatesPending } from './duplicates.ts';
 import { nextPollMs, sleepUntilDue } from './pending.ts';
@@ -23,7 +23,7 @@ import { followGroups } from './round-balancers.ts';
 import { WaitProgress } from './wait-progress.ts';
 import { withSizes } from './group-sizes.ts';
 import { catchUpFirewalls } from './provider-state.ts';
-import { describeRelease } from '../hosts/uninstall-hosts.ts';
+import { runFormingRound } from './early-joins.ts';
 
 /** Consecutive rounds that may fail because the cluster changed after they were planned. */
 const STALE_ROUNDS_MAX = 5;
@@ -121,14 +121,17 @@ export async function reconcileOnce(
   const balancerWaits = await followGroups(ctx, observedState, round, options);
   if (round.steps.length === 0)
     return [...round.waits, ...duplicates.waits, ...balancerWaits, ...(await catchUpFirewalls(ws, observedState))];
-  for (const { do: act, on, why } of round.steps.map((step) => describeRelease(ws, step)))
-    ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
+  announceSteps(ws, round.steps);
   const results = { rejectedSpecs: {}, refused: {}, hadCapacity: [], notCreated: [], joinFailures: {} };
   const end = (): Promise<void> => {
     groupState.update({ history: recordRoundEnd(groupState.current.history, results, groupState.now(ws.ports)) });
     return write(results.rejectedSpecs);
   };
-  await runRound(ctx, observedState, round, options, results).then(end, async (error: unknown) => {
+  const running =
+    round.steps[0]?.do === 'init'
+      ? runFormingRound(ctx, settled, round, { ...options, rules }, results)
+      : runRound(ctx, observedState, round, options, results);
+  await running.then(end, async (error: unknown) => {
     // Keep the results of the earlier steps, but report the step's own error.
     if (!ws.signal.aborted) await end().catch(() => undefined);
     throw error;

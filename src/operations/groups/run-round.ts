@@ -23,7 +23,7 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { changeNodes, type PreparedChange, type NodeChangeContext } from '../nodes/change-nodes.ts';
 import { activate } from '../tasks/drain.ts';
-import { formSwarm } from '../nodes/form-swarm.ts';
+import { type FormRound, formSwarm } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
 import { upgradeNodes } from '../upgrade/upgrade-nodes.ts';
 import type { ApplyPipeline } from './apply-pipeline.ts';
@@ -33,7 +33,7 @@ import type { GroupContext } from './context.ts';
 import { replacementFailure } from './round-balancers.ts';
 import { orderMachines } from './order-machines.ts';
 import { skipProvider, spansProviders } from '../../workspace/provider-outage.ts';
-import { clearHosts, clearExistingHosts } from '../hosts/uninstall-hosts.ts';
+import { clearHosts, clearExistingHosts, describeRelease } from '../hosts/uninstall-hosts.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 
 /** Nodes that are labeled in parallel. */
@@ -60,6 +60,10 @@ export interface RoundOptions {
   readonly awaitsBoot?: boolean;
   /** Bootstraps new machines in the background. Without it, the step that joins a machine bootstraps it. */
   readonly pipeline?: ApplyPipeline | undefined;
+  /** Runs while the other managers of a new swarm join the first one. */
+  readonly besideJoins?: FormRound['besideJoins'];
+  /** The managers of a new swarm, if some of them are still joining. */
+  readonly joiningManagers?: readonly string[];
   /** Called before a round's steps are stored and run. It throws to cancel the round. */
   readonly beforeRound?: ((ws: Workspace, steps: readonly Step[]) => Promise<void>) | undefined;
   /** Called for each paused group, once the pause is stored in the cluster. */
@@ -67,12 +71,17 @@ export interface RoundOptions {
 }
 
 /** The results of a round, collected while it runs. */
-interface RoundResults extends Results {
+export interface RoundResults extends Results {
   readonly rejectedSpecs: Record<string, string>;
   readonly refused: Record<string, string>;
   readonly hadCapacity: string[];
   readonly notCreated: string[];
   readonly joinFailures: Record<string, string>;
+}
+
+export function announceSteps(ws: Workspace, steps: readonly Step[]): void {
+  for (const { do: act, on, why } of steps.map((step) => describeRelease(ws, step)))
+    ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
 }
 
 /**
@@ -89,7 +98,7 @@ export async function runRound(
   const { ws } = ctx;
   const { steps } = round;
   const has = (operation: Step['do']): boolean => steps.some((step) => step.do === operation);
-  if (has('init')) return form(ws, observed, steps);
+  if (has('init')) return form(ws, observed, { steps, besideJoins: options.besideJoins });
   if (has('upgrade')) return upgradeEngines(ctx, steps, options, results);
   if (NODE_STEPS.some(has)) {
     const failure = await replacementFailure(ctx, observed, steps, options);
@@ -109,7 +118,7 @@ export async function runRound(
       if (results.notCreated.length > 0)
         reportFailure(Object.values({ ...results.rejectedSpecs, ...results.refused }).join('; '));
     },
-    join: (step) => join(ws, leader ?? reachable[0] ?? '', step, results),
+    join: (step) => join(ws, leader ?? reachable[0] ?? '', step, options, results),
     setup: async ({ on }, reportFailure) => {
       await (await import('./set-up-machines.ts')).setUpMachines(ctx, observed, on, results);
       reportFailure(
@@ -134,12 +143,12 @@ export async function runRound(
   if (options.awaitsBoot === true) await awaitMachinesUp(ws, created);
 }
 
-async function form(ws: Workspace, { members }: ObservedState, steps: readonly Step[]): Promise<void> {
-  const names = [...new Set(steps.flatMap(({ on }) => on))];
+async function form(ws: Workspace, { members }: ObservedState, round: FormRound): Promise<void> {
+  const names = [...new Set(round.steps.flatMap(({ on }) => on))];
   // Use the actual datacenters, because a cloud may choose zones itself.
   const machines = names.map((name) => ({ name, datacenter: members.get(name)?.place ?? '' }));
   const topology = fittingTopology(names.length, machines);
-  throwFirst(await formSwarm(ws, { topology, names }, steps), 'added as managers');
+  throwFirst(await formSwarm(ws, { topology, names }, round), 'added as managers');
 }
 
 async function create(
@@ -207,8 +216,14 @@ async function forgetRecords(ws: Workspace, names: readonly string[]): Promise<v
   );
 }
 
-async function join(ws: Workspace, by: string, { on, why }: Step, results: RoundResults): Promise<void> {
-  const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why });
+async function join(
+  ws: Workspace,
+  by: string,
+  { on, why }: Step,
+  { joiningManagers }: RoundOptions,
+  results: RoundResults,
+): Promise<void> {
+  const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why, joiningManagers });
   ws.signal.throwIfAborted();
   for (const outcome of outcomes) if (!outcome.ok) results.joinFailures[outcome.name] = outcome.error.message;
 }

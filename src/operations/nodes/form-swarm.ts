@@ -1,5 +1,6 @@
 /** Forms a swarm with the managers of a topology, chosen by their machines' datacenters. */
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
+import { together } from '../../concurrency/together.ts';
 import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Action, Step } from '../../planning/steps/step.ts';
@@ -43,6 +44,13 @@ export interface FormRequest {
   readonly anew?: boolean | undefined;
 }
 
+/** The `init` and `join` that `belt apply` has planned, which run in place of this operation's steps. */
+export interface FormRound {
+  readonly steps: readonly Step[];
+  /** Runs while the other managers join the first one. `joined` settles when they have finished. */
+  readonly besideJoins?: ((joined: Promise<unknown>) => Promise<unknown>) | undefined;
+}
+
 interface Planned extends Preview {
   readonly network: ClusterPlan;
   readonly plan: FormPlan;
@@ -51,15 +59,10 @@ interface Planned extends Preview {
 }
 
 /**
- * Forms the swarm, or resumes forming it, and returns an outcome for each manager. `round` is the `init` and `join`
- * that `belt apply` has planned, which then run in place of this operation's steps. Throws `unknown_machine`,
+ * Forms the swarm, or resumes forming it, and returns an outcome for each manager. Throws `unknown_machine`,
  * `does_not_fit`, `refused`, `no_quorum` (lost swarm) or `config` (no network path).
  */
-export async function formSwarm(
-  ws: Workspace,
-  request: FormRequest,
-  round?: readonly Step[],
-): Promise<Outcome<Joined>[]> {
+export async function formSwarm(ws: Workspace, request: FormRequest, round?: FormRound): Promise<Outcome<Joined>[]> {
   await ruleOutSwarm(ws, 'form');
   const operation = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
   return withHooks(ws, joinHookTargets(ws, request.names), operation, (outcomes) =>
@@ -67,13 +70,13 @@ export async function formSwarm(
   );
 }
 
-function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Promise<Outcome<Joined>[]> {
+function form(ws: Workspace, request: FormRequest, round?: FormRound): Promise<Outcome<Joined>[]> {
   const operation = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
     const { swarm } = access;
     const { steps, network, plan, leaving } = await planFor(ws, access, store, request);
     if (ws.choice.dryRun) endWithPreview(ws, { steps, network });
 
-    if (round !== undefined && round[0]?.on[0] !== plan.first.name)
+    if (round !== undefined && round.steps[0]?.on[0] !== plan.first.name)
       throw new BeltError('locked', `${plan.first.name} became a manager after the plan was made`, {
         hint: { rerun: true },
       });
@@ -92,15 +95,24 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
           return;
         }
         // Bootstrapped managers are reachable already, and only their joins need the rules.
-        const [opening, starting] = [open(), bootstrap().then(init)];
-        await Promise.allSettled([opening, starting]);
-        await Promise.all([opening, starting]);
+        await together(open(), bootstrap().then(init));
+      };
+      const joinOthers: Action = async (step, reportFailure) => {
+        const joined = join(step, reportFailure);
+        await together(joined, round?.besideJoins?.(joined));
       };
       const leave: Action = ({ on }) => discardLostSwarm(ws, swarm, on);
       const drain = drainManagersAction(ws, swarm);
-      const actions = { leave, open, bootstrap, init: round === undefined ? init : prepareAndInit, join, drain };
+      const actions = {
+        leave,
+        open,
+        bootstrap,
+        init: round === undefined ? init : prepareAndInit,
+        join: joinOthers,
+        drain,
+      };
       const journal = { swarm, except: ['leave', 'open', 'bootstrap', 'init'] } as const;
-      await runPlan(ws, { steps: round ?? steps, actions, managers: null, journal });
+      await runPlan(ws, { steps: round?.steps ?? steps, actions, managers: null, journal });
       const outcomes = await end();
       // `belt apply` joins its workers meanwhile, and waits at its end.
       const waits = round === undefined && hasEngines(access, plan.managers);

@@ -43,6 +43,8 @@ export interface JoinSwarmRequest {
   readonly as?: string | undefined;
   /** The reason to record in the journal. Defaults to the role. */
   readonly why?: string | undefined;
+  /** Managers that may still be joining. They keep their firewall rules, and their ports are checked too. */
+  readonly joiningManagers?: readonly string[] | undefined;
 }
 
 /** Throws `usage` if the manager argument is a range. Suggests one of its managers, or swapping the arguments. */
@@ -90,7 +92,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       const actions = {
         open: async () => void (await applyRules(ws, store, network)),
         drain: drainManagersAction(ws, swarm),
-        ...joinActions(access, planned, request.role, joined, report),
+        ...joinActions(access, planned, request, joined, report),
       };
       return runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
     });
@@ -107,7 +109,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
 function joinActions(
   access: SwarmAccess,
   { machines, managers }: Planned,
-  role: NodeRole,
+  { role, joiningManagers }: JoinSwarmRequest,
   joined: Outcome<Joined>[],
   report: Report,
 ): Actions {
@@ -129,7 +131,8 @@ function joinActions(
       reportFailure([...failed].map(([name, { message }]) => `${name}: ${message}`).join('; '));
     },
     join: async ({ on }, reportFailure) => {
-      joined.push(...(await joinReady(access, { machines: machinesNamed(on), role, managers }, failed, report)));
+      const request = { machines: machinesNamed(on), role, managers, joiningManagers };
+      joined.push(...(await joinReady(access, request, failed, report)));
       reportFailure(outcomeError(joined, 'joined')?.message ?? '');
     },
   };
@@ -141,7 +144,7 @@ async function planFor(
   store: StateStore,
   request: JoinSwarmRequest,
 ): Promise<Planned> {
-  const { role, as: heirOf, why } = request;
+  const { role, as: heirOf, why, joiningManagers = [] } = request;
   const { swarm } = access;
   const names = request.names.filter((name) => name !== request.by);
   const [by, ...machines] = await requireMachines(ws, ws.cluster(store), [request.by, ...names]).catch(
@@ -162,7 +165,11 @@ async function planFor(
   const bare = joinersToBootstrap(access, machines).map(({ name }) => name);
   return {
     steps: joinSteps({ names, bare, role, drains, heirOf, why }, survey),
-    network: await planPaths(ws, store, role === 'manager' ? { managers: names } : { joining: names }),
+    network: await planPaths(
+      ws,
+      store,
+      role === 'manager' ? { managers: names } : { joining: names, managers: joiningManagers },
+    ),
     survey,
     machines,
     managers: dialOrder(by, survey),

@@ -46,7 +46,7 @@ export function forecast(
 }
 
 /** Returns the state after a successful round. */
-function applyRound(
+export function applyRound(
   desired: DesiredState,
   observed: ObservedState,
   { steps, places }: Pick<Round, 'steps' | 'places'>,

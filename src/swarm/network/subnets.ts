@@ -113,12 +113,14 @@ export async function readSwarmBlocks(
   try {
     const get = (path: string): Promise<unknown> => swarm.engine({ method: 'GET', path });
     const filters = encodeURIComponent(JSON.stringify({ scope: ['swarm'] }));
-    const networks = v.parse(ApiNetworks, await get(`/networks?filters=${filters}`));
-    const cluster = v.parse(ApiSwarm, await get('/swarm'));
+    const [networks, cluster, managerRoutes] = await Promise.all([
+      get(`/networks?filters=${filters}`).then((listed) => v.parse(ApiNetworks, listed)),
+      get('/swarm').then((inspected) => v.parse(ApiSwarm, inspected)),
+      manager === undefined ? [] : readUsedSubnets(swarm, manager, LOCAL_INTERFACES.docker),
+    ]);
     const overlays = networks.flatMap(({ Name, IPAM }) =>
       (IPAM.Config ?? []).map(({ Subnet }) => ({ block: Subnet, by: `the overlay network ${Name}` })),
     );
-    const managerRoutes = manager === undefined ? [] : await readUsedSubnets(swarm, manager, LOCAL_INTERFACES.docker);
     return { used: [...mesh, ...overlays], pools: cluster.DefaultAddrPool ?? [], managerRoutes };
   } catch (error) {
     if (!isBeltError(error) && !v.isValiError(error)) throw error;

@@ -2,6 +2,7 @@
  * The first managers: one makes the swarm, the others join it, placed by the datacenters their machines really stand
  * in.
  */
+import { together } from '../../concurrency/together.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
@@ -77,8 +78,7 @@ export async function initSwarm(
       machine: machine.name,
       hint: cmd`belt swarm promote ${machine.name}`,
     });
-  await handOverAuthority(access, machine);
-  const blocks = given ?? (await chooseBlocks(access));
+  const [, blocks] = await together(handOverAuthority(access, machine), given ?? chooseBlocks(access));
   const founded = await swarm.node(machine.name, 'node.init', blocks, { timeoutMs: INIT_MS });
   const manager = { name: machine.name, id: founded.id, address: agentAddress(machine) };
   swarm.cache.learnManagers([manager], machine.name, { mesh: blocks.mesh !== undefined });

@@ -29,6 +29,8 @@ interface JoinRequest {
   readonly role: NodeRole;
   /** `host:port` of the managers to join by, the nearest first. */
   readonly managers: readonly string[];
+  /** Managers that may still be joining, whose ports are checked like those of the others. */
+  readonly joiningManagers?: readonly string[] | undefined;
   /** The engines are in the swarm already, so their routes and ports are not checked. */
   readonly areMembers?: boolean;
 }
@@ -80,9 +82,12 @@ export async function joinReady(
 ): Promise<Outcome<Joined>[]> {
   const { swarm } = access;
   const machines = request.machines.filter(({ name }) => !failed.has(name));
-  const { token } = await swarm.cluster('token.show', { role: request.role });
-  const listed = new Map((await swarm.cluster('cluster.nodes', {})).nodes.map(({ name, id }) => [name, id]));
-  const check = await preflight(access, request.areMembers ? [] : machines, report);
+  const [{ token }, { nodes }] = await Promise.all([
+    swarm.cluster('token.show', { role: request.role }),
+    swarm.cluster('cluster.nodes', {}),
+  ]);
+  const listed = new Map(nodes.map(({ name, id }) => [name, id]));
+  const check = await preflight(access, { ...request, machines: request.areMembers ? [] : machines }, report);
   report({ done: 0, failed: 0, total: request.machines.length, note: 'joining the swarm' });
   const managersFor = swarm.addressesFor(request.managers);
   const rounds = new Rounds(access, report, (machine) =>
@@ -189,14 +194,21 @@ async function mendAgents(
 type Check = (machine: Machine, managers: readonly string[]) => Promise<string[]>;
 
 /** Only machines with engines need it: agents have their own port, and dial one way. */
-async function preflight(access: SwarmAccess, machines: readonly Machine[], report: Report): Promise<Check> {
+async function preflight(
+  access: SwarmAccess,
+  { machines, joiningManagers = [] }: JoinRequest,
+  report: Report,
+): Promise<Check> {
   const { swarm, engineOf, cluster } = access;
   const joiners = new Set(machines.filter((machine) => engineOf(machine).kind === 'docker'));
   if (joiners.size === 0) return () => Promise.resolve([]);
   report({ done: 0, failed: 0, total: machines.length, note: 'checking connectivity' });
   const subnet = cluster.mesh === true ? (await swarm.cluster('cluster.status', {})).network.subnet : null;
-  const blocks = await readSwarmBlocks(swarm, (await swarm.survey()).reachable[0], subnet);
-  const tryPorts = await portCheck(access, [...joiners]);
+  const [manager] = (await swarm.survey()).reachable;
+  const [blocks, tryPorts] = await Promise.all([
+    readSwarmBlocks(swarm, manager, subnet),
+    portCheck(access, [...joiners], joiningManagers),
+  ]);
   return async (machine, managers) => {
     if (!joiners.has(machine)) return [];
     const warnings = await checkRoutes(swarm, machine.name, blocks, managers);
@@ -205,7 +217,11 @@ async function preflight(access: SwarmAccess, machines: readonly Machine[], repo
 }
 
 /** Managers try the joiners now, each joiner the managers when its turn comes. */
-async function portCheck({ swarm, signal, limit, cluster }: SwarmAccess, machines: readonly Machine[]): Promise<Check> {
+async function portCheck(
+  { swarm, signal, limit, cluster }: SwarmAccess,
+  machines: readonly Machine[],
+  joiningManagers: readonly string[],
+): Promise<Check> {
   // Over a mesh it is the leader that waits until a joiner is reached; an address that the user chose is known on the
   // machine alone: there the engines try it themselves.
   if (cluster.mesh === true || cluster.docker?.advertise !== undefined) return () => Promise.resolve([]);
@@ -217,6 +233,11 @@ async function portCheck({ swarm, signal, limit, cluster }: SwarmAccess, machine
   const managers = voters
     .filter(({ name }) => reachable.includes(name))
     .map(({ name, address }) => ({ name, host: swarm.nodeAddress(name) ?? hostOf(address) }));
+  for (const name of joiningManagers) {
+    const host = swarm.nodeAddress(name);
+    if (host !== null && !managers.some((manager) => manager.name === name)) managers.push({ name, host });
+  }
+
   const found = await tryFromManagers(swarm, managers, joiners, limit, signal);
   const checked = new Set(joiners.map(({ name }) => name));
   const members = [...managers, ...joiners];
