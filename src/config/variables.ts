@@ -27,6 +27,7 @@ const OTHER_VARIABLES: readonly string[] = [
     'BELT_DNS_SESSION_TOKEN',
   ],
   'BELT_BACKUP_ACCESS_KEY_ID',
+  'BELT_BACKUP_CA_BUNDLE',
   'BELT_BACKUP_ENDPOINT',
   'BELT_BACKUP_INSTANCE_ROLE',
   'BELT_BACKUP_REGION',
@@ -55,13 +56,17 @@ export function unknownVariables(
   env: Readonly<Record<string, string | undefined>>,
   drivers: readonly DriverBlock[],
 ): string[] {
+  const candidates = Object.keys(env)
+    .filter((name) => /^BELT_[A-Z]/.test(name) && !/^BELT_(TEST|E2E|CRASH|PROPERTY|ENGINE|LAB|FINDS)_?/.test(name))
+    .filter((name) => !OTHER_VARIABLES.includes(name));
+  if (candidates.length === 0) return [];
+
   const known = [
     ...OTHER_VARIABLES,
     ...Object.keys(TOP_LEVEL).map((key) => variableName(key)),
     ...drivers.flatMap(({ name, schema }) => Object.keys(schema.entries).map((key) => variableName(key, name))),
   ];
-  return Object.keys(env)
-    .filter((name) => /^BELT_[A-Z]/.test(name) && !/^BELT_(TEST|E2E|CRASH|PROPERTY|ENGINE|LAB|FINDS)_?/.test(name))
+  return candidates
     .filter((name) => !known.includes(name))
     .sort()
     .map((name) => {

@@ -157,7 +157,14 @@ test('an environment variable loads the options of its own driver only', async (
 test('reports unknown variables with a suggestion', () => {
   expect(
     unknownVariables(
-      { BELT_REGON: 'x', BELT_REGION: 'x', BELT_EC2_REGIONS: 'x', BELT_TEST_RESULTS: 'x', PATH: '' },
+      {
+        BELT_REGON: 'x',
+        BELT_REGION: 'x',
+        BELT_EC2_REGIONS: 'x',
+        BELT_TEST_RESULTS: 'x',
+        BELT_BACKUP_CA_BUNDLE: 'x',
+        PATH: '',
+      },
       blocks,
     ),
   ).toEqual(['BELT_REGON (did you mean BELT_REGION?)']);
