@@ -27,15 +27,19 @@ function withSortedKeys(_key: string, value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
+const canonicalJson = (value: unknown): string => JSON.stringify(value ?? null, withSortedKeys);
+
+const DIGEST_MODULUS = 2n ** 61n - 1n;
+
 /** Identifies a value, whatever the order of its keys. It detects edits, and is not cryptographic. */
 export function valueDigest(value: unknown): string {
   let hash = 0n;
-  for (const character of JSON.stringify(value ?? null, withSortedKeys))
-    hash = (hash * 1_114_117n + BigInt(character.codePointAt(0) ?? 0)) % (2n ** 61n - 1n);
+  for (const character of canonicalJson(value))
+    hash = (hash * 1_114_117n + BigInt(character.codePointAt(0) ?? 0)) % DIGEST_MODULUS;
   return hash.toString(36);
 }
 
-export const isSameValue = (a: unknown, b: unknown): boolean => valueDigest(a) === valueDigest(b);
+export const isSameValue = (a: unknown, b: unknown): boolean => canonicalJson(a) === canonicalJson(b);
 
 /** Sets the values that differ, and adds the replaced ones to their history. */
 export function withValues(facts: Facts, values: FactValues, author: Omit<Fact, 'value' | 'former'>): Facts {

@@ -32,10 +32,18 @@ const EMPTY: FactsCache = { version: 1, facts: {}, operator: '', bases: {}, requ
 
 const textIn = (file: string): string | null => (existsSync(file) ? readFileSync(file, 'utf8') : null);
 
+/** A command reads the file many times, and it rarely changes. */
+let lastParsed: { readonly text: string; readonly cache: FactsCache } | undefined;
+
 function parse(text: string, file: string): FactsCache {
+  if (lastParsed?.text === text) return lastParsed.cache;
+
   refuseNewerJson(text, 1, file);
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), FactsCache), text);
-  if (parsed.success) return parsed.output;
+  if (parsed.success) {
+    lastParsed = { text, cache: parsed.output };
+    return parsed.output;
+  }
   throw new BeltError('state_damaged', `${file} is corrupt`, {
     hint: { commands: [cmd`rm ${file}`], text: 'The next command reads the settings from the cluster again.' },
   });
