@@ -10,12 +10,13 @@ import { fixNodes, fixFindings } from '../../operations/doctor/fix-findings.ts';
 import { counted } from '../../range/counted.ts';
 import { printableLine } from '../output/printable.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, flag } from '../options.ts';
+import { DATA_LOSS, DRY_RUN, flag } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { names: 'any' },
   options: {
     ...DRY_RUN,
+    ...DATA_LOSS,
     adopt: flag('Adopt unknown machines, complete partial cloud resources and drop stale records'),
     fix: flag('Like --adopt, and also remove nodes whose machines no longer exist'),
     strict: flag('Also exit with 1 for unhealthy services, unfinished operations and rejected backups'),

@@ -1,15 +1,20 @@
 /** Fixes the findings of `belt doctor` by adopting or forgetting resources, or destroying them after confirmation. */
 import { counted } from '../../range/counted.ts';
-import type { MachineType } from '../../machines/machine.ts';
+import { BeltError } from '../../errors.ts';
+import { type Machine, machineKey, type MachineType } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { nonDestroyingDrivers } from '../../workspace/machines.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
+import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { act, amend, examine, remedy, stillSo } from './doctor.ts';
 import type { Finding } from './findings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import type { Step } from '../../planning/steps/step.ts';
+import { describeData } from '../../planning/volumes/copies.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
+import { recordedDataOn } from '../../planning/volumes/remains.ts';
+import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 
 export interface AppliedFixes {
   /** The number of findings that were acted on. */
@@ -33,6 +38,7 @@ export async function fixFindings(
       `${finding.document.finding}: ${remedy(finding, remove) ?? 'remove the node'}`,
     );
   const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.repair !== undefined);
+  if (remove) await refuseDataHolders(ws, machinesToDestroy(fixable));
   propose(ws, [...fixable, ...nodes].flatMap(stepOf));
   if (remove && fixable.some((finding) => remedy(finding, true) !== 'forget'))
     await ws.ask({ code: 'destroy', message: await confirmationPrompt(ws, fixable), default: false });
@@ -44,10 +50,26 @@ export async function fixFindings(
   return { done: fixable.length, left };
 }
 
+const machinesToDestroy = (findings: readonly Finding[]): Machine[] =>
+  findings.flatMap((finding) => (remedy(finding, true) === 'destroy' && 'machine' in finding ? finding.machine : []));
+
+/** Throws `refused` if one of the machines had data as a node, unless the operator allows the loss. */
+async function refuseDataHolders(ws: Workspace, machines: readonly Machine[]): Promise<void> {
+  if (machines.length === 0 || ws.choice.allowDataLoss || !(await hasSwarm(ws))) return;
+
+  const record = await withSwarm(ws, ws.cluster(), (swarm) => readDataRecord(lastKnownRecords(swarm)));
+  const reasons = machines.flatMap((machine) => {
+    const names = recordedDataOn(machine, record).map(describeData);
+    return names.length === 0 ? [] : `${machine.name} (${machineKey(machine)}) was a node, and has ${listSome(names)}.`;
+  });
+  if (reasons.length > 0)
+    throw new BeltError('refused', listSome(reasons, 0, ' '), {
+      hint: 'Copy the data off the machine first, or pass --allow-data-loss to destroy it anyway.',
+    });
+}
+
 async function confirmationPrompt(ws: WorkspaceView, fixable: readonly Finding[]): Promise<string> {
-  const machines = fixable.flatMap((finding) =>
-    remedy(finding, true) === 'destroy' && 'machine' in finding ? [finding.machine] : [],
-  );
+  const machines = machinesToDestroy(fixable);
   const hostDrivers = await nonDestroyingDrivers(ws, machines);
   const hosts = machines.filter(({ driver }) => hostDrivers.has(driver)).length;
   const destroyed = machines.length - hosts;

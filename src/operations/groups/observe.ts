@@ -31,6 +31,8 @@ import { regionOf } from '../../planning/groups/regions.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
 import { fittingOffer, type Offer, resizedFrom } from './offers.ts';
 import { recordOutages } from './provider-state.ts';
+import { recordedDataOn } from '../../planning/volumes/remains.ts';
+import { readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 export interface Observation {
@@ -122,12 +124,21 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   const unpaused = new Set(
     desired.groups.flatMap(({ name, names }) => (Object.hasOwn(history.paused, name) ? [] : names)),
   );
+  const duplicates = findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => unpaused.has(name));
   return {
     observed,
     view,
     listed,
-    surplus: findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => unpaused.has(name)),
+    surplus: view === null ? duplicates : await withoutDataHolders(ws, duplicates),
   };
+}
+
+/** A former node can be the duplicate of its successor. Only `belt doctor` removes one that has data. */
+async function withoutDataHolders(ws: Workspace, duplicates: Machine[]): Promise<Machine[]> {
+  if (duplicates.length === 0) return duplicates;
+
+  const record = await withSwarm(ws, ws.cluster(), readDataRecord);
+  return duplicates.filter((machine) => recordedDataOn(machine, record).length === 0);
 }
 
 /** Marks the members of providers that are down or have just returned, and returns the current outages. */
