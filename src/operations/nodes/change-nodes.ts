@@ -48,6 +48,7 @@ import { collectBeforeRemoval } from '../logs/request-collection.ts';
 import { attachLooseDisks } from '../volumes/attach-disks.ts';
 import { currentDisks } from '../../planning/disks/record.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
+import { recordBeforeLeave } from '../volumes/sync-data.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
@@ -183,6 +184,8 @@ function planAndRun(
     }
     await revertAbandonedSurges(swarm, prepared.subject, ws.ports.now());
     if (question !== null) await ws.ask({ code: 'destroy', message: question, default: false });
+    if (view.workload && steps.some((step) => step.do === 'leave')) await recordBeforeLeave(access);
+
     const action = async (taskReport: Report): Promise<void> => {
       report = taskReport;
       const stepReport: Report = ({ note }) => (note === undefined ? undefined : progress(note));

@@ -16,7 +16,8 @@ import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { stepsAround, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
-import { inspectMachines } from '../volumes/inspect.ts';
+import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
+import { recordBeforeLeave } from '../volumes/sync-data.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
 import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
@@ -65,6 +66,7 @@ function leave(ws: Workspace, names: readonly string[], options: EvacuationOptio
     const { swarm } = access;
     // Check again, because other operators may have removed managers during the prompt.
     await guardLoss(swarm, 'leave', names, force);
+    if (mayHoldData(ws.cluster(open.store), names)) await recordBeforeLeave(access);
     const job = leaveWork(access, names, await swarm.census(), { force });
     const actions: Actions = {
       drain: async ({ on }) => void (await drain(ws, on)),

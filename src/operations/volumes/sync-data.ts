@@ -81,6 +81,18 @@ export async function followData(ws: Workspace): Promise<void> {
 }
 
 /**
+ * Stores the record before nodes leave the swarm, because it is then the only trace of their data. A service that
+ * belt has not deployed may have no entry yet. A failure must not prevent the removal of a broken node.
+ */
+export async function recordBeforeLeave(access: Pick<VolumeAccess, 'swarm' | 'signal'>): Promise<void> {
+  const record = async (): Promise<void> => {
+    if ((await access.swarm.survey()).leader === null) return;
+    await saveDataRecord(access.swarm, await readVolumeView(access, { scan: () => false }));
+  };
+  await record().catch(failureIn);
+}
+
+/**
  * Throws `refused` if setting the pin `labels` on `nodes` would let a service start without its data. Otherwise it
  * describes each current copy that would be set aside.
  */
