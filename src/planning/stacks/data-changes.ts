@@ -54,8 +54,11 @@ export function mountChanges(file: StackFile, specs: readonly LiveSpec[]): Mount
 
   const switched = wanted.flatMap((mount) => {
     // A new service takes the place of a removed one that had a mount at the same path.
-    const isPredecessor = ({ service }: WritableMount): boolean =>
-      existing.has(mount.service) ? service === mount.service : !Object.hasOwn(file.services, service);
+    const isPredecessor = ({ service, name }: WritableMount): boolean => {
+      if (existing.has(mount.service)) return service === mount.service;
+      const staysInUse = wanted.some((one) => one.name === name && one !== mount);
+      return !Object.hasOwn(file.services, service) && !staysInUse;
+    };
     const before = deployed.filter((one) => one.target === mount.target && isPredecessor(one));
     return before.some(({ name }) => name === mount.name) ? [] : before.map(({ name }) => ({ ...mount, former: name }));
   });
@@ -100,9 +103,9 @@ function switchAway(
 ): DataProblem[] {
   const nodes = nodesWith(former, view);
   if (nodes.length === 0 && currentDisk(former, view) === undefined) {
-    // The data may be in a backup, or on a machine that has left the swarm.
+    // The data may be in a backup, on a machine that has left the swarm, or newer than an unreachable node's report.
     const problem = whyNoHome(former, view);
-    return problem?.kind === 'lost' ? [problem] : [];
+    return problem === null ? [] : [problem];
   }
 
   const content = view.hosts.some((host) => hasData(host, name)) ? 'has other data, which may be older' : 'is empty';

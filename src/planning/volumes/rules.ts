@@ -29,6 +29,7 @@ import {
   dockerNodeOf,
   eligibleHosts,
   hasData,
+  hasOneHome,
   hostOf,
   hostsRunning,
   isPinned,
@@ -153,16 +154,21 @@ function rejoinAdvice(home: DataCopy | undefined, view: VolumeView): string {
 export const labelCommand = (node: string, volume: string): Command =>
   cmd`belt swarm label ${node} ${`${pinLabel(volume)}=true`}`;
 
+/** The nodes that meet `constraints`, and to which another volume of `volume`'s services is pinned. */
+function besideSiblings(volume: string, constraints: readonly string[], view: VolumeView): VolumeHost[] {
+  const pins = servicesUsing(volume, view.workload).flatMap((service) => service.constraints.filter(isPin));
+  return pins.flatMap((pin) => eligibleHosts([...constraints, pin], view));
+}
+
 /** Restores to a node that can run the volume's services, next to those of their volumes that are already back. */
 function restoreCommand(volume: string, view: VolumeView): Command | undefined {
   const constraints = servicesUsing(volume, view.workload).flatMap((service) => service.constraints);
   const own = constraints.filter((one) => !isPin(one));
   const hosts = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
-  const withSiblings = constraints.filter(isPin).flatMap((pin) => eligibleHosts([...own, pin], view));
   // A removed service's constraints are unknown, and most exclude the managers.
   const worker =
     constraints.length === 0 ? hosts.find((host) => dockerNodeOf(host, view)?.role === 'worker') : undefined;
-  const target = withSiblings[0] ?? worker ?? hosts[0];
+  const target = besideSiblings(volume, own, view)[0] ?? worker ?? hosts[0];
   return (
     target &&
     cmd`belt backup restore --volume ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`
@@ -181,9 +187,10 @@ export function whyNotOn(
     return node && constraints.find((constraint) => !satisfiesConstraint(node, constraint));
   });
   if (holders.length === 0 || unmet.includes(undefined)) return null;
-  const [target] = eligibleHosts(constraints, view);
+  const target = besideSiblings(volume, constraints, view)[0] ?? eligibleHosts(constraints, view)[0];
   const where = compressNames(holders.map(({ name }) => name));
-  const isMovable = target !== undefined && holders.length === 1 && !isBindPath(volume);
+  const isMovable =
+    target !== undefined && holders.length === 1 && !isBindPath(volume) && hasOneHome(volume, view.workload);
   const copy =
     target && isBindPath(volume) ? ` Copy the files to ${target.name}, then label it ${pinLabel(volume)}=true.` : '';
   return {
