@@ -13,8 +13,12 @@ find_device() {
   fail "its device has not appeared at $*"
 }
 
-# open_disk KEY: waits for udev's link, and prints whether the disk is complete.
+# open_disk KEY PATH...: waits for udev's link, and prints whether the disk is complete. A blank device has no such link.
 open_disk() {
+  if [ $# -gt 1 ]; then
+    (shift && find_device "$@" && { blkid -p "$device" >/dev/null; [ $? = 2 ]; }) && ready && return
+  fi
+
   find_device "/dev/disk/by-uuid/$1"
   [ "$(field_of UUID "$device")" = "$1" ] || fail "$device has another file system" 77
   ready

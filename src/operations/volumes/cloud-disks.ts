@@ -87,7 +87,7 @@ export class CloudDisks {
     }
 
     // After a rebuild, the record can be older than the disk, which a service may have used since.
-    if (await isCompleteDisk(node, disk)) {
+    if (disk.state === 'filled' || (await isCompleteDisk(node, disk))) {
       await this.setAside(await saveDisk(swarm, { ...disk, state: 'retired' }));
       return this.prepare(wanted, node, kb);
     }
@@ -97,6 +97,7 @@ export class CloudDisks {
 
   /** Makes a prepared disk the volume's disk. The services must be stopped. `keepAs` is as in {@link place}. */
   async commit(disk: DiskEntry, node: NodeVolumes, keepAs?: string): Promise<void> {
+    await saveDisk(this.#access.swarm, { ...disk, state: 'filled' });
     await completeDisk(node, disk);
     await this.place(disk, node, keepAs);
   }
@@ -126,8 +127,7 @@ export class CloudDisks {
 
   /** Attaches the disk, and returns whether it has received a volume's complete data. */
   async isComplete(disk: DiskEntry, node: NodeVolumes): Promise<boolean> {
-    await this.#attach(disk, node.name);
-    return isCompleteDisk(node, disk);
+    return isCompleteDisk(node, disk, await this.#attach(disk, node.name));
   }
 
   /** Throws `refused` for a disk whose first copy was interrupted. */
@@ -136,9 +136,7 @@ export class CloudDisks {
       throw new BeltError(
         'refused',
         `Disk ${diskName(disk)} never received the complete data of volume ${disk.volume}`,
-        {
-          hint: cmd`belt disk ls`,
-        },
+        { hint: { commands: [cmd`belt disk ls`], text: 'To continue without it, deploy with --allow-data-loss.' } },
       );
   }
 
@@ -241,7 +239,7 @@ export class CloudDisks {
     const disks = await readDisks(swarm);
     const earlier = disksFor(volume, disks)
       .slice(0, 1)
-      .filter(({ state }) => state === 'ordered' || state === 'formatted')
+      .filter(({ state }) => state !== 'current' && state !== 'retired')
       .find((one) => one.datacenter === datacenter && one.sizeGb === sizeGb);
     if (earlier !== undefined && earlier.id !== '' && (await this.read(earlier)) !== null) return earlier;
 

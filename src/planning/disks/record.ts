@@ -16,10 +16,11 @@ const DiskEntry = v.object({
   /**
    * - `ordered`: belt is creating it. Only such a disk is formatted.
    * - `formatted`: it is receiving its first data.
+   * - `filled`: it has that data, but no service has used it. If the command ends here, the disk is never used.
    * - `current`: it has the volume's data. A volume has at most one.
    * - `retired`: a copy or a restore has replaced it.
    */
-  state: v.picklist(['ordered', 'formatted', 'current', 'retired']),
+  state: v.picklist(['ordered', 'formatted', 'filled', 'current', 'retired']),
   driver: v.string(),
   region: v.string(),
   /** Only machines of this datacenter can attach it. */

@@ -20,9 +20,10 @@ export async function formatDisk(node: NodeVolumes, disk: Disk, devices: readonl
   await run(node, 'format', disk, ...devices);
 }
 
-/** Waits for the device. Returns whether {@link completeDisk} has marked it. */
-export const isCompleteDisk = async (node: NodeVolumes, disk: Disk): Promise<boolean> =>
-  (await run(node, 'open', disk)).trim() === 'complete';
+/** Waits for the device. Returns whether {@link completeDisk} has marked it. A disk that may be blank requires `devices`. */
+export async function isCompleteDisk(node: NodeVolumes, disk: Disk, devices: readonly string[] = []): Promise<boolean> {
+  return (await run(node, 'open', disk, ...devices)).trim() === 'complete';
+}
 
 /** Empties and mounts an incomplete disk. Throws `disk` if `kb` do not fit. */
 export async function clearDisk(node: NodeVolumes, disk: Disk, kb: number): Promise<void> {
