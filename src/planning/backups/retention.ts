@@ -68,6 +68,9 @@ export function heldBackups(entries: readonly CatalogEntry[], history: DataHisto
       const newer = series[at - 1];
       const migratedAt = newer === undefined ? null : migrationBetween(older, newer);
       if (migratedAt !== null && migratedAt > since) held.set(older.id, 'before a migration');
+      // A removed stack has no releases, so a migration before its removal would go unnoticed.
+      else if (newer !== undefined && newer.takenAt > since && older.releases?.length && !newer.releases?.length)
+        held.set(older.id, 'before a removal');
     }
 
   const recent = history.filter(({ at }) => at > since);
