@@ -26,6 +26,8 @@ const DataRestore = v.object({
   from: v.nullable(Time),
   /** If a cluster restore by ID awaits the data: its moment in that backup. */
   chosen: v.optional(Time),
+  /** Set right before a cluster restore puts the data in place: the moment of that data. */
+  placed: v.optional(Time),
   resume: Resume,
 });
 export type DataRestore = v.InferOutput<typeof DataRestore>;

@@ -112,7 +112,7 @@ function newestOf(found: readonly Candidate[]): FoundBackup | undefined {
 
 const noBackupError = (location: string): BeltError =>
   new BeltError('usage', `No backup found in ${location}`, {
-    hint: 'Specify a backup file. For the backups of belt backup, use belt backup restore.',
+    hint: 'Specify a backup file. If the backups are stored elsewhere, as by a colleague, run belt backup restore with --from.',
   });
 
 /** How long a manager may take to answer, ms. */

@@ -69,7 +69,8 @@ async function openData(
   );
 }
 
-function resumeCommand(request: ClusterRestoreRequest, { entry, destination, wanted }: RestoreInputs): string[] {
+/** The arguments that continue this restore. */
+export function resumeCommand(request: ClusterRestoreRequest, { entry, destination, wanted }: RestoreInputs): string[] {
   const { create, managers } = request;
   // The ID alone would not select data that `latest` has taken from other backups.
   const isMixed = request.id === 'latest' && wanted.some(({ version }) => version?.id !== entry.manifest.id);

@@ -21,6 +21,7 @@ import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import type { RecoveryScope, RecoveryVerdict } from '../../planning/recovery/witnesses.ts';
 import { askWitnesses } from './ask-witnesses.ts';
 import { unfinishedRestores, restoreRefusal, NO_RESTORES } from '../../planning/recovery/unfinished.ts';
+import { compressNames } from '../../range/compress.ts';
 import { readRestores } from '../../swarm/records/restores.ts';
 
 /** The machines to restore onto. Specify either `managers` or `create`. */
@@ -75,6 +76,8 @@ export async function prepareRestore(
       const early = await probing;
       return early !== null && isStillValid(early, machines, monotonicMs()) ? early : probeMachines(swarm, machines);
     });
+    if (!isCreating) refuseGone(names, fleet?.missing ?? [], answers);
+
     const managers = [{ name: first }, ...others.map((name) => ({ name }))] as const;
     const plan = planRestore({ backup: agents, clusterId: cluster.id, managers, answers, survey });
     // Only a leader can confirm which backup it was restored from.
@@ -103,6 +106,17 @@ export async function prepareRestore(
     const steps = restoreSteps(plan, { known, services: docker !== null, recreated: namesIn(recreation), bare });
     return { ...plan, steps, backup, recreation, bare, scope, verdict };
   });
+}
+
+/** Throws `unreachable` before the restore is recorded, if the cloud no longer has a machine that it requires. */
+function refuseGone(managers: readonly string[], missing: readonly Machine[], answers: Probe['answers']): void {
+  const isGone = (name: string): boolean =>
+    missing.some((one) => one.name === name) && !answers.some((one) => one.machine === name && one.health !== null);
+  const gone = managers.filter(isGone);
+  if (gone.length > 0)
+    throw new BeltError('unreachable', `Cannot restore onto ${compressNames(gone)}: its cloud no longer lists it`, {
+      hint: 'Pass --create to recreate the lost machines.',
+    });
 }
 
 /** If the managers are those of another unfinished restore, the operator must continue that one instead of rebuilding. */

@@ -1,6 +1,7 @@
 import path from 'node:path';
 
-import { BeltError, failureIn } from '../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../errors.ts';
+import type { Hint } from '../../hint.ts';
 import { hasClusterState } from '../../planning/backups/manifest.ts';
 import type { BackupEntry } from '../../planning/backups/specification.ts';
 
@@ -31,7 +32,7 @@ import { gapsOf, readRestoreInputs, type RestoreInputs } from './restore-inputs.
 import { shareDestination } from '../backups/write-destination.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { restoredCredentials } from './restore-resources.ts';
-import { type ClusterRestoreRequest, ClusterTasks } from './cluster-tasks.ts';
+import { type ClusterRestoreRequest, ClusterTasks, resumeCommand } from './cluster-tasks.ts';
 import { unsavedCopies } from '../../planning/volumes/remains.ts';
 import { migrationBetween } from '../../planning/backups/migrations.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
@@ -143,7 +144,14 @@ async function restoreInputs(
           `${compressNames(restored.silent)} did not respond. Start the machines, and rerun this restore with the ID ${entry.manifest.id} to rejoin them before belt apply replaces them.`,
         ];
   const again = request.isNewest ? 'run belt backup restore' : 'rerun the command';
-  const hint = `Fix the cause, and ${again} with the ID ${entry.manifest.id}. To use another backup of one volume, add --volume.`;
+  const lacksData = outcomes.some(({ status }) => status === 'failed');
+  const alternatives = lacksData
+    ? ' To use another backup of one volume, add --volume. To start without it, run belt deploy --allow-data-loss.'
+    : '';
+  const hint = {
+    commands: [cmd`belt ${resumeCommand(request, inputs)}`],
+    text: `Fix the cause, and ${again} with the ID ${entry.manifest.id}.${alternatives}`,
+  };
   return {
     nodes: restored,
     already: restored.already,
@@ -166,10 +174,10 @@ async function restoreInputs(
 }
 
 /** The commands that repair SSH access come first, because the other problems may follow from it. */
-function failureOf(problems: readonly string[], advice: string, lockedOut: BeltError | null): BeltError | null {
+function failureOf(problems: readonly string[], advice: Hint, lockedOut: BeltError | null): BeltError | null {
   if (problems.length === 0) return lockedOut;
   if (lockedOut === null) return new BeltError('partly', problems.join('\n'), { hint: advice });
-  const hint = { commands: lockedOut.hint?.commands ?? [], text: `${lockedOut.hint?.text} ${advice}` };
+  const hint = { commands: lockedOut.hint?.commands ?? [], text: `${lockedOut.hint?.text} ${advice.text}` };
   return new BeltError('partly', [lockedOut.message, ...problems].join('\n'), { hint });
 }
 

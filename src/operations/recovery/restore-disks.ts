@@ -19,6 +19,7 @@ import { hostsForDisk } from '../../planning/volumes/locate-disks.ts';
 import { listCloudDisks } from '../disks/list-disks.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import { notePlacement } from '../../swarm/records/restores.ts';
 import { knownRestores } from '../../workspace/unfinished-restore.ts';
 
 const STOP_MS = 120_000;
@@ -132,8 +133,9 @@ export class DiskRestore {
   /** The volume's disks that may be newer than the backup, the newest first. */
   survivors(volume: string): ListedDisk[] {
     const since = currentDisk(volume, { disks: this.#saved })?.key ?? '';
-    const isRetired = (key: string): boolean => this.#saved.some((one) => one.key === key && one.state === 'retired');
-    return disksFor(volume, this.#listed).filter(({ key }) => key >= since && !isRetired(key));
+    const isOutdated = (key: string): boolean =>
+      this.#saved.some((one) => one.key === key && (one.state === 'retired' || one.state === 'filled'));
+    return disksFor(volume, this.#listed).filter(({ key }) => key >= since && !isOutdated(key));
   }
 
   /** Adds the saved entries to a new cluster. An incomplete disk is left out, because it may have been used since. */
@@ -188,6 +190,7 @@ export class DiskRestore {
     if (backup === undefined || recorded === undefined) throw noVolumeBackup(volume);
     await using node = await access.open(source.node);
     const activate = await stageForDisk(ws, access, { former: recorded, node, backup }, options);
+    await notePlacement(access.swarm, source, backup.savedAt);
     await activate();
     return { node: node.name, backup };
   }

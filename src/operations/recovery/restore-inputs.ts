@@ -95,7 +95,7 @@ export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
       ? []
       : [
           `Backup ${id} is partial. ${listSome(
-            missing.map(({ why }) => why),
+            missing.map(({ why }) => why.replace(/\.?$/, '.')),
             0,
             ' ',
           )}`,

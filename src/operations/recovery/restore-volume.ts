@@ -2,7 +2,7 @@
 import { BeltError } from '../../errors.ts';
 import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup, stampOf } from '../../planning/volumes/backups.ts';
 import { type VolumeView, currentHome, hasOneHome, requireVolumeName } from '../../planning/volumes/locate.ts';
-import { planRestore, type RestorePlan } from '../../planning/volumes/restore.ts';
+import { planRestore, type RestorePlan, stillWaiting } from '../../planning/volumes/restore.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import {
   awaitStarted,
@@ -157,6 +157,7 @@ function restoreFrom(
       if (plan.disk !== undefined) kept = ` to a new disk of ${plan.disk.sizeGb} GB, and keep its current disk`;
       const migrations = warnOfMigrations(ws, volume, backup, { ...view, releases: await readReleaseFacts(swarm) });
       for (const warning of omissionWarnings('backup', { ...backup, name: volume })) ws.tell('data_omitted', warning);
+      for (const warning of stillWaiting(plan, volume)) ws.tell('volume_backup', warning);
       endDryRun(ws, [
         ...stepOn('suspend', services, 'stop the services'),
         ...stepOn('restore', [node], `restore ${volume} from the backup of ${savedAt}${kept}`),

@@ -35,7 +35,7 @@ import { holdDependents, startInOrder, type StartOrder } from './start-order.ts'
 import type { DataRestore } from '../../schemas/restores.ts';
 import type { ReleaseFacts } from '../../planning/backups/migrations.ts';
 import { type RestoreTask, taskOn } from './restore-tasks.ts';
-import { updateRestores, readRestores, endDataRestores } from '../../swarm/records/restores.ts';
+import { updateRestores, readRestores, endDataRestores, notePlacement } from '../../swarm/records/restores.ts';
 import { isRestoreOf } from '../../planning/recovery/unfinished.ts';
 import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
 import { warnOfMigrations } from './after-restore.ts';
@@ -436,6 +436,7 @@ export class VolumeRestore {
     if (backup === undefined) throw noVolumeBackup(volume);
     if (!(await early?.take(decision))) await backup.stage(node, report);
     const keepAs = wasEmpty ? await nameForReplaced(node, backup.source, ws.ports.now()) : '';
+    await notePlacement(access.swarm, decision, backup.savedAt);
     await activateData(node, backup, keepAs);
     this.#filled.add(wanted);
     if (wasEmpty && (await holdsData(node, keepAs)))
@@ -446,8 +447,19 @@ export class VolumeRestore {
     return backup;
   }
 
-  async #start(ws: Workspace, swarm: Swarm, decision: CopyDecision, backup: DataSource | null): Promise<void> {
+  /** The backup that an interrupted run has put in place. Null if the node's data has another origin. */
+  async #placedEarlier(swarm: Swarm, copy: VolumeCopy): Promise<DataSource | null> {
+    const entries = (await readRestores(swarm)).data.filter((entry) => isRestoreOf(entry, copy));
+    // A later restore of this volume alone has an entry of its own, and may have replaced the data.
+    if (entries.length !== 1 || entries[0]?.placed === undefined) return null;
+
+    const backup = await this.#sourceOf(copy)?.open?.();
+    return backup?.savedAt === entries[0].placed ? backup : null;
+  }
+
+  async #start(ws: Workspace, swarm: Swarm, decision: CopyDecision, filled: DataSource | null): Promise<void> {
     const { volume, node, action, isHome } = decision;
+    const backup = filled ?? (await this.#placedEarlier(swarm, decision));
     const services = this.#usersOf(decision);
     const mount = this.#sourceOf(decision)?.mount;
     const isWaiting = action !== 'keep' || services.some(({ labels }) => stoppedIn(labels) !== null);
@@ -463,7 +475,7 @@ export class VolumeRestore {
         'volume_backup',
         `${mount.user} does not get its anonymous volume back. The data is in volume ${volume} on ${node}.`,
       );
-    if (mount) for (const service of services) await attachVolume(swarm, service, decision, mount.target);
+    if (mount && isWaiting) for (const service of services) await attachVolume(swarm, service, decision, mount.target);
     this.#back.push(decision);
     for (const service of services) if (!this.#order.has(service)) await this.#release(swarm, service);
     await endDataRestores(swarm, (entry) => isRestoreOf(entry, decision));

@@ -256,6 +256,12 @@ export interface WantedData {
   readonly version: DataVersion | undefined;
 }
 
+/** Whether a volume was saved on the target of an unfinished move. The record still names the source until the move ends. */
+function wasSavedOnTarget({ name, perNode, copies }: DataEntry, { manifest }: CatalogEntry): boolean {
+  const nodes = manifest.data.filter((one) => one.name === name).map(({ node }) => node);
+  return !perNode && !isBindPath(name) && nodes.length === 1 && !copies.some(({ node }) => node === nodes[0]);
+}
+
 /** The data of `entry`. What it lacks comes from the `older` backups. `record` is the data record in the backup. */
 export function dataToRestore(
   entry: CatalogEntry,
@@ -276,6 +282,8 @@ export function dataToRestore(
       part.name === null ? earlier.filter((one) => concerns(part, one)).map(({ name }) => name) : [part.name];
     for (const name of new Set(names)) {
       const known = record.get(name);
+      if (known !== undefined && wasSavedOnTarget(known, entry)) continue;
+
       const home = known?.perNode === false ? homeOf(known) : undefined;
       const copies = home
         ? [home]

@@ -19,6 +19,8 @@ import { copiesIn, type DataEntry, type DataRecord, homeOf, isBindPath, isSetAsi
 import { formatCommand, type Hint } from '../../hint.ts';
 import { labelCommand } from './rules.ts';
 import { currentDisk, type DiskEntry } from '../disks/record.ts';
+import type { DataHost } from './at-risk.ts';
+import { listSome } from './messages.ts';
 import { placementProblems } from './placement.ts';
 
 /** The volume in which overwritten data is kept. If it exists, a number is appended. */
@@ -109,6 +111,15 @@ export function planRestore(
   return { node, services, starts, pins, replaces, isHome: isCurrent(host), disk };
 }
 
+/** Warnings about the services that cannot start after the restore, because they have volumes on other nodes. */
+export const stillWaiting = ({ node, services, starts }: RestorePlan, volume: string): string[] =>
+  services
+    .filter((service) => !starts.includes(service))
+    .map((service) => {
+      const others = listSome(volumesOf(service).filter((other) => other !== volume));
+      return `Service ${service.name} only starts when ${others} is on ${node} too. Move or restore it there.`;
+    });
+
 /** How to start stopped services with the data that `host` has. Choosing between copies takes a label. */
 function keepAdvice(volume: string, host: VolumeHost, view: VolumeView, { pins }: { readonly pins: boolean }): string {
   const start = 'To start its services with that data';
@@ -169,6 +180,10 @@ export function savedHomes(
   });
 }
 
+/** Stopping a task that has survived would delete its anonymous volume, which is newer than the backup. */
+const hasAnonymousData = ({ data }: DataHost, volume: string): boolean =>
+  'items' in data && data.items.some(({ kind, name, ignored }) => kind === 'anonymous' && name === volume && !ignored);
+
 /**
  * Decides about each copy after a cluster restore. `pinned` is the result of {@link savedHomes}.
  * Data on any node is newer than the backup, and only the operator knows whether data on another node counts.
@@ -192,7 +207,9 @@ export function decideCopies(
       const home = pinned.find((copy) => copy.volume === volume)?.node ?? (nodes.length === 1 ? node : null);
       const isIdle = isSetAside(volume) && servicesUsing(volume, view.workload).length === 0;
       const isHome = home === node && !isIdle && hasOneHome(volume, view.workload);
-      const holders = view.hosts.filter((host) => host.data.source === 'live' && hasData(host, volume));
+      const holders = view.hosts.filter(
+        (host) => host.data.source === 'live' && (hasData(host, volume) || hasAnonymousData(host, volume)),
+      );
       // That move may have finished since, so its target's copy does not count as outdated.
       const expected = pinned.some((copy) => copy.volume === volume && copy.wasMoving) ? [node] : nodes;
       const other = isHome ? holders.find(({ name }) => !expected.includes(name)) : undefined;

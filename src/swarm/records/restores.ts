@@ -2,7 +2,8 @@
 import { ClusterRecord, CONFLICTS, type RecordClient } from './cluster-record.ts';
 import { type DataHistory, markKey, mergeHistories, RestoreMark } from '../../planning/backups/history.ts';
 import { type DataRestore, Restores, RESTORES_RECORD } from '../../schemas/restores.ts';
-import { NO_RESTORES } from '../../planning/recovery/unfinished.ts';
+import { isRestoreOf, NO_RESTORES } from '../../planning/recovery/unfinished.ts';
+import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import { PagedRecord } from './paged-record.ts';
 import { isBeltError } from '../../errors.ts';
 import { whileFailing } from '../../concurrency/poll.ts';
@@ -32,6 +33,15 @@ export async function updateRestores(
 
 export function endDataRestores(swarm: RecordClient, hasEnded: (entry: DataRestore) => boolean): Promise<void> {
   return updateRestores(swarm, ({ data }) => ({ data: data.filter((entry) => !hasEnded(entry)) }));
+}
+
+/** Records which backup is about to fill an awaited copy, so that a rerun does not take it for newer data. */
+export function notePlacement(swarm: RecordClient, copy: VolumeCopy, savedAt: number): Promise<void> {
+  return updateRestores(swarm, ({ data }) => ({
+    data: data.map((entry) =>
+      entry.from === null && isRestoreOf(entry, copy) ? { ...entry, placed: savedAt } : entry,
+    ),
+  }));
 }
 
 export const readDataHistory = async (swarm: RecordClient): Promise<DataHistory> =>
