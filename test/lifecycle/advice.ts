@@ -32,7 +32,7 @@ async function follow(simulation, belt) {
 /** Ends the faults, and repairs the Compose file. */
 async function calmDown(simulation) {
   const { world, ledger, edits } = simulation;
-  for (const event of ['power-on', 'free-disks', 'reconnect']) await simulation.step({ do: event });
+  for (const event of ['power-on', 'free-disks', 'reconnect', 'restic']) await simulation.step({ do: event });
   await simulation.step({ do: 'wait', seconds: 130 });
   for (const [name, edit] of Object.entries(edits)) {
     // A cluster restore can bring back the service as it was before its volume was renamed.
@@ -41,8 +41,13 @@ async function calmDown(simulation) {
       deployed?.Spec.TaskTemplate.ContainerSpec.Mounts?.map(({ Source }) => Source) ??
       [...ledger.datasets.values()].filter(({ service }) => service === name).map(({ source }) => source);
     const isRenamed = sources.some((source) => source?.endsWith('2'));
+    // belt moves neither a bind mount nor a global service's data, so the file must allow the node that has it.
+    const isOnManager =
+      ['files', 'logs'].includes(name) &&
+      ledger.datasets.values().some(({ service, node }) => service === name && node?.startsWith('mg'));
     Object.assign(edit, {
       crashes: false,
+      role: isOnManager ? 'manager' : edit.role,
       constraint: null,
       replicas: 1,
       suffix: isRenamed ? '2' : '',
@@ -64,10 +69,12 @@ async function provideNodes(simulation) {
 }
 
 /** Whether the output names data of which no disk or backup has a current write, or that the operator has given up. */
-const namesLostData = (ledger, output) =>
-  ledger.datasets
-    .values()
-    .some((dataset) => output.includes(dataset.source) && (dataset.isWaived || !ledger.betterCopy(dataset, [])));
+function namesLostData(ledger, output) {
+  const named = [...ledger.datasets.values()].filter(({ source }) => output.includes(source));
+  // belt cannot know that a node was destroyed before its task had started.
+  const wasNeverUsed = named.length === 0 && /copy of .* which is down/.test(output);
+  return wasNeverUsed || named.some((dataset) => dataset.isWaived || !ledger.betterCopy(dataset, []));
+}
 
 async function recover(simulation) {
   const { world, ledger, edits } = simulation;
@@ -99,6 +106,10 @@ async function recover(simulation) {
     tried.add(belt);
     const { exit, output } = await follow(simulation, belt);
     answer = exit === 0 ? '' : output;
+    // Operators know where their backups are, even if their folder does not.
+    if (answer.includes('belt backup restore with --from'))
+      answer = 'belt backup restore latest --from @bucket --create\n';
+    if (answer.includes('never received the complete data')) await follow(simulation, `${DEPLOY} --allow-data-loss`);
     if (answer.includes('pass --force to accept')) answer = `belt ${belt} --force\n`;
     // A command that was refused may work now.
     if (exit === 0) for (const command of refused.splice(0)) tried.delete(command);

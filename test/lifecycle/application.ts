@@ -24,7 +24,10 @@ export const SERVICES = {
 export function composeFile(edits, { name: stack = STACK, keepsVolumes = false } = {}) {
   const services = Object.entries(edits).map(([name, edit]) => {
     const { version = 0, crashes, constraint, replicas, migration, autoscale, reservesMb, after } = edit;
-    const labels = Object.entries(autoscale ?? {}).map(([key, value]) => [`belt.autoscale.${key}`, String(value)]);
+    const labels = [
+      ...Object.entries(autoscale ?? {}).map(([key, value]) => [`belt.autoscale.${key}`, String(value)]),
+      ...Object.entries(edit.labels ?? {}),
+    ];
     const { image = 'app:1', volumes: mounts = [], mode } = SERVICES[name];
     const volumes = mounts.map((one) =>
       edit.suffix && one.type === 'volume' && one.source ? { ...one, source: one.source + edit.suffix } : one,
@@ -41,7 +44,7 @@ export function composeFile(edits, { name: stack = STACK, keepsVolumes = false }
         deploy: {
           ...(mode ? { mode } : { replicas }),
           placement,
-          ...(autoscale && { labels: Object.fromEntries(labels) }),
+          ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
           ...(reservesMb && { resources: { reservations: { memory: String(reservesMb * 2 ** 20) } } }),
         },
         ...(after && { depends_on: { [after]: { condition: 'service_healthy' } } }),
@@ -76,11 +79,13 @@ export const clusterFile = ({
   names = 9,
   limit,
   prepare,
+  packages,
+  more = '',
 }) => `cluster: life${managers}${driver === 'docker' ? '' : driver}
 driver: ${driver}
 image: ${driver === 'azure' ? 'Debian:debian-13:13-gen2:latest' : 'debian-13-docker'}
 ${prepare ? 'prepare: true\n' : ''}groups:
   managers: { role: manager, topology: ${managers}/1, regions: [a], size: ${managerSize}, names: 'mg[0:9]' }
   workers:
-    { ${autoscale ? `autoscale: ${JSON.stringify(autoscale)}` : `count: ${workers}`}, regions: [${zones}], size: ${size}, names: 'node[1:${names}]', move_volumes: ${moveVolumes}, update: { healthy_for: 1s } }
-${limit ? `limits: { machines: ${limit} }\n` : ''}`;
+    { ${autoscale ? `autoscale: ${JSON.stringify(autoscale)}` : `count: ${workers}`}, regions: [${zones}], size: ${size}, names: 'node[1:${names}]', move_volumes: ${moveVolumes}, ${packages ? `packages: [${packages}], ` : ''}update: { healthy_for: 1s } }
+${limit ? `limits: { machines: ${limit} }\n` : ''}${more}`;

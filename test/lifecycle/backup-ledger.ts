@@ -54,7 +54,9 @@ export class BackupLedger {
     if (saved.data?.isTorn) this.#ledger.fail('torn', `The backup of ${what} was read while the data changed`);
 
     const before = saved.id && saved.data?.isTruncated && this.#newestOf(saved.data.rows, this.#inCatalog());
-    if (before && !before.data.isTruncated) this.hold(before, 'is the last one before the data shrank');
+    // belt measures the size before it saves the data, and the first row makes a simulated volume large.
+    const wasLarge = before && this.#ledger.writtenAt[before.data.rows[0]] < before.process.startedAt;
+    if (wasLarge && !before.data.isTruncated) this.hold(before, 'is the last one before the data shrank');
     this.#saved.push({ ...saved, place: `the backup ${saved.id ?? 'archive'}` });
   }
 
@@ -122,8 +124,8 @@ export class BackupLedger {
       .at(-1);
   }
 
-  /** Checks the data that a restore has chosen for `dataset`. */
-  checkChoice({ rows }, dataset, process) {
+  /** Checks the data that a restore has chosen. Its backup is of `origin`, whose writes continue in `dataset`. */
+  checkChoice({ rows }, origin, dataset, process) {
     const fail = (right) =>
       this.#ledger.fail(
         'wrong-backup',
@@ -132,7 +134,7 @@ export class BackupLedger {
 
     const id = /\d{8}-\d{6}/.exec(process.line)?.[0];
     if (id !== undefined) {
-      const named = this.all().filter((one) => one.id === id && one.data.dataset === dataset.key);
+      const named = this.all().filter((one) => one.id === id && one.data.dataset === origin.key);
       if (named.length > 0 && !named.some(({ data }) => isSame(data.rows, rows))) fail(named[0]);
       return;
     }

@@ -42,7 +42,7 @@ function restoredVolume({ restored: [restored], line, stdout, stderr }, { backup
 const hasStartedOver = ({ isPerNode, isWaived }) => isPerNode && isWaived;
 
 function restoredCluster(process, ledger) {
-  if (/--folder-only|--without-services/.test(process.line)) return false;
+  if (/--folder-only|--without-services|--onto.*--allow-data-loss/.test(process.line)) return false;
   const { world } = ledger;
   const mounted = new Set(
     world.docker.services

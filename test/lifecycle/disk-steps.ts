@@ -69,7 +69,7 @@ export const DISK_EVENTS = {
 
 const ok = (belt, prints) => ({ belt, exit: 0, prints });
 const expectDisk = (expected) => [wait(10), { do: 'expect-disk', ...expected }, WRITE];
-const RUNNING = [label(10), ok(DEPLOY, '1.00 a month'), WRITE];
+const RUNNING = [label(10), ok(DEPLOY, '1.00 a month'), WRITE].map((step) => ({ ...step, isSetup: true }));
 const CUT_OFF = [...RUNNING, { do: 'isolate', node: '@db' }, wait(100), WRITE];
 const BACK_UP = ok('backup create --to @bucket');
 
@@ -99,7 +99,7 @@ function* interruptions(stride) {
   }
 }
 
-const STORIES = {
+export const DISK_STORIES = {
   'a partition powers off nothing': [
     ...RUNNING,
     { do: 'isolate', node: '@spare' },
@@ -191,6 +191,6 @@ const STORIES = {
 
 /** `stride`: kill each command at every nth change. */
 export function* diskStories(stride) {
-  for (const [name, steps] of [...Object.entries(STORIES), ...interruptions(stride)])
+  for (const [name, steps] of [...Object.entries(DISK_STORIES), ...interruptions(stride)])
     yield [name, { steps, isHarsh: true }];
 }

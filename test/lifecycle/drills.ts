@@ -5,13 +5,9 @@
 import { Random } from '../sim/random.ts';
 import { STACK } from './application.ts';
 import { rowsInUse } from './backup-year.ts';
+import { CREATE, DEPLOY, run, setUp, WRITE, wait } from './stories/steps.ts';
 import { PIPELINE } from './tokens.ts';
 
-const DEPLOY = 'deploy --healthy-for 2s';
-const CREATE = 'backup create --to @bucket';
-const WRITE = { do: 'write' };
-const wait = (seconds) => ({ do: 'wait', seconds });
-const run = (belt, exit, prints) => ({ belt, exit, prints });
 const RETURN = [{ do: 'power-on' }, wait(30)];
 const HAS_DRY_RUN = /^(backup (create|restore|rm|prune)|volume (move|rm|restore|backup)|swarm (drain|restore)) /;
 
@@ -194,6 +190,23 @@ export function generateDrills(seed) {
     return HAS_DRY_RUN.test(step) && random.chance(0.3) ? [run(`${step} --dry-run`, 0), run(step, 0)] : run(step, 0);
   });
   return { managers: chosen.has('lostQuorum') ? 3 : 1, isHarsh: random.chance(0.5), steps };
+}
+
+/** Each drill on its own, without concurrent writes. */
+export function drillStories() {
+  const stepOf = (step) => (typeof step === 'string' ? run(step, 0) : step);
+
+  return Object.entries(DRILLS).map(([name, drill]) => [
+    `drill ${name.replaceAll(/[A-Z]/g, ' $&').toLowerCase()}`,
+    {
+      managers: name === 'lostQuorum' ? 3 : 1,
+      steps: [
+        ...setUp({ do: 'edit', service: 'db', set: {} }, DEPLOY, WRITE, CREATE, { do: 'begin-drill' }, WRITE),
+        ...drill.map((step) => (step === 'apply' ? setUp(step)[0] : stepOf(step))),
+        ...setUp({ do: 'expect-healthy' }),
+      ],
+    },
+  ]);
 }
 
 export const DRILL_EVENTS = {

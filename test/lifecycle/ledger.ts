@@ -60,7 +60,9 @@ export class Ledger {
     const { docker, belt } = this.world;
     return this.copies().filter(({ machine, name, data }) => {
       const { service, source, node, isWaived } = this.datasets.get(data.dataset);
-      const isDeployed = docker.services.some(({ Spec }) => Spec.Name.endsWith(`_${service}`));
+      const isDeployed = docker.services.some(
+        ({ Spec }) => Spec.Name.endsWith(`_${service}`) && Spec.Labels['belt.backup'] !== 'false',
+      );
       const isInSwarm = belt.nodes.some(({ id }) => id === machine.nodeId);
       return isDeployed && isInSwarm && name === source && node === machine.name && !isWaived && this.isCurrent(data);
     });
@@ -190,7 +192,9 @@ export class Ledger {
     );
     const isFormer = isClusterRestore(process) && saved.volume !== origin.source && hasSuccessor;
     const isSetAside = isFormer || /^copy|\.(replaced|superseded)/.test(saved.volume);
-    if (!isSetAside) this.backups.checkChoice(data, origin, process);
+    // A global service's data continues on the machine that a cluster restore has recreated.
+    const continued = this.datasets.get(origin.successor) ?? origin;
+    if (!isSetAside) this.backups.checkChoice(data, origin, continued, process);
     if (replaced && !isPrefix(replaced.rows, data.rows) && !process.line.includes('--overwrite'))
       this.fail('replaced', `A restore replaced ${show(replaced.rows)} of ${dataset.key} without --overwrite`);
 
@@ -205,14 +209,15 @@ export class Ledger {
       process.words.includes('--as') ||
       (isClusterRestore(process) && this.copiesInUse().some(hasSurvived));
     if (!isBeside) Object.assign(dataset, { machine, accepted: [...dataset.accepted, data.rows] });
-    process.restored.push({ dataset, data, machine, isBeside, readAt: saved.readAt });
+    process.restored.push({ dataset, origin, data, machine, isBeside, readAt: saved.readAt });
     return data;
   }
 
   /** After a restore has succeeded, only its data is current. */
   settle({ restored }) {
-    for (const { dataset, data, readAt } of restored) {
+    for (const { dataset, origin, data, readAt, machine, isBeside } of restored) {
       delete dataset.unfinished;
+      if (!isBeside && origin !== dataset && origin.node === machine.name) origin.successor = dataset.key;
       const rivals = restored.filter((one) => one.dataset === dataset && !one.isBeside);
       if (dataset.accepted.includes(data.rows)) dataset.accepted = rivals.map((one) => one.data.rows);
       const saved = this.backups.all().find((one) => one.id && one.readAt === readAt);

@@ -14,7 +14,7 @@ import { generateWeek } from './autoscaling-week.ts';
 import { generateOutages } from './provider-outages.ts';
 import { generateRecoveries } from './recoveries.ts';
 import { generateDrills } from './drills.ts';
-import { backupStories } from './backup-stories.ts';
+import { compareTranscript, removeTranscripts, stories, storeTranscript } from './stories/index.ts';
 import { generateServers } from './server-steps.ts';
 import { diskStories, withDiskSteps } from './disk-steps.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
@@ -37,6 +37,8 @@ const { values: options } = parseArgs({
     logs: { type: 'boolean' },
     servers: { type: 'boolean' },
     stories: { type: 'boolean' },
+    only: { type: 'string' },
+    update: { type: 'boolean' },
     images: { type: 'boolean' },
     drills: { type: 'boolean' },
     disks: { type: 'boolean' },
@@ -66,7 +68,7 @@ function* histories() {
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
   if (options.images) return yield* Object.entries(IMAGE_STORIES).map(([name, steps]) => [name, { steps }]);
-  if (options.stories) return yield* backupStories();
+  if (options.stories) return yield* stories().filter(([name]) => new RegExp(options.only ?? '').test(name));
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
     else if (options.recoveries) yield [`seed ${seed}`, generateRecoveries(seed, count('steps'))];
@@ -107,8 +109,11 @@ async function search(patches) {
   const summary = { histories: 0, failed: 0, writes: 0, commands: {}, failures: [], traces: {} };
   if (count('seeds') > 1) print(`Seeds ${count('seed')} to ${count('seed') + count('seeds') - 1}`);
   const kinds = new Set();
+  if (options.update && options.only === undefined) removeTranscripts();
   for (const [name, history] of histories()) {
-    const { violation, trace, writes } = await simulate(history);
+    const { trace, writes, transcript, violation: broken } = await simulate(history);
+    if (options.update && transcript) storeTranscript(name, transcript);
+    const violation = broken ?? (transcript ? compareTranscript(name, transcript) : null);
     summary.histories += 1;
     summary.writes += writes;
     if (trace.at(-1)?.figures) print(`${name}: ${trace.at(-1).figures}`);
@@ -124,7 +129,7 @@ async function search(patches) {
     }
     summary.failed += 1;
     const kind = `${violation.message.replace(/rows? [\d,]+|[\da-f]{64}|\d+/g, '')} ${trace.findLast(({ belt }) => belt).name}`;
-    if (kinds.has(kind) && !options.replay) continue;
+    if (kinds.has(kind) && !options.replay && !options.stories) continue;
     kinds.add(kind);
     // An expected exit code only holds after all earlier steps.
     const short =
@@ -142,7 +147,7 @@ async function search(patches) {
         : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
     const result = short === history ? { violation, trace } : await simulate(short);
     const report = `${name}: ${result.violation.rule}: ${result.violation.message}\n${result.trace.map(format).join('\n')}`;
-    print(`${report}\n${JSON.stringify({ [name]: short })}\n`);
+    print(options.stories ? `${report}\n` : `${report}\n${JSON.stringify({ [name]: short })}\n`);
     if (summary.failures.push({ name, ...result.violation, report }) >= count('failures')) break;
   }
   for (const [command, exits] of Object.entries(summary.commands).toSorted())
@@ -175,6 +180,7 @@ async function findPlanted() {
   return areAllFound;
 }
 
+if (options.update && !options.stories) throw new Error('--update requires --stories');
 if (options.plant && !PLANTED[options.plant])
   throw new Error(`--plant requires one of ${Object.keys(PLANTED).join(', ')}`);
 const hasPassed = await (options.planted ? findPlanted() : search(PLANTED[options.plant]?.patches ?? []));

@@ -27,6 +27,8 @@ export function withImageSteps(seed, steps) {
   return [
     declare({ prepare: true }),
     apply(),
+    // The lease of a killed command would keep belt from taking over a stack that Docker has deployed.
+    ...(steps.some(({ adopts }) => adopts) ? [{ do: 'wait', seconds: 130 }] : []),
     ...steps.flatMap((step) => (step.do === 'write' && random.chance(0.2) ? [step, ...change()] : step)),
   ];
 }

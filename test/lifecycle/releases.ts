@@ -51,8 +51,8 @@ export function checkOrder(world, task, container) {
   );
   if (isRepeated) world.observer.fail('order', `${container.service} ran twice`);
   const after = /AFTER=(\w+)/.exec(container.env)?.[1];
-  // A restore does not wait for a dependency whose data does not fit.
-  const isOrdered = after && !world.machines.some(({ isFull }) => isFull);
+  // A restore does not wait for a dependency whose data does not fit, or cannot be read.
+  const isOrdered = after && world.broken.length === 0 && !world.machines.some(({ isFull }) => isFull);
   if (isOrdered && !world.running().some(({ service }) => service.endsWith(`_${after}`)))
     world.observer.fail('order', `${container.service} started before ${after}`);
   const schema = container.env.find((entry) => entry.startsWith('SCHEMA='));

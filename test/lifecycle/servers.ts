@@ -54,6 +54,7 @@ export const SERVER_EVENTS = {
     clock.after(40_000, () => world.setPower(machine, true));
     simulation.rebooted = clock.sleep(60_000);
   },
+  'rack-servers': ({ world }, { count }) => Array.from({ length: count }, () => newServer(world, 'new')),
   'add-servers': async (simulation, { role, count, faults }) => {
     const { world } = simulation;
     const isManager = role === 'manager';

@@ -27,13 +27,14 @@ import { consentByArguments, consentByWarning, mayDelete } from './consent.ts';
 import { ADVICE_EVENTS } from './advice.ts';
 import { DISASTER_EVENTS } from './disasters.ts';
 import { DRILL_EVENTS } from './drills.ts';
-import { STORY_EVENTS } from './backup-stories.ts';
+import { STORY_EVENTS } from './stories/events.ts';
 import { DUTY_EVENTS } from './duties.ts';
 import { LOG_EVENTS } from './logs.ts';
 import { rackFirstServers, SERVER_EVENTS, serversFile } from './servers.ts';
 import { INVITATION_EVENTS } from './invitations.ts';
 import { DISK_EVENTS } from './disk-steps.ts';
 import { IMAGE_EVENTS } from './prepared-images.ts';
+import { Transcript } from './stories/transcript.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -141,6 +142,7 @@ class Simulation {
       oldest: ids[0],
       previous: ids.at(-2),
       newest: ids.at(-1),
+      archive: /\d{4}-\d\d-\d\dT[\d-]+Z/.exec(Object.keys(world.bucket))?.[0],
       bucket: BUCKET,
       spare: spares[0]?.name,
       spare2: spares.at(-1)?.name,
@@ -281,6 +283,7 @@ class Simulation {
       servicesAtStart: world.docker.services.map(({ Spec }) => Spec.Name),
       backupsAtStart: ledger.backups.all(),
       isBackupDue,
+      shown: new Set(),
       staged: [],
       restored: [],
       hasRival: interrupted !== undefined && !isBackup(interrupted.line),
@@ -311,7 +314,8 @@ class Simulation {
       .then(process.end, ended.reject);
     const exit = await ended.promise;
     const name = process.words.slice(0, /^(backup|cluster|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
-    Object.assign(entry, { name, exit, stdout: process.stdout, output: process.stdout + process.stderr });
+    const { stdout, stderr, shown } = process;
+    Object.assign(entry, { name, exit, stdout, output: stdout + stderr, shown: [...shown] });
 
     if (exit !== (expected ?? exit))
       ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}:\n${entry.output.slice(-1_500)}`);
@@ -348,17 +352,25 @@ async function createCluster(shape) {
 
 const clusters = new Map();
 
-/** Resolves with the first violation or null, the trace, and the number of acknowledged writes. */
-export async function simulate({ managers = 1, driver = 'docker', steps, pauseMs, isHarsh = false }, ignored) {
+/** Resolves with the first violation or null, the trace, the number of acknowledged writes, and a story's transcript. */
+export async function simulate(history, ignored) {
+  const { managers = 1, driver = 'docker', steps, pauseMs, isHarsh = false, isStory = false } = history;
   const key = `${managers} ${driver}`;
   if (!clusters.has(key)) clusters.set(key, await createCluster({ managers, driver }));
   const simulation = new Simulation({ managers, driver }, clusters.get(key));
   const { ledger, trace, world } = simulation;
   world.isHarsh = isHarsh;
   ledger.ignored = ignored;
-  for (const step of steps)
-    if (ledger.violation === null && !world.isSplit) await clock.run(simulation.step(step, pauseMs));
+
+  const transcript = isStory ? new Transcript() : undefined;
+  transcript?.add(simulation, { isSetup: true });
+  for (const step of steps) {
+    if (ledger.violation !== null || world.isSplit) break;
+    await clock.run(simulation.step(step, pauseMs));
+    transcript?.add(simulation, step);
+  }
+
   // A task that is waiting for its restart delay may still start on the wrong data.
   await clock.run(clock.sleep(2 * LAG_MS.down));
-  return { violation: ledger.violation, trace, writes: ledger.writes };
+  return { violation: ledger.violation, trace, writes: ledger.writes, transcript: transcript?.toString() };
 }

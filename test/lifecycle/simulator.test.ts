@@ -38,7 +38,7 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(reportsOf(await launch('--drills', '--seeds', '12'))).toBe('');
   });
 
-  test('backups, moves and restores report what they did', async () => {
+  test('every story keeps the rules, and matches its transcript', async () => {
     expect(reportsOf(await launch('--stories', '--failures', '100'))).toBe('');
   });
 

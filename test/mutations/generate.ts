@@ -12,14 +12,14 @@ const swaps = (...pairs) => new Map(pairs.flatMap((pair) => [pair.split(' '), pa
 const OPERATORS = swaps('=== !==', '< >=', '> <=', '&& ||', '+ -');
 const METHODS = swaps('find findLast', 'some every', 'min max');
 
-/** Yields `[expression, replacement]` for a node. `textOf` returns a node's source. */
+/** Yields `[expression, replacement, isCondition]` for a node. `textOf` returns a node's source. */
 function* changesOf(node, textOf) {
   const { type, operator, left, right, callee, expression } = node;
   if (/^(Binary|Logical)/.test(type) && OPERATORS.has(operator))
     yield [node, `(${textOf(left)}) ${OPERATORS.get(operator)} (${textOf(right)})`];
   if (operator === '!') yield [node, `!${textOf(node)}`];
   if (type === 'Literal' && typeof node.value === 'boolean') yield [node, String(!node.value)];
-  if (type === 'IfStatement' || type === 'ConditionalExpression') yield [node.test, 'false'];
+  if (type === 'IfStatement' || type === 'ConditionalExpression') yield [node.test, 'false', true];
   if (type === 'ExpressionStatement' && expression.callee?.type !== 'Super') yield [expression, 'undefined'];
 
   const method = callee?.property;
@@ -47,7 +47,9 @@ function mutationsIn(file) {
   return nodesInFunctions(parse(code, { ecmaVersion: 'latest', sourceType: 'module', locations: true }))
     .flatMap((node) => changesOf(node, textOf))
     .filter(([{ loc }]) => loc.start.line === loc.end.line)
-    .map(([{ start, end, loc }, to]) => ({ file, line: loc.start.line, start, end, from: code.slice(start, end), to }))
+    .map(([{ start, end, loc }, to, isCondition]) => {
+      return { file, line: loc.start.line, start, end, from: code.slice(start, end), to, isCondition };
+    })
     .toArray();
 }
 

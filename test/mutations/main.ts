@@ -18,8 +18,7 @@ import { parseArgs } from 'node:util';
 import { generate } from '../lifecycle/history.ts';
 import { INTEGRATION } from '../suites.ts';
 import { codeOf, sampleMutations, TARGETS } from './generate.ts';
-import { generateDrills } from '../lifecycle/drills.ts';
-import { backupStories } from '../lifecycle/backup-stories.ts';
+import { stories } from '../lifecycle/stories/index.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -47,12 +46,15 @@ function enterScratchCopy() {
   process.chdir(scratch);
 }
 
+const switched = ({ id, from, to, isCondition }) =>
+  isCondition ? `unlessMutated(${id}, ${from})` : `(isMutated(${id}) ? (${to}) : (${from}))`;
+
 function plant(sample) {
   for (const [file, own] of Map.groupBy(sample, (one) => one.file)) {
     let code = codeOf(file);
-    for (const { id, start, end, from, to } of own.toSorted((a, b) => b.start - a.start))
-      code = `${code.slice(0, start)}(isMutated(${id}) ? (${to}) : (${from}))${code.slice(end)}`;
-    writeFileSync(file, `${code}\nimport { isMutated } from '${path.resolve('test/mutations/switch.ts')}';\n`);
+    for (const { id, start, end, from, to, isCondition } of own.toSorted((a, b) => b.start - a.start))
+      code = code.slice(0, start) + switched({ id, from, to, isCondition }) + code.slice(end);
+    writeFileSync(file, `${code}\nimport { isMutated, unlessMutated } from '${path.resolve('test/mutations/switch.ts')}';\n`);
   }
 }
 
@@ -77,12 +79,12 @@ async function simulate(history, id) {
   return reply();
 }
 
-const historyOf = (seed) => (seed % 2 === 0 ? generateDrills(seed / 2) : generate(seed, 40, { backups: seed % 8 > 1 }));
+const historyOf = (seed) => generate(seed, 40, { backups: seed % 4 > 0 });
 
 /** The histories that pass without a mutation, each with the mutations that it reaches. */
 async function recordHistories() {
   const regressions = Object.values(JSON.parse(readFileSync('test/lifecycle/regressions.json', 'utf8')));
-  const stored = [...backupStories().map(([, history]) => ({ ...history, isStory: true })), ...regressions];
+  const stored = [...stories().map(([, history]) => history), ...regressions];
   const generated = Array.from({ length: count('histories') }, (_, at) => historyOf(count('seed') * 100_000 + at));
   const passed = [];
   for (const history of [...stored, ...generated]) {
@@ -111,6 +113,8 @@ function recordTests() {
   const isNear = (file) =>
     [...readFileSync(file, 'utf8').matchAll(/src\/[\w/-]+\.ts/g)].some(([name]) => targets.includes(name));
   const files = globSync('test/**/*.test.ts', { exclude: INTEGRATION }).filter(isNear);
+  // Its name puts this test among the integration tests, but it runs no cluster.
+  files.push('test/operations/recovery/local-data.test.ts');
 
   writeFileSync('reached.log', '');
   const { status, stdout, stderr } = runTests(files, { BELT_TEST_REACHED: path.resolve('reached.log') });
@@ -119,16 +123,17 @@ function recordTests() {
   return [...readFileSync('reached.log', 'utf8').matchAll(/^(\d+) (\/.*)/gm)].map(([, id, file]) => [Number(id), file]);
 }
 
+/** A story that only differs from its transcript counts separately, because no rule has called the change wrong. */
 async function judgeBySimulator(id, histories) {
   const reaching = histories.filter(({ reached }) => reached[id]).toSorted((a, b) => b.reached[id] - a.reached[id]);
-  let verdict = reaching.length === 0 ? 'not reached' : 'same output';
-  const { true: stories = [], false: others = [] } = Object.groupBy(reaching, ({ history }) => 'isStory' in history);
-  for (const { history, digest } of [...stories, ...others.slice(0, count('tries'))]) {
+  const { true: fixed = [], false: others = [] } = Object.groupBy(reaching, ({ history }) => 'isStory' in history);
+
+  for (const { history, transcript } of [...fixed, ...others.slice(0, count('tries'))]) {
     const result = await simulate(history, id);
     if (result.rule !== undefined) return `caught (${result.rule})`;
-    if (result.digest !== digest) verdict = 'other output';
+    if (result.transcript !== transcript) return 'caught (transcript)';
   }
-  return verdict;
+  return reaching.length === 0 ? 'not reached' : 'passed';
 }
 
 function judgeByTests(id, reached) {
@@ -145,15 +150,16 @@ plant(chosen);
 const reached = recordTests();
 const histories = await recordHistories();
 
-const caught = { simulator: 0, tests: 0 };
+const caught = { simulator: 0, transcripts: 0, tests: 0 };
 for (const { id, file, line, from, to } of chosen) {
   const simulator = await judgeBySimulator(id, histories);
   const tests = simulator.startsWith('caught') ? 'not run' : judgeByTests(id, reached);
   if (simulator.startsWith('caught')) caught.simulator += 1;
+  if (simulator.endsWith('(transcript)')) caught.transcripts += 1;
   if (tests === 'caught') caught.tests += 1;
   console.log(`${id}. ${file}:${line}  simulator: ${simulator}, tests: ${tests}\n    ${from}  →  ${to}`);
 }
 worker.kill();
 console.log(
-  `Of ${chosen.length} mutations, the simulator caught ${caught.simulator}, and the unit tests ${caught.tests} more`,
+  `Of ${chosen.length} mutations, the simulator caught ${caught.simulator} (${caught.transcripts} by a transcript), and the unit tests ${caught.tests} more`,
 );

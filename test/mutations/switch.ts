@@ -20,3 +20,6 @@ export function isMutated(id) {
   if (id === mutations.active && times > EVALUATIONS_MAX) throw new Error('The mutation causes an endless loop');
   return id === mutations.active;
 }
+
+/** A condition that is false anyway does not reach the mutation that makes it false. */
+export const unlessMutated = (id, condition) => condition && !isMutated(id);

@@ -1,6 +1,4 @@
 /** Runs each history that it receives in the lifecycle simulator, with one mutation or none. */
-import { hash } from 'node:crypto';
-
 import { installRuntime } from '../lifecycle/runtime/install.ts';
 import { mutations } from './switch.ts';
 
@@ -14,12 +12,7 @@ process.on('message', async ({ history, id, ignore }) => {
 
   mutations.active = id;
   mutations.reached.clear();
-  const { violation, trace } = await simulate(history, ignore && new RegExp(ignore));
-  const visible = trace.map(({ exit, running, output }) => [exit, running, output?.replace(/\S*\d\S*/g, '')]);
-  process.send({
-    rule: violation?.rule,
-    reached: Object.fromEntries(mutations.reached),
-    digest: hash('sha1', JSON.stringify(visible)),
-  });
+  const { violation, transcript } = await simulate(history, ignore && new RegExp(ignore));
+  process.send({ rule: violation?.rule, reached: Object.fromEntries(mutations.reached), transcript });
 });
 process.send('ready');

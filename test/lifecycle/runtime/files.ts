@@ -1,6 +1,7 @@
 /** The operators' files, in memory. Paths outside `ROOT` still reach the real file system. */
 import fs from 'node:fs';
 import path from 'node:path';
+import { Readable, Writable } from 'node:stream';
 
 import { processes } from './clock.ts';
 
@@ -54,6 +55,14 @@ async function openHandle(file, flags) {
   return { chmod: nothing, sync: nothing, close: nothing, writeFile: async (content) => writeFile(file, content) };
 }
 
+function createWriteStream(file) {
+  const chunks = [];
+  return new Writable({
+    write: (chunk, _encoding, done) => chunks.push(chunk) && done(),
+    final: (done) => done(writeFile(file, Buffer.concat(chunks))),
+  });
+}
+
 /** What locks and leases read to find out whether their holder still runs. Each operator has a computer. */
 function readProc(file) {
   const { operator, isRunning } = processes.getStore();
@@ -74,6 +83,9 @@ const IN_MEMORY = {
   lstatSync: stat,
   realpathSync: (file) => entry(file) && file,
   readFileSync: (file, encoding) => (encoding ? entry(file).text : Buffer.from(entry(file).bytes ?? entry(file).text)),
+  createReadStream: (file, { start = 0, end = Number.POSITIVE_INFINITY }) =>
+    Readable.from([IN_MEMORY.readFileSync(file).subarray(start, end + 1)]),
+  createWriteStream,
   writeFileSync: writeFile,
   appendFileSync: (file, text) => writeFile(file, (files.get(file)?.text ?? '') + text),
   mkdtempSync: (prefix) => {

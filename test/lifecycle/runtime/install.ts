@@ -53,11 +53,20 @@ function installCrypto() {
 }
 
 function forbidRealIo() {
-  const forbid = (what) => () => processes.getStore().io.unsupported(what);
+  const forbid =
+    (what) =>
+    (...args) =>
+      processes.getStore().io.unsupported(`${what} ${args[0]}`);
   for (const name of ['resolve4', 'resolve6']) Resolver.prototype[name] = async () => [];
   globalThis.fetch = forbid('fetch');
   net.Socket.prototype.connect = forbid('a socket');
-  for (const name of ['spawn', 'spawnSync', 'execFile', 'execFileSync']) childProcess[name] = forbid('a child process');
+  for (const name of ['spawn', 'spawnSync', 'execFileSync']) childProcess[name] = forbid('the child process');
+
+  childProcess.execFile = (program, args, _options, done) => {
+    if (`${program} ${args}` !== 'docker --version') forbid('the child process')(program);
+    done(null, 'Docker version 29.9.0', '');
+    return {};
+  };
 }
 
 /** It must run before any module of belt is loaded. `patches` plant a fault. */

@@ -156,6 +156,17 @@ const readNote = (world, { name }) => ({
   now: clock.now,
 });
 
+const scheduleStatus = ({ everyMs, keep, places }) => ({
+  everyMs,
+  keep,
+  places: places.map(({ to }) => to),
+  last: { name: 'first', at: new Date().toISOString(), bytes: 1, by: 'mg0' },
+  kept: 1,
+  outdated: 0,
+  problem: null,
+  first: false,
+});
+
 const pack = (backup) => gzipSync(JSON.stringify(backup)).toString('base64');
 const unpack = (text) => JSON.parse(gunzipSync(Buffer.from(text, 'base64')));
 
@@ -256,7 +267,7 @@ export const AGENT_CALLS = {
     for (const other of world.machines)
       other.isStranger = nodeOn(world, other)?.role === 'worker' && !nodes.some(({ id }) => id === other.nodeId);
     world.observer.backups.forgetMigrationsAfter(Date.parse(takenAt));
-    Object.assign(world.belt, { nodes, notes: {}, journal: [], reports: {}, restoredFrom: takenAt });
+    Object.assign(world.belt, { nodes, notes: {}, journal: [], reports: {}, schedule: null, restoredFrom: takenAt });
     return join(world, machine, 'manager', docker ? 'drain' : 'active');
   },
   ...PROXY_HANDLERS,
@@ -298,13 +309,19 @@ export const AGENT_CALLS = {
       warnings: [],
       rebuilding: false,
       network: { kind: 'private', subnet: null },
-      backup: null,
+      backup: world.belt.schedule ? scheduleStatus(world.belt.schedule) : null,
       raft: LOG,
       engines: {
         versions: [],
         down: world.docker.nodes.filter(({ Status }) => Status.State !== 'ready').map(({ ID }) => ID),
       },
     };
+  },
+  // The managers' own schedule is stored, but takes no backups here.
+  'backups.schedule': ({ belt }, { schedule }) => Object.assign(belt, { schedule }) && CHANGED,
+  'backups.reseal': ({ belt }) => {
+    const { left: _left, ...schedule } = belt.schedule;
+    return { schedule };
   },
   'token.show': (_world, { role }) => ({ token: role }),
   'certs.list': () => ({ certificates: [], signed: null }),
@@ -316,6 +333,7 @@ export const AGENT_CALLS = {
     renewed: belt.nodes.length,
     total: belt.nodes.length,
   }),
+  'ca.status': (world) => AGENT_CALLS['ca.rotate'](world),
   'certs.revoke': () => ({ ...CHANGED, revoked: [] }),
   'certs.record': () => CHANGED,
   'nodes.label': (world, { node, set, unset }) =>

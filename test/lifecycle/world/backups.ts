@@ -15,31 +15,35 @@ export function simulatedBucket(io, signal) {
   const { bucket, observer, state } = io.world;
   const faultAt = (key) => (String(key).startsWith(LOG_PREFIX) ? state.logStoreFault : state.storeFault);
   const request =
-    (changes, act) =>
+    (verb, act, changes = verb !== 'read') =>
     async (...args) => {
       await io.call({ changes, signal });
       if (faultAt(args[0].name ?? args[0]) === 'down') throw new BeltError('failed', 'Please reduce your request rate');
+      io.world.failIfBroken(
+        `bucket ${verb} ${args[0].name ?? args[0]}`,
+        ({ message }) => new BeltError('failed', message),
+      );
       if (changes && state.foreignFolder && args[0].startsWith(state.foreignFolder))
         observer.fail('foreign-write', `belt ${io.process.line} changed ${args[0]} of another cluster`);
       return act(...args);
     };
   return {
-    put: request(true, (key, body) => {
+    put: request('put', (key, body) => {
       if (faultAt(key) === 'full') throw new BeltError('disk', 'The object store is full');
       bucket[key] = Buffer.from(body).toString('latin1');
       state.storedAt[key] = clock.now;
       if (!key.startsWith(LOG_PREFIX)) observer.backups.stored(key, io.process);
       else if (key.endsWith('/positions.json')) io.world.logs.collected(io.process.positionsReadAt);
     }),
-    remove: request(true, (key) => delete bucket[key] && observer.backups.removed(io.process)),
-    objects: request(false, (prefix, isRecursive) => {
+    remove: request('remove', (key) => delete bucket[key] && observer.backups.removed(io.process)),
+    objects: request('read', (prefix, isRecursive) => {
       const keys = Object.keys(bucket).filter((key) => key.startsWith(prefix));
       const names = isRecursive ? keys : keys.map((key) => prefix + /^[^/]*\/?/.exec(key.slice(prefix.length)));
       return [...new Set(names)]
         .sort()
         .map((name) => ({ name, bytes: bucket[name]?.length ?? 0, storedAt: state.storedAt[name] ?? clock.now }));
     }),
-    send: request(false, ({ name, query, headers }) => {
+    send: request('read', ({ name, query, headers }) => {
       if (query) return { body: '' };
       if (name.endsWith('/positions.json')) io.process.positionsReadAt = clock.now;
       if (!(name in bucket))

@@ -41,9 +41,9 @@ export class DiskShell extends VolumeShell {
     disk.isFormatted = true;
   }
 
-  async open_disk(key) {
+  async open_disk(key, ...paths) {
     const { isFormatted, isComplete } = await this.#device(key);
-    if (!isFormatted) throw new ShellExit('its device has not appeared');
+    if (!isFormatted && paths.length === 0) throw new ShellExit('its device has not appeared');
     this.session.print(`belt-ready\n${isComplete ? 'complete\n' : ''}`);
   }
 

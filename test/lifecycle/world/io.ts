@@ -26,12 +26,27 @@ const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'p
 
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
 
+const agentError = ({ code = 'failed', message }) => new BeltError(code, message);
+const shellError = ({ status, message }) => new ShellExit(message, status);
+
 /** The session in which the first manager gets the CA. Nodes have no certificates here. */
 function authorityShell() {
   const stdout = new PassThrough();
   stdout.write('belt: hello 0\n');
   const stdin = new PassThrough().once('data', () => stdout.write('belt: taken\n'));
   return { stdin, stdout, stderr: new PassThrough(), close: () => undefined };
+}
+
+/** `templates/bootstrap/group-setup.sh` */
+function setupShell() {
+  const stdout = Readable.from([Buffer.from('belt-setup done\n')]);
+  return {
+    stdin: new PassThrough(),
+    stdout,
+    stderr: Readable.from([]),
+    exit: Promise.resolve({ code: 0 }),
+    close() {},
+  };
 }
 
 function emptyJournal() {
@@ -46,7 +61,7 @@ export class ProcessIo {
 
   ports() {
     return {
-      agents: { install: (order) => this.bootstrap(order), createClient: () => this.agentClient() },
+      agents: { install: (order) => this.bootstrap(order), createClient: (own) => this.agentClient(own) },
       engines: { call: (...args) => this.engine(...args), connect: (...args) => this.connect(...args) },
       ssh: {
         connect: (options) => this.ssh(options),
@@ -94,16 +109,22 @@ export class ProcessIo {
     throw unreachable(name);
   }
 
-  agentClient() {
+  agentClient({ clusterId }) {
     const { world } = this;
     const call = (agent, name, params, { signal } = {}) =>
       this.#on(agent, { signal, changes: CALLS[name].write || /^node\.(join|leave)$/.test(name) }, (machine) => {
+        if (machine.clusterId !== undefined && machine.clusterId !== clusterId)
+          throw new BeltError('certificate', `The certificate of ${machine.name} is from another CA`, {
+            machine: machine.name,
+            reason: UNVERIFIED_PEER,
+          });
         if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked && !machine.isStranger)
           throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
             machine: machine.name,
           });
         if (CALLS[name].plane === 'cluster' && !world.leader)
           throw new BeltError('no_quorum', 'The swarm has no leader');
+        world.failIfBroken(`${machine.name} agent ${name}`, agentError);
         if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
         if (name === 'nodes.label') checkPinChange(world, this.process, params);
         const isToken = this.process.operator === PIPELINE;
@@ -156,9 +177,10 @@ export class ProcessIo {
   }
 
   #exec(target, command, { signal, stdin } = {}) {
-    const { script, run = this.unsupported(`the script ${script}`) } = findScript(command);
+    const { name, script, run = this.unsupported(`the script ${script}`) } = findScript(command);
     return this.#on(target, { signal, isSsh: true, changes: !script.includes('action=staged') }, async (machine) => {
       try {
+        this.world.failIfBroken(`${machine.name} script ${name}`, shellError);
         return { code: 0, stdout: await run({ world: this.world, machine, script, stdin }), stderr: '' };
       } catch (error) {
         if (!(error instanceof ShellExit)) this.unsupported(error.stack);
@@ -169,6 +191,7 @@ export class ProcessIo {
 
   engine(agent, request, { signal }) {
     return this.#on(agent, { signal, changes: request.method !== 'GET', ms: LATENCY_MS.engine }, (machine) => {
+      this.world.failIfBroken(`${machine.name} engine ${request.method} ${request.path}`, agentError);
       const answer = dockerApi(this.world, machine, request);
       return answer === undefined ? this.unsupported(`${request.method} ${request.path}`) : answer;
     });
@@ -225,6 +248,7 @@ export class ProcessIo {
       this.process.sawOtherHostKey = true;
       throw new BeltError('host_key_changed', `The host key of ${name} has changed`, { machine: name });
     }
+    this.world.failIfBroken(`${machine.name} login`, agentError);
     if (machine.isServer && !machine.hasKey)
       throw new BeltError('ssh_auth', `${name} rejected the key`, { machine: name });
     // A server gets its name with its agent.
@@ -236,6 +260,8 @@ export class ProcessIo {
     const target = { machine: name, address };
     const stream = async (command, options) => {
       if (command.includes('belt: hello')) return authorityShell();
+      if (/; exec sh\W*$/.test(command))
+        return this.#on(target, { ...options, isSsh: true, changes: true }, setupShell);
       if (command.includes('journalctl')) return this.#on(target, { ...options, isSsh: true }, emptyJournal);
       const line = decodeScript(command.slice(command.lastIndexOf('\\012') + 4));
       const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
@@ -268,6 +294,7 @@ export class ProcessIo {
     const run = async () => {
       let code = 0;
       try {
+        this.world.failIfBroken(`${machine.name} shell ${name} ${args.join(' ')}`, shellError);
         await new DiskShell(this.world, machine, session)[name](...args);
       } catch (error) {
         if (!(error instanceof ShellExit)) this.unsupported(error.stack);

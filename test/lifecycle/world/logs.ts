@@ -27,8 +27,10 @@ export class Logs {
     lines.push({ at: clock.now, text: `line-${++this.#count}` }, { at: clock.now, text: `line-${++this.#count}` });
   }
 
+  /** An isolated machine keeps running after its node was removed, but its lines are no longer the cluster's. */
   #printRegularly() {
-    for (const task of this.tasks)
+    const members = new Set(this.#world.belt.nodes.map(({ id }) => id));
+    for (const task of this.tasks.filter(({ machine }) => members.has(machine.nodeId)))
       if (task.container.state === 'running' && task.machine.containers.includes(task.container)) this.#print(task);
     clock.after(PRINT_MS, () => this.#printRegularly());
   }

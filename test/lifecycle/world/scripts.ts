@@ -15,6 +15,7 @@ const SCRIPTS = {
   'bootstrap/take-away.sh': ({ machine }) =>
     Object.assign(machine, { hasAgent: false, nodeId: null, dockerId: null }) && '',
   'adoption/unlabel.sh': () => '',
+  'engine/set-swarm-aside.sh': () => '',
   /** A detached machine keeps its row in `world.belt.nodes`, which stands for its membership in Docker too. */
   'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',
   'bootstrap/generalize.sh': ({ machine }) => Object.assign(machine, { isGeneralized: true }) && '',
@@ -41,5 +42,5 @@ export const decodeScript = (command) =>
 export const findScript = memoize((command) => {
   const script = decodeScript(command);
   const name = Object.keys(SCRIPTS).find((one) => fixedLines(one).every((line) => script.includes(line)));
-  return { script, run: SCRIPTS[name] };
+  return { name, script, run: SCRIPTS[name] };
 });

@@ -47,6 +47,7 @@ export class VolumeShell {
     const { data } = this.#home(volume);
     const snapshot = this.world.observer.snapshotOf(volume, data);
     this.world.serveClients(0.5);
+    if (this.world.state.busyReads-- > 0) this.world.observer.write();
     return data === this.#home(volume).data ? snapshot : { ...snapshot, data: { ...data, isTorn: true } };
   }
 
@@ -188,9 +189,16 @@ export class VolumeShell {
         kind: this.#home(name)?.data ? 'data' : 'empty',
         kb: sizeKb(this.#home(name)?.data),
         definition,
-        mounts: null,
+        mounts: usersOf(this.machine, name).flatMap(({ mounts }) => mounts),
+        ...this.world.state.shapes?.[name],
       }),
     );
+  }
+
+  dump(volume, service, command) {
+    if (command === 'false') throw new ShellExit('the command exited with 1');
+    const isRunning = usersOf(this.machine, volume).some((one) => one.service === service && one.state === 'running');
+    this.#ready(isRunning ? command.replace(/.*\|.*/, 'unchecked') : 'idle');
   }
 
   mark_empty(name, _takenAt, role) {
@@ -303,7 +311,9 @@ export class VolumeShell {
     if (!shell.machine.isOn || shell.machine.isFull || !folder)
       throw new ShellExit('rsync: connection unexpectedly closed', 12);
     const { data } = this.#read(volume);
+    if (pass === 'live') this.session.warn('  4,096 100%\n');
     if (pass === 'precheck') return;
+    if (pass === 'verify' && this.world.state.differences-- > 0) return this.session.warn('belt-differs:>fc:rows\n');
     if (pass !== 'verify' && pass !== 'compare') Object.assign(folder, { data, isBackup: false });
     else if (!isDeepStrictEqual(folder.data, data)) this.session.warn('belt-differs:>fc:rows\n');
   }

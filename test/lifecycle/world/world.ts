@@ -25,6 +25,8 @@ export class World {
   isHarsh = false;
   /** The held locks on data. */
   locks = new Set();
+  /** The requests that a story makes fail: `{ call, times, ... }`, where `call` is a pattern. */
+  broken = [];
   #isAwake = false;
   #isReportDue = false;
 
@@ -80,6 +82,15 @@ export class World {
     const volumes = this.machines.map((machine) => Object.keys(machine.volumes));
     const nodes = this.belt.nodes.map(({ labels, availability }) => [labels, availability]);
     return JSON.stringify([volumes, nodes, Object.keys(this.bucket), this.docker.services.map(({ Spec }) => Spec)]);
+  }
+
+  /** `call` is the machine, the kind of request and its words, such as `node1 shell activate shop_data`. */
+  failIfBroken(call, errorOf) {
+    const fault = this.broken.find((one) => one.times > 0 && new RegExp(one.call).test(call));
+    if (fault === undefined || fault.skips-- > 0) return;
+
+    fault.times -= 1;
+    throw errorOf(fault);
   }
 
   isPaused(container) {

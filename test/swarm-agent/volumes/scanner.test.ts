@@ -15,7 +15,7 @@ let engine;
 
 beforeEach(async () => {
   // Not in a memory file system, whose content never counts, and not below a system path.
-  root = mkdtempSync(path.join(import.meta.dirname, '../../../node_modules/.scanner-'));
+  root = realpathSync(mkdtempSync(path.join(import.meta.dirname, '../../../node_modules/.scanner-')));
   engine = { volumes: [], containers: [], sizes: {}, status: 200 };
   server = createServer((request, response) => {
     const usage = Object.entries(engine.sizes).map(([Name, Size]) => ({ Name, UsageData: { Size } }));

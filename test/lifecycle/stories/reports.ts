@@ -1,29 +1,10 @@
-/**
- * Fixed histories that check what belt reports, and the options that no generator uses. db starts on node1, and a second
- * service on node2. A pattern that begins with `!` must not be printed.
- */
-const DEPLOY = 'deploy --healthy-for 2s';
-const CREATE = 'backup create --to @bucket';
-const FROM = '--from @bucket --identity @key';
-const RESTORE = `backup restore latest ${FROM}`;
-const LAST_ONLY = '--keep last=1,daily=0,weekly=0';
-const WORKERS = ['node1', 'node2', 'node3'];
-const WRITE = { do: 'write' };
-const HEALTHY = { do: 'expect-healthy' };
+/** What belt reports, and the options that no generator uses. Each of these stories must end with a healthy cluster. */
+import * as story from './steps.ts';
 
-const run = (belt, exit, ...prints) => ({ belt, exit, prints });
-const ok = (belt, ...prints) => run(belt, 0, ...prints);
-const quiet = (belt, ...prints) => ok(belt, '!warning:', ...prints);
-const refused = (...args) => ({ ...run(...args), isReadOnly: true });
-const killed = (belt) => ({ ...run(belt, 'killed'), isKilledAtStop: true });
-const wait = (seconds) => ({ do: 'wait', seconds });
-const edit = (service, set = {}) => ({ do: 'edit', service, set });
-const start = (...services) => [...services.map((name) => edit(name)), ok(DEPLOY), WRITE];
-const powerOff = (node) => [wait(15), { do: 'power-off', node }, wait(30)];
-const POWER_ON = [{ do: 'power-on' }, wait(30)];
-const lose = (options) => ({ do: 'lose-machines', ...options });
+const { CREATE, DEPLOY, HEALTHY, LAST_ONLY, POWER_ON, RESTORE, WORKERS, WRITE } = story;
+const { edit, killed, lose, ok, powerOff, quiet, refused, run, start, wait } = story;
 
-const STORIES = {
+export const REPORT_STORIES = {
   'a move reports its steps, and what it leaves behind': [
     start('db', 'wiki'),
     quiet('volume ls', 'node1 +shop_data +volume .*shop_db +protected +current'),
@@ -305,21 +286,4 @@ const STORIES = {
     wait(30),
     ok('swarm activate @drained'),
   ],
-};
-
-export const backupStories = () =>
-  Object.entries(STORIES).map(([name, steps]) => [name, { steps: [...steps.flat(), HEALTHY] }]);
-
-const objectsIn = ({ bucket }, pattern) => Object.keys(bucket).filter((key) => new RegExp(pattern).test(key));
-
-export const STORY_EVENTS = {
-  'expect-objects': ({ world, ledger }, { matching, count }) => {
-    const found = objectsIn(world, matching);
-    if (found.length !== count) ledger.fail('exit', `Expected ${count} objects like ${matching}: ${found.join(' ')}`);
-  },
-  /** Damages the newest matching object without changing its size. */
-  'flip-object': ({ world }, { matching }) => {
-    const key = objectsIn(world, matching).at(-1);
-    world.bucket[key] = [...world.bucket[key]].reverse().join('');
-  },
 };

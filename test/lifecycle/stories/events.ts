@@ -1,0 +1,46 @@
+/** The events that only stories use. */
+import { files, ROOT, writeFile } from '../runtime/files.ts';
+import { create } from '../world/driver.ts';
+
+const objectsIn = ({ bucket }, pattern) => Object.keys(bucket).filter((key) => new RegExp(pattern).test(key));
+const filesLike = (pattern) => [...files.keys()].filter((file) => new RegExp(pattern).test(file.slice(ROOT.length)));
+
+export const STORY_EVENTS = {
+  break: ({ world }, fault) => world.broken.push({ ...fault }),
+  repair: ({ world }) => world.broken.splice(0),
+  assume: ({ world }, { set }) => Object.assign(world.state, structuredClone(set)),
+  'expect-objects': ({ world, ledger }, { matching, count }) => {
+    const found = objectsIn(world, matching);
+    if (found.length !== count) ledger.fail('exit', `Expected ${count} objects like ${matching}: ${found.join(' ')}`);
+  },
+  /** Damages the newest matching object without changing its size. */
+  'flip-object': ({ world }, { matching }) => {
+    const key = objectsIn(world, matching).at(-1);
+    world.bucket[key] = [...world.bucket[key]].reverse().join('');
+  },
+  'truncate-object': ({ world }, { matching }) => {
+    const key = objectsIn(world, matching).at(-1);
+    world.bucket[key] = world.bucket[key].slice(0, 10);
+  },
+  'delete-objects': ({ world, ledger }, { matching }) => {
+    for (const key of objectsIn(world, matching)) delete world.bucket[key];
+    ledger.audit(() => true);
+  },
+  'delete-files': (_, { matching }) => {
+    for (const file of filesLike(matching)) files.delete(file);
+  },
+  'truncate-file': (_, { matching }) => {
+    const file = filesLike(matching).toSorted().at(-1);
+    writeFile(file, files.get(file).bytes.subarray(0, 200));
+  },
+  /** Someone renames the machine in the cloud's console. */
+  rename: (_, { machine }) => {
+    machine.listed.name = 'renamed';
+  },
+  /** A colleague who did not see the machine has created another with its name. */
+  duplicate: ({ world }, { machine: { name, listed } }) => {
+    const order = { type: listed.size, memoryMb: listed.memoryMb, image: listed.image, tags: listed.tags };
+    create(world, listed.driver, order, { name, region: listed.region });
+    world.machines.at(-1).listed.createdAt = new Date(Date.parse(listed.createdAt) - 1_000).toISOString();
+  },
+};

@@ -1,0 +1,55 @@
+/** The fixed histories, and their stored transcripts. */
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+
+import { DISK_STORIES } from '../disk-steps.ts';
+import { drillStories } from '../drills.ts';
+import { BACKUP_STORIES } from './backups.ts';
+import { MORE_DISK_STORIES } from './disks.ts';
+import { REPORT_STORIES } from './reports.ts';
+import { QUORUM_STORIES, RESTORE_STORIES, SERVER_STORIES } from './restores.ts';
+import { HEALTHY } from './steps.ts';
+import { VOLUME_STORIES } from './volumes.ts';
+
+const FOLDER = path.join(import.meta.dirname, 'transcripts');
+
+const historiesOf = (table, { ending = [], ...cluster } = {}) =>
+  Object.entries(table).map(([name, steps]) => [name, { ...cluster, steps: [...steps.flat(), ...ending] }]);
+
+/** `[name, history]` pairs. */
+export const stories = () =>
+  [
+    ...historiesOf(REPORT_STORIES, { ending: [HEALTHY] }),
+    ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
+    ...historiesOf(QUORUM_STORIES, { managers: 3 }),
+    ...historiesOf(SERVER_STORIES, { driver: 'generic' }),
+    ...drillStories(),
+  ].map(([name, history]) => [name, { ...history, isStory: true }]);
+
+const fileOf = (name) => path.join(FOLDER, `${name.toLowerCase().replaceAll(/[^a-z]+/g, '-')}.txt`);
+
+export function removeTranscripts() {
+  rmSync(FOLDER, { recursive: true, force: true });
+}
+
+export function storeTranscript(name, text) {
+  mkdirSync(FOLDER, { recursive: true });
+  writeFileSync(fileOf(name), text);
+}
+
+/** Returns a violation with the first line that differs from the stored transcript, or null. */
+export function compareTranscript(name, text) {
+  const stored = existsSync(fileOf(name)) ? readFileSync(fileOf(name), 'utf8') : '';
+  if (stored === text) return null;
+
+  const expected = stored.split('\n');
+  const actual = text.split('\n');
+  const at = [...actual, null].findIndex((line, index) => line !== expected[index]);
+  const message = [
+    `${path.basename(fileOf(name))} differs at line ${at + 1}.`,
+    `expected: ${expected[at]}`,
+    `actual:   ${actual[at]}`,
+    'If the change is right, run npm run sim:lifecycle -- --stories --update, and review the diff.',
+  ].join('\n');
+  return { rule: 'transcript', message };
+}
