@@ -54,7 +54,10 @@ function plant(sample) {
     let code = codeOf(file);
     for (const { id, start, end, from, to, isCondition } of own.toSorted((a, b) => b.start - a.start))
       code = code.slice(0, start) + switched({ id, from, to, isCondition }) + code.slice(end);
-    writeFileSync(file, `${code}\nimport { isMutated, unlessMutated } from '${path.resolve('test/mutations/switch.ts')}';\n`);
+    writeFileSync(
+      file,
+      `${code}\nimport { isMutated, unlessMutated } from '${path.resolve('test/mutations/switch.ts')}';\n`,
+    );
   }
 }
 

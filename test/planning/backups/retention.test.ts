@@ -132,3 +132,11 @@ test.each([
   const large = largeBackups({ id: '2', kb: beforeKb, large: [] }, 4, new Set(), { isEmpty });
   expect(shrinkWarnings([saved('/mnt/disk', { kb: 4, large })], [], { hosts: [] })).toEqual(expected);
 });
+
+test('a volume that shrinks every day keeps its ten largest backups that still exist', () => {
+  const large = Array.from({ length: 11 }, (_, at) => ({ id: `old${at}`, kb: 1000 + at }));
+  const existing = new Set(large.slice(0, -1).map(({ id }) => id));
+
+  const ids = largeBackups({ id: 'last', kb: 500, large }, 8, existing).map(({ id }) => id);
+  expect(ids).toEqual([...large.slice(1, -1).map(({ id }) => id), 'last']);
+});

@@ -186,3 +186,20 @@ describe('planners', () => {
     expect(new Set(impactsOf(steps).values())).toEqual(new Set(['restarted']));
   });
 });
+
+test.each([
+  [['drain', 'leave', 'destroy'], 'destroyed'],
+  [['drain', 'leave', 'join'], 'rejoined'],
+  [['move'], 'rejoined'],
+  [['leave'], 'emptied'],
+  [['forget'], 'emptied'],
+  [['drain'], 'emptied'],
+  [['drain', 'activate'], 'restarted'],
+  [['reboot'], 'restarted'],
+  [['resize'], 'restarted'],
+  [['promote'], 'promoted'],
+  [['demote'], 'demoted'],
+  [['join', 'label'], undefined],
+])('the steps %j leave a node %s', (acts, impact) => {
+  expect(impactsOf(acts.map((act) => ({ do: act, on: ['node1'] }))).get('node1')).toBe(impact);
+});
