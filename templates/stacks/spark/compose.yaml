@@ -18,5 +18,6 @@ services:
     command: [org.apache.spark.deploy.worker.Worker, "spark://master:7077", --memory, "${WORKER_MEMORY:-1g}"]
     deploy:
       mode: global
+      endpoint_mode: dnsrr
       placement:
         constraints: [node.role==worker]

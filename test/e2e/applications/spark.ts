@@ -11,11 +11,16 @@ rm -rf root; mkdir -p root/bin root/usr/bin root/tmp root/etc
 cp /bin/busybox /bin/bash root/bin; ln -s /bin/busybox root/usr/bin/env
 for name in $(busybox --list); do [ -e root/bin/$name ] || ln -s busybox root/bin/$name; done
 echo root:x:0:0::/:/bin/sh >root/etc/passwd
-cp -L --parents $libraries root; cp -r --parents /etc/java-*-openjdk root
+# A shuffle loads zstd from a jar, which requires libpthread.
+cp -L --parents $libraries /lib/*/libpthread.so.0 root; cp -r --parents /etc/java-*-openjdk root
 tar -c -C root . -C / --exclude={jmods,'classes*.jsa',ct.sym,'*.zip','rocksdb*','hive*','spark-hive*',connect-repl,'spark-mllib*','spire*','spark-connect*','kubernetes*','breeze*'} \\
   --transform 's|^opt/belt-spark.*/pyspark/|opt/spark/|' \${java#/} $(cd /; find opt/belt-spark -path '*/pyspark/bin' -o -path '*/pyspark/jars') |
   docker import -c "ENV JAVA_HOME=$java SPARK_HOME=/opt/spark SPARK_SCALA_VERSION=2.13 JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1" - ${IMAGE}`;
-const JOB = 'println("sum=" + sc.range(1, 1001, 1, 2).reduce(_ + _) + " on " + sc.master)\n';
+/** The two tasks of a barrier stage run at the same time, and the shuffle then sends rows between their workers. */
+const JOB = `val tagged = sc.range(1, 1001, 1, 2).barrier().mapPartitions(_.map((sys.env("NODE"), _))).cache()
+val nodes = tagged.keys.distinct().collect().sorted.mkString(",")
+println("sum=" + tagged.repartition(2).values.reduce(_ + _) + " on " + nodes)
+`;
 
 export function spark(cluster) {
   afterAll(async () => {
@@ -23,22 +28,21 @@ export function spark(cluster) {
     await cluster.shell(`rm -rf spark root; docker image rm ${IMAGE}`);
   });
 
-  test('a worker computes a job for the master', async () => {
+  test('the workers of two nodes compute one job', async () => {
     await must(cluster, `docker image inspect ${IMAGE} >/dev/null && exit\n${ASSEMBLE}`);
     await cluster.belt('stack init spark');
     cluster.write('spark/.env', `SPARK_IMAGE=${IMAGE}\n`);
-    // One worker is enough, and test kernels may lack IPVS for virtual addresses.
+    // The master shares a worker's node, so that only two nodes pull the large image.
     cluster.write('spark/test.yaml', {
       services: {
-        worker: { deploy: { endpoint_mode: 'dnsrr', placement: { constraints: ['node.hostname==node1'] } } },
+        worker: { environment: { NODE: '{{.Node.Hostname}}' } },
         master: { deploy: { placement: { constraints: ['node.hostname==node1'] } } },
       },
     });
-    await cluster.belt('deploy -c spark/compose.yaml -c spark/test.yaml');
-    const { stdout, stderr } = await cluster.tried(
-      'service exec -i spark_master -- /opt/spark/bin/spark-shell --master spark://master:7077',
-      JOB,
-    );
-    expect(stdout, stderr).toContain('sum=500500 on spark://master:7077');
+    await cluster.belt('deploy -c spark/compose.yaml -c spark/test.yaml --timeout 15m');
+
+    const shell = '/opt/spark/bin/spark-shell --master spark://master:7077 --executor-cores 1';
+    const { stdout, stderr } = await cluster.tried(`service exec -i spark_master -- ${shell}`, JOB);
+    expect(stdout, stderr).toContain('sum=500500 on node1,node2');
   });
 }
