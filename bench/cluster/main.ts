@@ -7,7 +7,7 @@ import { openSlowCloud } from './slow-cloud.ts';
 import { describeRatios } from '../ratios.ts';
 import { bootstrapCpu } from './bootstrap-cpu.ts';
 import { restoreWithData } from './restore-data.ts';
-import { timeNewWorker } from './new-worker.ts';
+import { timeNewWorkers } from './new-worker.ts';
 
 const { values } = parseArgs({
   options: {
@@ -70,11 +70,19 @@ async function applyAndRestore(project: Project): Promise<Pair> {
 const workers = Number(values.workers);
 const fromImage: Layout = { ...onDocker(values.image, workers), prepare: true };
 
-async function newWorkerInSlowCloud(): Promise<Pair> {
-  await using cloud = await openSlowCloud(0);
-  return await inProject({ ...cloud.layout, prepare: true }, (project) =>
-    cloud.settled().then(() => timeNewWorker(project)),
+async function newWorkersInSlowCloud(count: number): Promise<Pair[]> {
+  await using cloud = await openSlowCloud(count);
+  return await inProject({ ...cloud.layout, workers: 0, prepare: true }, (project) =>
+    cloud.settled().then(() => timeNewWorkers(project, count)),
   );
+}
+
+/** All rounds share one swarm, so the first round measures them all. */
+let newWorkers: Pair[] | undefined;
+
+async function nextNewWorker(): Promise<Pair> {
+  newWorkers ??= await newWorkersInSlowCloud(Number(values.rounds));
+  return newWorkers.shift() as Pair;
 }
 
 const PARTS: Readonly<Record<string, { readonly peer: string; readonly measure: () => Promise<Pair> }>> = {
@@ -84,7 +92,7 @@ const PARTS: Readonly<Record<string, { readonly peer: string; readonly measure: 
     peer: 'playbook',
     measure: () => againstPlaybook(onDocker('debian-13-docker', workers), false, fromImage),
   },
-  worker: { peer: 'boot', measure: newWorkerInSlowCloud },
+  worker: { peer: 'boot', measure: nextNewWorker },
   'data-image': {
     peer: 'three commands',
     measure: () =>

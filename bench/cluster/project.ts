@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 const BELT = process.env['BELT'] ?? fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
 const CLUSTER = 'bench-cluster';
 /** The first line that matches ends the phase. The last phase ends with the command. */
-const PHASES = { order: /^Bootstrapping|^Waiting/i, 'boot and bootstrap': /^init /, form: /^join .*bootstrap and/ };
+const PHASES = { 'start and bootstrap': /^init /, 'first manager': /^join .*bootstrap and/ };
 
 export interface Timing {
   readonly seconds: number;
@@ -100,7 +100,7 @@ export class Project implements AsyncDisposable {
     createInterface({ input: child.stderr }).on('line', (text) => lines.push({ at: elapsed(), text }));
     const [code] = await once(child, 'close');
     const seconds = elapsed();
-    const log = lines.map(({ at, text }) => `${at.toFixed(1).padStart(6)} ${text}`).join('\n');
+    const log = lines.map(({ at, text }) => `${at.toFixed(2).padStart(6)} ${text}`).join('\n');
     if (code !== 0) throw new Error(`belt ${args.join(' ')} exited with ${code}:\n${log}`);
     if (process.env['BENCH_LOG']) console.log(log);
     if (args[0] !== 'apply') return { seconds };
@@ -111,7 +111,7 @@ export class Project implements AsyncDisposable {
       phases[name] = end - last;
       last = end;
     }
-    return { seconds, phases: { ...phases, 'join workers': seconds - last } };
+    return { seconds, phases: { ...phases, 'joins and promotions': seconds - last } };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
