@@ -134,7 +134,11 @@ async function judgeBySimulator(id, histories) {
   for (const { history, transcript } of [...fixed, ...others.slice(0, count('tries'))]) {
     const result = await simulate(history, id);
     if (result.rule !== undefined) return `caught (${result.rule})`;
-    if (result.transcript !== transcript) return 'caught (transcript)';
+    if (result.transcript === transcript) continue;
+
+    const control = await simulate(history, 0);
+    if (control.transcript !== transcript) throw new Error('A transcript changes without a mutation');
+    return 'caught (transcript)';
   }
   return reaching.length === 0 ? 'not reached' : 'passed';
 }

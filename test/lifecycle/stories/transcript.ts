@@ -42,8 +42,9 @@ function withPlaceholders(text) {
       numbered('time', Number(time) || stampOf(time)),
     )
     .replaceAll(/20\d\d-\d\d-\d\d[T ][\d:-]+Z?/g, '<time>')
+    .replaceAll(/\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|(?<=\/data\/)\w\w\/\w{64}/g, '<id>')
     .replaceAll(/(?<![\w<])(?=[a-f]*\d)[0-9a-f]{8,}\b/g, '<id>')
-    .replaceAll(/age1\w+|AAAAC3[^'\n]+/g, '<key>')
+    .replaceAll(/age1\w+|belt1_[\w-]+|AAAAC3[^'\n]+/g, '<key>')
     .replaceAll(/\b\d+(?:[smh]| days) (ago|old)\b/g, '<age> $1')
     .replaceAll(/\b\d+(\.\d+)?kB\b|(?<=[bB]ytes"?[:=] ?)[1-9]\d{2,}/g, '<size>')
     .replaceAll(/(?<=instead of )\d{4,}/g, '<size>')
