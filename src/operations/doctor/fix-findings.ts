@@ -13,7 +13,7 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { recordedDataOn } from '../../planning/volumes/remains.ts';
+import { recordedDataOn } from '../../planning/machines/recorded-data.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 
 export interface AppliedFixes {

@@ -31,7 +31,7 @@ import { regionOf } from '../../planning/groups/regions.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
 import { fittingOffer, type Offer, resizedFrom } from './offers.ts';
 import { recordOutages } from './provider-state.ts';
-import { recordedDataOn } from '../../planning/volumes/remains.ts';
+import { recordedDataOn } from '../../planning/machines/recorded-data.ts';
 import { readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 

@@ -1,15 +1,5 @@
 /** What only the data record knows, for an operator who is about to lose that knowledge or that data. Pure. */
-import { incarnationOf } from '../../machines/identity.ts';
-import { type Machine, machineKey } from '../../machines/machine.ts';
-import {
-  copiesIn,
-  type DataCopy,
-  type DataEntry,
-  type DataRecord,
-  describeData,
-  isOnMachine,
-  isSetAside,
-} from './copies.ts';
+import { copiesIn, type DataCopy, type DataEntry, type DataRecord, describeData, isSetAside } from './copies.ts';
 
 function describeCopy(name: string, { state, node, backup }: DataCopy): string[] {
   const what = describeData(name);
@@ -36,16 +26,3 @@ export const unsavedCopies = (entries: readonly DataEntry[]): string[] =>
       isSetAside(entry.name) ? [] : `The backup lacks the superseded copy of ${describeData(entry.name)} on ${node}.`,
     ),
   );
-
-/** The volumes and bind mounts that a machine had as a node. belt cannot scan a machine that is unknown or a duplicate. */
-export function recordedDataOn(machine: Machine, record: DataRecord): string[] {
-  const host = {
-    name: machine.name,
-    nodeId: '',
-    machine: machineKey(machine),
-    incarnation: incarnationOf(machine) ?? undefined,
-  };
-  return [...record.values()]
-    .filter(({ copies }) => copies.some((copy) => isOnMachine(copy, host)))
-    .map(({ name }) => name);
-}
