@@ -153,7 +153,8 @@ export const verify = defineCommand({
       .verify(ctx, { ...(await readDestination(ctx, args)), id, force }, args['read-data']);
     ctx.ui.report(backup, (ui) => {
       ui.line(backupSummary(backup));
-      ui.line(`Compared the checksums of ${formatBytes(backup.readBytes)} of ${formatBytes(backup.totalBytes)}`);
+      if (backup.totalBytes > 0)
+        ui.line(`Compared the checksums of ${formatBytes(backup.readBytes)} of ${formatBytes(backup.totalBytes)}`);
     });
     throwUnlessComplete(ctx, backup);
   },
