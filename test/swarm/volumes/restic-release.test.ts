@@ -39,6 +39,12 @@ test("follows a mirror's redirect, rejects another file, and hides the password"
   expect(asked).toEqual(['/restic/restic_0.18.1_linux_arm64.bz2', '/moved']);
 });
 
+test('refuses a device as the release file, without reading it', async () => {
+  await expect(readPinnedRestic('aarch64', { file: '/dev/null' }, new AbortController().signal)).rejects.toThrow(
+    'it is not a file of the expected size',
+  );
+});
+
 test.each([
   ['with bzip2', '', ['restic']],
   ['with Python', 'command() { [ "$2" = python3 ] && echo python3; }', ['restic']],
