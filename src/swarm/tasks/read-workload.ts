@@ -108,6 +108,9 @@ function localMount({ Type, Source = '', ReadOnly, VolumeOptions }: ApiMount): S
     : [];
 }
 
+/** Swarm never sends such a task to its node, so its state does not change again. */
+const isWithdrawn = (task: ApiTask): boolean => !isWanted(task) && ['new', 'pending'].includes(task.Status.State);
+
 function toTask(task: ApiTask): DockerTask {
   const { ID, ServiceID, NodeID, Status } = task;
   return {
@@ -116,7 +119,7 @@ function toTask(task: ApiTask): DockerTask {
     slot: task.Slot || undefined,
     node: NodeID === '' ? null : NodeID,
     wanted: isWanted(task),
-    state: Status.State === 'running' ? 'running' : hasEnded(task) ? 'ended' : 'waiting',
+    state: Status.State === 'running' ? 'running' : hasEnded(task) || isWithdrawn(task) ? 'ended' : 'waiting',
     reason: Status.Err,
     at: Date.parse(Status.Timestamp) || 0,
   };
