@@ -107,5 +107,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   openstack: { args: ['test/lab/openstack/main.ts'] },
   security: { args: ['test/security/main.ts'] },
   soak: { args: ['test/soak/certs.ts'] },
+  stock: { args: ['test/vm/stock/main.ts'] },
   vm: { args: ['test/vm/main.ts'] },
 };

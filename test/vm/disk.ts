@@ -2,19 +2,16 @@
  * The virtual machines' disk: the lab's machine image with Debian's cloud kernel. It is cached by the hash of its
  * inputs. Building it takes a minute and 3 GB, most of it sparse.
  */
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
-import path from 'node:path';
+import { readFileSync } from 'node:fs';
 
 import { connect } from '../../drivers/docker/driver.ts';
 import { UNSTABLE } from '../e2e/upgrade-packages.ts';
 import { OPTIONS } from '../e2e/stage.ts';
 import { labImage } from '../lab/image.ts';
-import { HOST, run } from '../lab/namespaces.ts';
+import { ensureBuilt } from './build.ts';
 
-const FOLDER = '/var/cache/belt-vm';
 const BOOT = readFileSync(new URL('boot', import.meta.url), 'utf8');
-const UNIT = `[Unit]
+export const UNIT = `[Unit]
 DefaultDependencies=no
 After=systemd-remount-fs.service systemd-sysctl.service
 Before=network-pre.target ssh.service docker.service
@@ -82,38 +79,18 @@ export async function ensureDisk(kind: DiskKind = 'prepared'): Promise<Disk> {
   const docker = connect(OPTIONS);
   const isPlain = kind === 'ubuntu-like';
   const image = await labImage(docker, OPTIONS, isPlain, AbortSignal.timeout(600_000));
-  const install = isPlain ? `${INSTALL}\n${UBUNTU_LIKE}` : INSTALL;
-  const hash = createHash('sha256').update([image, install, BOOT, UNIT].join('\0')).digest('hex').slice(0, 12);
-  const folder = path.join(FOLDER, hash);
-  const paths = { disk: `${folder}/disk`, kernel: `${folder}/vmlinuz`, initrd: `${folder}/initrd` };
-  if (existsSync(folder)) return paths;
-  mkdirSync(FOLDER, { recursive: true });
-  const work = mkdtempSync(`${FOLDER}/new-`);
-  const container = await docker.createContainer({
-    Image: image,
-    Cmd: ['/bin/sh', '-c', install],
-    Env: [`BOOT=${BOOT}`, `UNIT=${UNIT}`],
-    HostConfig: { NetworkMode: 'host' },
-  });
-  try {
-    await container.start();
-    const { StatusCode: status } = (await container.wait()) as { StatusCode: number };
-    if (status !== 0) throw new Error(`no disk: ${(await container.logs({ stderr: true, tail: 5 })).toString()}`);
-    await run(
-      HOST,
-      `cd ${work}; mkdir root
-docker export ${container.id} | tar -x -C root
+  const folder = await ensureBuilt({
+    image,
+    install: isPlain ? `${INSTALL}\n${UBUNTU_LIKE}` : INSTALL,
+    env: [`BOOT=${BOOT}`, `UNIT=${UNIT}`],
+    extract: `mkdir root
+docker export $container | tar -x -C root
 ${isPlain ? 'cat /etc/resolv.conf' : 'echo nameserver 10.77.0.1'} >root/etc/resolv.conf
 printf '127.0.0.1 localhost registry-1.docker.io\\n' >root/etc/hosts
 cp -L root/vmlinuz vmlinuz; cp -L root/initrd.img initrd
 truncate -s 8G disk
 mkfs.ext4 -q -O ^metadata_csum -d root disk
 rm -r root`,
-    );
-    renameSync(work, folder);
-  } finally {
-    await container.remove({ force: true, v: true });
-    rmSync(work, { recursive: true, force: true });
-  }
-  return paths;
+  });
+  return { disk: `${folder}/disk`, kernel: `${folder}/vmlinuz`, initrd: `${folder}/initrd` };
 }

@@ -18,7 +18,18 @@ const CPU = 'max,-erms,-fsrm';
 const masquerade = (action: '-A' | '-D'): string =>
   `iptables -t nat ${action} POSTROUTING -s 10.77.0.0/24 ! -o ${BRIDGE} -j MASQUERADE`;
 
-export class VirtualMachines {
+/** Machines that have a kernel of their own. Each has a number. */
+export interface Machines {
+  /** The address at which this host reaches the machine. */
+  addressOf(at: number): string;
+  /** Creates the network. */
+  open(): Promise<void>;
+  start(at: number): Promise<void>;
+  kill(at: number): Promise<void>;
+  close(): Promise<void>;
+}
+
+export class VirtualMachines implements Machines {
   readonly #disk: Disk;
   /** The authorized_keys entry for root. */
   readonly #key: string;

@@ -1,0 +1,111 @@
+/** The disk and kernel of a stock server, and the operator's Docker Engine. Both come from Debian's packages. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+
+import { connect } from '../../../drivers/docker/driver.ts';
+import { ensureImage } from '../../../drivers/docker/image.ts';
+import { OPTIONS } from '../../e2e/stage.ts';
+import { UNSTABLE } from '../../e2e/upgrade-packages.ts';
+import { ensureBuilt } from '../build.ts';
+import { UNIT } from '../disk.ts';
+import { CONSOLE_ADDRESS } from './network.ts';
+
+const BOOT = readFileSync(new URL('boot', import.meta.url), 'utf8');
+const XSTATE = readFileSync(new URL('xstate.c', import.meta.url), 'utf8');
+const PREAMBLE = `set -e
+export DEBIAN_FRONTEND=noninteractive
+printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d`;
+
+/** The kernel is a program that requires Debian 13's C library, so it gets a small root directory of its own. */
+const KERNEL = `apt-get install -q -y --no-install-recommends gcc libc6-dev
+mkdir -p /kernel/lib64 /kernel/lib/x86_64-linux-gnu /kernel/dev /kernel/proc /kernel/run /kernel/etc
+mv uml/usr/bin/linux.uml /kernel/
+cp /usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2 /kernel/lib64/
+cp /usr/lib/x86_64-linux-gnu/libc.so.6 /kernel/lib/x86_64-linux-gnu/
+printf '%s' "$XSTATE" | gcc -O2 -shared -fPIC -x c -o /kernel/xstate.so -
+echo /xstate.so >/kernel/etc/ld.so.preload
+apt-get purge -q -y --autoremove gcc libc6-dev`;
+
+/**
+ * A server has no route to a package mirror, so the disk has the packages that belt would install. User-mode Linux
+ * only has the legacy iptables. The resolver's package is installed last, because it replaces resolv.conf.
+ */
+const SERVER = `${PREAMBLE}
+apt-get update -q
+cd /tmp
+apt-get download -q user-mode-linux
+dpkg-deb -x user-mode-linux_*.deb uml
+mkdir -p /usr/lib/modules
+mv uml/usr/lib/uml/modules/* /usr/lib/modules/
+${KERNEL}
+apt-get install -q -y --no-install-recommends ufw restic rsync curl wireguard-tools wireguard-go systemd-resolved
+
+useradd --create-home --shell /bin/bash admin
+echo 'admin ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/admin
+echo 'PermitRootLogin no' >/etc/ssh/sshd_config.d/stock.conf
+
+update-alternatives --set iptables /usr/sbin/iptables-legacy
+update-alternatives --set ip6tables /usr/sbin/ip6tables-legacy
+ufw allow from ${CONSOLE_ADDRESS} to any port 22 proto tcp comment console
+ufw limit ssh
+ufw allow 80/tcp
+ufw allow 443/tcp
+sed -i 's/^ENABLED=no/ENABLED=yes/' /etc/ufw/ufw.conf
+
+printf '%s' "$BOOT" >/usr/local/sbin/vm-boot && chmod 755 /usr/local/sbin/vm-boot
+printf '%s' "$UNIT" | sed 's/^Before=/&systemd-resolved.service ufw.service /' >/etc/systemd/system/vm-boot.service
+systemctl enable vm-boot ufw systemd-resolved
+systemctl mask getty.target systemd-networkd-wait-online apt-daily.timer apt-daily-upgrade.timer
+rm -rf /tmp/* /usr/sbin/policy-rc.d /var/lib/apt/lists/* /var/cache/apt/archives/*.deb /etc/ssh/ssh_host_*
+: >/etc/machine-id`;
+
+const EXTRACT_SERVER = `mkdir root
+docker export $container | tar -x -C root
+rm -f root/.dockerenv
+ln -sf ../run/systemd/resolve/stub-resolv.conf root/etc/resolv.conf
+truncate -s 10G disk
+mkfs.ext4 -q -O ^metadata_csum -d root disk
+mv root/kernel .
+rm -r root`;
+
+const OPERATOR = `${PREAMBLE}
+${UNSTABLE}
+apt-get update -q
+apt-get install -q -y --no-install-recommends docker.io docker-cli
+cd /tmp
+apt-get download -q docker-buildx/unstable
+dpkg-deb -x docker-buildx_*.deb /opt/buildx
+rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/archives/*.deb`;
+
+const EXTRACT_OPERATOR = `mkdir bin
+docker cp $container:/usr/bin/docker bin/
+docker cp $container:/opt/buildx/usr/libexec/docker/cli-plugins plugins
+docker export $container >root.tar`;
+
+const baseImage = () =>
+  ensureImage(
+    connect(OPTIONS),
+    { ...OPTIONS, image_from: 'debootstrap' },
+    AbortSignal.timeout(600_000),
+    'debian-13-docker',
+  );
+
+export interface StockDisk {
+  readonly disk: string;
+  /** The root directory in which `/linux.uml` runs. */
+  readonly kernel: string;
+}
+
+/** Returns the server's disk, and builds it if it is missing. */
+export async function ensureStockDisk(): Promise<StockDisk> {
+  const env = [`BOOT=${BOOT}`, `UNIT=${UNIT}`, `XSTATE=${XSTATE}`];
+  const folder = await ensureBuilt({ image: await baseImage(), install: SERVER, env, extract: EXTRACT_SERVER });
+  return { disk: path.join(folder, 'disk'), kernel: path.join(folder, 'kernel') };
+}
+
+/** Returns a folder with the operator's `bin/docker`, `plugins/docker-buildx`, and the engine's `root.tar`. */
+export async function ensureOperatorFiles(): Promise<string> {
+  return ensureBuilt({ image: await baseImage(), install: OPERATOR, extract: EXTRACT_OPERATOR });
+}
+
+if (import.meta.main) console.log(await ensureStockDisk(), await ensureOperatorFiles());
