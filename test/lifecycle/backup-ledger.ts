@@ -87,7 +87,7 @@ export class BackupLedger {
 
     const own = this.all().filter(({ id }) => id === manifest.id);
     for (const one of own) this.#checkSameMoment(one, own);
-    const missed = manifest.missing.length === 0 && this.missedBy(own, process.dataAtStart, manifest.takenAt);
+    const missed = manifest.missing.length === 0 && this.missedBy(own, process.owedAtStart, manifest.takenAt);
     if (missed) this.#ledger.fail('lost-rows', `Backup ${manifest.id} is complete, but lacks writes to ${missed.name}`);
     if (process.words.includes('--name')) for (const saved of own) this.hold(saved, 'has a name', Infinity);
     for (const { data } of own)

@@ -92,11 +92,30 @@ function listedVolumes({ words, stdout, dataAtStart }, ledger) {
   return wrong && `it lists ${wrong.name} as ${wrong.copy}`;
 }
 
+/** `deploy --backup` has saved what the new file mounts, also where its backup is partial. */
+function missedBeforeDeploy({ compose, manifest, owedAtStart, startedAt }, { backups, datasets }) {
+  if (manifest === undefined) return 'it stored no backup';
+
+  const isMounted = ({ data }) => {
+    const { service, source } = datasets.get(data.dataset);
+    const { volumes = [], deploy } = compose.services[service] ?? {};
+    const names = volumes.map((one) => (one.type === 'bind' ? one.source : `${compose.name}_${one.source}`));
+    return names.includes(source) && deploy.labels?.['belt.backup'] !== 'false';
+  };
+  const saved = backups.all().filter(({ id }) => id === manifest.id);
+  const missed = backups.missedBy(saved, owedAtStart.filter(isMounted), startedAt);
+  return missed && `its backup lacks ${missed.place}`;
+}
+
 /** By command. Each function returns what is untrue after exit code 0, or a falsy value. */
 export const CLAIMS = {
   apply: missingWorkers,
   keep: ({ isBackupDue, manifest }) => isBackupDue && manifest === undefined && 'it skipped a scheduled backup',
-  deploy: (process, { world }) => {
+  deploy: (process, ledger) => {
+    const missed = process.words.includes('--backup') && missedBeforeDeploy(process, ledger);
+    if (missed) return missed;
+
+    const { world } = ledger;
     const { compose } = process;
     const [name] =
       Object.entries(compose.services).find(([own, { environment, deploy }]) => {

@@ -79,6 +79,17 @@ export function backupOperations(random, { service, home, spare, volume, flag, e
         ...random.pick([[], failOver(name), [disaster()]]),
       ],
     ],
+    backUpAndDeploy: [
+      1,
+      () => [
+        CREATE,
+        WRITE,
+        ...maybe(0.7, `stack rm ${STACK}`),
+        ...maybe(0.5, `rm ${random.pick(['node1', 'node2'])}`, APPLY),
+        `${DEPLOY} --backup`,
+        DEPLOY,
+      ],
+    ],
     truncate: [1, () => [{ do: 'write', truncates: true }, CREATE, prune()]],
     prune: [2, prune],
     removeBackup: [1, () => `backup rm ${random.pick(['@oldest', '@newest'])}${flag('--allow-data-loss', 0.2)}`],

@@ -55,7 +55,7 @@ export class Ledger {
     return [...local, ...hiddenCopies(this.world)];
   }
 
-  /** The current copies that a backup must cover: those of deployed services, on nodes of the swarm. */
+  /** The current copies of deployed services that have not opted out of backups, on nodes of the swarm. */
   copiesInUse() {
     const { docker, belt } = this.world;
     return this.copies().filter(({ machine, name, data }) => {
@@ -65,6 +65,19 @@ export class Ledger {
       );
       const isInSwarm = belt.nodes.some(({ id }) => id === machine.nodeId);
       return isDeployed && isInSwarm && name === source && node === machine.name && !isWaived && this.isCurrent(data);
+    });
+  }
+
+  /** The current copies that a complete backup must have: on nodes of the swarm or on disks, with or without a service. */
+  copiesOwed() {
+    const { docker, belt } = this.world;
+    return this.copies().filter(({ machine, name, data }) => {
+      const { service, source, node, isWaived } = this.datasets.get(data.dataset);
+      const isLabeled = docker.services.some(
+        ({ Spec }) => Spec.Name.endsWith(`_${service}`) && Spec.Labels['belt.backup'] === 'false',
+      );
+      const isOnNode = name === source && node === machine.name && belt.nodes.some(({ id }) => id === machine.nodeId);
+      return (isOnNode || name.startsWith('disk ')) && !isLabeled && !isWaived && this.isCurrent(data);
     });
   }
 

@@ -280,6 +280,7 @@ class Simulation {
       cluster: this.cluster,
       startedAt,
       dataAtStart: ledger.copiesInUse(),
+      owedAtStart: ledger.copiesOwed(),
       servicesAtStart: world.docker.services.map(({ Spec }) => Spec.Name),
       backupsAtStart: ledger.backups.all(),
       isBackupDue,

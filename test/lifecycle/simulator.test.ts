@@ -17,7 +17,7 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
   });
 
   test('finds no fault in histories with backups, restores and lost clusters', async () => {
-    const summary = await launch('--backups', '--seeds', '20');
+    const summary = await launch('--backups', '--seeds', '25');
     expect(reportsOf(summary)).toBe('');
     expect(summary.commands['backup restore'][0]).toBeGreaterThan(20);
   });

@@ -188,6 +188,10 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   [
     'src/planning/backups/',
     [
+      'src/errors.ts',
+      'src/planning/disks/record.ts',
+      'src/planning/stacks/compose.ts',
+      'src/planning/stacks/pins.ts',
       'src/input/duration.ts',
       'src/input/secrets.ts',
       'src/planning/volumes/',

@@ -52,7 +52,11 @@ export const create = defineCommand({
   ],
   async run(ctx, { to, recipient = [], full, cold, name, ...store }) {
     keepHeapSmall();
-    const { entry, ...figures } = await takeFullBackup(ctx, {
+    const {
+      entry,
+      view: _view,
+      ...figures
+    } = await takeFullBackup(ctx, {
       ...(await readDestination(ctx, { ...store, from: to })),
       recipients: recipient,
       newKey: store['new-key'],

@@ -46,6 +46,8 @@ export interface SaveRun extends BackupRun {
   readonly catalog: BackupCatalog;
   /** Build on nothing that the destination already has. */
   readonly isFull: boolean;
+  /** The host paths that a deployment is about to mount. */
+  readonly paths: readonly string[];
   /** The leader's time, but later than every restore so far, ms since 1970. */
   readonly now: () => number;
   /** Collects the results. */
@@ -72,7 +74,7 @@ const DUMP_CONCURRENCY = 8;
 /** The data of `resumed`, a partial backup, is not saved again. */
 export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogEntry | undefined): Promise<void> {
   const { draft, catalog } = run;
-  const { sets, missing, skipped } = coverData(view, (await readRestores(run.nodes.swarm)).data);
+  const { sets, missing, skipped } = coverData(view, (await readRestores(run.nodes.swarm)).data, run.paths);
   const versions = currentLine(dataVersions(catalog.entries), catalog.history);
   draft.missing.push(...missing);
   draft.skipped.push(...skipped);
@@ -180,6 +182,8 @@ async function describeSet(
       if (skipsBackup(labels)) return void run.draft.skipped.push({ name, node: set.node });
       run.draft.warnings.push(...checkShape(probed, set.node));
       if (kind === 'empty' && item.ignored === 'empty' && item.kind !== 'bind') return;
+      // An operator may delete a path that nothing mounts.
+      if ((kind === 'empty' || kind === 'absent') && item.ignored === 'empty' && user === undefined) return;
 
       const mount =
         item.kind === 'anonymous' && user !== undefined && target !== null ? { user: user.name, target } : null;

@@ -1,47 +1,39 @@
 /** `belt deploy --backup`. */
 import { cmd, BeltError } from '../../errors.ts';
-import { contentFile, type MissingPart } from '../../planning/backups/manifest.ts';
-import { STACK_LABEL } from '../../planning/docker/objects.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
+import { coverDeployment, type DeployCoverage, pathsToSave } from '../../planning/backups/deploy-coverage.ts';
+import type { StackFile } from '../../planning/stacks/compose.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { readWorkload } from '../../swarm/tasks/read-workload.ts';
-import { stacksUsing } from '../../planning/backups/migrations.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { takeFullBackup } from './create-backup.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
 
-/** Takes a backup, and throws `failed` unless it has all data of the stack. Other stacks' failures only warn. */
-export async function backUpBeforeDeploy(ws: Workspace, stack: string): Promise<void> {
-  const { entry, to } = await takeFullBackup(ws.with({ proposed: undefined }), {
+/**
+ * Takes a backup, and throws `failed` unless it has all data that the stack mounts now or with `file`. Other stacks'
+ * failures only warn.
+ */
+export async function backUpBeforeDeploy(ws: Workspace, stack: string, file: StackFile): Promise<void> {
+  const { entry, to, view } = await takeFullBackup(ws.with({ proposed: undefined }), {
     recipients: [],
     full: false,
     cold: false,
+    paths: pathsToSave(file),
   });
-  const { id, missing, data } = entry.manifest;
+  const { id, missing, warnings } = entry.manifest;
 
-  const workload = await withSwarm(ws, ws.cluster(), readWorkload);
-  const services = new Set(workload.services.flatMap(({ id, labels }) => (labels[STACK_LABEL] === stack ? id : [])));
-  const nodes = workload.nodes.filter((node) =>
-    workload.tasks.some((task) => task.node === node.id && services.has(task.service)),
-  );
-  const isOwn = ({ part, name, node }: MissingPart): boolean => {
-    if (part === 'node') return node === null || nodes.some(({ hostname }) => hostname === node);
-    // Data that no service names may be the stack's anonymous volume, or a volume that it is about to mount.
-    const users = stacksUsing(name ?? '', workload);
-    return part === 'data' && (users.length === 0 || users.includes(stack));
-  };
-  const failures = [
-    ...missing.filter(isOwn).map(({ why }) => why),
-    ...data.flatMap(({ content }) => entry.damage.get(contentFile(content)) ?? []),
-  ];
+  const { saved, exempt, failures }: DeployCoverage =
+    view === null
+      ? { saved: [], exempt: [], failures: missing.map(({ why }) => why) }
+      : coverDeployment(stack, file, entry, view);
   if (failures.length > 0)
     throw new BeltError(
       'failed',
       `Stack ${stack} was not deployed, because its backup failed.\n${listSome(failures, 0, '\n')}`,
-      {
-        hint: cmd`belt backup show ${id}`,
-      },
+      { hint: cmd`belt backup show ${id}` },
     );
 
-  for (const { why } of missing) ws.tell('stack_warning', why);
-  ws.tell('backup_note', `Backup ${id} in ${to} has the data from before this deployment`);
+  for (const warning of [...missing.map(({ why }) => why), ...warnings]) ws.tell('stack_warning', warning);
+
+  const content = saved.length === 0 ? `no data of stack ${stack}` : `${listSome(saved)} from before this deployment`;
+  ws.tell('backup_note', `Backup ${id} in ${to} has ${content}`);
+  for (const [why, own] of Map.groupBy(exempt, (one) => one.why))
+    ws.tell('backup_note', `Not in the backup (${why}): ${own.map(({ name }) => name).join(', ')}`);
 }

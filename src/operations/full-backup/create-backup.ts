@@ -56,6 +56,8 @@ export interface CreateOptions extends WriteChoice {
   readonly cold: boolean;
   /** Keeps the backup until it is removed. */
   readonly name?: string | undefined;
+  /** Host paths to save although no service mounts them yet. */
+  readonly paths?: readonly string[] | undefined;
 }
 
 export interface CreatedBackup {
@@ -63,6 +65,8 @@ export interface CreatedBackup {
   readonly entry: CatalogEntry;
   readonly verifiedBytes: number;
   readonly pausedMs: number;
+  /** The data that the cluster had when the backup began. Null if it could not be listed. */
+  readonly view: VolumeView | null;
 }
 
 /** A run reads back this share of what it added, and at least so many bytes. */
@@ -75,7 +79,7 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
   const ws = whole.with({ idle });
 
   const { files } = requireCluster(ws);
-  const { name } = options;
+  const { name, cold, paths } = options;
   if (name !== undefined && !isBackupName(name))
     throw new BeltError('usage', `Invalid backup name '${name.slice(0, 100)}'`, {
       hint: 'Use up to 63 letters, digits, ".", "_" and "-", starting with a letter. The name latest is reserved.',
@@ -97,14 +101,14 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
   await refreshInventory(ws, 'shared');
   return await withBackupRun(ws, destination, 'Backing up', async (run) => {
     await shareKey(destination, options.recipients);
-    const created = await writeFullBackup(run, { isFull: options.full, cold: options.cold, name, resumeMs: 0 });
+    const created = await writeFullBackup(run, { isFull: options.full, cold, name, paths, resumeMs: 0 });
     rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
     if (run.state.schedule === null) await shareDestination(ws, destination);
     return created;
   });
 }
 
-interface WriteOptions extends Partial<Pick<CreateOptions, 'cold' | 'name'>> {
+interface WriteOptions extends Partial<Pick<CreateOptions, 'cold' | 'name' | 'paths'>> {
   readonly isFull: boolean;
   readonly resumeMs: number;
 }
@@ -112,7 +116,7 @@ interface WriteOptions extends Partial<Pick<CreateOptions, 'cold' | 'name'>> {
 /** If the newest backup is partial and younger than `resumeMs`, only the data that it lacks is saved. */
 export async function writeFullBackup(
   base: BackupRun,
-  { isFull, resumeMs, name, cold = false }: WriteOptions,
+  { isFull, resumeMs, name, cold = false, paths = [] }: WriteOptions,
 ): Promise<CreatedBackup> {
   const { ws, nodes, destination, startedAt } = base;
   const catalog = await openCatalog(base, name);
@@ -136,9 +140,9 @@ export async function writeFullBackup(
     checks: [],
     pausedMs: 0,
   };
-  const run = { ...base, id, catalog, isFull, draft, now: clockOf(base, catalog) };
+  const run = { ...base, id, catalog, isFull, paths, draft, now: clockOf(base, catalog) };
 
-  const view = await readVolumeView(nodes, { now: startedAt }).catch((error: unknown) => {
+  const view = await readVolumeView(nodes, { now: startedAt, names: paths }).catch((error: unknown) => {
     if (!isBeltError(error, 'no_engine'))
       noteMissing(run, 'node', `Failed to list the data: ${partFailure(ws, error).message}`);
     return null;
@@ -172,7 +176,7 @@ export async function writeFullBackup(
     }
   });
   await updateBackupState(nodes.swarm, (state) => resultsOf(destination.to, entries, state));
-  return { to: destination.to, entry: entries[0] ?? written, verifiedBytes, pausedMs: draft.pausedMs };
+  return { to: destination.to, entry: entries[0] ?? written, verifiedBytes, pausedMs: draft.pausedMs, view };
 }
 
 /** Also gives the destination the restores that it lacks. Throws `refused` if a backup has the name. */

@@ -1,7 +1,13 @@
 /** `belt stack deploy` and `belt stack rollback`. */
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { storedDigest } from '../../planning/images/reference.ts';
-import { type ComposeProject, extended, extensionOf, mapValues } from '../../planning/stacks/compose.ts';
+import {
+  type ComposeProject,
+  extended,
+  extensionOf,
+  mapValues,
+  type StackFile,
+} from '../../planning/stacks/compose.ts';
 import { readCatalog } from '../../swarm/images/catalog.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
 import { readReleases } from '../../swarm/stacks/releases.ts';
@@ -51,7 +57,7 @@ export interface ProjectOptions {
   /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
   readonly acceptChanges?: boolean;
   /** Backs up the stack's data when the images are ready. Backups span features, so the caller supplies this. */
-  readonly backUp?: ((ws: Workspace, stack: string) => Promise<void>) | undefined;
+  readonly backUp?: ((ws: Workspace, stack: string, file: StackFile) => Promise<void>) | undefined;
   readonly rerunMigrations?: boolean | undefined;
   /** Read only the secrets that are not deployed yet. */
   readonly keepSecrets?: boolean | undefined;
@@ -117,7 +123,7 @@ export function deployStack(
       );
 
       if (backUp !== undefined && dryRun) unleased.tell('backup_note', 'A backup is taken before the first step');
-      else if (backUp !== undefined) await deadline.excluding(() => backUp(unleased, stack));
+      else if (backUp !== undefined) await deadline.excluding(() => backUp(unleased, stack, checked.file));
 
       return runRelease(unleased, { ...choice, deadline, deployBuiltIn }, async (ws, swarm) => {
         const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull });

@@ -38,7 +38,10 @@ import type { DataRestore } from '../../schemas/restores.ts';
 import { redact } from '../../input/secrets.ts';
 import { isWithin } from '../volumes/storage-kinds.ts';
 import { TEMPLATE } from '../volumes/mount-templates.ts';
-import type { Service } from '../tasks/workload.ts';
+import { cmd } from '../../errors.ts';
+import { formatCommand } from '../../hint.ts';
+import { currentDisks, type DiskEntry } from '../disks/record.ts';
+import { holderOf, hostsForDisk } from '../volumes/locate-disks.ts';
 
 /** Data of one node that is saved as it is at one moment. */
 export interface DataSet extends Snapshot {
@@ -62,9 +65,14 @@ export const missingData = (name: string, node: string | null, why: string): Mis
 /**
  * All current data, and the volumes that were set aside under their own names. An empty bind mount counts, because its
  * service cannot start without the directory. So does an empty volume in use: its dump has yet to run, and the agent
- * cannot see every file that a container sees.
+ * cannot see every file that a container sees. Every current copy and disk in the records is saved, skipped or missing,
+ * whether or not a service mounts it. `paths` are the host paths that a deployment is about to mount.
  */
-export function coverData(view: VolumeView, restores: readonly DataRestore[] = []): DataCoverage {
+export function coverData(
+  view: VolumeView,
+  restores: readonly DataRestore[] = [],
+  paths: readonly string[] = [],
+): DataCoverage {
   const { hosts, workload } = view;
   const sets: DataSet[] = [];
   const missing: MissingPart[] = [];
@@ -74,19 +82,23 @@ export function coverData(view: VolumeView, restores: readonly DataRestore[] = [
     workload.tasks.filter(({ wanted, state }) => wanted && state === 'running'),
     ({ node }) => node,
   );
+  const copiesOn = Map.groupBy(recordedCopies(view.record), ({ nodeId }) => nodeId);
 
   for (const scanned of hosts) {
     const running = (tasksOn.get(scanned.dockerId) ?? [])
       .flatMap(({ service }) => byId.get(service) ?? [])
       .filter(({ disposable }) => !disposable);
-    const host = withUnseenPaths(scanned, running);
+    const copies = copiesOn.get(scanned.nodeId) ?? [];
+    const mounted = running.flatMap(({ mounts }) => mounts.map(({ source }) => source));
+    const expected = new Set([...copies.map(({ name }) => name), ...paths]);
+    const host = withUnreportedCopies(withUnseenPaths(scanned, [...mounted, ...expected]), copies);
     const { name: node, data } = host;
     // What such a copy holds was written by a task that started without its data.
     const awaited = restores.flatMap((one) => (one.from === null && one.node === node ? one.volume : []));
     missing.push(...awaited.map((name) => missingData(name, node, 'its restore has not finished')));
 
-    const countsIfEmpty = ({ kind, users }: DataItem): boolean => {
-      if (kind === 'bind') return users.length > 0;
+    const countsIfEmpty = ({ kind, name: item, users }: DataItem): boolean => {
+      if (kind === 'bind') return users.length > 0 || (expected.has(item) && itemOn(scanned, item) === undefined);
       return kind === 'volume' && users.some(({ name }) => running.some((service) => service.name === name));
     };
     const current = itemsOf(host, workload)
@@ -119,13 +131,64 @@ export function coverData(view: VolumeView, restores: readonly DataRestore[] = [
     const why = whyIncomplete(name, view);
     if (why !== null) missing.push(missingData(name, null, why));
   }
+
+  const accounted = new Set([...missing, ...skipped].map(({ name }) => name));
+  for (const disk of currentDisks(view)) {
+    const { volume: name } = disk;
+    if (accounted.has(name) || holderOf(disk, view)?.data.source === 'live') continue;
+
+    const isLabeled = servicesUsing(name, workload).length > 0 && !used.includes(name);
+    if (isLabeled) skipped.push({ name, node: homeOf(view.record.get(name))?.node ?? disk.node ?? '' });
+    else missing.push(missingData(name, null, whyDiskIsMissing(disk, view)));
+  }
+
   return { sets, skipped, missing: [...missing, ...unmanagedParts(view), ...missingDumps(sets, missing, view)] };
 }
 
-/** Adds the paths that tasks mount, but that the agent does not find from its sandbox. The backup looks again as root. */
-function withUnseenPaths(host: VolumeHost, running: readonly Service[]): VolumeHost {
+type NamedCopy = DataCopy & { readonly name: string };
+
+/** The copies that are current, or may be. */
+const recordedCopies = (record: DataRecord): NamedCopy[] =>
+  [...record.values()].flatMap(({ name, copies }) =>
+    copies.filter(({ state }) => state === 'current' || state === 'undecided').map((copy) => ({ ...copy, name })),
+  );
+
+function whyDiskIsMissing(disk: DiskEntry, view: VolumeView): string {
+  const holder = holderOf(disk, view);
+  if (holder !== undefined) return `its disk is attached to ${holder.name}, which is unreachable`;
+
+  const [target] = hostsForDisk(disk, view);
+  const attach = target
+    ? `Run ${formatCommand(cmd`belt volume move ${disk.volume} ${target.name}`)}`
+    : `Add a node in ${disk.datacenter} and move the volume there`;
+  return `its disk is not attached to a node. ${attach}, or delete the disk.`;
+}
+
+/** Adds the recorded copies that the last report of an unreachable node lacks. A report only has the paths in use. */
+function withUnreportedCopies(host: VolumeHost, copies: readonly NamedCopy[]): VolumeHost {
+  if (host.data.source !== 'report') return host;
+
+  const items = copies
+    .filter(({ name, created }) => created && itemOn(host, name) === undefined)
+    .map(
+      ({ name }): DataItem => ({
+        kind: isBindPath(name) ? 'bind' : 'volume',
+        name,
+        bytes: null,
+        ignored: null,
+        users: [],
+      }),
+    );
+  return { ...host, data: { ...host.data, items: [...host.data.items, ...items] } };
+}
+
+/**
+ * Adds the paths among `names` that the scan lacks: no service mounts them, or the agent does not find them from its
+ * sandbox. The backup looks again as root.
+ */
+function withUnseenPaths(host: VolumeHost, names: readonly string[]): VolumeHost {
   if (host.data.source !== 'live') return host;
-  const paths = new Set(running.flatMap(({ mounts }) => mounts.map(({ source }) => source)).filter(isBindPath));
+  const paths = new Set(names.filter(isBindPath));
   const unseen = [...paths]
     .filter((path) => !path.includes(TEMPLATE) && itemOn(host, path) === undefined)
     .map((name): DataItem => ({ kind: 'bind', name, bytes: null, ignored: 'empty', users: [] }));

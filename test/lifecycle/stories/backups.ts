@@ -9,6 +9,23 @@ const SCHEDULE = 'backup schedule --every 1h --to @bucket --timeout 1s';
 const KEEP = 'keep --once';
 
 export const BACKUP_STORIES = {
+  'a backup before a deployment names what it has and what it leaves out': [
+    setUp(edit('db', { labels: { 'belt.backup': 'false' } }), DEPLOY, WRITE, CREATE),
+    edit('wiki'),
+    ok(`${DEPLOY} --backup`, 'has no data of stack shop', 'false.: shop_data$', 'empty.: shop_pages, shop_uploads$'),
+    WRITE,
+    ok(`${DEPLOY} --backup`, 'has shop_pages, shop_uploads from before', 'false.: shop_data$'),
+  ],
+  'a backup has the host path of a removed stack': [
+    start('files'),
+    setUp(CREATE, WRITE, 'stack rm shop'),
+    ok(CREATE),
+    powerOff('node1'),
+    run(CREATE, 3, '/srv/files on node1'),
+    run(`${DEPLOY} --backup`, 1, 'not deployed'),
+    POWER_ON,
+    ok(`${DEPLOY} --backup`, 'has /srv/files from before'),
+  ],
   'a dump runs first, and its failure makes the backup partial': [
     setUp(labeled('db', { 'belt.backup.dump': 'dump', 'belt.backup.pause': 'false' })),
     start('wiki'),
