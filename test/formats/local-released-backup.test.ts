@@ -14,3 +14,18 @@ test.each(['d74d8bfe'])('a drill restores the nodes and the volume of %s', { tim
   // The fixture leaves out the layer with BusyBox.
   expect(drill.problems).toEqual([expect.stringContaining('images/329dacd8')]);
 });
+
+test('a drill restores a named backup of 73b2d3bc, and a later one with a disk', { timeout: 300_000 }, async () => {
+  const site = releasedData('73b2d3bc');
+  const from = '--cluster lost --from engine/store --identity engine/cluster/backup.key --json';
+  const backups = JSON.parse(await site.done(`backup ls ${from}`));
+  expect(backups.map(({ name }) => name)).toEqual([null, 'before-upgrade']);
+
+  const drill = async (id) => JSON.parse((await site.belt(`backup drill ${id} --force ${from}`.split(' '))).stdout);
+  expect((await drill('before-upgrade')).data).toEqual([{ name: 'shop_data', node: 'node1' }]);
+
+  const { data, problems } = await drill('latest');
+  expect(data.map(({ name }) => name).sort()).toEqual(['files_data', 'shop_data', 'shop_data.replaced']);
+  // The fixture leaves out the layers with BusyBox and Traefik.
+  expect(problems.filter((problem) => !problem.includes('images/'))).toEqual([]);
+});

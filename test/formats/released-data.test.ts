@@ -23,7 +23,7 @@ const NODES = [
 const byName = <T extends { name: string }>(nodes: Iterable<T>) =>
   [...nodes].sort((a, b) => a.name.localeCompare(b.name));
 
-describe.each(['15f9483', '2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe'])('data of %s', (commit) => {
+describe.each(['15f9483', '2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe', '73b2d3bc'])('data of %s', (commit) => {
   test('the cluster folder', () => {
     const folder = path.join(releasedData(commit).folder, '.belt/default');
     const state = decodeState(text(folder, 'state.json'), 'state.json');

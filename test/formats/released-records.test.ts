@@ -22,7 +22,7 @@ import { Checksum, decrypt, readManifest } from '../../src/swarm/volumes/backup-
 import { readVolumeBackups } from '../../src/swarm/volumes/backup-record.ts';
 import { releasedData, releasedRecords } from './released.ts';
 
-describe.each(['078ddfa0', 'd74d8bfe'])('data of %s', (commit) => {
+describe.each(['078ddfa0', 'd74d8bfe', '73b2d3bc'])('data of %s', (commit) => {
   let folder;
   beforeEach(() => {
     ({ folder } = releasedData(commit));
@@ -84,12 +84,15 @@ describe.each(['078ddfa0', 'd74d8bfe'])('data of %s', (commit) => {
   });
 });
 
-describe.each(['d74d8bfe'])('data of %s', (commit) => {
+describe.each([
+  ['d74d8bfe', 'default'],
+  ['73b2d3bc', 'recorded'],
+])('data of %s', (commit, cluster) => {
   const recordsOf = (cluster) => releasedRecords(path.join(releasedData(commit).folder, cluster));
 
   test('the data record and the backup record', async () => {
     const { swarm, stored } = recordsOf('engine');
-    const [{ part: _part, ...entry }] = stored('data-0');
+    const { part: _part, ...entry } = stored('data-0').find(({ name }) => name === 'shop_data');
     expect(entry.copies).toMatchObject([{ node: 'node1', state: 'current', pinned: true }]);
     expect((await readDataRecord(swarm)).get('shop_data')).toMatchObject(entry);
     expect(await readBackupState(swarm)).toMatchObject(stored('backups'));
@@ -103,7 +106,7 @@ describe.each(['d74d8bfe'])('data of %s', (commit) => {
 
   test('a deploy token', () => {
     const token = decodeToken(readFileSync(path.join(releasedData(commit).folder, 'engine/token'), 'utf8'));
-    expect(token).toMatchObject({ cluster: 'default', managers: { mg0: expect.any(String) } });
+    expect(token).toMatchObject({ cluster, managers: { mg0: expect.any(String) } });
     expect(decodeGrant(token.facts.grant)).toEqual({ stacks: ['shop'], allow: ['port=443'] });
   });
 });
