@@ -30,8 +30,10 @@ import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
-import { readerOf, removeFromCatalog } from '../operations/catalog/catalog.ts';
-import { listCatalog } from '../operations/catalog/list-catalog.ts';
+import { removeFromCatalog } from '../operations/catalog/remove-backups.ts';
+import { listCatalog, showBackup as show, verifyAnyBackup } from '../operations/catalog/list-catalog.ts';
+import { drillBackup as drill } from '../operations/drills/drill-backup.ts';
+import { restoreAnyCluster } from '../operations/recovery/restore-newest.ts';
 import { extractData } from '../operations/catalog/extract-data.ts';
 import { abandonRestore as abandon } from '../operations/recovery/restore-record.ts';
 
@@ -73,13 +75,16 @@ export function createBackup(
 
 /** The backups in a destination, newest first. */
 export function listBackups(place: Workplace, request: BackupLocation = {}): Promise<readonly BackupDetails[]> {
-  return on(place, 'backup ls', (ws) => listCatalog(ws, located(readRequest(FROM, request))));
+  return on(place, 'backup ls', async (ws) => {
+    const rows = await listCatalog(ws, located(readRequest(FROM, request)));
+    return rows.map(({ isLatest: _isLatest, ...backup }) => backup);
+  });
 }
 
 export function showBackup(place: Workplace, request: BackupSelector = {}): Promise<BackupDetails> {
   return on(place, 'backup show', async (ws) => {
     const choice = located(readRequest(SELECTOR, request));
-    const { location: _location, ...backup } = await readerOf(choice.id).show(ws, choice);
+    const { location: _location, ...backup } = await show(ws, choice);
     return backup;
   });
 }
@@ -91,7 +96,7 @@ export function checkBackup(
 ): Promise<BackupDetails & { readonly failure: BeltError | null }> {
   return on(place, 'backup verify', async (ws) => {
     const { readData, ...choice } = readRequest({ ...SELECTOR, readData: FLAG }, request);
-    const backup = await readerOf(choice.id).verify(ws, located(choice), readData);
+    const backup = await verifyAnyBackup(ws, located(choice), { readsAll: readData });
     return { ...backup, failure: whyNotComplete(backup) };
   });
 }
@@ -148,7 +153,7 @@ export function drillBackup(
 ): Promise<DrillReport> {
   return on(place, 'backup drill', (ws) => {
     const options = timed(located(readRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT }, request)));
-    return readerOf(options.id).drill(ws, options);
+    return drill(ws, options);
   });
 }
 
@@ -164,7 +169,7 @@ async function runRestore(ws: Workspace, request: RestoreBackupRequest): Promise
   };
   const { managers, ...rest } = timed(located(readRequest(options, request)));
   const names = managers === undefined ? [] : readRanges(ws, await rangesOf(ws, managers));
-  return readerOf(rest.id).restore(ws, { ...rest, managers: names });
+  return restoreAnyCluster(ws, { ...rest, managers: names });
 }
 
 export function previewBackupRestore(place: Workplace, request: RestoreBackupRequest): Promise<Preview> {

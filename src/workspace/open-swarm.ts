@@ -5,7 +5,7 @@ import { BeltError, cmd } from '../errors.ts';
 import type { ClusterFiles } from '../state/cluster.ts';
 import { readCurrent } from '../state/home.ts';
 import type { ClusterState } from '../state/state.ts';
-import type { Peerings } from '../planning/network/place.ts';
+import type { Settings } from '../config/settings.ts';
 import { agentCacheIn } from '../swarm/client/agent-cache.ts';
 import { Swarm } from '../swarm/client/swarm.ts';
 import { agentRoute, type BastionRoute, bastionRoute } from './access/bastion-route.ts';
@@ -23,9 +23,9 @@ export async function withRecordedSwarm<T>(
   act: (swarm: Swarm) => Promise<T>,
 ): Promise<T> {
   if (!cluster.exists) throw noCluster(cluster);
-  const { peerings } = networkSettings(await ctx.settings());
+  const settings = await ctx.settings();
   const way = await bastionRoute(ctx);
-  const swarm = openSwarm(ctx, cluster.files, cluster.state, peerings, way, met);
+  const swarm = openSwarm(ctx, cluster.files, cluster.state, settings, way, met);
   try {
     return await act(swarm);
   } finally {
@@ -38,7 +38,7 @@ export function openSwarm(
   ctx: WorkspaceView,
   files: ClusterFiles,
   state: Readonly<ClusterState>,
-  peerings: Peerings,
+  settings: Settings,
   way: BastionRoute | null,
   met: readonly string[] = Object.keys(state.hostKeys),
 ): Swarm {
@@ -55,7 +55,8 @@ export function openSwarm(
     cache: agentCacheIn(files.folder),
     machines: new Map(Object.entries(state.machines)),
     active,
-    peerings,
+    peerings: networkSettings(settings).peerings,
+    driver: settings.driver,
     contacted: met,
     signal: ctx.signal,
     agents: ctx.ports.agents,

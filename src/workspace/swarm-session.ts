@@ -122,7 +122,6 @@ export async function withSwarmAccess<T>(
 ): Promise<T> {
   const settings = await ctx.settings();
   const { top } = settings;
-  const { peerings } = networkSettings(settings);
   const limit = Number(top.concurrency?.value ?? CONCURRENCY);
   const limits = {
     certificateLifetimeMs: certificateLifetime(top.certificate_lifetime?.value, ctx.ports.env),
@@ -145,7 +144,7 @@ export async function withSwarmAccess<T>(
     ensureAuthority(files, store.state.cluster.id, ctx.ports);
     const authority = readAuthority(files, ctx.ports.env[CA_PASSPHRASE] || undefined);
     const roots = readRoots(files).join('');
-    const swarm = openSwarm(ctx, files, store.state, peerings, way);
+    const swarm = openSwarm(ctx, files, store.state, settings, way);
     const connections = new MachineConnections(waysTo(ctx, open, way, () => readSshKey(files)));
     try {
       return await act(

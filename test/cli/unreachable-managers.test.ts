@@ -18,7 +18,7 @@ test('status suggests starting the managers first, and doctor reports the proble
   expect([status.exit, status.stderr]).toEqual([
     5,
     expect.stringMatching(
-      /0 of 3 managers reachable, 2 needed.*\nnext: belt start 'mg\[0:2\]'\n {2}or: belt swarm restore latest --create --dry-run\n$/,
+      /0 of 3 managers reachable, 2 needed.*\nnext: belt start 'mg\[0:2\]'\n {2}or: belt backup restore latest --create --dry-run\n$/,
     ),
   ]);
   const doctor = await cli.belt('doctor');
@@ -38,7 +38,7 @@ test('with a cloud firewall, suggests that the operator’s own address may be b
       [
         'belt start mg0',
         'belt cluster update allow_from=me && belt network apply',
-        'belt swarm restore latest --create --dry-run',
+        'belt backup restore latest --create --dry-run',
       ],
     );
   } finally {

@@ -38,7 +38,7 @@ test('the hint of swarm status restores a backup that is newer than the file', L
   const hint = suggested(await site.quick('swarm status'));
   expect(await site.quick(hint)).toMatchObject(namesBackup);
   const restored = JSON.parse(await site.done(hint.replace('--dry-run', '--yes --json')));
-  expect(restored).toMatchObject({ manager: 'mg0', already: false, rejoined: [], silent: [] });
+  expect(restored).toMatchObject({ backup: { id }, already: false });
   expect(await label()).toBe('backup');
 });
 
@@ -48,7 +48,7 @@ test('backup restore names a newer file, and its hint restores that file', LIMIT
   await site.done('rm mg0 --force --yes');
   const stderr = expect.stringContaining('Z.age has newer');
 
-  expect((await site.quick('backup script')).stderr).toContain('Z.age is newer');
+  expect((await site.quick('backup script')).stderr).toContain('Z.age has newer');
 
   const chosen = await site.quick('backup restore latest --from .belt/default/backups --create --dry-run');
   expect(chosen).toMatchObject({ code: 0, stderr });

@@ -22,7 +22,7 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
   expect(await site.done('ls')).toMatch(/a1 .*active\na2 .*active\na3 .*active/);
 
   await site.done('rm --yes --force a1');
-  const hints = 'next: belt swarm restore latest --create --dry-run\n  or: ';
+  const hints = 'next: belt backup restore latest --create --dry-run\n  or: ';
   for (const [command, reset] of [
     ['swarm status', 'swarm init --reset a2'],
     ['swarm init a3', 'swarm init a3 --reset'],

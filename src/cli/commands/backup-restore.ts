@@ -17,7 +17,8 @@ import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { abandonRestore } from '../../operations/recovery/restore-record.ts';
 import { extractData } from '../../operations/catalog/extract-data.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { readerOf } from '../../operations/catalog/catalog.ts';
+import { drillBackup } from '../../operations/drills/drill-backup.ts';
+import { restoreAnyCluster, restoreAnyFolder } from '../../operations/recovery/restore-newest.ts';
 
 /** The parser takes the second server in `--onto root@a root@b` for an argument. */
 function readTargets(args: {
@@ -101,7 +102,7 @@ export const restore = defineCommand({
       });
     }
     if (args['folder-only']) {
-      const cluster = await readerOf(id).restoreFolder(ctx, choice);
+      const cluster = await restoreAnyFolder(ctx, choice);
       return ctx.ui.report({ cluster }, (ui) => ui.line(`${cluster}: the cluster folder is ready`));
     }
     const managers = args.managers === undefined ? [] : readRanges(ctx, [args.managers]);
@@ -114,7 +115,7 @@ export const restore = defineCommand({
       workers,
       create: args.size ?? args.create,
     };
-    const { failure, ...restored } = await readerOf(id).restore(ctx, request);
+    const { failure, ...restored } = await restoreAnyCluster(ctx, request);
     ctx.ui.report(restored, (ui) => showRestored(ui, restored));
     for (const warning of restored.warnings) ctx.ui.warn(warning);
     if (failure !== null) throw failure;
@@ -173,7 +174,7 @@ export const drill = defineCommand({
   examples: ['belt backup drill', 'belt backup drill --services'],
   async run(ctx, { id = 'latest', force, services, ...args }) {
     const timeoutMs = parseDuration(args.timeout, 'timeout');
-    const result = await readerOf(id).drill(ctx, {
+    const result = await drillBackup(ctx, {
       ...(await readDestination(ctx, args)),
       id,
       force,

@@ -3,12 +3,7 @@ import { DATA_LOSS, DRY_RUN, flag, RECIPIENT, text, textOr } from '../options.ts
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { takeFullBackup } from '../../operations/full-backup/create-backup.ts';
-import {
-  type ListedBackup,
-  type BackupDescription,
-  describeEntry,
-  whyNotComplete,
-} from '../../operations/backups/inspect-backups.ts';
+import { type BackupDescription, describeEntry, whyNotComplete } from '../../operations/backups/inspect-backups.ts';
 import { pruneDestination, type PruneResult } from '../../operations/backups/prune-backups.ts';
 import {
   endBackupSchedule,
@@ -26,10 +21,8 @@ import { minuteOf } from '../output/document.ts';
 import { BACKUP_FORCE, BACKUP_FROM, BACKUP_STORE, readDestination, readKeep } from '../requests/backup.ts';
 import { LIST, showList } from '../views/list.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
-import { listCatalog } from '../../operations/catalog/list-catalog.ts';
-
-/** The readers include restores and drills, which `create` and `ls` do without. */
-const catalog = () => import('../../operations/catalog/catalog.ts');
+import { type CatalogRow, listCatalog, showBackup, verifyAnyBackup } from '../../operations/catalog/list-catalog.ts';
+import { removeFromCatalog } from '../../operations/catalog/remove-backups.ts';
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
 const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;
@@ -88,9 +81,9 @@ function describeRelease({ stack, release, deploying }: BackupDescription['relea
   return `${stack} ${release ?? 'none'}${deploying === null ? '' : ` (deploying ${deploying})`}`;
 }
 
-function notesOf({ name, format, held, abandoned }: ListedBackup): string {
+function notesOf({ name, format, held, abandoned, isLatest }: CatalogRow): string {
   const undone = abandoned.length === 0 ? null : `undone: ${listSome([...new Set(abandoned)])}`;
-  return [format === 'backup' ? (name ?? held) : `from belt ${format}`, undone]
+  return [format === 'backup' ? (name ?? held) : `from belt ${format}`, undone, isLatest ? 'latest' : null]
     .filter((note) => note !== null)
     .join('; ');
 }
@@ -123,7 +116,7 @@ export const show = defineCommand({
   options: BACKUP_FROM,
   examples: ['belt backup show latest', 'belt backup show 20300102-030405'],
   async run(ctx, { id = 'latest', ...args }) {
-    const backup = await (await catalog()).readerOf(id).show(ctx, { ...(await readDestination(ctx, args)), id });
+    const backup = await showBackup(ctx, { ...(await readDestination(ctx, args)), id });
     ctx.ui.report(backup, (ui) => {
       ui.line(backupSummary(backup));
       if (backup.name !== null) ui.line(`Name: ${backup.name}`);
@@ -141,7 +134,7 @@ export const show = defineCommand({
           FORMAT: ({ format }) => format,
         });
       for (const line of [...backup.problems, ...backup.warnings]) ui.warn(line);
-      if (backup.abandoned?.length)
+      if (backup.abandoned.length > 0)
         ui.note(`A restore has undone ${listSome([...backup.abandoned])} in this backup, so latest skips that.`);
     });
   },
@@ -152,9 +145,8 @@ export const verify = defineCommand({
   options: { ...BACKUP_FROM, ...BACKUP_FORCE, 'read-data': flag('Read every file instead of a sample') },
   examples: ['belt backup verify', 'belt backup verify 20300102-030405 --read-data'],
   async run(ctx, { id = 'latest', force, ...args }) {
-    const backup = await (await catalog())
-      .readerOf(id)
-      .verify(ctx, { ...(await readDestination(ctx, args)), id, force }, args['read-data']);
+    const choice = { ...(await readDestination(ctx, args)), id, force };
+    const backup = await verifyAnyBackup(ctx, choice, { readsAll: args['read-data'] });
     ctx.ui.report(backup, (ui) => {
       ui.line(backupSummary(backup));
       if (backup.totalBytes > 0)
@@ -187,8 +179,7 @@ export const rm = defineCommand({
   positionals: { ids: 'many' },
   options: { ...DRY_RUN, ...BACKUP_FROM, ...DATA_LOSS },
   examples: ['belt backup rm 20300102-030405'],
-  run: async (ctx, args) =>
-    showPruned(ctx, await (await catalog()).removeFromCatalog(ctx, await readDestination(ctx, args), args.ids)),
+  run: async (ctx, args) => showPruned(ctx, await removeFromCatalog(ctx, await readDestination(ctx, args), args.ids)),
 });
 
 export const schedule = defineCommand({

@@ -6,8 +6,9 @@ import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { quoted } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { newBackupFile, readBackup } from '../../operations/backup-store/backup-files.ts';
-import { newerFile } from '../../operations/recovery/newest-backup.ts';
+import { newBackupFile } from '../../operations/backup-store/backup-files.ts';
+import { findBackup } from '../../operations/backup-store/list-backups.ts';
+import { isNotFound } from '../../files/file-store.ts';
 import { recoveryScript } from '../../operations/recovery/recovery-script.ts';
 import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
 import { hasDestination } from '../../operations/backup-store/destination.ts';
@@ -51,27 +52,27 @@ export async function exportScript(ws: WorkspaceView, fileArg: string | undefine
     throw new BeltError('usage', `--script prints to stdout. Redirect it with > ${quoted(fileArg)}`, {
       hint: cmd`belt backup script`,
     });
-  if (await hasDestination(ws)) {
-    const {
-      backup,
-      entry: { manifest },
-      destination: { to, access },
-    } = await readRestoreInputs(ws, { id: 'latest' });
-    const newer = await newerFile(ws, { file: 'latest', force: false }, manifest.takenAt).catch(failureIn);
-    if (typeof newer === 'string')
-      ws.tell('old_backup', `${newer} is newer than the backups that this script restores. Run belt backup create.`);
 
-    const storeFlags =
-      access === null
-        ? []
-        : ['--region', access.region, ...(access.endpoint === null ? [] : ['--endpoint', access.endpoint])];
+  const choice = { id: 'latest' };
+  const found = await findBackup(ws, { ...choice, purpose: 'open' }).catch(failureIn);
+  if (isBeltError(found)) {
+    if (!isNotFound(found) || (await hasDestination(ws))) throw found;
+    throw new BeltError('usage', found.message, { cause: found, hint: cmd`belt backup create --help` });
+  }
+
+  if (found.format === 'backup') {
+    const { backup } = await readRestoreInputs(ws, found, choice);
+    const { to, access } = found.destination;
+    const storeFlags = access === null ? [] : ['--region', access.region];
+    if (access?.endpoint != null) storeFlags.push('--endpoint', access.endpoint);
     return recoveryScript({ backup, place: to, key: 'backup.key', storeFlags });
   }
-  const { file, backup } = await readBackup(ws, 'latest', { force: false }).catch((cause: unknown) => {
-    if (!isBeltError(cause, 'usage')) throw cause;
-    throw new BeltError('usage', cause.message, { cause, hint: cmd`belt backup create --help` });
-  });
+
+  if (found.open === null)
+    throw new BeltError('usage', `Backup ${found.id} only has volumes`, { hint: cmd`belt backup create --help` });
+
   // Later backups have other names, and a backup on a manager's disk is lost with the cluster.
+  const { file, backup } = found.open;
   const place = file.startsWith('s3://') ? file.slice(0, file.lastIndexOf('/')) : 'backups';
   return recoveryScript({ backup, place, key: 'backup.key' });
 }

@@ -18,6 +18,7 @@ import { isOnManager, type FoundBackup, latestBackup, newestIn, storedBackup } f
 import { decodeUserText, readHead } from '../../files/user-text.ts';
 import { LIMITS } from '../../input/limits.ts';
 import { readBackupBytes } from './backup-input.ts';
+import type { StoreChoice } from './store-access.ts';
 import { splitPem } from '../../certs/identity.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 
@@ -54,7 +55,7 @@ export async function writeBackup(ws: WorkspaceView, file: string, encrypted: Ui
   protectProject(ws, [file.replace(/[\d-]{10}T[\d-]{12}Z\.age$/, (name) => name.replace(/\d/g, '?'))]);
 }
 
-export interface OpenOptions {
+export interface OpenOptions extends StoreChoice {
   /** The key file that decrypts the backup. Default: the cluster's own. */
   readonly identity?: string | undefined;
   /** Accept a backup that is unsigned or was signed under a previous CA. */
@@ -77,11 +78,11 @@ export async function readBackup(ws: WorkspaceView, fileArg: string, options: Op
   if (!hasLocalCluster && (options.identity === undefined || fileArg === 'latest'))
     throw new BeltError('usage', 'No cluster found here. Recreating it requires a backup file and its key.', {
       hint: {
-        commands: [cmd`belt swarm restore --help`],
-        text: 'Run belt swarm restore FILE --identity KEY_FILE --create.',
+        commands: [cmd`belt backup restore --help`],
+        text: 'Run belt backup restore latest --from DESTINATION --identity KEY_FILE --create.',
       },
     });
-  const newest = await findBackupFile(ws, fileArg);
+  const newest = await findBackupFile(ws, fileArg, options);
   if (newest.older === undefined) return openFound(ws, newest, options);
   const damage: string[] = [];
   for (const found of [newest, ...newest.older.slice(0, OLDER_MAX)]) {
@@ -146,7 +147,11 @@ export function identitiesFor(ws: WorkspaceView, identity: string | undefined, h
 
 /** Like {@link readBackup}, but also verifies Docker's Swarm state. */
 export async function verifyBackup(ws: WorkspaceView, fileArg: string, options: OpenOptions): Promise<OpenBackup> {
-  const open = await readBackup(ws, fileArg, { ...options, isCheck: true });
+  return verifyOpenBackup(await readBackup(ws, fileArg, { ...options, isCheck: true }), options);
+}
+
+/** Throws `state_damaged` for a damaged Swarm state, and `refused` for a file with a retired CA. */
+export async function verifyOpenBackup(open: OpenBackup, options: Pick<OpenOptions, 'force'>): Promise<OpenBackup> {
   if (open.backup.docker !== null) await checkFolder(open.backup.docker.folder, open.file);
   const { folder, agents } = open.backup;
   if (
@@ -163,10 +168,10 @@ export async function verifyBackup(ws: WorkspaceView, fileArg: string, options: 
 export const backupsFolder = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
 
 /** The named file, or the newest in a location. Throws `usage` if a location has none. */
-export async function findBackupFile(ws: WorkspaceView, fileArg: string): Promise<FoundBackup> {
+export async function findBackupFile(ws: WorkspaceView, fileArg: string, store?: StoreChoice): Promise<FoundBackup> {
   if (fileArg === 'latest') return latestBackup(ws);
   if (fileArg === '-') return { file: 'stdin', scheduled: false, read: async () => readStdin() };
-  if (fileArg.startsWith('s3://')) return storedBackup(ws, fileArg);
+  if (fileArg.startsWith('s3://')) return storedBackup(ws, fileArg, store);
   const file = path.resolve(ws.ports.cwd, fileArg);
   if (isFolder(file)) return newestIn(ws, file);
   if (isOnManager(fileArg) && !existsSync(file)) {

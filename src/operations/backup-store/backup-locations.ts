@@ -11,7 +11,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readBackupBytes } from './backup-input.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
-import { filesAt, isStoreUrl, knownPlaces, type StoreLocation } from './store-access.ts';
+import { filesAt, isStoreUrl, knownPlaces, type StoreChoice, type StoreLocation } from './store-access.ts';
 
 export interface FoundBackup {
   /** The display name. */
@@ -84,9 +84,10 @@ const storedFile = (store: FileStore, name: string): Candidate => ({
  * The backup at an `s3://` URL, or the newest under that prefix. Throws `config` without credentials, and `usage` if
  * there is no backup or there are backups of several clusters.
  */
-export async function storedBackup(ws: WorkspaceView, url: string): Promise<FoundBackup> {
-  if (url.endsWith('.age')) return storedFile(await filesAt(ws, path.posix.dirname(url)), path.posix.basename(url));
-  const store = await filesAt(ws, url);
+export async function storedBackup(ws: WorkspaceView, url: string, choice?: StoreChoice): Promise<FoundBackup> {
+  if (url.endsWith('.age'))
+    return storedFile(await filesAt(ws, path.posix.dirname(url), choice), path.posix.basename(url));
+  const store = await filesAt(ws, url, choice);
   const names = (await store.list('', true)).flatMap(({ name }) => (NAME.test(name) ? name : []));
   const folders = [...new Set(names.map((name) => path.posix.dirname(`${store.location}/${name}`)))];
   if (folders.length > 1)
@@ -112,6 +113,7 @@ function newestOf(found: readonly Candidate[]): FoundBackup | undefined {
 
 const noBackupError = (location: string): BeltError =>
   new BeltError('usage', `No backup found in ${location}`, {
+    reason: 'not_found',
     hint: 'Specify a backup file. If the backups are stored elsewhere, as by a colleague, run belt backup restore with --from.',
   });
 

@@ -7,6 +7,7 @@ import { failureIn, BeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
+import { noBackups } from '../../planning/backups/choose.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
 import { keyIdOf, sha256Of, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
@@ -154,12 +155,6 @@ export async function openDestination(
     identities: { file: given.file, keys: [found.identity] },
   };
 }
-
-export const noBackups = (location: string): BeltError =>
-  new BeltError('failed', `No backup found in ${location}`, {
-    reason: 'not_found',
-    hint: 'Specify another destination with --from. For a file of belt swarm backup, use belt swarm restore.',
-  });
 
 async function noOwnBackups(root: FileStore, own: string): Promise<BeltError> {
   // A store's policy may only allow this cluster's folder.

@@ -1,12 +1,9 @@
-/** `belt backup ls`, `show` and `verify`. They require no running cluster. */
+/** Describes, opens and verifies a full backup. */
 import { BeltError, failureIn } from '../../errors.ts';
-import { isNotFound } from '../../files/file-store.ts';
 import { cmd } from '../../hint.ts';
 import {
-  isBackupName,
   dataVersions,
   type SavedRelease,
-  BACKUP_ID,
   backupCondition,
   type BackupCondition,
   type CatalogEntry,
@@ -32,36 +29,20 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OpenBackup } from '../backup-store/backup-files.ts';
 import { rotatedAt, signatureTrust } from '../backup-store/backup-trust.ts';
 import { type ClusterSetup, setupOfBackup } from '../backup-store/cluster-setup.ts';
-import {
-  type DestinationChoice,
-  noBackups,
-  openDestination,
-  type OpenDestination,
-} from '../backup-store/destination.ts';
+import { openDestination } from '../backup-store/destination.ts';
+import { problemsOf } from '../backup-store/formats/full-backups.ts';
+import type { ChosenBackup } from '../backup-store/list-backups.ts';
+import { type BackupFormat, otherBackup } from '../../planning/backups/choose.ts';
 import { resultsOf, updateBackupState, visibleBackups } from '../../swarm/backups/record.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
-import { stateMoment, isOnLine, currentEntries } from '../../planning/backups/history.ts';
+import { stateMoment, isOnLine } from '../../planning/backups/history.ts';
 import { heldBackups } from '../../planning/backups/retention.ts';
-import { requireDirectory } from '../backup-store/store-access.ts';
-
-export interface ChosenBackup {
-  readonly destination: OpenDestination;
-  readonly catalog: BackupCatalog;
-  readonly entry: CatalogEntry;
-}
-
-export interface BackupChoice extends DestinationChoice {
-  /** An ID, a name or `latest`. */
-  readonly id: string;
-  /** Accept a backup that is damaged, or whose signer is no longer trusted. */
-  readonly force?: boolean | undefined;
-}
 
 export interface BackupDescription {
   readonly id: string;
   readonly name: string | null;
   /** The command that wrote it. */
-  readonly format: 'backup' | 'swarm backup' | 'volume backup';
+  readonly format: BackupFormat;
   readonly cluster: string;
   readonly takenAt: string;
   readonly status: BackupCondition;
@@ -86,7 +67,7 @@ export interface BackupDescription {
 }
 
 export function describeEntry(entry: CatalogEntry): BackupDescription {
-  const { id, cluster, takenAt, missing, warnings, nodes, services, images, data, addedBytes } = entry.manifest;
+  const { id, cluster, takenAt, warnings, nodes, services, images, data, addedBytes } = entry.manifest;
   return {
     id,
     name: entry.manifest.name ?? null,
@@ -94,7 +75,7 @@ export function describeEntry(entry: CatalogEntry): BackupDescription {
     cluster,
     takenAt: new Date(takenAt).toISOString(),
     status: backupCondition(entry),
-    problems: [...new Set([...missing.map(({ why }) => why), ...entry.damage.values()])],
+    problems: problemsOf(entry),
     warnings,
     nodes,
     services,
@@ -139,19 +120,9 @@ export interface ListedBackup extends BackupDescription {
   readonly abandoned: readonly string[];
 }
 
-/** Newest first. */
-export async function describeBackupsIn(ws: WorkspaceView, choice: DestinationChoice): Promise<ListedBackup[]> {
-  if (choice.location !== undefined) requireDirectory(ws, choice.location);
-
-  const destination = await openDestination(ws, { ...choice, anyCluster: true }).catch((error: unknown) => {
-    if (!isNotFound(error)) throw error;
-    if (choice.location !== undefined) ws.tell('backup_note', failureIn(error).message);
-    return null;
-  });
-  if (destination === null) return [];
-  const catalog = await readBackupCatalog(destination);
-  for (const { id, error } of catalog.unreadable)
-    ws.tell('backup_damaged', `Backup ${id} is unreadable: ${error.message}`);
+/** The full backups in the default destination, newest first. Throws `failed` if there are none. */
+export async function describeFullBackups(ws: WorkspaceView): Promise<ListedBackup[]> {
+  const catalog = await readBackupCatalog(await openDestination(ws, {}));
   return catalog.entries.map(describerIn(catalog));
 }
 
@@ -167,54 +138,8 @@ export function describerIn({ entries, history }: BackupCatalog): (entry: Catalo
   });
 }
 
-/** `latest` is the newest backup on the current line that `isUsable` accepts. An unreadable newer one is an error. */
-export async function chooseEntry(
-  ws: WorkspaceView,
-  choice: BackupChoice,
-  isUsable: (entry: CatalogEntry) => boolean = () => true,
-): Promise<ChosenBackup> {
-  const { id } = choice;
-  requireBackupId(id);
-  const destination = await openDestination(ws, choice);
-  const catalog = await readBackupCatalog(destination);
-  const { historyError } = catalog;
-  if (id === 'latest' && historyError !== null)
-    throw new BeltError(historyError.code, `Cannot tell which backup is the latest: ${historyError.message}`, {
-      hint: `Specify an ID. ${otherBackup(catalog)}`,
-    });
-
-  const line = currentEntries(catalog.entries, catalog.history);
-  const entry = id === 'latest' ? (line.find(isUsable) ?? line[0]) : findEntry(catalog, id);
-  const broken = catalog.unreadable.find((one) =>
-    id === 'latest' ? one.id > (entry?.manifest.id ?? '') : one.id === id,
-  );
-  if (broken !== undefined)
-    throw new BeltError(broken.error.code, `Backup ${broken.id} is unreadable: ${broken.error.message}`, {
-      hint: otherBackup(catalog),
-    });
-  if (entry === undefined)
-    throw id === 'latest'
-      ? noBackups(destination.to)
-      : new BeltError('usage', `Backup ${id} not found in ${destination.to}`, { hint: otherBackup(catalog) });
-  return { destination, catalog, entry };
-}
-
 export const findEntry = ({ entries }: BackupCatalog, idOrName: string): CatalogEntry | undefined =>
   entries.find(({ manifest }) => manifest.id === idOrName || manifest.name === idOrName);
-
-export function requireBackupId(id: string): void {
-  if (id !== 'latest' && !BACKUP_ID.test(id) && !isBackupName(id))
-    throw new BeltError('usage', `Invalid backup ID '${id.slice(0, 100)}'`, {
-      hint: 'Use latest, or an ID or name from belt backup ls. Specify a destination with --from.',
-    });
-}
-
-export function otherBackup({ entries }: BackupCatalog): string {
-  const complete = entries.find((one) => backupCondition(one) === 'complete');
-  return complete === undefined
-    ? 'The destination has no complete backup.'
-    : `The newest complete backup is ${complete.manifest.id}.`;
-}
 
 export interface OpenState extends OpenBackup {
   readonly setup: ClusterSetup;
@@ -229,7 +154,7 @@ export async function openState(
   const { id, state, missing } = entry.manifest;
   if (state === null)
     throw new BeltError('refused', `Backup ${id} is partial. ${missing.find(({ part }) => part === 'state')?.why}`, {
-      hint: otherBackup(catalog),
+      hint: otherBackup(catalog.entries.map((one) => ({ id: one.manifest.id, condition: backupCondition(one) }))),
     });
   const chunks: Uint8Array[] = [];
   for await (const chunk of readChecked(destination.store, state)) chunks.push(chunk);
@@ -252,8 +177,11 @@ export interface VerifiedBackup extends BackupDescription {
 }
 
 /** Checks that every file exists, and the checksums of a sample or of all. Damage is a result, and gets a marker. */
-export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, readsAll: boolean): Promise<VerifiedBackup> {
-  const chosen = await chooseEntry(ws, choice);
+export async function verifyEntry(
+  ws: WorkspaceView,
+  chosen: ChosenBackup,
+  { force, readsAll }: { readonly force: boolean | undefined; readonly readsAll: boolean },
+): Promise<VerifiedBackup> {
   const { destination, catalog, entry } = chosen;
   const { id, state } = entry.manifest;
   const files = storedFilesOf(entry.manifest).map((one) => ({ ...one, place: one.file }));
@@ -310,7 +238,7 @@ export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, reads
   if (isRepaired || damage.length > 0 || entry.damage.size > 0) await updateStatus(ws, destination.to, entries);
   const listed = entries.find(({ manifest }) => manifest.id === id) ?? entry;
   const found = new Map([...damage.map(({ place, why }) => [place, why] as const), ...unchecked, ...listed.damage]);
-  if (state !== null && !found.has(state.file)) await openState(ws, chosen, choice.force);
+  if (state !== null && !found.has(state.file)) await openState(ws, chosen, force);
   return {
     ...describeEntry({ ...entry, damage: found }),
     readBytes,

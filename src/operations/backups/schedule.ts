@@ -22,7 +22,7 @@ import { testStore, isStoreUrl } from '../backup-store/store-access.ts';
 import { openForWriting, type WriteChoice } from './write-destination.ts';
 import { factsOfSchedule, KEY_FACT, sharedDestination, STORE_SECRET } from '../backup-store/backup-facts.ts';
 import { readClusterKey } from './cluster-key.ts';
-import { leavePointer } from './moved-schedule.ts';
+import { leavePointer } from '../backup-store/moved-schedule.ts';
 import { keyIdOf } from '../../swarm/backups/keys.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';

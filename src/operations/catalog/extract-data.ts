@@ -2,13 +2,19 @@
 import { existsSync, lstatSync, readdirSync, renameSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { BeltError } from '../../errors.ts';
-import { type DataChoice, noVersion } from '../recovery/data-source.ts';
-import { hasLocalRestic, type LocalSource, removeUnpacked, unpackLocally } from '../recovery/local-data.ts';
+import { type DataChoice, findData, noVersion } from '../recovery/find-data.ts';
+import {
+  hasLocalRestic,
+  type LocalSource,
+  localSource,
+  removeUnpacked,
+  unpackLocally,
+} from '../recovery/local-data.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
 import { confineTree } from '../../files/confine-tree.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
-import { readerOf } from './catalog.ts';
+import { archiveSource } from '../recovery/restore-copy.ts';
 
 export interface ExtractRequest extends DataChoice {
   /** A file or directory inside the data. Default: everything. */
@@ -57,8 +63,13 @@ export async function extractData(ws: Workspace, request: ExtractRequest): Promi
   const to = path.resolve(ws.ports.cwd, request.to);
   requireEmpty(to);
 
-  const source = await readerOf(request.id).data(ws, { ...request, volume });
-  if (source === undefined) throw noVersion(request);
+  const found = await findData(ws, { ...request, volume }, null);
+  if (found === undefined) throw noVersion(request);
+
+  const source: LocalSource =
+    'archive' in found
+      ? { ...(await archiveSource(ws, found.archive, request)), name: volume }
+      : localSource(found.destination, found.version);
   if ('snapshot' in source && !hasLocalRestic(ws))
     throw new BeltError('failed', 'Extracting this backup requires restic 0.14 or later on this computer', {
       hint: 'Install restic, or restore the data on a node with belt backup restore --as.',

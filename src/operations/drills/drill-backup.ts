@@ -3,6 +3,7 @@ import path from 'node:path';
 import { BeltError, failureIn } from '../../errors.ts';
 import type { BackupManifest, DataVersion } from '../../planning/backups/manifest.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
+import { clusterExists } from '../../state/cluster.ts';
 import { Checksum } from '../../swarm/volumes/backup-archive.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { folderOf } from '../backups/back-up-swarm.ts';
@@ -10,7 +11,9 @@ import { drillState, withSandbox } from './drill-swarm.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import { drillServices } from './drill-services.ts';
 import { readDecrypted } from '../backups/image-layers.ts';
-import { type BackupChoice, type BackupDescription, describeEntry } from '../backups/inspect-backups.ts';
+import { type BackupDescription, describeEntry } from '../backups/inspect-backups.ts';
+import { type BackupChoice, type ChosenBackup, type ChosenFile, findBackup } from '../backup-store/list-backups.ts';
+import { verifyFiles } from '../catalog/list-catalog.ts';
 import { gapsOf, readRestoreInputs } from '../recovery/restore-inputs.ts';
 import { unpackLocally, removeUnpacked, localSource, hasLocalRestic } from '../recovery/local-data.ts';
 
@@ -34,9 +37,34 @@ export interface BackupDrill {
   readonly seconds: number;
 }
 
-export async function drillFullBackup(ws: Workspace, options: BackupDrillOptions): Promise<BackupDrill> {
+type DrillFindings = Omit<BackupDrill, 'seconds'>;
+
+/** `belt backup drill`, for every format. */
+export async function drillBackup(ws: Workspace, options: BackupDrillOptions): Promise<BackupDrill> {
   const began = performance.now();
-  const inputs = await readRestoreInputs(ws, options);
+  const found = await findBackup(ws, { ...options, purpose: 'open' });
+  const findings = await (found.format === 'backup' ? drillFull(ws, found, options) : drillFiles(ws, found, options));
+  return { ...findings, seconds: Math.round((performance.now() - began) / 1000) };
+}
+
+async function drillFiles(ws: Workspace, found: ChosenFile, options: BackupDrillOptions): Promise<DrillFindings> {
+  if (options.services) throw new BeltError('usage', '--services requires a backup of belt backup create');
+
+  const { backup, open } = await verifyFiles(ws, found, options);
+  const folder = clusterExists(ws.home, ws.clusterName) ? null : open?.backup.folder;
+  const state = open && (await drillState(ws, open, 'all', folder ?? folderOf(ws, ws.cluster())));
+  return {
+    backup,
+    nodes: state?.restored ?? 0,
+    layers: 0,
+    data: backup.data,
+    services: null,
+    problems: state?.differs ?? [],
+  };
+}
+
+async function drillFull(ws: Workspace, chosen: ChosenBackup, options: BackupDrillOptions): Promise<DrillFindings> {
+  const inputs = await readRestoreInputs(ws, chosen, options);
   const { destination, entry, wanted, backup } = inputs;
   const startsServices = options.services && backup.docker !== null;
   if (!startsServices && wanted.some(({ version }) => version?.content.format === 'restic') && !hasLocalRestic(ws))
@@ -63,7 +91,6 @@ export async function drillFullBackup(ws: Workspace, options: BackupDrillOptions
       return null;
     }),
   );
-  const seconds = Math.round((performance.now() - began) / 1000);
   return {
     backup: describeEntry(entry),
     nodes: restored,
@@ -71,7 +98,6 @@ export async function drillFullBackup(ws: Workspace, options: BackupDrillOptions
     data,
     services,
     problems: [...differs, ...problems],
-    seconds,
   };
 }
 

@@ -25,8 +25,8 @@ export function noSnapshots(driver: string): BeltError {
   const clouds = able.join(', ').replace(/, (\w+)$/, ' and $1');
   return new BeltError('failed', `The ${driver} driver does not support snapshots`, {
     hint: {
-      commands: [cmd`belt swarm backup`],
-      text: `Snapshots are available on ${clouds}. To save the swarm's state, take a backup.`,
+      commands: [cmd`belt backup create`],
+      text: `Snapshots are available on ${clouds}. To save the cluster and its data, take a backup.`,
     },
   });
 }

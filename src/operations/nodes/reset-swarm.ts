@@ -14,7 +14,7 @@ export async function planReset(
 ): Promise<readonly string[] | null> {
   if (isRequested) return lostSwarmMachines(swarm);
   if (await isSwarmLost(swarm))
-    throw lostSwarm(await swarm.census(), typed === undefined ? undefined : cmd`belt ${typed} --reset`);
+    throw lostSwarm(await swarm.census(), swarm.driver, typed === undefined ? undefined : cmd`belt ${typed} --reset`);
   return null;
 }
 

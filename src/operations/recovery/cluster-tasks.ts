@@ -23,7 +23,7 @@ import { type ApplicationHealth, awaitApplication } from './await-application.ts
 import { sourceOf } from './data-source.ts';
 import { rememberLocation } from '../backup-store/destination.ts';
 import { restoreLayers, savedLayers } from '../backups/image-layers.ts';
-import type { BackupChoice } from '../backups/inspect-backups.ts';
+import type { BackupChoice } from '../backup-store/list-backups.ts';
 import type { RestoreInputs } from './restore-inputs.ts';
 import { shareDestination } from '../backups/write-destination.ts';
 import { hasSetup, repeatGroupSetup, restoreGroups, savedGroups } from './restore-groups.ts';

@@ -1,17 +1,17 @@
 /** Finds the backups of `belt volume backup` that belong to a backup of `belt swarm backup`. */
 import path from 'node:path';
 
-import { failureIn } from '../../errors.ts';
 import { type DataVersion, dataVersions } from '../../planning/backups/manifest.ts';
 import { newestBackup, stampOf } from '../../planning/volumes/backups.ts';
 import { isPinned, isVolumeName } from '../../planning/volumes/locate.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { sourceOf } from './data-source.ts';
-import { knownDestinations, type StoredBackup, storedVolumes } from '../backup-store/volume-storage.ts';
-import { archiveSource, type DataSource, findBackups } from './restore-copy.ts';
+import { knownDestinations, type StoredBackup } from '../backup-store/volume-storage.ts';
+import { archiveSource, type DataSource } from './restore-copy.ts';
 import type { OpenOptions } from '../backup-store/backup-files.ts';
-import type { CatalogBackup } from './newest-backup.ts';
+import type { OpenCatalog as CatalogBackup } from '../backup-store/formats/full-backups.ts';
+import { listArchives } from '../backup-store/formats/volume-archives.ts';
 import type { VolumeSource } from './restore-volumes.ts';
 import { currentLine, type DataHistory } from '../../planning/backups/history.ts';
 import { copiesIn, isBindPath } from '../../planning/volumes/copies.ts';
@@ -49,12 +49,11 @@ export async function findVolumeSources(
     ...listed.map(({ volume }) => volume),
     ...(backup.data ?? []).flatMap(({ name }) => (isVolumeName(name) && backup.excluded?.omitted ? name : [])),
   ]);
-  for (const to of destinations)
-    for (const name of await storedVolumes(ws, to).catch((error: unknown) => failureIn(error) && [])) names.add(name);
+  const { archives, isComplete } = await listArchives(ws, destinations, { history: options.saved?.catalog.history });
+  for (const { volume } of archives) names.add(volume);
   const sources: VolumeSource[] = [];
-  const unreadable = new Set<string | null>();
   for (const volume of names) {
-    const found = await findBackups(ws, volume, destinations, { unreadable, history: options.saved?.catalog.history });
+    const found = archives.filter((one) => one.volume === volume);
     const pinned = agents.nodes.filter((one) => isPinned(one, volume));
     const known = listed.filter((copy) => copy.volume === volume);
     const lastRun = found
@@ -80,10 +79,13 @@ export async function findVolumeSources(
           'volume_backup',
           `The backup of volume ${volume} that belongs to this file was deleted. Using ${newest.file} instead.`,
         );
-      const archive = newest === undefined ? null : () => archiveSource(ws, newest, options, volume, true);
-      const open = newerSavedData(options.saved, { ...copy, isOnly: own.length === 1 }, newest?.stamp) ?? archive;
+      const archive = newest === undefined ? null : () => archiveSource(ws, newest, options);
+      const open =
+        (exact.length > 0
+          ? null
+          : newerSavedData(options.saved, { ...copy, isOnly: own.length === 1 }, newest?.stamp)) ?? archive;
       // A backup that should exist, or may exist, is not mistaken for one that was never taken.
-      if (open !== null || pinned.length > 0 || stamp !== null || unreadable.size > 0)
+      if (open !== null || pinned.length > 0 || stamp !== null || !isComplete)
         sources.push({ ...copy, open, isRequired: stamp !== null || (open !== null && known.length > 0) });
     }
   }
@@ -130,13 +132,13 @@ export async function newerArchive(
 ): Promise<DataSource | undefined> {
   if (!isVolumeName(name)) return undefined;
   const destinations = [null, to, ...(backup.folder?.volumeDestinations ?? []), ...knownDestinations(ws)];
-  const found = await findBackups(ws, name, destinations, { history });
+  const { archives: found } = await listArchives(ws, destinations, { volumes: [name], history });
   const newest = newestBackup(
     found.filter(({ stamp, isCurrent }) => isCurrent && stamp > stampOf(savedAt)),
     node,
     false,
   );
-  return newest && archiveSource(ws, newest, options, name, true);
+  return newest && archiveSource(ws, newest, options);
 }
 
 /** Where volume backups may be: where the cluster and this folder have written any, and next to the cluster backup. */

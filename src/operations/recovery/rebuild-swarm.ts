@@ -1,5 +1,4 @@
 /** Rebuilds a swarm that has lost quorum from its best surviving manager, and reconnects all reachable nodes. */
-import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -34,7 +33,6 @@ import {
   type Recreation,
   describeRecreation,
 } from '../machines/recreate-machines.ts';
-import { localBackups } from '../backup-store/backup-age.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import type { RecoveryVerdict } from '../../planning/recovery/witnesses.ts';
 import type { MachineFleet } from '../../planning/machines/fleet.ts';
@@ -175,7 +173,8 @@ async function prepareRebuild(
     const isUntouched = swarm.cache.bootstrapped.length === 0 && Object.keys(state.hostKeys).length === 0;
     if (latestSurvey.voters.length === 0 && isUntouched) throw noSwarm();
     const known = new Set(remembered.map(({ id }) => id));
-    const options = { from: from ?? null, force, replacements: managers, backup: newestBackup(ws) };
+    const drivers = remembered.map(({ name }) => swarm.driverOf(name) ?? swarm.driver);
+    const options = { from: from ?? null, force, replacements: managers, drivers };
     // A machine that was recreated under the same name, or has left, is no longer that manager.
     const nonMembers = new Set(answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])));
     const bootstrapped = new Set(names.filter((name) => !nonMembers.has(name)));
@@ -272,10 +271,4 @@ async function planReplacements(ws: Workspace, request: RebuildRequest): Promise
     names: [...missing].filter((name) => !recreation.skipped.includes(name)),
     recreation: { ...recreation, gone: recreation.gone.filter((name) => missing.has(name)) },
   };
-}
-
-/** The newest local backup, judged by the timestamp in its name. */
-function newestBackup(ws: WorkspaceView): string | null {
-  const newest = localBackups(ws.cluster().files).at(-1);
-  return newest === undefined ? null : path.relative(ws.ports.cwd, newest);
 }

@@ -31,28 +31,20 @@ export function recoveryScript({ backup, place, key, storeFlags }: RecoveryScrip
   const store = place.startsWith('s3://') ? ' (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)' : '';
   const backupArgs = '"$backup" --identity "$key"';
   const from = ['latest --from', backupArgs, ...(storeFlags ?? []).map((word) => quoted(word))].join(' ');
-  const [check, restore] =
-    storeFlags === undefined
-      ? [
-          `belt swarm backup verify ${backupArgs}`,
-          `# Then managers, workers, labels, services, networks, configs, secrets and the volumes that have a backup are restored.
-belt swarm restore ${backupArgs} --create --yes
+  const isFull = storeFlags !== undefined;
+  const restored = isFull
+    ? 'services, images, data, load balancers, the backup schedule and the controller'
+    : 'managers, workers, labels, services, networks, configs, secrets and the volumes that have a backup';
+  const remains = isFull
+    ? 'Groups stay paused until you run belt apply.'
+    : 'Scheduled backups stay off until you run belt backup schedule.';
 
-# Check the result. Scheduled backups stay off until you rerun belt swarm backup --every.`,
-        ]
-      : [
-          `belt backup show ${from}`,
-          `# Then services, images, data, load balancers, the backup schedule and the controller are restored.
-belt backup restore ${from} --create --yes
-
-# Check the result. Groups stay paused until you run belt apply.`,
-        ];
   return `#!/bin/sh
 # Recovers cluster ${cluster} after the loss of all its machines. Usage: sh recover.sh [BACKUP] [KEY]
 # Based on the backup of ${takenAt}. Regenerate this file when the nodes or the backup location change.
 #
 # Keep these outside the cluster:
-# - a backup: a file, a directory of backups, or an s3:// URL${store};
+# - the backups: a directory or an s3:// URL${store};
 # - the backup key, a copy of .belt/${cluster}/backup.key;
 # - the credentials for ${commentText(drivers.join(', '))}, set in the environment.
 # Run the script in an empty directory or in the cluster's project. Every command is safe to rerun.
@@ -61,13 +53,16 @@ backup=\${1:-${quoted(place)}}
 key=\${2:-${quoted(key)}}
 
 # Check that the backup can be decrypted, and print its cluster and age.
-${check}
+belt backup show ${from}
 
 # These machines are recreated if they no longer exist, with their names and private addresses:
 ${batches(nodes)
   .map(({ names, role, size, region }) => `#   ${commentText(`${compressNames(names)}: ${role}s, ${size}, ${region}`)}`)
   .join('\n')}
-${restore}
+# Then ${restored} are restored.
+belt backup restore ${from} --create --yes
+
+# Check the result. ${remains}
 belt swarm status
 belt swarm nodes
 

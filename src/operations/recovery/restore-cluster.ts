@@ -15,19 +15,13 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { endWithPreview, type Preview } from '../preview.ts';
 import { clusterFromBackup } from './cluster-from-backup.ts';
-import { checkLatest } from './newest-backup.ts';
+import type { BackupChoice, ChosenBackup } from '../backup-store/list-backups.ts';
 import { prepareRestore, type RestoreTarget } from './plan-restore.ts';
 import { withScratchFolder } from './restore-swarm.ts';
 import { allSteps, type Restored, restoreBackup, restoreFailure } from './run-restore.ts';
 import type { VolumeOutcome } from './restore-volumes.ts';
 import { rememberLocation } from '../backup-store/destination.ts';
-import {
-  type BackupChoice,
-  type BackupDescription,
-  describeEntry,
-  type OpenState,
-  openState,
-} from '../backups/inspect-backups.ts';
+import { type BackupDescription, describeEntry, type OpenState, openState } from '../backups/inspect-backups.ts';
 import { gapsOf, readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { shareDestination } from '../backups/write-destination.ts';
 import { protectProject } from '../keys/ignore-files.ts';
@@ -56,8 +50,8 @@ export interface RestoredCluster {
 }
 
 /** Recreates only the cluster folder, so that machines can be created in it before the restore. Returns its name. */
-export async function restoreClusterFolder(ws: Workspace, choice: BackupChoice): Promise<string> {
-  const inputs = await readRestoreInputs(ws, choice);
+export async function restoreClusterFolder(ws: Workspace, choice: BackupChoice, chosen: ChosenBackup): Promise<string> {
+  const inputs = await readRestoreInputs(ws, chosen, choice);
   const { cluster } = inputs.entry.manifest;
   endDryRun(ws, stepOn('restore', [cluster], 'recreate the cluster folder'));
   await recreateFolder(ws, inputs, choice);
@@ -67,9 +61,12 @@ export async function restoreClusterFolder(ws: Workspace, choice: BackupChoice):
 }
 
 /** The dry run. */
-async function previewClusterRestore(ws: Workspace, request: ClusterRestoreRequest): Promise<Preview> {
-  const inputs = await readRestoreInputs(ws, request);
-  if (!request.isNewest) await checkLatest(ws, request, inputs);
+async function previewClusterRestore(
+  ws: Workspace,
+  request: ClusterRestoreRequest,
+  chosen: ChosenBackup,
+): Promise<Preview> {
+  const inputs = await readRestoreInputs(ws, chosen, request);
   return withScratchFolder(ws, async (on) => {
     await recreateFolder(on, inputs, request);
     if (request.onto !== undefined) {
@@ -86,20 +83,14 @@ async function previewClusterRestore(ws: Workspace, request: ClusterRestoreReque
 }
 
 /** Throws `refused` while a manager of the original cluster answers. Safe to rerun with the same backup. */
-export async function restoreCluster(ws: Workspace, request: ClusterRestoreRequest): Promise<RestoredCluster> {
-  const { nodes: _nodes, ...cluster } = await restoreClusterAndNodes(ws, request);
-  return cluster;
-}
-
-/** As {@link restoreCluster}, with the outcome for each node. */
 export async function restoreClusterAndNodes(
   ws: Workspace,
   request: ClusterRestoreRequest,
+  chosen: ChosenBackup,
 ): Promise<RestoredCluster & { readonly nodes: Restored }> {
-  if (ws.choice.dryRun) endWithPreview(ws, await previewClusterRestore(ws, request));
+  if (ws.choice.dryRun) endWithPreview(ws, await previewClusterRestore(ws, request, chosen));
 
-  const inputs = await readRestoreInputs(ws, request);
-  if (!request.isNewest) await checkLatest(ws, request, inputs);
+  const inputs = await readRestoreInputs(ws, chosen, request);
   await recreateFolder(ws, inputs, request);
   if (request.onto === undefined) return restoreInputs(ws, request, inputs);
 

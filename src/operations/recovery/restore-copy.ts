@@ -1,19 +1,20 @@
 /** Puts one backup into a volume on one node. The volume changes only after the whole backup has been verified. */
 
-import { BeltError, cmd, failureIn } from '../../errors.ts';
-import { timeOfStamp, parseName, stampOf } from '../../planning/volumes/backups.ts';
+import { BeltError, cmd } from '../../errors.ts';
+import { parseName, stampOf } from '../../planning/volumes/backups.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import { damagedVolumeBackup, decrypt, readManifest } from '../../swarm/volumes/backup-archive.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { identitiesFor, type OpenOptions } from '../backup-store/backup-files.ts';
-import { listBackups, manifestOf, type StoredBackup, fileAt } from '../backup-store/volume-storage.ts';
+import { identitiesFor } from '../backup-store/backup-files.ts';
+import { manifestOf, fileAt } from '../backup-store/volume-storage.ts';
 import { readWhole } from '../../files/file-store.ts';
 import type { SavedData } from '../../planning/backups/manifest.ts';
 import { readChecked } from '../../swarm/backups/stored-files.ts';
 import { unpackInto } from '../../swarm/volumes/local-copy.ts';
 import { readRetired, signatureTrust } from '../backup-store/backup-trust.ts';
-import { type DataHistory, isOnLine, mergeHistories } from '../../planning/backups/history.ts';
+import type { Archive } from '../../planning/backups/choose-data.ts';
+import type { BackupChoice } from '../backup-store/list-backups.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import type { RestoredFrom } from '../../swarm/volumes/restored-data.ts';
 import { prepareData } from '../../swarm/backups/node-data.ts';
@@ -36,55 +37,29 @@ export interface DataSource
 
 const MANIFEST_BYTES_MAX = 1024 * 1024;
 
-export interface FoundArchive extends StoredBackup {
-  readonly to: string | null;
-  readonly bytes: number;
-  /** False if a restore has abandoned it. */
-  readonly isCurrent: boolean;
+/** A listed archive, or a file that the operator has named. */
+type ArchiveRef = Archive | { readonly file: string; readonly volume: string };
+
+/** The command that restores exactly this archive. Only the superseded command accepts a file. */
+function commandFor(archive: ArchiveRef, target: string): string[] {
+  if (!('stamp' in archive) || !archive.isOnlyCopy) return ['volume', 'restore', target, archive.file];
+
+  const words = ['backup', 'restore', archive.stamp];
+  if (archive.to !== null) words.push('--from', archive.to);
+  words.push('--volume', archive.volume);
+  if (target !== archive.volume) words.push('--as', target);
+  return words;
 }
 
-interface SearchOptions {
-  readonly unreadable?: Set<string | null>;
-  /** Restores that the destinations may not know. */
-  readonly history?: DataHistory | undefined;
-}
-
-/** The backups of a volume in all `destinations`. Warns about each one that is not in `unreadable` yet, and adds it. */
-export async function findBackups(
-  ws: WorkspaceView,
-  volume: string,
-  destinations: readonly (string | null)[],
-  { unreadable = new Set(), history = [] }: SearchOptions = {},
-): Promise<FoundArchive[]> {
-  const found = [];
-  let marks = history;
-  for (const to of new Set(destinations.filter((one) => !unreadable.has(one))))
-    try {
-      const listed = await listBackups(ws, to, volume);
-      found.push(...listed.backups.map((backup) => ({ ...backup, to })));
-      marks = mergeHistories(marks, listed.history);
-    } catch (error) {
-      ws.tell(
-        'volume_backup',
-        `Failed to list ${to}, which may have newer volume backups: ${failureIn(error).message}`,
-      );
-      unreadable.add(to);
-    }
-  return found.map((one) => ({
-    ...one,
-    isCurrent: isOnLine({ name: volume, node: one.node, savedAt: timeOfStamp(one.stamp) }, marks),
-  }));
-}
-
-/** Checks an archive's manifest. With `isListed`, the backup must be the one of `volume` that its location claims. */
+/** Checks an archive's manifest. A listed archive must be the one that its location claims. */
 export async function archiveSource(
   ws: WorkspaceView,
-  { file, to }: Pick<DataSource, 'file' | 'to'>,
-  { force, identity }: OpenOptions,
-  volume: string,
-  isListed: boolean,
-  target = volume,
+  ref: ArchiveRef,
+  { force, identity }: Pick<BackupChoice, 'force' | 'identity'>,
+  target = ref.volume,
 ): Promise<DataSource & { readonly kb: number; readonly read: () => AsyncIterable<Uint8Array> }> {
+  const { file, volume } = ref;
+  const isListed = 'stamp' in ref;
   const { files, tag } = ws.cluster();
   const [store, archive] = await fileAt(ws, file);
   const text = String(await readWhole(store, manifestOf(archive), MANIFEST_BYTES_MAX));
@@ -105,11 +80,10 @@ export async function archiveSource(
     await prepareData(node, { source: into, kb, isFile: false, labels: isForeign ? {} : manifest.labels });
     await unpackInto(node, into, content);
   };
-  const command = ['volume', 'restore', target, file];
   return {
     file,
-    to,
-    command,
+    to: isListed ? ref.to : null,
+    command: commandFor(ref, target),
     isForeign,
     node: origin,
     takenAt,
@@ -126,7 +100,7 @@ export async function archiveSource(
 export const noVolumeBackup = (volume: string, where = ''): BeltError =>
   new BeltError('failed', `No backup of volume ${volume} found${where}`, {
     hint: {
-      commands: [cmd`belt volume restore --help`],
-      text: 'Specify the backup file, or the directory or s3:// URL that it was written to.',
+      commands: [cmd`belt backup ls`],
+      text: 'If it was backed up to another directory or s3:// URL, specify that with belt backup restore --from.',
     },
   });

@@ -1,20 +1,11 @@
-/** Chooses and opens what a restore or a drill reads. */
-import { BeltError } from '../../errors.ts';
+/** Opens what a restore or a drill reads from a full backup. */
 import { withBackupsOf, latestVersion, dataToRestore, type WantedData } from '../../planning/backups/coverage.ts';
 import { type CatalogEntry, dataVersions } from '../../planning/backups/manifest.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import {
-  type BackupChoice,
-  type ChosenBackup,
-  describeEntry,
-  type OpenState,
-  openState,
-  otherBackup,
-  whyNotComplete,
-} from '../backups/inspect-backups.ts';
-import { chooseAcrossMoves } from '../backups/moved-schedule.ts';
+import { type OpenState, openState } from '../backups/inspect-backups.ts';
+import type { BackupChoice, ChosenBackup } from '../backup-store/list-backups.ts';
 import { spanOf } from '../../range/counted.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { marksOf } from '../../planning/backups/history.ts';
@@ -24,20 +15,13 @@ export interface RestoreInputs extends ChosenBackup, OpenState {
   readonly wanted: readonly WantedData[];
 }
 
-/** Throws `config` for the wrong key, `state_damaged`, and `refused` for a backup without the cluster's state. */
+/** Throws `state_damaged`, and `refused` for a backup without the cluster's state. */
 export async function readRestoreInputs(
   ws: WorkspaceView,
+  { destination, catalog, entry }: ChosenBackup,
   choice: BackupChoice & { readonly withoutServices?: boolean },
 ): Promise<RestoreInputs> {
-  const lacksState = ({ manifest }: CatalogEntry): boolean =>
-    choice.withoutServices ? manifest.state === null : manifest.missing.some(({ part }) => part === 'state');
-  const chosen = await chooseAcrossMoves(ws, choice, (one) => !lacksState(one));
-  const { entry, catalog } = chosen;
-  const failure = entry.damage.size > 0 || lacksState(entry) ? whyNotComplete(describeEntry(entry)) : null;
-  if (failure !== null && choice.force !== true)
-    throw new BeltError(entry.damage.size > 0 ? 'state_damaged' : 'refused', failure.message, {
-      hint: `${otherBackup(catalog)} Pass --force to restore the intact parts of this one.`,
-    });
+  const chosen = { destination, catalog, entry };
   const state = await openState(ws, chosen, choice.force);
   if (choice.id === 'latest') warnIfOld(ws, entry, state);
   // Only a schedule leaves a pointer to its next destination.

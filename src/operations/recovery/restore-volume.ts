@@ -1,7 +1,7 @@
-/** `belt volume restore`: restores one volume into a running swarm. */
+/** Restores one volume or bind mount into a running swarm. */
 import { BeltError } from '../../errors.ts';
-import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup, stampOf } from '../../planning/volumes/backups.ts';
-import { type VolumeView, currentHome, hasOneHome, requireVolumeName } from '../../planning/volumes/locate.ts';
+import { ARCHIVE_SUFFIX } from '../../planning/volumes/backups.ts';
+import { type VolumeView, currentHome, requireVolumeName } from '../../planning/volumes/locate.ts';
 import { planRestore, type RestorePlan, stillWaiting } from '../../planning/volumes/restore.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import {
@@ -16,16 +16,15 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { OpenOptions } from '../backup-store/backup-files.ts';
 import { resolveLocation } from '../backup-store/volume-storage.ts';
-import { findBackups, noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
+import { noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
 import { syncData } from '../volumes/sync-data.ts';
 import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
-import { homeOf, describeData, isBindPath } from '../../planning/volumes/copies.ts';
+import { describeData, isBindPath } from '../../planning/volumes/copies.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { isNotFound } from '../../files/file-store.ts';
 import { holdsData, requireNoOtherUser, activateData, nameForReplaced } from '../../swarm/backups/node-data.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
-import { noVersion, type DataChoice, type HistoryView, findDataSource } from './data-source.ts';
+import { sourceInCluster } from './data-source.ts';
 import type { DataRestore } from '../../schemas/restores.ts';
 import type { LaterMigrations } from '../../planning/backups/migrations.ts';
 import { warnOfMigrations, publishHistory, archiveDestinations } from './after-restore.ts';
@@ -34,7 +33,7 @@ import { nodesFoundEmpty, pendingMarks, isRestoreOf } from '../../planning/recov
 import { mergeHistories } from '../../planning/backups/history.ts';
 import { noteRestored } from '../../swarm/volumes/restored-data.ts';
 import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
-import { isOlderId, findOlderBackup, archiveOf } from './older-backups.ts';
+import { type ClusterData, type DataChoice, findArchive, findData, type FoundData, noVersion } from './find-data.ts';
 import { omissionWarnings } from '../../planning/volumes/omissions.ts';
 import { refuseUnrecordedDisk, stageForDisk } from './restore-disks.ts';
 
@@ -63,10 +62,29 @@ export interface RestoredVolume {
   readonly migrations: readonly LaterMigrations[];
 }
 
-/** Throws `refused` if the volume has data, `failed` without a backup, and `state_damaged` for a damaged one. */
-export function restoreVolume(ws: Workspace, request: VolumeRestoreRequest): Promise<RestoredVolume> {
-  requireVolumeName(request.volume);
-  return restoreFrom(ws, request, (leased, access, view) => chooseBackup(leased, access, request, view));
+/**
+ * `belt volume restore`, whose BACKUP is an archive, a destination of archives, or `latest`. Throws `refused` if the
+ * volume has data, `failed` without a backup, and `state_damaged` for a damaged one.
+ */
+export function restoreVolume(ws: Workspace, { backup, ...request }: VolumeRestoreRequest): Promise<RestoredVolume> {
+  const { volume } = request;
+  requireVolumeName(volume);
+
+  return restoreFrom(ws, request, async (leased, cluster) => {
+    if (backup.endsWith(ARCHIVE_SUFFIX))
+      return archiveSource(leased, { file: resolveLocation(leased, backup), volume }, request);
+
+    const choice = { ...request, id: 'latest', node: request.node ?? currentHome(volume, cluster.view)?.name };
+    if (backup === 'latest') {
+      const found = await findData(leased, choice, cluster);
+      if (found === undefined) throw noVolumeBackup(volume);
+      return openFound(leased, found, choice);
+    }
+
+    const archive = await findArchive(leased, { ...choice, location: backup }, cluster);
+    if (archive === undefined) throw noVolumeBackup(volume, ` in ${backup}`);
+    return archiveSource(leased, archive, request);
+  });
 }
 
 type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
@@ -79,44 +97,16 @@ export function restoreSavedData(ws: Workspace, request: DataRequest & DataChoic
   if (as === '/') throw new BeltError('usage', 'Cannot restore into the root directory');
 
   const choice = { ...request, volume, as };
-  return restoreFrom(ws, { ...request, volume: as, original: volume }, async (leased, access, view) => {
-    const source = await findInAnyFormat(leased, access, choice, view);
-    if (source === undefined) throw noVersion(choice);
-    return source;
+  return restoreFrom(ws, { ...request, volume: as, original: volume }, async (leased, cluster) => {
+    const found = await findData(leased, choice, cluster);
+    if (found === undefined) throw noVersion(choice);
+    return openFound(leased, found, choice);
   });
 }
 
-async function findInAnyFormat(
-  ws: Workspace,
-  access: VolumeAccess,
-  choice: DataRequest & DataChoice,
-  view: HistoryView,
-): Promise<DataSource | undefined> {
-  const { id, volume, as, location } = choice;
-  if (isOlderId(id)) {
-    const archive = archiveOf(await findOlderBackup(ws, choice), choice);
-    return archive && archiveSource(ws, archive, choice, volume, true, as);
-  }
-  if (id !== 'latest' || location !== undefined || isBindPath(volume)) return findDataSource(ws, choice, view);
-
-  const { newest, recorded } = await newestArchive(ws, access, { ...choice, backup: id }, view);
-  const usual = findDataSource(ws, choice, view);
-  let source = await usual.catch(unlessNotFound);
-  // The copy's last backup may have gone to another destination than the usual one.
-  if (recorded?.to != null && recorded.to !== source?.to && stampOf(recorded.at) > (newest?.stamp ?? '')) {
-    const other = await findDataSource(ws, { ...choice, location: recorded.to }, view).catch(unlessNotFound);
-    if (other !== undefined && other.savedAt > (source?.savedAt ?? 0)) source = other;
-  }
-
-  // After a restore, that error says why the earlier backups do not count.
-  if (source === undefined && newest === undefined && view.history.some(({ name }) => name === volume)) return usual;
-
-  const isNewer = newest !== undefined && newest.stamp > stampOf(source?.savedAt ?? 0);
-  return isNewer ? archiveSource(ws, newest, choice, volume, true, as) : source;
+async function openFound(ws: Workspace, found: FoundData, choice: DataChoice): Promise<DataSource> {
+  return 'archive' in found ? archiveSource(ws, found.archive, choice, choice.as) : sourceInCluster(found, choice);
 }
-
-const unlessNotFound = (error: unknown): undefined | Promise<never> =>
-  isNotFound(error) ? undefined : Promise.reject(error);
 
 /**
  * The default node for data without a home. A copy under another name or from another cluster can go to any node. It
@@ -133,7 +123,7 @@ function originOf({ node, isForeign }: DataSource, original: string, view: Volum
 function restoreFrom(
   ws: Workspace,
   request: DataRequest & { readonly original?: string },
-  choose: (ws: Workspace, access: VolumeAccess, view: HistoryView) => Promise<DataSource>,
+  choose: (ws: Workspace, cluster: ClusterData) => Promise<DataSource>,
 ): Promise<RestoredVolume> {
   const { volume } = request;
   return withLease(ws, (leased) =>
@@ -142,7 +132,10 @@ function restoreFrom(
       const { swarm } = access;
       const restores = await readRestores(swarm);
       const history = mergeHistories(await readDataHistory(swarm), pendingMarks(restores));
-      const backup = await choose(leased, access, { ...view, history });
+      const backup = await choose(leased, {
+        view: { ...view, history },
+        archiveDestinations: () => archiveDestinations(leased, swarm),
+      });
       const savedAt = new Date(backup.savedAt).toISOString();
 
       const startedEmpty = nodesFoundEmpty(restores, volume);
@@ -183,40 +176,6 @@ function restoreFrom(
       };
     }),
   );
-}
-
-/** The copy's newest archive of `belt volume backup`, and its last backup according to the data record. */
-async function newestArchive(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: HistoryView) {
-  const { volume, backup } = request;
-  const destinations = backup === 'latest' ? await archiveDestinations(ws, swarm) : [resolveLocation(ws, backup)];
-  const found = (await findBackups(ws, volume, destinations, view)).filter(({ isCurrent }) => isCurrent);
-  const node = request.node ?? currentHome(volume, view)?.name ?? null;
-  const entry = view.record.get(volume);
-  const anyNode = entry?.perNode !== true && hasOneHome(volume, view.workload);
-  if (node === null && !anyNode)
-    throw new BeltError('usage', `Each node has its own copy of volume ${volume}. Specify one with --node.`);
-  const newest = anyNode
-    ? newestBackup(backupsOfHome(found, entry), homeOf(entry)?.node ?? node, true)
-    : newestBackup(found, node, false);
-  const recorded = (anyNode ? homeOf(entry) : entry?.copies.find((copy) => copy.node === node))?.backup;
-  return { newest, recorded };
-}
-
-async function chooseBackup(ws: Workspace, access: VolumeAccess, request: VolumeRestoreRequest, view: HistoryView) {
-  const { volume, backup } = request;
-  if (backup.endsWith(ARCHIVE_SUFFIX))
-    return archiveSource(ws, { file: resolveLocation(ws, backup), to: null }, request, volume, false);
-
-  if (backup === 'latest') {
-    const node = request.node ?? currentHome(volume, view)?.name;
-    const source = await findInAnyFormat(ws, access, { ...request, node, id: backup }, view);
-    if (source === undefined) throw noVolumeBackup(volume);
-    return source;
-  }
-
-  const { newest } = await newestArchive(ws, access, request, view);
-  if (newest === undefined) throw noVolumeBackup(volume, ` in ${backup}`);
-  return archiveSource(ws, newest, request, volume, true);
 }
 
 /** Returns the volume that has the replaced data. */

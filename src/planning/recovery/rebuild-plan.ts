@@ -3,7 +3,15 @@ import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
 import { noQuorum } from '../topology/quorum.ts';
-import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../swarm/survey.ts';
+import {
+  compareViews,
+  hasQuorum,
+  isElecting,
+  restoreHint,
+  type Answer,
+  type RaftView,
+  type Survey,
+} from '../swarm/survey.ts';
 
 /** A surviving manager and its Raft state. */
 export interface Survivor {
@@ -44,8 +52,8 @@ export interface RebuildInput {
   /** Machines to become managers in place of the lost ones. */
   readonly replacements: readonly string[];
   readonly force: boolean;
-  /** The newest backup on this computer, to suggest if no manager is left. */
-  readonly backup?: string | null;
+  /** The drivers of the managers' machines, which decide the command that is suggested if none is left. */
+  readonly drivers?: readonly (string | undefined)[];
 }
 
 /**
@@ -122,10 +130,10 @@ function refuseWorkers({ answers, replacements }: RebuildInput): void {
 }
 
 /** Returns the chosen survivor, or the best. Throws `refused` if it is unreachable, and `failed` if all are. */
-function bestOf(survivors: readonly Survivor[], { from, backup = null }: RebuildInput): Survivor {
+function bestOf(survivors: readonly Survivor[], { from, drivers = [] }: RebuildInput): Survivor {
   const best = from === null ? survivors[0] : survivors.find(({ machine }) => machine === from);
   if (best !== undefined) return best;
-  if (from === null) throw noSurvivorError(backup);
+  if (from === null) throw noSurvivorError(drivers);
   throw new BeltError('refused', `${from} is not a reachable manager`, {
     machine: from,
     hint:
@@ -192,13 +200,13 @@ function needsRejoin(health: NonNullable<Answer['health']>, epoch: number, membe
   return health.session === null;
 }
 
-function noSurvivorError(backup: string | null): BeltError {
-  const backupHint = backup === null ? 'there is none on this computer' : `the newest is ${backup}`;
+function noSurvivorError(drivers: readonly (string | undefined)[]): BeltError {
+  const start = drivers.includes('generic') ? [] : [START];
   return new BeltError('failed', 'Cannot rebuild the swarm: no manager is reachable', {
     reason: 'no_survivor',
     hint: {
-      commands: [START, cmd`belt swarm restore latest --create`],
-      text: `Start a manager, then rerun the command. If all managers are permanently lost, restore a backup (${backupHint}).`,
+      commands: [...start, restoreHint(drivers)],
+      text: 'Start a manager, then rerun the command. If all managers are permanently lost, restore a backup.',
     },
   });
 }

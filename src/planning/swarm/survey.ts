@@ -204,6 +204,12 @@ interface Machines {
 const GUARDED: ReadonlySet<string | undefined> = new Set(['azure', 'digitalocean', 'ec2', 'hetzner', 'openstack']);
 const MOVED = ' If they are running, your own IP address may have changed.';
 
+/** The dry run that restores a cluster whose managers had these drivers. belt cannot create an own server. */
+export function restoreHint(drivers: readonly (string | undefined)[]): Command {
+  const machines = drivers.includes('generic') ? ['--onto', 'root@NEW_SERVER'] : ['--create'];
+  return cmd`belt backup restore latest ${machines} --dry-run`;
+}
+
 /**
  * The refusal of a cluster call for want of managers: nothing was sent. `machines`: which of the silent ones are
  * switched on, and how.
@@ -220,7 +226,7 @@ export function quorumError(
   const rebuild = cmd`belt swarm rebuild --create --dry-run`;
   const isCut = silent.length === voters.length && silent.every((name) => GUARDED.has(driverOf(name)));
   // A rebuild needs a surviving manager.
-  const recover = reachable.length === 0 ? cmd`belt swarm restore latest --create --dry-run` : rebuild;
+  const recover = reachable.length === 0 ? restoreHint(voters.map(({ name }) => driverOf(name))) : rebuild;
   if (silent.length > 0) {
     const { commands = [], text = 'Start the unreachable managers.' } = startHint(silent, driverOf);
     const allow = isCut ? [cmd`belt cluster update allow_from=me && belt network apply`] : [];
@@ -241,15 +247,19 @@ export function isLost({ voters, reachable }: Survey, isThere: Machines['isThere
   return voters.length > 0 && reachable.length === 0 && !voters.some(isThere);
 }
 
-/** No manager is left to ask, and no start brings one back. */
-export function lostSwarm({ voters }: Survey, reset: Command = cmd`belt swarm init --reset <name>`): BeltError {
+/** No manager is left to ask, and no start brings one back. `driver` is the configured one. */
+export function lostSwarm(
+  { voters }: Survey,
+  driver: string | undefined,
+  reset: Command = cmd`belt swarm init --reset <name>`,
+): BeltError {
   const names = compressNames(voters.map(({ name }) => name));
   return new BeltError(
     'no_quorum',
     `The swarm has no managers left: ${names} ${voters.length === 1 ? 'was' : 'were'} removed`,
     {
       hint: {
-        commands: [cmd`belt swarm restore latest --create --dry-run`, reset],
+        commands: [restoreHint([driver]), reset],
       },
     },
   );

@@ -48,6 +48,8 @@ export interface SwarmOptions extends SurveyorOptions {
   readonly machines: Map<string, Machine>;
   /** Networks that meet by private addresses. */
   readonly peerings: Peerings;
+  /** The configured driver. */
+  readonly driver?: string | undefined;
   readonly route?: AgentClientOptions['route'];
   readonly agents?: AgentPort | undefined;
   readonly engines?: EnginePort | undefined;
@@ -122,6 +124,11 @@ export class Swarm {
 
   /** Of a machine that the inventory has. */
   readonly driverOf = (name: string): string | undefined => this.machine(name)?.driver;
+
+  /** The driver that would create the successor of a removed machine. */
+  get driver(): string | undefined {
+    return this.#options.driver;
+  }
 
   /** Whether a manager's machine is on the record, and no other that has its name since. */
   readonly isThere = ({ name, id }: Pick<KnownManager, 'name' | 'id'>): boolean =>
@@ -215,7 +222,7 @@ export class Swarm {
   ): Promise<CallResult<N>> {
     const survey = await (SECRET_CALLS.has(call) ? this.census() : this.survey());
     if (survey.voters.length === 0) throw noSwarm();
-    if (isLost(survey, this.isThere)) throw lostSwarm(survey);
+    if (isLost(survey, this.isThere)) throw lostSwarm(survey, this.driver);
     if (!hasQuorum(survey)) throw quorumError(survey, this);
     if (SECRET_CALLS.has(call) && !survey.agreed) throw notAgreed(survey);
     const managers = this.#surveyor.managersOf(survey);

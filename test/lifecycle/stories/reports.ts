@@ -249,7 +249,7 @@ export const REPORT_STORIES = {
     ok('volume backup --to @bucket'),
     ok('swarm backup'),
     lose({ keepsFolder: true }),
-    refused('backup restore latest --create', 5, 'newer cluster state', 'belt swarm restore latest --create'),
+    refused('backup restore latest --create', 5, 'newer cluster state', 'belt backup restore \\S+Z --create'),
     ok(
       'swarm restore latest --create --dry-run',
       'Using .*\\.age',

@@ -1,0 +1,88 @@
+/** Lists the files of `belt swarm backup` and `belt volume backup`. The timestamp of a run is its ID. */
+import path from 'node:path';
+
+import { type BeltError, failureIn, isBeltError } from '../../../errors.ts';
+import { isNotFound } from '../../../files/file-store.ts';
+import { isFileId, type ListEntry } from '../../../planning/backups/choose.ts';
+import type { Archive } from '../../../planning/backups/choose-data.ts';
+import { timeOfStamp } from '../../../planning/volumes/backups.ts';
+import { clusterExists } from '../../../state/cluster.ts';
+import type { WorkspaceView } from '../../../workspace/workspace.ts';
+import { findBackupFile, type OpenBackup, type OpenOptions, readBackup } from '../backup-files.ts';
+import { stampIn } from '../backup-locations.ts';
+import type { DestinationChoice } from '../destination.ts';
+import { knownDestinations, resolveLocation } from '../volume-storage.ts';
+import { listArchives } from './volume-archives.ts';
+
+export interface FileEntry extends ListEntry {
+  readonly format: 'swarm backup' | 'volume backup';
+  /** The copies of the file with the cluster's state. */
+  readonly files: readonly string[];
+  readonly archives: readonly Archive[];
+  /** The file with the cluster's state, once it has been read. */
+  readonly open: OpenBackup | null;
+}
+
+/** The files with the cluster's state in `location`, or in all known locations. An error says why they are unknown. */
+export async function listStateFiles(ws: WorkspaceView, choice: DestinationChoice): Promise<string[] | BeltError> {
+  const newest = await findBackupFile(ws, choice.location ?? 'latest', choice).catch(failureIn);
+  if (isBeltError(newest)) return isNotFound(newest) ? [] : newest;
+  return [newest, ...(newest.older ?? [])].map(({ file }) => file);
+}
+
+/** The archives in `location`, or in all known locations. */
+export async function listAllArchives(ws: WorkspaceView, { location }: DestinationChoice): Promise<readonly Archive[]> {
+  if (!clusterExists(ws.home, ws.clusterName)) return [];
+
+  const destinations = location === undefined ? [null, ...knownDestinations(ws)] : [resolveLocation(ws, location)];
+  return (await listArchives(ws, destinations)).archives;
+}
+
+function entryOf(id: string, files: readonly string[], archives: readonly Archive[]): FileEntry {
+  const [file] = files;
+  const common = {
+    id,
+    name: null,
+    takenAt: timeOfStamp(id),
+    condition: 'partial',
+    isCurrent: true,
+    error: null,
+    files,
+    archives,
+    open: null,
+  } as const;
+  if (file !== undefined) {
+    const problems = ['This format lacks bind mounts, schedules and the controller'];
+    return { ...common, format: 'swarm backup', location: file, state: 'all', problems };
+  }
+
+  const location = path.dirname(path.dirname(archives[0]?.file ?? ''));
+  const problems = ["This format lacks the cluster's state"];
+  return { ...common, format: 'volume backup', location, state: 'none', problems };
+}
+
+/** One entry for each run, newest first. A file with a name of the operator's own has none. */
+export function fileEntries(stateFiles: readonly string[], archives: readonly Archive[]): FileEntry[] {
+  const filesOf = Map.groupBy(stateFiles, stampIn);
+  const archivesOf = Map.groupBy(archives, ({ stamp }) => stamp);
+  const ids = [...new Set([...filesOf.keys(), ...archivesOf.keys()])].filter(isFileId).sort().reverse();
+  return ids.map((id) => entryOf(id, filesOf.get(id) ?? [], archivesOf.get(id) ?? []));
+}
+
+/**
+ * Reads the newest intact file in `location`, and returns only its entry. If none can be read, returns the newest entry
+ * with the error.
+ */
+export async function openNewestFile(
+  ws: WorkspaceView,
+  entries: readonly FileEntry[],
+  { location = 'latest', ...options }: DestinationChoice & OpenOptions,
+): Promise<FileEntry[]> {
+  const open = await readBackup(ws, location, options).catch(failureIn);
+  const withState = entries.filter(({ state }) => state !== 'none');
+  if (isBeltError(open)) return withState.slice(0, 1).map((entry) => ({ ...entry, error: open }));
+
+  return withState
+    .filter(({ id }) => id === stampIn(open.file))
+    .map((entry) => ({ ...entry, open, location: open.file, takenAt: Date.parse(open.backup.agents.takenAt) }));
+}

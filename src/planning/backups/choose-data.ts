@@ -1,0 +1,161 @@
+/** Chooses the backup of one volume or bind mount, among full backups and the archives of `belt volume backup`. Pure. */
+import { BeltError } from '../../errors.ts';
+import { type BackupName, backupsOfHome, newestBackup, timeOfStamp } from '../volumes/backups.ts';
+import { type BackupRef, describeData, homeOf, isBindPath } from '../volumes/copies.ts';
+import { currentHome, hasOneHome, type VolumeView } from '../volumes/locate.ts';
+import { isEmptyDirectory, versionOfCopy } from './coverage.ts';
+import { currentLine, type DataHistory, mergeHistories } from './history.ts';
+import { type CatalogEntry, type DataVersion, dataVersions } from './manifest.ts';
+
+/** One copy of a volume, as `belt volume backup` saved it. */
+export interface Archive extends BackupName {
+  readonly volume: string;
+  readonly file: string;
+  /** Its destination. Null is the cluster's own `backups` directory. */
+  readonly to: string | null;
+  readonly bytes: number;
+  /** False if a restore has abandoned it. */
+  readonly isCurrent: boolean;
+  /** Whether its run saved the volume on no other node, so that the run's ID selects it. */
+  readonly isOnlyCopy: boolean;
+}
+
+/** The full backups in one destination. */
+export interface SavedVersions {
+  /** Newest first. */
+  readonly entries: readonly CatalogEntry[];
+  readonly history: DataHistory;
+}
+
+/** `savedAt` is the moment of the data, in ms since 1970. */
+export type ChosenData = { readonly savedAt: number } & (
+  | { readonly version: DataVersion }
+  | { readonly archive: Archive }
+);
+
+/** The only rule between the formats: an archive is used if it is newer, or if no full backup has the copy. */
+export function chooseData(version: DataVersion | undefined, archive: Archive | undefined): ChosenData | null {
+  if (archive !== undefined && timeOfStamp(archive.stamp) > (version?.savedAt ?? 0))
+    return { archive, savedAt: timeOfStamp(archive.stamp) };
+  return version === undefined ? null : { version, savedAt: version.savedAt };
+}
+
+/** The cluster's data, and the restores that the cluster knows. */
+export type HistoryView = VolumeView & { readonly history: DataHistory };
+
+export interface DataRequest {
+  /** The ID of a backup, or `latest`. */
+  readonly id: string;
+  readonly volume: string;
+  /** Selects among the copies of several nodes. */
+  readonly node?: string | undefined;
+  /** Accept a damaged backup. */
+  readonly force?: boolean | undefined;
+}
+
+const nodeRequired = (name: string): BeltError =>
+  new BeltError('usage', `Each node has its own copy of ${describeData(name)}. Specify one with --node.`);
+
+const isPerNode = (name: string, { record, workload }: VolumeView): boolean =>
+  record.get(name)?.perNode === true || !hasOneHome(name, workload);
+
+/** The versions of `name` in one backup. A bind mount is also saved as an empty directory on the nodes that never used it. */
+function versionsIn(entry: CatalogEntry, name: string, view: VolumeView | null): DataVersion[] {
+  const all = dataVersions([entry]).filter((one) => one.name === name);
+  if (!isBindPath(name) || view === null || isPerNode(name, view)) return all;
+
+  const withFiles = all.filter((one) => !isEmptyDirectory(one));
+  const isElsewhere = withFiles.length > 0 || entry.manifest.missing.some((part) => part.name === name);
+  return isElsewhere ? withFiles : all;
+}
+
+/** The version of the copy that the cluster uses. */
+function versionInCluster(
+  { volume, node }: DataRequest,
+  versions: readonly DataVersion[],
+  view: VolumeView,
+): DataVersion | undefined {
+  const recorded = view.record.get(volume);
+  if (isPerNode(volume, view)) {
+    if (node === undefined) throw nodeRequired(volume);
+    return versions.find((one) => one.node === node);
+  }
+
+  const home = homeOf(recorded);
+  const known = home && versionOfCopy(volume, home, versions);
+  // The record can name an older backup: its own was removed, or a cluster restore brought back an earlier record.
+  if (known !== undefined)
+    return versions.find(({ lineage, id }) => lineage === known.lineage && id > known.id) ?? known;
+
+  const newest = versions.filter(({ id }) => id === versions[0]?.id);
+  return newest.find((one) => one.node === (home?.node ?? node)) ?? newest[0];
+}
+
+/** The newest version according to the destination alone. */
+function versionInDestination(
+  { volume, node }: DataRequest,
+  versions: readonly DataVersion[],
+): DataVersion | undefined {
+  const newest = versions.filter(({ id }) => id === versions[0]?.id);
+  if (newest.length <= 1) return newest[0];
+  if (node === undefined) throw nodeRequired(volume);
+  return versions.find((one) => one.node === node);
+}
+
+/**
+ * The copy's version in the full backups, if there is one. `latest` follows its history. `view` is null without a
+ * running cluster. Throws `usage` if a node must be specified, `state_damaged`, and `failed` if all were abandoned.
+ */
+export function chooseVersion(
+  { entries, history }: SavedVersions,
+  request: DataRequest,
+  view: HistoryView | null,
+): DataVersion | undefined {
+  const { id, volume } = request;
+  const all = entries.flatMap((one) => versionsIn(one, volume, view));
+  const line = currentLine(all, mergeHistories(history, view?.history ?? []));
+  if (id === 'latest' && line.length === 0 && all[0] !== undefined)
+    throw new BeltError(
+      'failed',
+      `The ${describeData(volume)} was restored from other data, and has no backup here since`,
+      {
+        reason: 'not_found',
+        hint: `Repeat that restore, or specify an ID. Backup ${all[0].id} has the data that it replaced.`,
+      },
+    );
+
+  const versions = id === 'latest' ? line : all.filter((one) => one.id === id);
+  const version = view === null ? versionInDestination(request, versions) : versionInCluster(request, versions, view);
+  if (version?.isIntact !== false || request.force === true) return version;
+
+  const intact = line.find((one) => one.lineage === version.lineage && one.isIntact);
+  throw new BeltError('state_damaged', `Backup ${version.id} of ${describeData(volume)} is damaged`, {
+    hint: `${intact === undefined ? '' : `Backup ${intact.id} is intact. `}Pass --force to try the damaged one. Only verified data is restored.`,
+  });
+}
+
+/** The copy's archive, if there is one. Throws `usage` if a node must be specified. */
+export function chooseArchive(
+  archives: readonly Archive[],
+  { id, volume, node: named }: DataRequest,
+  view: VolumeView | null,
+): Archive | undefined {
+  const own = archives.filter((one) => one.volume === volume && (id === 'latest' ? one.isCurrent : one.stamp === id));
+  if (id !== 'latest') return newestBackup(own, named ?? null, true);
+  if (view === null) return newestBackup(own, named ?? null, named === undefined);
+
+  const node = named ?? currentHome(volume, view)?.name ?? null;
+  const entry = view.record.get(volume);
+  if (!isPerNode(volume, view)) return newestBackup(backupsOfHome(own, entry), homeOf(entry)?.node ?? node, true);
+  if (node === null) throw nodeRequired(volume);
+  return newestBackup(own, node, false);
+}
+
+/** The copy's last backup according to the data record. */
+export function recordedBackup({ volume, node }: DataRequest, view: VolumeView): BackupRef | undefined {
+  const entry = view.record.get(volume);
+  if (!isPerNode(volume, view)) return homeOf(entry)?.backup ?? undefined;
+
+  const holder = node ?? currentHome(volume, view)?.name;
+  return entry?.copies.find((copy) => copy.node === holder)?.backup ?? undefined;
+}
