@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { type Action, type Step, StepList } from '../../src/planning/steps/step.ts';
-import { runPlan } from '../../src/workspace/run-plan.ts';
+import { runPlan, stepsOf } from '../../src/workspace/run-plan.ts';
 import { leasedWorkspace } from './leased.ts';
 
 const TWO = { managers: ['m1', 'm2'], reachable: ['m1', 'm2'], leader: 'm1' };
@@ -65,4 +65,30 @@ test('a plan inside a step emits no events, and the next plan does again', async
   await runPlan(ws, { steps: list().add('drain', ['w1'], '').steps, actions: { drain: inner }, ...rest });
   await inner();
   expect(log).toEqual(['begin drain w1', 'run pause w1', 'begin pause w1', 'run pause w1']);
+});
+
+test('phases overlap, and only those with a step and something to do are printed and journaled', async () => {
+  const { log, ws } = createFixture();
+  const journal = [];
+  const cluster = async (_call, { action, state }) => void journal.push(action ?? state);
+  const transfer = Promise.withResolvers<void>();
+  const phases = [
+    { id: 'send', title: 'sending', run: () => transfer.promise },
+    { id: 'none', title: 'nobody', after: [], step: { do: 'leave', on: [] }, run: () => expect.unreachable() },
+    {
+      id: 'join',
+      title: 'why',
+      after: ['none'],
+      step: { do: 'join', on: ['w1'] },
+      run: async () => transfer.resolve(),
+    },
+    { id: 'end', title: 'ending', run: async (context) => log.push(context) },
+  ] as const;
+
+  const report = ({ note }) => log.push(note);
+  await runPlan(ws, { phases, context: 'context', report, managers: null, journal: { swarm: { cluster } as never } });
+
+  expect(stepsOf(phases)).toEqual([{ do: 'join', on: ['w1'], why: 'why', before: null }]);
+  expect(log).toEqual(['sending', 'begin join w1', 'ending', 'context']);
+  expect(journal).toEqual(['join', 'done']);
 });

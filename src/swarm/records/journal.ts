@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 
 import { asBeltError, isBeltError } from '../../errors.ts';
-import type { Act, Action, Actions, Step } from '../../planning/steps/step.ts';
+import type { Act, Action, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
@@ -31,19 +31,15 @@ export interface StepJournal {
   readonly recordOf?: (step: Step) => StepRecord | null;
 }
 
-/** Wraps each action in a journal entry. */
-export function journaled({ swarm, except = [], recordOf = () => null }: StepJournal, actions: Actions): Actions {
-  const wrap =
-    (act: Action): Action =>
-    async (step, reportFailure) => {
-      const record = recordOf(step);
-      if (except.includes(step.do) || (record === null && BY_MANAGERS.includes(step.do)))
-        return act(step, reportFailure);
-      const resumeDataOf = (on: readonly string[]): string => recordOf({ ...step, on })?.keeps ?? '';
-      const entry = { action: record?.action ?? step.do, on: step.on, why: step.why };
-      await runInEntry(swarm, entry, (reportInEntry) => act(step, reportInEntry), resumeDataOf);
-    };
-  return Object.fromEntries(Object.entries(actions).map(([act, run]) => [act, wrap(run)]));
+/** Wraps an action in a journal entry. */
+export function journaled({ swarm, except = [], recordOf = () => null }: StepJournal, act: Action): Action {
+  return async (step, reportFailure) => {
+    const record = recordOf(step);
+    if (except.includes(step.do) || (record === null && BY_MANAGERS.includes(step.do))) return act(step, reportFailure);
+    const resumeDataOf = (on: readonly string[]): string => recordOf({ ...step, on })?.keeps ?? '';
+    const entry = { action: record?.action ?? step.do, on: step.on, why: step.why };
+    await runInEntry(swarm, entry, (reportInEntry) => act(step, reportInEntry), resumeDataOf);
+  };
 }
 
 /** Returns the resume data of an entry about these nodes. */
