@@ -17,6 +17,8 @@ interface ReleaseRequest {
   readonly healthyFor?: string;
   /** Roll back if a service fails. Default: true. */
   readonly rollback?: boolean;
+  /** Publish a port even if another program or container uses it. */
+  readonly allowConflicts?: boolean;
 }
 
 export interface DeployRequest extends ReleaseRequest {
@@ -77,6 +79,7 @@ const RELEASE = {
   timeout: v.optional(TEXT),
   healthyFor: v.optional(TEXT, '10s'),
   rollback: v.optional(v.boolean(), true),
+  allowConflicts: FLAG,
 };
 const LIST = v.optional(v.array(TEXT), []);
 const DEPLOY = {
@@ -98,13 +101,16 @@ function optionsOf({
   timeout,
   healthyFor,
   rollback,
+  allowConflicts,
 }: {
   timeout?: string | undefined;
   healthyFor: string;
   rollback: boolean;
+  allowConflicts: boolean;
 }): DeployOptions {
   return {
     rollback,
+    allowConflicts,
     timeoutMs: timeout === undefined ? undefined : parseDuration(timeout, 'timeout'),
     healthyMs: /^0s?$/.test(healthyFor) ? 0 : parseDuration(healthyFor, 'healthyFor'),
     onPlan: () => undefined,

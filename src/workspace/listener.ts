@@ -174,7 +174,8 @@ export interface Question {
     | 'new_managers'
     | 'revoke_own'
     | 'rebuild'
-    | 'restore';
+    | 'restore'
+    | 'takeover';
   readonly message: string;
   /** The answer if there is no terminal. */
   readonly default: boolean;

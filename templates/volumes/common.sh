@@ -142,6 +142,7 @@ describe() {
   names=$(docker volume ls -q) || exit 1
   if echo "$names" | grep -qxF -e "$1"; then docker volume inspect --format '{{json .}}' "$1" || exit 1; else echo null; fi
   docker ps -a --filter "volume=$1" --format '{{.Names}} {{.Label "com.docker.swarm.service.name"}}'
+  docker ps -a --filter "volume=$1" --filter status=exited --filter label=com.docker.compose.oneoff --format 'stopped: {{.Names}}'
 }
 
 size() {
@@ -254,6 +255,19 @@ carry() {
   fi
   touch "$(home "$1")/belt-carried" && mkdir -p "$(home "$1")/_data" || exit 1
   sync "$(home "$1")" "$(home "$2")"
+}
+
+# carry_back ANONYMOUS VOLUME: undoes `carry`, also an interrupted one, for a container that starts again.
+carry_back() {
+  lock transfer
+  exists "$1" || return 0
+  [ -e "$(home "$1")/belt-carried" ] || [ ! -d "$(home "$1")/_data" ] || return 0
+  if ! has_data "$1" && [ -d "$(home "$2")/_data" ]; then
+    await_idle "$2" 0
+    mv -T "$(home "$2")/_data" "$(home "$1")/_data" || exit 1
+  fi
+  if exists "$2"; then mkdir -p "$(home "$2")/_data" || exit 1; fi
+  mkdir -p "$(home "$1")/_data" && rm -f "$(home "$1")/belt-carried" && sync -f "$(home "$1")" || exit 1
 }
 
 # retire VOLUME NAME

@@ -110,6 +110,8 @@ export class Ledger {
       const what = `${container.service} started on ${machine.name}`;
       if (storage.data?.isTorn) this.fail('torn', `${what} on a copy that was read while the data changed`);
       const rival = this.#writersOf(storage).find(({ service }) => service !== ownerOf(container.service));
+      const standalone = container.isStandalone ? undefined : this.#writersOf(storage).find((one) => one.isStandalone);
+      if (standalone) this.fail('two-writers', `${what} on the files that ${standalone.name} is using`);
       if (rival && !dataset.isWaived) this.fail('two-writers', `${what} on the files that ${rival.service} is using`);
 
       if (!dataset.accepted.some((one) => isSame(one, rows))) {

@@ -17,6 +17,7 @@ import { generateDrills } from './drills.ts';
 import { compareTranscript, removeTranscripts, stories, storeTranscript } from './stories/index.ts';
 import { generateServers } from './server-steps.ts';
 import { diskStories, withDiskSteps } from './disk-steps.ts';
+import { takeoverHistories } from './takeovers.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
 
 const { values: options } = parseArgs({
@@ -43,6 +44,7 @@ const { values: options } = parseArgs({
     drills: { type: 'boolean' },
     disks: { type: 'boolean' },
     'disk-stories': { type: 'string' },
+    takeovers: { type: 'string' },
     ignore: { type: 'string' },
     without: { type: 'string' },
     'no-shrink': { type: 'boolean' },
@@ -65,6 +67,7 @@ function count(name) {
 function* histories() {
   if (options.replay) return yield* Object.entries(JSON.parse(readFileSync(options.replay, 'utf8')));
   if (options['disk-stories']) return yield* diskStories(count('disk-stories'));
+  if (options.takeovers) return yield* takeoverHistories(count('takeovers'));
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
   if (options.images) return yield* Object.entries(IMAGE_STORIES).map(([name, steps]) => [name, { steps }]);
@@ -139,6 +142,7 @@ async function search(patches) {
       options.drills ||
       options.stories ||
       options['disk-stories'] ||
+      options.takeovers ||
       options.year ||
       options.traffic ||
       options.outages ||

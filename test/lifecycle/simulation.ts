@@ -34,6 +34,7 @@ import { rackFirstServers, SERVER_EVENTS, serversFile } from './servers.ts';
 import { INVITATION_EVENTS } from './invitations.ts';
 import { DISK_EVENTS } from './disk-steps.ts';
 import { IMAGE_EVENTS } from './prepared-images.ts';
+import { TAKEOVER_EVENTS } from './takeovers.ts';
 import { Transcript } from './stories/transcript.ts';
 
 const OPERATORS = ['alice', 'bob'];
@@ -64,6 +65,7 @@ const EVENTS = {
   ...DUTY_EVENTS,
   ...LOG_EVENTS,
   ...SERVER_EVENTS,
+  ...TAKEOVER_EVENTS,
   ...INVITATION_EVENTS,
   write: ({ ledger }, { truncates }, process) => ledger.write({ isAlone: process === undefined, truncates }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),

@@ -34,6 +34,10 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(reportsOf(await launch('--disks', '--backups', '--seeds', '3'))).toBe('');
   });
 
+  test('a Compose project keeps its data through a kill during its move', async () => {
+    expect(reportsOf(await launch('--takeovers', '7'))).toBe('');
+  });
+
   test('every drill has its known outcome', async () => {
     expect(reportsOf(await launch('--drills', '--seeds', '12'))).toBe('');
   });

@@ -34,6 +34,7 @@ const LOW = [
   'src/planning/metrics/',
   'src/planning/nodes/',
   'src/planning/problems/',
+  'src/planning/servers/',
   'src/planning/stacks/',
   'src/input/',
   'src/machines/',
@@ -129,6 +130,9 @@ const FLOORS = (
         'src/planning/facts/fact.ts',
         'src/planning/images/reference.ts',
         'src/planning/images/registry-login.ts',
+        'src/planning/servers/conflicts.ts',
+        'src/planning/servers/engine.ts',
+        'src/planning/servers/sockets.ts',
         'src/planning/stacks/compose.ts',
         'src/planning/disks/',
         'src/planning/tokens/',
@@ -228,6 +232,17 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
       'src/planning/tasks/',
       'src/planning/volumes/',
       'src/range/',
+    ],
+  ],
+  [
+    'src/planning/servers/',
+    [
+      'src/errors.ts',
+      'src/net/',
+      'src/range/',
+      'src/planning/docker/',
+      'src/planning/stacks/',
+      'src/planning/volumes/',
     ],
   ],
   ['src/planning/network/', ['src/errors.ts', 'src/net/', 'src/machines/']],
@@ -357,7 +372,7 @@ const ONLY_IMPORTER: readonly (readonly [packages: RegExp, folder: string])[] = 
 
 /** Decides and does nothing else: no I/O, no clock, no chance, no waiting. */
 const PURE =
-  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|stacks|swarm|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
+  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|servers|stacks|swarm|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
 const IMPURE =
   /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bset(Timeout|Interval|Immediate)\b|\bqueueMicrotask\b|\bperformance\b|\bprocess\b|\bcrypto\b|\basync\b|\bawait\b|\bPromise\b/;
 
@@ -434,6 +449,7 @@ export const BOUNDED: Readonly<Record<string, string>> = {
   'src/swarm-agent/control/route.ts': 'the managers of a swarm',
   'src/swarm-agent/recovery/rejoin.ts': 'the managers of a swarm',
   'src/swarm-agent/engine/change-nodes.ts': 'a slice of fixed size',
+  'src/swarm-agent/node/server-usage.ts': 'a slice of fixed size',
 };
 
 /**

@@ -23,6 +23,7 @@ const COMPOSE = {
 const RELEASE = {
   'dry-run': flag('Show the changes without deploying them'),
   ...DATA_LOSS,
+  'allow-conflicts': flag('Publish a port even if another program or container uses it'),
   ...HEALTH_WAIT,
   rollback: { type: 'boolean', default: true, describe: 'Roll back if a service fails (default: true)' },
 } as const;
@@ -49,11 +50,13 @@ function deployOptions(
     readonly timeout: string | undefined;
     readonly 'healthy-for': string;
     readonly rollback: boolean;
+    readonly 'allow-conflicts': boolean;
   },
 ): DeployOptions {
   return {
     ...healthWait(args),
     rollback: args.rollback,
+    allowConflicts: args['allow-conflicts'],
     onPlan: (plan) => showStackPlan(ctx.ui, plan),
   };
 }

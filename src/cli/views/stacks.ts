@@ -19,6 +19,7 @@ export function showStackPlan(ui: Ui, { changes, pins, steps }: StackPlan): void
   });
   const waves = steps.filter((step) => step.do === 'deploy').map(({ on }) => on.join(', '));
   for (const { on, why } of steps.filter((step) => step.do === 'setup')) ui.line(`First, on ${on.join(', ')}: ${why}`);
+  for (const { on, why } of steps.filter((step) => step.do === 'suspend')) ui.line(`First, ${why}: ${on.join(', ')}`);
   if (waves.length > 1) ui.line(`Order: ${waves.join(' → ')}`);
   for (const { volume, node } of pins)
     ui.line(`${isBindPath(volume) ? 'Bind mount' : 'Volume'} ${volume} is pinned to ${node}`);

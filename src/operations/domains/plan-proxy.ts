@@ -11,7 +11,9 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { balancersRecord } from '../load-balancers/declared.ts';
 import { compressNames } from '../../range/compress.ts';
-import { joinHostPort } from '../../net/addresses.ts';
+import type { OwnedClaim } from '../../planning/servers/claims.ts';
+import { describeHolder, remedyOf } from '../../planning/servers/verdict.ts';
+import { findServerConflicts } from '../servers/find-conflicts.ts';
 import { placeProxies } from './placement.ts';
 import { quotation } from '../../hint.ts';
 import { readLiveTasks, readLiveServices } from '../../swarm/stacks/read-stack.ts';
@@ -92,28 +94,29 @@ async function refuseServicesOnPorts(swarm: Swarm, nodes: readonly NodeRow[]): P
   }
 }
 
-async function refuseProgramsOnPorts(swarm: Swarm, nodes: readonly NodeRow[]): Promise<void> {
-  for (const { name } of nodes) {
-    const hosts = ['127.0.0.1', swarm.nodeAddress(name) ?? '127.0.0.1'];
-    const tries = PROXY_PORTS.flatMap((port) =>
-      hosts.map((host) => ({ kind: 'tcp' as const, address: joinHostPort(host, port) })),
-    );
-    const { outcomes } = await swarm.node(name, 'node.try', { tries });
+/** On a node that cannot be checked, Docker itself refuses to bind a port that is in use. */
+async function refuseProgramsOnPorts(ws: WorkspaceView, swarm: Swarm, nodes: readonly NodeRow[]): Promise<void> {
+  if (nodes.length === 0) return;
+  const claims = PROXY_PORTS.map(
+    (port): OwnedClaim => ({ kind: 'port', name: `${port}/tcp`, owner: PROXY_SERVICE, constraints: [] }),
+  );
+  const { conflicts } = await findServerConflicts(ws, swarm, claims, { nodes: nodes.map(({ name }) => name) });
+  const conflict = conflicts.find(({ holder }) => holder.kind !== 'task' && holder.kind !== 'docker');
+  if (conflict === undefined) return;
 
-    const port = PROXY_PORTS[Math.floor(outcomes.indexOf('open') / hosts.length)];
-    if (port !== undefined)
-      throw new BeltError(
-        'refused',
-        `The proxy requires port ${port} on ${name}, but another program listens there. Nothing was changed.`,
-        {
-          machine: name,
-          hint: {
-            commands: [cmd`belt ssh ${name} -- ss -ltnp`],
-            text: 'Stop that program, or select other nodes with belt proxy config --nodes.',
-          },
-        },
-      );
-  }
+  const { node, claim, holder } = conflict;
+  const port = Number.parseInt(claim.name, 10);
+  throw new BeltError(
+    'refused',
+    `The proxy requires port ${port} on ${node}, but ${describeHolder(holder)} listens there. Nothing was changed.`,
+    {
+      machine: node,
+      hint: {
+        commands: [remedyOf(conflict)],
+        text: 'Stop that program, or select other nodes with belt proxy config --nodes.',
+      },
+    },
+  );
 }
 
 /** Changes nothing. Throws `refused`. */
@@ -129,7 +132,7 @@ export async function planProxy(ws: WorkspaceView, swarm: Swarm, proxy: StoredPr
   const exists = (await readLiveServices(swarm, PROXY)).length > 0;
   const added = usable.filter(({ name, labels }) => !serving.includes(name) && !(exists && PROXY_LABEL in labels));
   await refuseServicesOnPorts(swarm, usable);
-  await refuseProgramsOnPorts(swarm, added);
+  await refuseProgramsOnPorts(ws, swarm, added);
 
   const balancers = Object.values((await balancersRecord.value(swarm)).declared).map(({ entry }) => entry);
   return { nodes: placement.chosen.map(({ name }) => name), variables: proxyVariables(proxy.settings, balancers) };

@@ -30,6 +30,7 @@ import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../hosts/foreign-joiners.ts';
 import { compressNames } from '../../range/compress.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
+import { refuseLockout, warnOfJoinerConflicts } from '../servers/ongoing-conflicts.ts';
 import { endWithPreview } from '../preview.ts';
 
 export interface JoinSwarmRequest {
@@ -96,7 +97,10 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       };
       return runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
     });
-    if (hasEngines(access, machines)) await warnAfterJoin(ws, swarm, request.names);
+    if (hasEngines(access, machines)) {
+      await warnAfterJoin(ws, swarm, request.names);
+      await warnOfJoinerConflicts(ws, swarm, machines);
+    }
     if (request.role !== 'manager' || !hasEngines(access, machines)) return joined;
     return ws.during('check', "waiting for Docker's managers", null, (report) =>
       confirmManagers({ ...access, report }, joined),
@@ -154,7 +158,8 @@ async function planFor(
     throw new BeltError('usage', `${request.by} cannot join itself`, { hint: cmd`belt swarm join <manager> <range>` });
   const survey = await swarm.census();
   requireManager(ws, survey, by.name, names);
-  if (hasEngines(access, machines)) await guardJoiners(ws, swarm, machines);
+  if (hasEngines(access, machines))
+    await Promise.all([guardJoiners(ws, swarm, machines), refuseLockout(swarm, machines)]);
   if (heirOf !== undefined) await requireAddressTakeover(swarm, names, heirOf);
   const { workers } = await swarm.cluster('cluster.status', {});
   const newWorkers = role === 'manager' || !hasEngines(access, machines) ? 0 : machines.length;

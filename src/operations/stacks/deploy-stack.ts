@@ -42,11 +42,12 @@ import { warnOfStoredKeys } from '../keys/stored-images.ts';
 import { ROLLBACK } from '../../swarm/stacks/release-facts.ts';
 import { deployedSecrets, withKeptSecrets } from '../../planning/stacks/secrets.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { keepServerPaths } from './server-paths.ts';
 import { projectCommit } from './project.ts';
 import type { DeployBuiltIn } from './install-proxy.ts';
 import { PROXY } from '../../planning/domains/label.ts';
 
-export interface DeployOptions extends Pick<ReleaseOptions, 'healthyMs' | 'rollback' | 'onPlan'> {
+export interface DeployOptions extends Pick<ReleaseOptions, 'healthyMs' | 'rollback' | 'allowConflicts' | 'onPlan'> {
   /** The limit for the whole command, including a build and a rollback. Waits for load balancers extend the default. */
   readonly timeoutMs: number | undefined;
 }
@@ -86,12 +87,13 @@ export function deployStack(
     });
 
   return withinTimeout(whole, choice, async (unleased, deadline) => {
-    const [written, nodes] = await Promise.all([
+    const [local, nodes] = await Promise.all([
       readCompose(unleased, compose),
       withSwarm(unleased, unleased.cluster(), readDockerNodes).catch(failureIn),
     ]);
+    requireGranted(whole, local.project.name);
+    const written = isBeltError(nodes) ? local : await keepServerPaths(unleased, local);
     const keepingSecrets = async (swarm: Swarm, loaded: LoadedProject): Promise<LoadedProject> => {
-      requireGranted(whole, written.project.name);
       return { ...loaded, project: withKeptSecrets(loaded.project, await readDeployedSecrets(swarm, written.project)) };
     };
     const project = choice.keepSecrets
@@ -106,7 +108,6 @@ export function deployStack(
       project: { name: stack, secrets },
       request,
     } = written;
-    requireGranted(whole, stack);
     for (const warning of [...checked.warnings, ...(await closedPortWarnings(unleased, checked.file))])
       unleased.tell('stack_warning', warning);
     // Hooks run outside the lease, so that they can run belt themselves.

@@ -1,11 +1,9 @@
 /** Lists and removes stacks. */
-import * as v from 'valibot';
-
 import { BeltError, cmd } from '../../errors.ts';
 import { counted } from '../../range/counted.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { pruneReleases, removeUnlessInUse } from '../../swarm/stacks/objects.ts';
-import { readList, readLiveServices, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
+import { pruneReleases } from '../../swarm/stacks/objects.ts';
+import { readLiveServices, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { readReleases } from '../../swarm/stacks/releases.ts';
 import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
@@ -14,13 +12,14 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../engines/require-engines.ts';
 import { reportKeptData, rescueAnonymous } from './release-data.ts';
+import { endTakeover, readTakeover } from '../../swarm/stacks/takeover-record.ts';
+import { tokenTakeoverRefusal } from './plan-takeover.ts';
+import { readStackNetworks, removeStackNetworks } from './remove-networks.ts';
+import { undoTakeover } from './run-takeover.ts';
 import { requireGranted } from './require-granted.ts';
-import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { lookFor, pollUntil } from '../../concurrency/poll.ts';
-import { runAll } from '../../concurrency/run-all.ts';
 import type { LiveService } from '../../planning/stacks/live.ts';
 import { requireService } from '../engines/find-service.ts';
 import { collectBeforeRemoval } from '../logs/request-collection.ts';
@@ -126,22 +125,20 @@ export function listReleases(ws: WorkspaceView, stack: string): Promise<Release[
   });
 }
 
-/** A network is in use until the containers of the removed services have stopped. */
-const NETWORK_WAIT = { forMs: 30_000, everyMs: 500 } as const;
-const Network = v.object({ Id: v.string(), Name: v.string() });
-
 /** Removes a stack's services, networks, configs, secrets and releases after confirmation. Named volumes stay. */
 export function removeStack(whole: Workspace, stack: string): Promise<{ readonly services: string[] } | null> {
   requireGranted(whole, stack);
   requireEngines(whole);
   return withLeasedSwarm(whole, async (ws, swarm) => {
-    const label = [`${STACK_LABEL}=${stack}`];
-    const [services, releases, networks] = await Promise.all([
+    const [services, releases, networks, unfinished] = await Promise.all([
       readLiveServices(swarm, stack),
       readReleases(swarm, stack),
-      readList(swarm, filtered('/networks', { label }), Network),
+      readStackNetworks(swarm, stack),
+      readTakeover(swarm),
     ]);
-    if (services.length + releases.length + networks.length === 0) return null;
+    const takeover = unfinished?.stack === stack ? unfinished : null;
+    if (services.length + releases.length + networks.length === 0 && takeover === null) return null;
+    if (takeover !== null && ws.choice.grant !== undefined) throw tokenTakeoverRefusal(stack, takeover.node);
     await refuseProtected(ws, `stack ${stack} is`);
     await reportKeptData(
       ws,
@@ -155,18 +152,21 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
       [stack],
       `remove ${counted(services.length, 'service')}, with the stack's networks, secrets and releases`,
     );
+    if (takeover !== null) ws.tell('stack_note', `Compose project ${stack} starts again on ${takeover.node}`);
     endDryRun(ws, steps);
     const message = `Remove stack ${stack} with ${counted(services.length, 'service')}, its secrets and its releases? Named volumes are kept.`;
     await ws.ask({ code: 'destroy', message, default: false });
     const prune = async (): Promise<void> => {
       await rescueAnonymous(ws, swarm, stack);
       await collectBeforeRemoval(ws, swarm);
-      const hosts = new Set((await readLiveTasks(swarm, services)).map(({ NodeID }) => NodeID));
-      for (const { ID } of services) await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
+      const hosts = (await readLiveTasks(swarm, services)).map(({ NodeID }) => NodeID);
+      if (takeover !== null) await undoTakeover(ws, takeover);
+      else for (const { ID } of services) await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
+      // Without the releases, the record of a finished takeover would count as unfinished.
+      if (ws.choice.grant === undefined) await endTakeover(swarm, stack);
       // The releases go last, so that a rerun still finds the stack.
       await pruneReleases(swarm, stack, [], true);
-      for (const network of networks) await removeNetwork(ws, swarm, network);
-      await awaitNodes(ws, swarm, stack, hosts);
+      await removeStackNetworks(ws, swarm, stack, { hosts });
       await pruneReleases(swarm, stack, releases, true);
     };
     await ws.during('remove', `removing stack ${stack}`, null, () =>
@@ -182,33 +182,4 @@ async function warnOfServedDomains(ws: Workspace, swarm: Swarm): Promise<void> {
 
   const domains = counted(hosts.length, 'domain');
   ws.tell('domain_problem', `Without the proxy, ${domains} will stop answering. To restore it, run: belt proxy enable`);
-}
-
-async function removeNetwork(ws: Workspace, swarm: Swarm, { Id, Name }: v.InferOutput<typeof Network>): Promise<void> {
-  // Docker reports success before the network is gone, and a deployment right after would then fail.
-  const isRemoved = async (): Promise<boolean> => {
-    await removeUnlessInUse(swarm, `/networks/${Id}`);
-    return (await readList(swarm, filtered('/networks', { id: [Id] }), Network)).length === 0;
-  };
-  if (await pollUntil(isRemoved, Boolean, NETWORK_WAIT, ws.signal)) return;
-  ws.tell('left_behind', `Network ${Name} was not removed, because it is still in use`);
-}
-
-/** A node keeps its copy of a network until its containers have stopped, and rejects a new network of the same name. */
-async function awaitNodes(ws: Workspace, swarm: Swarm, stack: string, hosts: ReadonlySet<string>): Promise<void> {
-  const path = filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] });
-  const [{ names, down }, kept] = await Promise.all([readNodeNames(swarm), readList(swarm, path, Network)]);
-  const awaitNode = async (node: string): Promise<void> => {
-    const check = async (): Promise<true | null> => {
-      const own = await readList({ engine: (request) => swarm.engineOn(swarm.endpoint(node), request) }, path, Network);
-      return own.every(({ Id }) => kept.some((network) => network.Id === Id)) || null;
-    };
-    if ((await lookFor(check, NETWORK_WAIT, ws.signal)) === null)
-      ws.tell(
-        'left_behind',
-        `${node} still has a network of stack ${stack}. A deployment may fail until its containers have stopped.`,
-      );
-  };
-  const nodes = [...hosts].flatMap((id) => (down.has(id) ? [] : (names.get(id) ?? [])));
-  await runAll(nodes, awaitNode, { limit: 50, signal: ws.signal, nameOf: (node) => node });
 }

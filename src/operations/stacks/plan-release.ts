@@ -29,6 +29,8 @@ import type { ReleaseRequest } from './release-request.ts';
 import { checkRestores } from './restore-guard.ts';
 import { revertedSecrets } from '../../planning/stacks/secrets.ts';
 import { isSourceLost } from '../../swarm/volumes/volume-services.ts';
+import type { Takeover } from '../../planning/servers/takeover.ts';
+import { findTakeover, refuseDisks } from './plan-takeover.ts';
 import { routingGap } from '../../planning/stacks/routed.ts';
 
 export interface StackPlan {
@@ -58,6 +60,8 @@ export interface PlannedRelease {
   readonly rollouts: ReadonlyMap<string, RolloutPlan>;
   /** The data whose unfinished restore this release ends. */
   readonly abandoned: readonly string[];
+  /** The Compose project that the stack replaces. */
+  readonly takeover: Takeover | null;
 }
 
 /** `resumed` is the ID of the release that this command has begun. Throws {@link JobsRunning} if it would stop a job. */
@@ -125,6 +129,9 @@ export async function planRelease(
     );
   await checkUnapplied(ws, swarm, request, diff, { services: live, networks });
   if (!dryRun) await yieldToJobs(swarm, stack, before, named({ changes: diff }, 'update', 'remove'), resumed);
+  const project =
+    current === undefined ? await findTakeover(ws, swarm, request, { hasServices: live.length > 0 }) : null;
+  const takeover = project?.takeover ?? null;
   const data = await planReleaseData(ws, swarm, {
     stack,
     file,
@@ -133,7 +140,9 @@ export async function planRelease(
     imageVolumes,
     dryRun,
     isRollback: request.isRollback,
+    takeover: project,
   });
+  if (project !== null) refuseDisks(project, [...data.disks.keys()]);
   const { pins, carries, repinned } = data;
   const rendered = await serviceSpecs(ws, stack, data.file, written, data.disks);
   const restarted = live.flatMap((service) => {
@@ -175,6 +184,11 @@ export async function planRelease(
   const active = [...new Set([...named({ changes }, 'create', 'update'), ...unfinished])];
   const waves = planWaves(file, active, live.length > 0);
   const list = new StepList([], [])
+    .add(
+      'suspend',
+      takeover?.containers.map(({ name }) => name) ?? [],
+      `stop Compose project ${stack} on ${takeover?.node}`,
+    )
     .add('copy', [...new Set(carries.map(({ node }) => node))], 'keep the data of anonymous volumes')
     .add('label', [...new Set(pins.map(({ node }) => node))], 'record which volumes the node holds');
   for (const { services, needs } of waves)
@@ -198,6 +212,7 @@ export async function planRelease(
     rendered,
     rollouts,
     abandoned,
+    takeover,
   };
 }
 

@@ -42,6 +42,7 @@ import { currentDisks } from '../../planning/disks/record.ts';
 import { diskRefusal } from '../../planning/disks/messages.ts';
 import { findDriver } from '../../../drivers/registry.ts';
 import { holderOf } from '../../planning/volumes/locate-disks.ts';
+import type { TakeoverPlan } from '../../planning/servers/takeover.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
 
 export interface DataRequest {
@@ -53,6 +54,8 @@ export interface DataRequest {
   readonly imageVolumes: ReadonlyMap<string, readonly string[]>;
   readonly dryRun: boolean;
   readonly isRollback?: boolean | undefined;
+  /** The Compose project whose data the stack continues to use. */
+  readonly takeover?: TakeoverPlan | null;
 }
 
 export interface ReleaseData {
@@ -124,6 +127,7 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   );
   const starting = new Set([...changing].filter((service) => file.services[service]?.deploy.replicas !== 0));
   const carried = new Map(carries.map(({ volume, node }) => [volume, node]));
+  for (const name of request.takeover?.data ?? []) carried.set(name, request.takeover?.takeover.node ?? '');
   const allowDataLoss = ws.choice.allowDataLoss === true;
   const problems = mountProblems(stack, file, mounts, view);
   const offersDisks = (node: string): boolean =>
@@ -225,7 +229,7 @@ function externalWarnings({ volumes }: StackFile, used: readonly string[], { hos
 async function keepAnonymous(
   ws: Workspace,
   swarm: Swarm,
-  { stack, file, before, imageVolumes, dryRun }: DataRequest,
+  { stack, file, before, imageVolumes, dryRun, takeover }: DataRequest,
   changing: ReadonlySet<string>,
   nodes: readonly NodeRow[],
 ): Promise<Pick<ReleaseData, 'file' | 'carries'>> {
@@ -249,7 +253,7 @@ async function keepAnonymous(
     const sample = (live?.Spec.Mode.Replicated?.Replicas ?? 1) > 1;
     const found = await (live
       ? findAnonymous(swarm, live, { tasks: before.tasks, nodes, sample })
-      : Promise.resolve([])
+      : Promise.resolve(takeover?.takeover.carries.filter((carry) => carry.service === name) ?? [])
     ).catch((error: unknown) => {
       if (ws.choice.allowDataLoss && isBeltError(error, 'refused')) return [];
       throw error;

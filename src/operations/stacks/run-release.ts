@@ -53,11 +53,15 @@ import { isRouted } from '../../planning/stacks/routed.ts';
 import type { DeployBuiltIn } from './install-proxy.ts';
 import { collectBeforeRemoval } from '../logs/request-collection.ts';
 import { planReleaseDisks, awaitDisks, applyReleaseDisks, DisksRequested } from './release-disks.ts';
+import { checkServers } from './check-servers.ts';
+import { confirmTakeover, finishTakeover, prepareTakeover, suspendProject, undoTakeover } from './run-takeover.ts';
 import { completeListener } from '../../workspace/listener.ts';
 
 export interface ReleaseOptions {
   readonly healthyMs: number;
   readonly rollback: boolean;
+  /** Deploy although another program or container has a port, or the server has a route to a subnet. */
+  readonly allowConflicts?: boolean | undefined;
   readonly deadline: Deadline;
   readonly deployBuiltIn: DeployBuiltIn;
   /** Called with the plan before anything is changed. */
@@ -103,11 +107,13 @@ export async function runRelease(
       for (const grant of ws.choice.grant === undefined ? [] : [ws.choice.grant, request.grant])
         if (grant !== undefined) await (await tokenChecks()).checkRelease(ws, swarm, planned, grant);
       if (shown === undefined) {
+        await checkServers(ws, swarm, planned, { allowConflicts: options.allowConflicts === true });
         shown = { ...planned.plan, steps: [...(disks?.steps ?? []), ...(proxy?.steps ?? []), ...planned.plan.steps] };
         options.onPlan(shown);
         if (request.grant !== undefined && ws.choice.grant === undefined)
           await (await tokenChecks()).confirmTokenRelease(ws, swarm, planned, { grant: request.grant, dryRun });
         await confirmReplacement(ws, planned, dryRun);
+        if (planned.takeover !== null && !dryRun) await confirmTakeover(ws, planned.takeover);
         if (!request.isRollback) await ensureScheduler(ws, request.file, dryRun);
       }
       if (dryRun) return { ...shown, release: null, ports: [], domains: [] };
@@ -122,6 +128,8 @@ export async function runRelease(
         const { installProxy } = await import('./install-proxy.ts');
         await deadline.excluding(() => installProxy(ws, swarm, proxy, options.deployBuiltIn));
       }
+      if (planned.takeover !== null)
+        await prepareTakeover(ws, swarm, planned.takeover, { rendered: planned.rendered, rollback: options.rollback });
       return {
         ...shown,
         ...(await new ReleaseRun(ws, swarm, options, planned).run(resumed !== null, capacityWaits > 0)),
@@ -176,6 +184,9 @@ async function confirmReplacement(
   else await ws.ask({ code: 'destroy', message: `${message} Replace the stack?`, default: false });
 }
 
+/** Whether the operator has ended the command. The time limit leaves room for a rollback. */
+const isInterrupted = ({ signal }: Workspace): boolean => signal.aborted && signal.reason?.name !== 'TimeoutError';
+
 const deployedOf = (services: readonly LiveService[]): DeployedServices =>
   Object.fromEntries(
     services.map(({ Spec }) => [
@@ -195,6 +206,8 @@ class ReleaseRun {
   #services: readonly LiveService[] = [];
   #domains: readonly DomainHealth[] = [];
   #mayGrow = false;
+  /** Set from the first change of a takeover until its failure is handled. */
+  #isProjectStopped = false;
 
   constructor(ws: Workspace, swarm: Swarm, options: ReleaseOptions, planned: PlannedRelease) {
     [this.#ws, this.#swarm, this.#request, this.#options, this.#planned] = [
@@ -220,7 +233,7 @@ class ReleaseRun {
           hint: { rerun: true, text: 'Rerun the command. Images that were built or uploaded are reused.' },
         },
       );
-    const { abandoned } = this.#planned;
+    const { abandoned, takeover } = this.#planned;
     if (abandoned.length > 0) await endDataRestores(swarm, ({ volume }) => abandoned.includes(volume));
 
     const last = releases.at(-1) ?? (await this.#recordExisting());
@@ -242,6 +255,7 @@ class ReleaseRun {
     const services = this.#services.filter(({ Spec }) => !named(plan, 'remove').includes(shortName(Spec)));
     if (release !== null) {
       await finishRelease(swarm, release, 'deployed', deployedOf(services));
+      if (takeover !== null) await finishTakeover(this.#ws, swarm, takeover);
       await this.#cleanUp();
     }
     const ports = await publishedPorts(swarm, services);
@@ -264,6 +278,9 @@ class ReleaseRun {
     } catch (error) {
       if (isPause(error)) return error;
       mayLackMembers ||= [...rollouts.values()].some(({ isHeld }) => isHeld);
+      // The Compose project is stopped, so every kind of failure must start it again.
+      if (this.#isProjectStopped && !isInterrupted(this.#ws))
+        throw await this.#fail(release, [failureIn(error).message]);
       throw error;
     } finally {
       if (mayLackMembers) await restoreMembers(this.#ws);
@@ -396,6 +413,11 @@ class ReleaseRun {
           await updateService(swarm, ID, (spec) => withCompletions(spec, 0));
     };
     return {
+      suspend: async () => {
+        const { takeover } = this.#planned;
+        this.#isProjectStopped = true;
+        if (takeover !== null) await suspendProject(ws, swarm, takeover);
+      },
       copy: () => withVolumeAccess(ws, (access) => carryData(ws, access, data.carries), swarm),
       label: () => pinVolumes(ws, swarm, plan.pins),
       deploy: async ({ on }) => {
@@ -462,11 +484,12 @@ class ReleaseRun {
     if (lacksCapacity && this.#mayGrow && (await hasScalingGroups(this.#swarm)))
       return new CapacityNeeded(release?.id ?? null);
     const { stack } = this.#request;
+    this.#isProjectStopped = false;
     const outcome =
       release === null
         ? 'Nothing was changed.'
         : await this.#rollBack(release).catch((error: unknown) => {
-            if (this.#ws.signal.reason?.name !== 'TimeoutError') this.#ws.signal.throwIfAborted();
+            if (isInterrupted(this.#ws)) this.#ws.signal.throwIfAborted();
             return `The rollback failed: ${error instanceof Error ? error.message : error}. Rerun the command to finish it.`;
           });
     const title = release === null ? `Stack ${stack} is not healthy` : `Failed to deploy stack ${stack}`;
@@ -479,6 +502,12 @@ class ReleaseRun {
 
   async #rollBack(release: Release): Promise<string> {
     const [ws, swarm, { stack }, { rollback, deadline }] = [this.#ws, this.#swarm, this.#request, this.#options];
+    const { takeover } = this.#planned;
+    if (takeover !== null && rollback) {
+      await undoTakeover(ws, takeover, release);
+      return `Compose project ${stack} runs again on ${takeover.node}.`;
+    }
+
     const observed = await observeStack(swarm, stack, new Set());
     if (!rollback) {
       // A failed migration keeps its log, but Swarm must not retry it. The next deployment finds it changed.
@@ -498,7 +527,8 @@ class ReleaseRun {
           }));
       }
       await finishRelease(swarm, release, 'failed');
-      return 'The stack was not rolled back (--no-rollback).';
+      const remedy = takeover === null ? '' : ` To start the Compose project again, run: belt stack rm ${stack}`;
+      return `The stack was not rolled back (--no-rollback).${remedy}`;
     }
     const watch = await undoRelease(ws, swarm, release, observed, deadline);
     await finishRelease(swarm, release, 'rolled back');

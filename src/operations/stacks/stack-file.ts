@@ -1,7 +1,7 @@
 /** Builds the stack file for a Compose project. */
 import { createHash, createHmac } from 'node:crypto';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { extended, extensionOf, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
 import { convertProject, type StackObject } from '../../planning/stacks/convert.ts';
@@ -15,6 +15,7 @@ import { SCHEDULE_LABEL } from '../../planning/docker/jobs.ts';
 import { engineFindings } from '../../planning/stacks/immutable.ts';
 import type { DockerNode } from '../../planning/tasks/workload.ts';
 import { approve } from '../../workspace/consent.ts';
+import { keepServerPaths } from './server-paths.ts';
 import { secretCommands } from './secret-commands.ts';
 
 export interface BuiltStack {
@@ -72,7 +73,10 @@ export async function stackConfig(
   const loaded = await readCompose(ws, request);
   const claims = secretCommands(loaded).map(({ claim }) => claim);
   if (trust) await approve(ws, claims);
-  return buildStack(ws, loaded, null);
+
+  // A cluster that does not answer only matters to a project whose directories are on a server.
+  const placed = ws.cluster().exists ? await keepServerPaths(ws, loaded).catch(failureIn) : loaded;
+  return buildStack(ws, isBeltError(placed) ? loaded : placed, null);
 }
 
 /** Replaces image names, and labels each service with the digest of its definition. */

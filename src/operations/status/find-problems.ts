@@ -23,6 +23,7 @@ import { CONTROLLER_CHECKS } from '../controller/problems.ts';
 import { CERTIFICATE_CHECKS } from '../certs/problems.ts';
 import { KEY_CHECKS } from '../keys/problems.ts';
 import { DISK_CHECKS } from '../images/problems.ts';
+import { SERVER_CHECKS } from '../servers/problems.ts';
 import { KINDS } from '../resources/kinds.ts';
 
 export const CHECKS: readonly ProblemCheck[] = [
@@ -30,6 +31,7 @@ export const CHECKS: readonly ProblemCheck[] = [
   ...VOLUME_CHECKS,
   ...ENGINE_CHECKS,
   ...SERVICE_CHECKS,
+  ...SERVER_CHECKS,
   ...GROUP_CHECKS,
   ...AUTOSCALING_CHECKS,
   ...CONTROLLER_CHECKS,

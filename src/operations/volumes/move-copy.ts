@@ -43,7 +43,9 @@ export class MoveCopy {
       const [here, there] = await Promise.all([source.describe(volume), target.describe(volume)]);
       const [container] = [...here.containers, ...there.containers];
       if (container !== undefined)
-        throw new BeltError('refused', `Standalone container ${container} uses volume ${volume}. Remove it first.`);
+        throw new BeltError('refused', `Standalone container ${container} uses volume ${volume}. Remove it first.`, {
+          hint: cmd`belt --host ${here.containers.length > 0 ? source.name : target.name} docker rm ${container}`,
+        });
       const need = there.hasData ? (here.hasData ? 'compare' : 'done') : here.exists ? 'copy' : 'done';
       if (need === 'copy') for (const warning of await requireMovable(source, volume)) ws.tell('data_omitted', warning);
       copy.#copies.push({ volume, labels: here.labels, need });

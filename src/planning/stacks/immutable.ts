@@ -42,7 +42,8 @@ const ASSIGNED = [
 function changedKeys(prefix: string, declared: unknown, live: Readonly<Record<string, string>>): string[] {
   const wanted = mapValues((declared ?? {}) as Record<string, unknown>, (value) => unescaped(String(value)));
   return Object.keys({ ...wanted, ...live })
-    .filter((key) => !ASSIGNED.includes(key) && wanted[key] !== live[key] && !wanted[key]?.includes('{{'))
+    .filter((key) => !ASSIGNED.includes(key) && !key.startsWith('com.docker.compose.'))
+    .filter((key) => wanted[key] !== live[key] && !wanted[key]?.includes('{{'))
     .map((key) => `${prefix}.${key}`);
 }
 

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
 import { skipsBackup, type DataItem, type DataUser, isDisposable } from './model.ts';
-import { cleanPath, isSystemPath, volumeKind } from './storage-kinds.ts';
+import { boundPath, cleanPath, isSystemPath, volumeKind } from './storage-kinds.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
 import { keyIn } from '../disks/keys.ts';
 
@@ -91,8 +91,7 @@ function volumeCandidate(volume: v.InferOutput<typeof Volume>, containers: reado
   if (isAnonymous && owners.length === 0) return [];
   const storage = Scope === 'global' || ClusterVolume != null ? 'network' : volumeKind(Driver, Options);
   const device = Options?.['device'];
-  const isBind = /(^|,)r?bind(,|$)/.test(Options?.['o'] ?? '');
-  const path = Driver !== 'local' ? null : device === undefined ? Mountpoint : isBind ? device : null;
+  const path = Driver !== 'local' ? null : device === undefined ? Mountpoint : (boundPath(Options) ?? null);
   const ignored = storage !== 'local' ? storage : isDisposable(Labels) ? 'disposable' : null;
   const kind = isAnonymous ? 'anonymous' : 'volume';
   const stack = Labels?.[STACK_LABEL]?.slice(0, 128);

@@ -68,6 +68,11 @@ export function volumeKind(
   return isNetworkStorage(driver) ? 'network' : 'local';
 }
 
+/** The host path of a volume that is a bind mount in another spelling. */
+export function boundPath(options: Readonly<Record<string, string>> | null | undefined): string | undefined {
+  return /(^|,)r?bind(,|$)/.test(options?.['o'] ?? '') ? options?.['device'] : undefined;
+}
+
 /** The type of the file system that holds `path`, given the text of /proc/self/mountinfo. */
 export function fileSystemOf(path: string, mountInfo: string): string {
   let best = { point: '', type: '' };

@@ -44,6 +44,11 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
     'node.logs': ({ lines }) => Promise.resolve({ lines: agent.ports.logTail(lines) }),
     'node.cluster': () => Promise.resolve(lastKnown(agent)),
     ...networkHandlers(agent),
+    'node.conflicts': async (params) => {
+      const { socketPath } = agent.ports.engine;
+      if (socketPath === null) return { conflicts: [], paths: [], project: null };
+      return (await import('./server-usage.ts')).serverConflicts(socketPath, params);
+    },
     'node.reload': () => {
       agent.identity.reload();
       return agent.takeRole().then(() => ({ changed: true }));

@@ -269,6 +269,11 @@ const GUARDS: Guards<TokenCall> = {
   'certs.list': (params, { call }) => (params.revoked ? call('certs.list', params) : deny('listing certificates')),
   'node.data': async ({ paths }, { grant, call }) =>
     ownItems(grant, await call('node.data', { paths: paths.filter((one) => allows(grant, `bind=${one}`)) })),
+  'node.conflicts': ({ claims, project }, { grant, call }) => {
+    if (project !== undefined && !grant.stacks.includes(project)) deny(`stack ${project}`);
+    const visible = claims.filter(({ kind, name }) => kind !== 'data' || seesData(grant, { name }));
+    return call('node.conflicts', { claims: visible, project });
+  },
   'node.data-reports': async (params, { grant, call }) => {
     const page = await call('node.data-reports', params);
     return { ...page, reports: page.reports.map((report) => ownItems(grant, report)) };

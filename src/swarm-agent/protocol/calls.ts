@@ -35,6 +35,7 @@ import {
   TrustedRoots,
 } from '../../schemas/shapes.ts';
 import { PROXY_CALLS } from './proxy-calls.ts';
+import { CONFLICT_CALLS } from './conflict-calls.ts';
 
 export { CALLERS, type Caller, type Plane } from './call-spec.ts';
 
@@ -152,6 +153,7 @@ export const CALLS = {
   ...MEMBER_CALLS,
   ...DATA_CALLS,
   ...PROXY_CALLS,
+  ...CONFLICT_CALLS,
   ...METRICS_CALLS,
   /**
    * For a node that was off while the CA was replaced: the roots, and the old one's signature over the new. Nothing

@@ -111,7 +111,8 @@ export async function requireNoOtherUser(
   signal: AbortSignal,
 ): Promise<void> {
   const hint = cmd`belt volume ls --all ${node.name}`;
-  const [standalone] = isBindPath(source) ? [] : (await node.describe(source)).containers;
+  const state = isBindPath(source) ? null : await node.describe(source);
+  const standalone = state?.containers.find((name) => !state.leftovers.includes(name));
   if (standalone !== undefined)
     throw new BeltError('refused', `Standalone container ${standalone} uses volume ${source}. Remove it first.`, {
       hint,

@@ -33,6 +33,8 @@ export interface VolumeState {
   readonly labels: Readonly<Record<string, string>>;
   /** The standalone containers that mount it, whether or not they run. */
   readonly containers: readonly string[];
+  /** Those of them that Compose created and that are stopped, as after their project has moved to belt. */
+  readonly leftovers: readonly string[];
 }
 
 /** A function of the scripts that is running. */
@@ -181,6 +183,7 @@ export class NodeVolumes implements AsyncDisposable {
       disk,
       labels: Labels ?? {},
       containers,
+      leftovers: users.flatMap((line) => /^stopped: ([\w.-]+)$/.exec(line)?.[1] ?? []),
     };
   }
 
@@ -230,6 +233,12 @@ export class NodeVolumes implements AsyncDisposable {
   async carry(anonymous: string, volume: string, keepAs: string): Promise<void> {
     requireVolumeName(anonymous);
     await this.run(`keep an anonymous volume as ${volume}`, ['carry', anonymous, volume, keepAs]);
+  }
+
+  /** Returns the data to the anonymous volume from which {@link carry} took it. */
+  async carryBack(anonymous: string, volume: string): Promise<void> {
+    requireVolumeName(anonymous);
+    await this.run(`return volume ${volume} to its container`, ['carry_back', anonymous, volume]);
   }
 
   /** Removes a volume, and keeps its data in the volume `keepAs`. */

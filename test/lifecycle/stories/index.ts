@@ -4,6 +4,7 @@ import path from 'node:path';
 
 import { DISK_STORIES } from '../disk-steps.ts';
 import { drillStories } from '../drills.ts';
+import { TAKEOVER_STORIES } from '../takeovers.ts';
 import { BACKUP_STORIES } from './backups.ts';
 import { MORE_DISK_STORIES } from './disks.ts';
 import { REPORT_STORIES } from './reports.ts';
@@ -21,6 +22,7 @@ export const stories = () =>
   [
     ...historiesOf(REPORT_STORIES, { ending: [HEALTHY] }),
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
+    ...historiesOf(TAKEOVER_STORIES),
     ...historiesOf(QUORUM_STORIES, { managers: 3 }),
     ...historiesOf(SERVER_STORIES, { driver: 'generic' }),
     ...drillStories(),

@@ -11,6 +11,8 @@ import { LAG_MS } from './world.ts';
 import { nodeMetrics } from './load.ts';
 import { pinLabel } from '../../../src/planning/volumes/pin-label.ts';
 import { controllerActivity } from './controller.ts';
+import { conflictsOn } from './compose.ts';
+import { dockerApi } from './docker-api.ts';
 import { PROXY_HANDLERS } from './proxy.ts';
 
 export const ENGINE_VERSION = '29.9.0';
@@ -272,6 +274,8 @@ export const AGENT_CALLS = {
   },
   ...PROXY_HANDLERS,
   'node.metrics': nodeMetrics,
+  'node.conflicts': (world, params, machine) =>
+    conflictsOn(machine, async (path) => dockerApi(world, machine, { method: 'GET', path }), params),
   'node.reach': () => ({ unreached: [] }),
   'node.init': (world, _, machine) => join(world, machine, 'manager'),
   'node.join': (world, { token }, machine) => join(world, machine, token),

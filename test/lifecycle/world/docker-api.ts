@@ -1,6 +1,7 @@
 /** The Docker Engine API, with the JSON that a real engine returns. */
 import { BeltError } from '../../../src/errors.ts';
 import { ENGINE_VERSION, nodeOn } from './agents.ts';
+import { localRequest } from './compose.ts';
 import { containerList, imageOf, volumeJson, volumeList } from './disks.ts';
 
 function fail(status, message) {
@@ -131,6 +132,10 @@ export function dockerApi(world, machine, request) {
   const [path, search] = request.path.split('?');
   const [parts, query] = [path.split('/').slice(1).map(decodeURIComponent), new URLSearchParams(search)];
   const [kind, id] = parts;
+  if (kind === 'networks' && nodeOn(world, machine)?.role !== 'manager')
+    return id === undefined
+      ? select(world, machine.networks ?? [], query)
+      : localRequest(world, machine, request, parts);
   if (kind in world.docker || kind === 'swarm') {
     if (nodeOn(world, machine)?.role !== 'manager') fail(503, 'This node is not a swarm manager');
     if (!world.leader) fail(503, 'The swarm does not have a leader');
@@ -138,7 +143,7 @@ export function dockerApi(world, machine, request) {
       ? { ID: 'swarm', Spec: {}, DefaultAddrPool: [] }
       : swarmObjects(world, request, parts, query);
   }
-  if (request.method !== 'GET') return undefined;
+  if (request.method !== 'GET') return localRequest(world, machine, request, parts);
   if (kind === 'version') return { Version: ENGINE_VERSION, ApiVersion: '1.52', MinAPIVersion: '1.44' };
   if (kind === 'info') return { Swarm: { LocalNodeState: machine.dockerId ? 'active' : 'inactive' } };
   if (kind === 'distribution') fail(403, 'requested access to the resource is denied');
@@ -151,12 +156,15 @@ export function dockerApi(world, machine, request) {
     return select(world, containerList(machine), query).filter(({ State }) => query.has('all') || State === 'running');
   const { Id, Image, State, Labels, Mounts } =
     containerList(machine).find((one) => one.Id === id) ?? fail(404, 'No such container');
-  const StartedAt = new Date(machine.containers.find((one) => one.id === id).startedAt ?? 0).toISOString();
+  const { name, env, restart = 'no', networks = {}, startedAt = 0 } = machine.containers.find((one) => one.id === id);
+  const StartedAt = new Date(startedAt).toISOString();
   return {
     Id,
     Mounts,
-    Config: { Image, Labels },
-    HostConfig: { LogConfig: { Type: 'json-file', Config: { 'max-size': '1k' } } },
+    Name: `/${name}`,
+    NetworkSettings: { Networks: Object.fromEntries(Object.keys(networks).map((network) => [network, {}])) },
+    Config: { Image, Labels, Env: env },
+    HostConfig: { RestartPolicy: { Name: restart }, LogConfig: { Type: 'json-file', Config: { 'max-size': '1k' } } },
     State: { Status: State, Running: State === 'running', ExitCode: 0, StartedAt },
   };
 }

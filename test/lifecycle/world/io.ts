@@ -22,7 +22,16 @@ import { PROXY_PROJECT } from './proxy.ts';
 import { hostKeyOf } from './hosts.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
-const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'prepare_pass', 'open_disk']);
+const READ_ONLY_SHELL = new Set([
+  'describe_node',
+  'describe',
+  'programs_in',
+  'size',
+  'hold',
+  'probe',
+  'prepare_pass',
+  'open_disk',
+]);
 
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
 

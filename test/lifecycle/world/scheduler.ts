@@ -251,5 +251,6 @@ export function orchestrate(world) {
   const known = new Set(docker.tasks.map(({ ID }) => ID));
   for (const machine of world.machines.filter(({ isOn }) => isOn))
     for (const container of machine.containers)
-      if (!known.has(container.task)) removeContainer(machine, container, { withVolumes: true });
+      if (!container.isStandalone && !known.has(container.task))
+        removeContainer(machine, container, { withVolumes: true });
 }

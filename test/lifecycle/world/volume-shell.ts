@@ -134,6 +134,18 @@ export class VolumeShell {
   }
 
   /** A running container's mount follows the renamed directory. */
+  programs_in() {
+    this.#ready();
+  }
+
+  carry_back(anonymous, volume) {
+    const home = this.#home(anonymous);
+    if (!home.carriedTo) return;
+    this.#requireIdle(volume);
+    Object.assign(home, { data: this.volumes[volume].data, carriedTo: undefined });
+    this.volumes[volume].data = null;
+  }
+
   carry(anonymous, volume, keepAs) {
     const home = this.#home(anonymous);
     if (home.carriedTo || (!home.data && this.volumes[volume]?.data)) return;
