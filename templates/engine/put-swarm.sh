@@ -6,7 +6,6 @@ address={{address}}
 mesh={{mesh}}
 # A Node.js program if the copied manager had another address.
 readdress={{readdress}}
-fail() { echo "$1" >&2; exit 1; }
 root=$(timeout 30 docker info --format '{{.DockerRootDir}}' 2>/dev/null | grep '^/') || fail 'Docker is not responding'
 swarm=$root/swarm
 # The marker is stored in the swarm directory, so it is deleted when the engine leaves the swarm.
@@ -37,34 +36,10 @@ if [ -n "$mesh" ]; then
   ip link set dev belt0 up || fail 'the mesh interface is down'
   set -- --listen-addr "$address" --data-path-addr "$address"
 fi
-# The new leader updates the cluster and node objects itself, so a change of ours can be rejected as out of sequence.
-conflicts() { case $1 in *'out of sequence'*) ;; *) fail "$1" ;; esac; }
-update() {
-  for _ in 1 2 3 4 5 6 7 8 9 10; do
-    error=$(docker "$@" 2>&1 >/dev/null) && return
-    conflicts "$error"
-    sleep 0.2
-  done
-  fail "$error"
-}
-# The swarm is running by the time that init updates its settings, and they need no change.
-error=$(docker swarm init --force-new-cluster --advertise-addr "$address" "$@" 2>&1 >/dev/null) || conflicts "$error"
+force_new_cluster "$@"
 self=$(docker info --format '{{.Swarm.NodeID}}')
 update node update --availability drain "$self"
-if [ -n "$readdress" ]; then
-  error=$(/opt/belt/node --input-type=module -e "$readdress" "$swarm" "$address" 2>&1) || fail "failed to change the manager's address: $error"
-  # A manager skips its own new address when it replays the log, so only a snapshot keeps the address across a restart.
-  interval=$(docker info --format '{{.Swarm.Cluster.Spec.Raft.SnapshotInterval}}')
-  snapshots() { find "$swarm/raft" -name '*.snap'; }
-  before=$(snapshots)
-  for _ in $(seq 60); do
-    update swarm update --snapshot-interval 1
-    [ "$(snapshots)" = "$before" ] || break
-    sleep 0.5
-  done
-  [ "$(snapshots)" != "$before" ] || fail 'Docker wrote no Raft snapshot'
-  update swarm update --snapshot-interval "$interval"
-fi
+[ -z "$readdress" ] || store_address
 # Remove the former managers and the lost nodes, so that any that return are no longer members.
 for id in $(docker node ls -q --filter role=manager) $gone; do
   [ "$id" = "$self" ] || docker node rm --force "$id" >/dev/null 2>&1

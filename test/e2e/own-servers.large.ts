@@ -59,12 +59,28 @@ describe.skipIf(skipReason !== null)('two servers with the mesh', () => {
   afterAll(() => site.close());
 
   test('return on one server, which would need no mesh, from the project that has their folder', async () => {
+    const asked = await site.user.tried(`swarm add ${site.login('vps2')}`);
+    expect(asked.stderr).toMatch(new RegExp(`stop answering.*${site.addresses.vps1}:8080/tcp.*Confirmation`, 's'));
     await site.user.belt(`swarm add --yes ${site.login('vps2')}`);
+    expect((await site.user.tried('deploy --dry-run')).stderr).not.toContain('MTU');
     await site.user.belt(`backup create --to ${site.file('safe')} --yes`);
     await sh('docker', ['kill', ...['vps1', 'vps2'].map((name) => site.provider.container(name))]);
 
     await site.user.belt(`backup restore --from ${site.file('safe')} --onto ${site.login('spare')} --yes`);
     expect(await site.json('swarm status')).toMatchObject({ network: { kind: 'mesh' } });
     expect(await site.page('spare')).toBe('site');
+  });
+
+  test('that server leaves the mesh despite a kill, and then belt', async () => {
+    const migrate = 'network migrate private --allow-quorum-loss --yes';
+    await site.killAt(migrate, [/move vps1/]);
+    await site.user.belt(migrate);
+    await site.user.belt('cluster detach --yes');
+
+    await site.on('spare', '! ip address show belt0 | grep inet; systemctl restart docker');
+    await until('the site answers', 120_000, async () => (await site.page('spare')) === 'site');
+    expect(await site.on('spare', "docker node inspect -f '{{.ManagerStatus.Addr}}' self")).toBe(
+      `${site.addresses.spare}:2377`,
+    );
   });
 });

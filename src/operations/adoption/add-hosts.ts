@@ -29,6 +29,7 @@ import { requireEngines } from '../engines/require-engines.ts';
 import { listedHosts } from '../hosts/host-list.ts';
 import { authorizeHosts, inspectTargets, type NewHost, refuseTaken } from '../hosts/new-hosts.ts';
 import { migrateNetwork } from '../upgrade/migrate-network.ts';
+import { describeMigrationOutage } from './migration-outage.ts';
 
 export interface AddRequest {
   /** Each is `[USER@]HOST[:PORT]`, where HOST may be a range. */
@@ -172,6 +173,8 @@ export async function addHosts(
   const migration = (await requiresMesh(ws, network))
     ? stepOn('move', all, "no private network: migrate to the WireGuard mesh, which restarts each node's tasks")
     : [];
+  const outage = migration.length > 0 ? await describeMigrationOutage(ws, network.nodes) : null;
+  if (outage !== null) ws.tell('work_moves', outage);
   // An interrupted migration has drained nodes and temporary managers, which the file does not declare.
   if (network.isEnteringMesh && fresh.length === 0 && !ws.choice.dryRun) await migrate();
 

@@ -13,6 +13,7 @@ import { withObjectIds } from '../../swarm/stacks/objects.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { rollOut } from './balanced-rollout.ts';
 import type { Deadline } from './deadline.ts';
+import { withRoomForMesh } from './network-mtu.ts';
 import type { PlannedRelease } from './plan-release.ts';
 
 export class ServiceWriter {
@@ -77,7 +78,11 @@ export class ServiceWriter {
         await swarm.engine({ method: 'GET', path: `/networks/${encodeURIComponent(target)}` });
     for (const network of rendered.networks)
       if (!networks.some(({ Name }) => Name === network.Name))
-        await swarm.engine({ method: 'POST', path: '/networks/create', body: { ...network, CheckDuplicate: true } });
+        await swarm.engine({
+          method: 'POST',
+          path: '/networks/create',
+          body: await withRoomForMesh(swarm, { ...network, CheckDuplicate: true }),
+        });
     return new Map(bound.map((spec) => [shortName(spec), spec]));
   }
 }

@@ -26,6 +26,7 @@ import { unappliedProxySettings, storeProxySettings } from '../domains/proxy-set
 import { syncProxies } from '../domains/sync-proxies.ts';
 import { templateFolder } from '../../files/template.ts';
 import { updateController } from '../controller/install-controller.ts';
+import { withRoomForMesh } from './network-mtu.ts';
 import { openProxyPorts, closedProxyPorts } from './proxy-ports.ts';
 
 export interface ProxyInstallation extends ProxyPlan {
@@ -72,7 +73,7 @@ async function ensureProxyNetwork(ws: Workspace, swarm: Swarm): Promise<void> {
   await swarm.engine({
     method: 'POST',
     path: '/networks/create',
-    body: { Name: PROXY, Driver: 'overlay', Options, CheckDuplicate: true },
+    body: await withRoomForMesh(swarm, { Name: PROXY, Driver: 'overlay', Options, CheckDuplicate: true }),
   });
 }
 

@@ -10,7 +10,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import { contains, requireCidr, parseCidr } from '../../net/cidr.ts';
 import type { NetworkKind } from '../../planning/network/refusals.ts';
-import { planMigration } from '../../planning/steps/migrate.ts';
+import { isSingleNode, planMigration } from '../../planning/steps/migrate.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import { awaitHealthy } from '../../swarm/nodes/health.ts';
 import { baselineWarnings, type FailingBefore, keptBaseline } from '../../swarm/nodes/health-baseline.ts';
@@ -18,6 +18,7 @@ import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { MeshPhase } from '../../schemas/mesh-phase.ts';
+import { moveOnlyNode, raftAddress, wantedAddresses } from '../../swarm/network/move-only-node.ts';
 import { chooseMesh } from '../../swarm/network/subnets.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { openPaths, planPaths } from '../../workspace/network/network-plan.ts';
@@ -88,10 +89,13 @@ async function prepare(
   const target: MigrationTarget = {
     access,
     to,
+    isSingle: isSingleNode(fleet),
     subnet: network.subnet ?? (to === 'mesh' ? await chooseMesh(access) : null),
   };
   const isSettled = network.kind === to && [undefined, finalPhase(to)].includes(network.phase);
   const due = isSettled ? [] : await pendingNodes(target, names);
+  // A migration to the mesh installs the current agent first.
+  if (target.isSingle && to === 'private') for (const name of due) await wantedAddresses(access.swarm, name);
   const action = `network migrate ${to}`;
   const { unverified, failing } = healthBaseline(context, names, ws.ports.now());
   const idle = [
@@ -139,14 +143,18 @@ async function findUnprepared(access: SwarmAccess, machines: readonly Machine[])
 interface MigrationTarget {
   readonly access: SwarmAccess;
   readonly to: NetworkKind;
+  readonly isSingle: boolean;
   readonly subnet: string | null;
 }
 
 /** Nodes whose engines are not on the target network yet. Throws for the first unreachable one. */
-async function pendingNodes({ access, to, subnet }: MigrationTarget, names: readonly string[]): Promise<string[]> {
+async function pendingNodes(
+  { access, to, subnet, isSingle }: MigrationTarget,
+  names: readonly string[],
+): Promise<string[]> {
   const { swarm, limit, signal } = access;
   const checkNode = async (name: string): Promise<boolean> => {
-    const poll = async () => (await swarm.node(name, 'node.network', {})).engine;
+    const poll = async () => (isSingle ? raftAddress(swarm) : (await swarm.node(name, 'node.network', {})).engine);
     const engine = await lookFor(poll, { forMs: ADVERTISE_TIMEOUT_MS, everyMs: POLL_MS }, signal);
     return engine !== null && isInSubnet(subnet, engine) === (to === 'mesh');
   };
@@ -224,7 +232,8 @@ function actionsOf(
       await setPhase(target, to === 'mesh' ? 'entering' : 'leaving');
     },
     move: async ({ on }) => {
-      for (const node of on) await swarm.cluster('nodes.move', { node }, { timeoutMs: MESH_TIMEOUT_MS });
+      if (target.isSingle) for (const machine of await machinesOf(ws, store, on)) await moveOnlyNode(access, machine);
+      else for (const node of on) await swarm.cluster('nodes.move', { node }, { timeoutMs: MESH_TIMEOUT_MS });
       context.progress(`waiting for the engine of ${on.join(', ')} to rejoin`);
       await awaitMoved(target, on, context.timeoutMs);
       await awaitHealthy(swarm, on, health, context.progress);

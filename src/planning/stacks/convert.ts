@@ -27,6 +27,9 @@ export const CONTENT_BYTES_MAX = { config: 1000 * 1024 - 1, secret: 500 * 1024 -
 const NAME_MAX = { service: 63, object: 64 } as const;
 export const MTU_OPTION = 'com.docker.network.driver.mtu';
 
+/** The MTU of an overlay network in the mesh, if the servers' own network has the usual 1500 bytes. */
+export const MESH_OVERLAY_MTU = 1370;
+
 export type ObjectKind = keyof typeof CONTENT_BYTES_MAX;
 
 /** A file on the operator's computer. `path` is relative to what was asked for, and empty for that itself. */

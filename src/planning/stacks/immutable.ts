@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { STACK_LABEL } from '../docker/objects.ts';
 import type { DockerNode } from '../tasks/workload.ts';
 import { extensionOf, type Findings, mapValues, type StackFile, unescaped } from './compose.ts';
-import { MTU_OPTION } from './convert.ts';
+import { MESH_OVERLAY_MTU, MTU_OPTION } from './convert.ts';
 import { canonical } from './live.ts';
 import { settingAt } from './settings.ts';
 import { keyIn } from '../disks/keys.ts';
@@ -64,9 +64,12 @@ export function networkFindings({ networks }: StackFile, live: readonly LiveNetw
         subnets.length > 0 &&
         canonical(subnets) !== canonical(network.IPAM.Config.map(({ Subnet }) => Subnet).toSorted()),
     };
+    // belt sets this MTU by itself on servers that may move to the mesh.
+    const hasMeshMtu = network.Options[MTU_OPTION] === String(MESH_OVERLAY_MTU);
+    const options = { ...(hasMeshMtu && { [MTU_OPTION]: MESH_OVERLAY_MTU }), ...(wanted['driver_opts'] as object) };
     const keys = [
       ...Object.entries(differs).flatMap(([setting, isChanged]) => (isChanged ? setting : [])),
-      ...changedKeys('driver_opts', wanted['driver_opts'], network.Options),
+      ...changedKeys('driver_opts', options, network.Options),
       ...changedKeys('labels', wanted['labels'], network.Labels),
     ];
     const isExposed =

@@ -1,5 +1,4 @@
 /** Plans the migration of a running swarm's engines to another network. Pure. */
-import { BeltError, cmd } from '../../errors.ts';
 import type { Fleet } from './fleet.ts';
 import { planRoll, type Roll } from './roll.ts';
 import { type Step, StepList } from './step.ts';
@@ -22,21 +21,13 @@ const REASONS = {
   private: { why: 'move its engine to the private network', end: 'the mesh is no longer used' },
 } as const;
 
-/** An engine changes its address by leaving the swarm, so another node must hold Docker's state meanwhile. */
-function requireSecondNode({ managers, workers }: Fleet): void {
-  if (managers.length + workers.length > 1) return;
-  throw new BeltError('refused', 'Cannot migrate a single node: a second one must hold the swarm while it rejoins', {
-    hint: { commands: [cmd`belt swarm add --help`], text: 'Add a node, which you can remove after the migration.' },
-  });
-}
+/** The only node of a swarm changes its address in place, because no other could hold Docker's state while it rejoins. */
+export const isSingleNode = ({ managers, workers }: Fleet): boolean => managers.length + workers.length === 1;
 
-/**
- * Opens both networks before the first node moves, and closes the old one after the last. Throws `refused` for a single
- * node, and as `planRoll`.
- */
+/** Opens both networks before the first node moves, and closes the old one after the last. Throws as `planRoll`. */
 export function planMigration(fleet: Fleet, migration: Migration): Step[] {
-  const { to, names, due, needsBootstrap, isSettled, force = false, ...rollOptions } = migration;
-  if (due.length > 0) requireSecondNode(fleet);
+  const { to, names, due, needsBootstrap, isSettled, ...rollOptions } = migration;
+  const force = migration.force === true || (isSingleNode(fleet) && migration.allowsPair === true);
 
   const { why, end } = REASONS[to];
   const roll = planRoll(fleet, { ...rollOptions, names: due, act: 'move', why, force, demoteFirst: [], absent: [] });

@@ -5,7 +5,7 @@
 import { networkInterfaces } from 'node:os';
 import path from 'node:path';
 
-import { asBeltError, BeltError, cmd } from '../../errors.ts';
+import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { requireHostPort } from '../../net/addresses.ts';
 import { chooseAddress } from '../../net/choose-address.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
@@ -82,6 +82,17 @@ export class EngineAttachment {
     const { config } = this.#options.identity;
     const node = this.#nodeAddress();
     return node ?? this.#chosen(config.docker?.advertise) ?? config.privateIpv4 ?? requireHostPort(config.address).host;
+  }
+
+  /** The addresses that the engine would use if it joined now. Undefined if the configuration matches no interface. */
+  wantedAddresses(): (Pick<EngineNetwork, 'listen' | 'dataPath'> & { readonly advertise: string }) | undefined {
+    try {
+      const { listen, dataPath } = this.#network();
+      return { advertise: this.advertise, listen, dataPath };
+    } catch (error) {
+      if (isBeltError(error, 'config')) return undefined;
+      throw error;
+    }
   }
 
   /** In the mesh; null where the engine does not use it. */

@@ -32,7 +32,12 @@ export function networkHandlers(agent: AgentHandle): Handlers<NetworkCall> {
     'node.reach': async ({ addresses }) => ({ unreached: await unreached(addresses) }),
     'node.network': async (_params, { from }) => {
       const info = await engine.info(AbortSignal.timeout(ENGINE_MS));
-      return { caller: from, ...machineNetwork(), engine: info?.address ?? null };
+      return {
+        caller: from,
+        ...machineNetwork(),
+        engine: info?.address ?? null,
+        wanted: agent.attachment.wantedAddresses(),
+      };
     },
     'node.rekey': async (_params, { deadline }) => {
       await agent.attachment.renewMeshKey(AbortSignal.timeout(Math.max(1, Math.floor(deadline - clock.monotonic()))));

@@ -44,6 +44,10 @@ export const NETWORK_CALLS = {
       routes: v.array(ShortText),
       /** The engine's advertised address. Null if the engine is in no swarm. */
       engine: v.optional(v.nullable(ShortText), null),
+      /** The addresses that the engine would use if it joined now. */
+      wanted: v.optional(
+        v.object({ advertise: ShortText, listen: v.optional(ShortText), dataPath: v.optional(ShortText) }),
+      ),
     }),
     does: "get the machine's interfaces, routes and Docker Engine address",
   },

@@ -61,7 +61,9 @@ export async function putSwarm(
   const name = createHash('sha256').update(folder).digest('hex').slice(0, 32);
   const mesh = subnet === null ? '' : `${address}/${requireCidr(subnet).prefix}`;
   const readdress = isMoved ? readTemplate('engine/readdress.mjs') : '';
-  const command = asRoot(machine, pastLeadIn(renderShell('engine/put-swarm.sh', { name, address, mesh, readdress })));
+  const script =
+    renderShell('engine/swarm-address.sh') + renderShell('engine/put-swarm.sh', { name, address, mesh, readdress });
+  const command = asRoot(machine, pastLeadIn(script));
   const stdin = Buffer.concat([Buffer.from(`${LEAD_IN}${gone.join(' ')}\n`), folder]);
   const { code, stdout, stderr } = await connection.exec(command, { stdin, signal, timeoutMs: TIMEOUT_MS.put });
   if (code !== 0) throw scriptError(machine, "restore Docker's Swarm state", stderr);

@@ -50,12 +50,11 @@ test('completes a run that was killed before closing the old network, and does n
   expect(plan(fleetOf(3, 1), { due: [] })).toEqual([]);
 });
 
-test.each([{}, { force: true }, { allowsPair: true }])(
-  'refuses to drain a single node that cannot move: %j',
-  (flags) => {
-    expect(() => plan(fleetOf(1, 0), flags)).toThrow(/single node/);
-  },
-);
+test('a single node migrates if its downtime is accepted', () => {
+  expect(() => plan(fleetOf(1, 0))).toThrow(/lose quorum/);
+  const steps = plan(fleetOf(1, 0), { allowsPair: true }).map(({ do: action }) => action);
+  expect(steps).toEqual(['open', 'drain', 'move', 'activate', 'close']);
+});
 
 test('two nodes migrate if the loss of quorum is accepted, with the worker as a temporary manager', () => {
   expect(() => plan(fleetOf(1, 1))).toThrow(/lose quorum/);
