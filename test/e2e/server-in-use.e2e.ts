@@ -214,7 +214,7 @@ describe.skipIf(skipReason !== null)('a server that is in use', () => {
   });
 
   test('a restore works beside the stopped containers', async () => {
-    await user.belt('backup create --to node:vps --yes');
+    await user.belt('backup create --to safe --yes');
     await onServer('rm /var/lib/docker/volumes/shop_sessions/_data/file');
     await user.belt('backup restore latest --volume shop_sessions --overwrite --yes');
     await expectData();
