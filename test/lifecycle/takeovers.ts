@@ -1,6 +1,7 @@
 /** A Compose project moves to belt. The deployment is killed at each change, and is then rerun or given up. */
 import { composeFile } from './application.ts';
-import { breaks, DEPLOY, edit, HEALTHY, ok, refused, run, WRITE, wait } from './stories/steps.ts';
+import { breaks, DEPLOY, edit, HEALTHY, ok, refused, run, setUp, WRITE, wait } from './stories/steps.ts';
+import { PIPELINE } from './tokens.ts';
 import { composeUp } from './world/compose.ts';
 
 export const TAKEOVER_EVENTS = {
@@ -40,6 +41,15 @@ export const TAKEOVER_STORIES = {
     run('swarm status', undefined, 'move of Compose project shop on node2 is unfinished'),
     ok('stack rm shop'),
     AS_BEFORE,
+  ],
+  'a token does not continue the move of a Compose project': [
+    PROJECT,
+    setUp({ do: 'issue-token' }),
+    { ...refused(DEPLOY, 5, 'cannot take over'), by: PIPELINE },
+    BREAK,
+    run(`${DEPLOY} --no-rollback`, 1),
+    { ...refused(DEPLOY, 5, 'cannot take over'), by: PIPELINE },
+    { ...refused('stack rm shop', 5, 'cannot take over'), by: PIPELINE },
   ],
   'another stack may not write to the data of a Compose project': [
     PROJECT,

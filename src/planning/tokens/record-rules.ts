@@ -13,7 +13,6 @@ export const RECORD_RULES = {
   'logs-state': 'collector',
   proxy: 'read',
   'proxy-state': 'read',
-  takeover: 'own',
   'volume-backups': 'empty',
   'token-rollout': 'own',
 } as const satisfies Record<string, RecordRule>;

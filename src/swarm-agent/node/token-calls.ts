@@ -24,6 +24,7 @@ import { domainDenials } from '../../planning/tokens/domains.ts';
 import { COLLECTOR_RECORD, LOG_STORE_RECORD } from '../protocol/log-records.ts';
 import { visibleCollector, withRequest } from './token-logs.ts';
 import { DiskRequest, DiskRecord, DISK_REQUEST_RECORD, DISKS_RECORD } from '../../planning/disks/record.ts';
+import { TAKEOVER_RECORD } from '../protocol/conflict-calls.ts';
 import { diskDenials } from '../../planning/tokens/disks.ts';
 
 /** The calls whose row in the table lists `deployer`. One without a guard below does not compile. */
@@ -143,7 +144,7 @@ const readNote: Guards<TokenCall>['notes.read'] = async ({ name }, session) => {
     const disks = all.filter(({ volume, stack }) => seesData(grant, { name: volume, stack }));
     return { revision, text: JSON.stringify({ version: 1, disks, powerOffs: [] }) };
   }
-  if (rule === 'own') {
+  if (rule === 'own' || name === TAKEOVER_RECORD) {
     const note = await call('notes.read', { name });
     return grant.stacks.includes(parsed(v.object({ stack: v.string() }), note.text)?.stack ?? '')
       ? note

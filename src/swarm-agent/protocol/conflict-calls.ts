@@ -5,6 +5,9 @@ import { Claim, CLAIMS_MAX, Conflict } from '../../planning/servers/conflicts.ts
 import { ProjectSummary } from '../../planning/servers/engine.ts';
 import type { CallSpec } from './call-spec.ts';
 
+/** The record of an unfinished move from Compose. A deploy token reads it, so that it never continues one. */
+export const TAKEOVER_RECORD = 'takeover';
+
 export const CONFLICT_CALLS = {
   /** `project` names a Compose project to look for. `paths` are the claimed host paths that exist. */
   'node.conflicts': {

@@ -3,6 +3,7 @@ import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../../errors.ts';
 import { Takeover } from '../../planning/servers/takeover.ts';
+import { TAKEOVER_RECORD } from '../../swarm-agent/protocol/conflict-calls.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ClusterRecord } from '../records/cluster-record.ts';
 import { readReleases } from './releases.ts';
@@ -10,7 +11,7 @@ import { readReleases } from './releases.ts';
 const NONE = { version: 1 } as const;
 
 const takeoverRecord = new ClusterRecord(
-  'takeover',
+  TAKEOVER_RECORD,
   v.union([v.object({ version: v.literal(1), ...Takeover.entries }), v.strictObject({ version: v.literal(1) })]),
   {
     empty: NONE,
