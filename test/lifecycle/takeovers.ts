@@ -45,11 +45,11 @@ export const TAKEOVER_STORIES = {
   'a token does not continue the move of a Compose project': [
     PROJECT,
     setUp({ do: 'issue-token' }),
-    { ...refused(DEPLOY, 5, 'cannot take over'), by: PIPELINE },
+    { ...refused(DEPLOY, 1, 'cannot take over'), by: PIPELINE },
     BREAK,
     run(`${DEPLOY} --no-rollback`, 1),
-    { ...refused(DEPLOY, 5, 'cannot take over'), by: PIPELINE },
-    { ...refused('stack rm shop', 5, 'cannot take over'), by: PIPELINE },
+    { ...refused(DEPLOY, 1, 'cannot take over'), by: PIPELINE },
+    { ...refused('stack rm shop', 1, 'cannot take over'), by: PIPELINE },
   ],
   'another stack may not write to the data of a Compose project': [
     PROJECT,
