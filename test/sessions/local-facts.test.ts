@@ -88,15 +88,21 @@ describe('facts', { timeout: 300_000 }, () => {
     expect(await bob.quick('cluster rm default --yes --force')).toMatchObject(REFUSED);
   });
 
-  test('an edited file and an edited key reach folders that have neither', async () => {
+  test('a new rule reaches other folders, and a replaced key does after the suggested command', async () => {
     const rules =
       "[{ images: 'registry.example/team/*', key: cosign.pub }, { images: other.example/team, key: cosign.pub }]";
     writeFileSync(`${site.folder}/.belt.yml`, `trust: ${rules}\n`);
-    for (const text of [publicKey(), key]) {
-      writeFileSync(`${site.folder}/cosign.pub`, text);
-      await run(site, 'swarm activate mg0');
-      expect(await keysFor(workspaceIn(bob))).toEqual([text]);
-    }
+    const first = publicKey();
+    writeFileSync(`${site.folder}/cosign.pub`, first);
+    await run(site, 'swarm activate mg0');
+    expect(await keysFor(workspaceIn(bob))).toEqual([first]);
+
+    writeFileSync(`${site.folder}/cosign.pub`, key);
+    const [, assignment] = /belt cluster update '(.*)'/.exec((await run(site, 'swarm activate mg0')).stderr);
+    for (const folder of [site, bob]) expect(await keysFor(workspaceIn(folder))).toEqual([first]);
+
+    expect((await run(site, `cluster update ${assignment}`)).stderr).toContain("Changed the cluster's trust-key");
+    for (const folder of [site, bob]) expect(await keysFor(workspaceIn(folder))).toEqual([key]);
 
     const events = [];
     expect((await trustedKeys(workspaceIn(bob, {}, events)))('other.example/team/web')).toEqual([]);
@@ -209,6 +215,30 @@ describe('facts', { timeout: 300_000 }, () => {
     await run(untouched, 'swarm nodes');
     expect(await setting(restorer, 'members_from')).toBe('anywhere');
   });
+});
+
+test("an operator's own old files do not lift the protection, but a plan does", { timeout: 300_000 }, async () => {
+  const site = new CrashSite();
+  onTestFinished(async () => {
+    await site.quick('cluster rm default --yes --force', { BELT_PROTECTED: 'false' });
+    site.remove();
+  });
+  clusterFile(site, 'protected: true');
+  await run(site, 'apply --yes');
+  clusterFile(site, 'protected: false');
+  const { configuration } = JSON.parse((await run(site, 'apply --yes --json')).stdout);
+  expect(configuration).toMatchObject([{ key: 'protected', was: true, becomes: false }]);
+  expect(await storedFacts(site)).toMatchObject({ protected: false });
+  rmSync(`${site.folder}/belt.cluster.yml`);
+  await run(site, 'cluster update protected=');
+
+  for (const file of [`${site.folder}/.belt.yml`, `${site.folder}/.belt/default/config.yml`]) {
+    writeFileSync(file, 'protected: true\n');
+    await run(site, 'swarm activate mg0');
+    writeFileSync(file, 'protected: false\n');
+    expect(await site.quick('rm mg0 --yes --force')).toMatchObject(REFUSED);
+    expect(await storedFacts(site)).toMatchObject({ protected: true });
+  }
 });
 
 test('without quorum, a surviving manager supplies the protection', { timeout: 300_000 }, async () => {

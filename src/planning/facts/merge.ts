@@ -1,6 +1,6 @@
 /** The three-way merge of a folder's files, their values at the last synchronization, and the cluster's facts. Pure. */
 import { type Fact, type Facts, type FactValues, isGuard, isSameValue, valueDigest } from './fact.ts';
-import { stricter } from './stricter.ts';
+import { stricter, weakens } from './stricter.ts';
 
 /** `project` files are usually in version control, where a checkout can bring back an old value. */
 export type Origin = 'config' | 'project';
@@ -59,6 +59,13 @@ function valueInForce(input: MergeInput, key: string): unknown {
   const requestedAt = input.requested[key];
   if (requestedAt !== undefined) return fact.isInherited || requestedAt >= fact.at ? value : fact.value;
 
+  // No history can tell an edit from an old checkout for certain, so only a command weakens a guard.
+  const merged = mergedValue(input, key, fact);
+  return weakens(key, fact.value, merged) ? fact.value : merged;
+}
+
+function mergedValue(input: MergeInput, key: string, fact: Fact): unknown {
+  const value = input.files[key]?.value ?? null;
   const base = baseDigest(input, key);
   if (base === null) return fact.former.includes(valueDigest(value)) ? fact.value : stricter(key, value, fact.value);
 
@@ -71,7 +78,10 @@ function valueInForce(input: MergeInput, key: string): unknown {
   return isOutdated({ value, origin }, base, fact, input.operator) ? fact.value : value;
 }
 
-/** Decides each key: an edit in the files wins, and a value that is unchanged or merely old yields to the cluster. */
+/**
+ * Decides each key. An edit in the files wins, unless it weakens a guard. A value that is unchanged or merely old yields
+ * to the cluster.
+ */
 export function mergeFacts(input: MergeInput): Merged {
   const edits: Record<string, unknown> = {};
   const overrides: Record<string, unknown> = {};

@@ -1,7 +1,8 @@
-/** Combines the guards of a folder and a cluster when it is unknown which are newer. Pure. */
+/** Compares the guards of a folder and a cluster, and combines them when it is unknown which are newer. Pure. */
 import * as v from 'valibot';
 
-import { matchesImage } from '../images/reference.ts';
+import { coversPattern, matchesImage, mayOverlap } from '../images/reference.ts';
+import { isSameValue, KEY_FILE } from './fact.ts';
 
 const TrustRules = v.array(v.object({ images: v.string(), key: v.string() }));
 export type TrustRules = v.InferOutput<typeof TrustRules>;
@@ -22,4 +23,27 @@ export function stricter(key: string, own: unknown, shared: unknown): unknown {
   if (key === 'protected' && own === true) return true;
   if (key === 'trust' && trustRulesIn(own).length > 0) return stricterTrust(trustRulesIn(own), trustRulesIn(shared));
   return shared;
+}
+
+/** Whether `after` may accept an image or a signature that `before` rejects. If in doubt, it does. */
+function weakensTrust(before: TrustRules, after: TrustRules): boolean {
+  const staysCovered = ({ images }: TrustRules[number]): boolean =>
+    after.some((rule) => coversPattern(rule.images, images));
+  const addsSigner = (rule: TrustRules[number]): boolean => {
+    const trusted = before.filter(({ key }) => key === rule.key);
+    const wasTrustedFor = (images: string): boolean => trusted.some((one) => coversPattern(one.images, images));
+    return (
+      !wasTrustedFor(rule.images) &&
+      before.some(({ images }) => mayOverlap(images, rule.images) && !wasTrustedFor(images))
+    );
+  };
+
+  return !before.every(staysCovered) || after.some(addsSigner);
+}
+
+/** Whether a change lifts `protected`, weakens `trust` or replaces one of its keys. */
+export function weakens(key: string, before: unknown, after: unknown): boolean {
+  if (key === 'protected') return before === true && after !== true;
+  if (key === 'trust') return weakensTrust(trustRulesIn(before), trustRulesIn(after));
+  return key.startsWith(KEY_FILE) && before !== null && !isSameValue(before, after);
 }

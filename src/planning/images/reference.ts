@@ -49,7 +49,27 @@ function fullRepository(reference: string): string {
 
 /** Whether a pattern such as `registry.example/*` covers the image's repository, however either is spelled. */
 export function matchesImage(pattern: string, reference: string): boolean {
-  const matches = (glob: string): boolean =>
-    new RegExp(`^${glob.replaceAll(/[^\w*]/g, '\\$&').replaceAll(/\*+/g, '.*')}$`, 'i').test(fullRepository(reference));
-  return matches(pattern) || matches(fullRepository(pattern));
+  return globsOf(pattern).some((glob) => matchesGlob(glob, fullRepository(reference)));
 }
+
+const globsOf = (pattern: string): string[] => [pattern, fullRepository(pattern)].map((glob) => glob.toLowerCase());
+
+const matchesGlob = (glob: string, text: string): boolean =>
+  new RegExp(`^${glob.replaceAll(/[^\w*]/g, '\\$&').replaceAll(/\*+/g, '.*')}$`, 'i').test(text);
+
+/** Whether `outer` matches every image that `inner` matches. */
+export const coversPattern = (outer: string, inner: string): boolean =>
+  globsOf(inner).every((text) => globsOf(outer).some((glob) => matchesGlob(glob, text)));
+
+function globsOverlap(a: string, b: string): boolean {
+  if (!a.includes('*') || !b.includes('*')) return matchesGlob(a, b) || matchesGlob(b, a);
+
+  const start = (glob: string): string => glob.slice(0, glob.indexOf('*'));
+  const end = (glob: string): string => glob.slice(glob.lastIndexOf('*') + 1);
+  const startsAgree = start(a).startsWith(start(b)) || start(b).startsWith(start(a));
+  return startsAgree && (end(a).endsWith(end(b)) || end(b).endsWith(end(a)));
+}
+
+/** False only if no image can match both patterns. */
+export const mayOverlap = (a: string, b: string): boolean =>
+  globsOf(a).some((one) => globsOf(b).some((other) => globsOverlap(one, other)));

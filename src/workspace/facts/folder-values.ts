@@ -5,7 +5,7 @@ import path from 'node:path';
 import { classOfKey } from '../../config/classes.ts';
 import { withoutSecrets } from '../../config/config-problem.ts';
 import type { FileSettings } from '../../config/settings.ts';
-import { KEY_FILE } from '../../planning/facts/fact.ts';
+import { isGuard, KEY_FILE } from '../../planning/facts/fact.ts';
 import type { FileValue, MergeInput, Origin } from '../../planning/facts/merge.ts';
 import { trustRulesIn } from '../../planning/facts/stricter.ts';
 import { clusterFiles } from '../../state/cluster.ts';
@@ -51,7 +51,7 @@ export function mergeInputOf(ws: FactsPlace, cache: FactsCache, settings: FileSe
   if (existsSync(clusterFiles(ws.home, ws.clusterName).config)) present.push('config');
   if (ws.home.projectFile !== null) present.push('project');
 
-  const isMerged = (key: string): boolean => key.startsWith(KEY_FILE) || isShareable(key, settings[key]?.value ?? null);
+  const isMerged = (key: string): boolean => isGuard(key) || isShareable(key, settings[key]?.value ?? null);
   const facts = Object.fromEntries(Object.entries(cache.facts).filter(([key]) => isMerged(key)));
   const { requested, operator } = cache;
   return { files, present, facts, base: cache.bases[projectOf(ws)], requested, operator };

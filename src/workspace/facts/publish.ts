@@ -4,6 +4,7 @@ import {
   authorOf,
   type Facts,
   type FactValues,
+  isGuard,
   isSameValue,
   KEY_FILE,
   newestFacts,
@@ -23,11 +24,14 @@ import { failureIn, isBeltError } from '../../errors.ts';
 /** Chooses facts that have no configuration key. It runs again if another operator changes the record first. */
 export type FactChoice = (facts: Facts) => FactValues;
 
-function warnOfReplaced(ws: WorkspaceView, { facts, base, operator }: MergeInput, edits: FactValues): void {
+function warnOfReplaced(ws: WorkspaceView, { facts, base, operator, requested }: MergeInput, edits: FactValues): void {
   for (const key of Object.keys(edits)) {
     const fact = facts[key];
     if (fact === undefined || fact.value === null) continue;
-    if (fact.by !== operator || base?.[key]?.digest !== valueDigest(fact.value))
+
+    // `cluster update trust=…` does not name the key files that it stores.
+    const isUnnamedGuard = key.startsWith(KEY_FILE) || (isGuard(key) && !(key in requested));
+    if (isUnnamedGuard || fact.by !== operator || base?.[key]?.digest !== valueDigest(fact.value))
       ws.tell('setting_replaced', `Changed the cluster's ${key}, which was set by ${authorOf(fact)}`);
   }
 }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 
 import { newestFacts, withValues } from '../../../src/planning/facts/fact.ts';
 import { baseOf, mergeFacts } from '../../../src/planning/facts/merge.ts';
@@ -56,6 +56,47 @@ test.each([
   ['protection that was since removed', { ...guard, cluster: [true, false], file: true }],
   ['more keys at the upgrade', { ...trust, cluster: [[team]], file: [team, second] }],
 ])('the cluster wins over %s', (_, input) => expect(published(input)).toBeUndefined());
+
+const rule = (images, key = 'a.pub') => ({ images, key });
+const hub = rule('docker.io/acme/*');
+const KEY = 'trust-key:a.pub';
+
+describe.each(['config', 'project'])("an operator's own %s file", (origin) => {
+  const edit = (key, before, after) => ({ key, origin, by: 'bob', base: before, file: after });
+
+  test.each([
+    ['lifts protection', 'protected', true, false],
+    ['omits protection', 'protected', true, null],
+    ['omits trust', 'trust', [team], null],
+    ['drops a rule', 'trust', [team, other], [team]],
+    ['narrows a pattern', 'trust', [rule('r.example/*')], [rule('r.example/web')]],
+    ['narrows * to Docker Hub', 'trust', [rule('*')], [rule('docker.io/*')]],
+    ['names another key', 'trust', [team], [second]],
+    ['adds a key', 'trust', [team], [team, second]],
+    ['adds a key through a wider pattern', 'trust', [team], [team, rule('*', 'b.pub')]],
+    ['adds a key through a narrower pattern', 'trust', [team], [team, rule('registry.example/team/web', 'b.pub')]],
+    ['adds a key through a crossing pattern', 'trust', [team], [team, rule('*/web', 'b.pub')]],
+    ['adds a key through a short name', 'trust', [hub], [hub, rule('acme/*', 'b.pub')]],
+    ['replaces a public key', KEY, 'new', 'old'],
+  ])('that %s requires a command', (_, key, before, after) => {
+    for (const cluster of [[before], [after, before]]) {
+      const input = { ...edit(key, before, after), cluster };
+      expect(published(input)).toBeUndefined();
+      expect(published({ ...input, base: NEVER })).toBeUndefined();
+      expect(published({ ...input, requested: { [key]: 5 } })).toEqual(after);
+    }
+  });
+
+  test.each([
+    ['turns protection on', 'protected', false, true],
+    ['adds a rule for other images', 'trust', [team], [team, other]],
+    ['widens a pattern', 'trust', [rule('r.example/web')], [rule('r.example/*')]],
+    ['drops one of two keys', 'trust', [team, second], [second]],
+    ['reorders the rules', 'trust', [team, other], [other, team]],
+  ])('that %s is stored', (_, key, before, after) => {
+    expect(published({ ...edit(key, before, after), cluster: [before] })).toEqual(after);
+  });
+});
 
 test('a cache repairs the older facts of a restored cluster, but never replaces newer ones', () => {
   const older = history('region', ['a']);
