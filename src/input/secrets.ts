@@ -1,23 +1,18 @@
 /** Removes credentials from messages. An argument in the wrong place is often repeated in an error. */
+import { SECRET_KINDS } from './secret-kinds.ts';
+
 const HIDDEN = '[redacted]';
 
 /** Case is ignored because suggestions may have changed it. */
 const CREDENTIALS = new RegExp(
-  [
-    /AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{8,}/,
-    /(?:SWMTKN|BELT)-\d-[0-9a-z]{20,}-[\w-]*/,
-    /belt1_[\w-]{20,}/,
-    /SWMKEY-1-[\w+/=]{8,}/,
-    /do[opr]_v1_[0-9a-f]{8,}/,
-    /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/,
-    /(?<=:\/\/[^\s/:@]{1,200}:)[^\s/@]+(?=@)/,
-    // A hint may repeat the arguments of `belt controller install`.
-    /(?<=(?:--env '|'--env=)\w{1,200}=)[^']+|(?<=--env[ =]\w{1,200}=)[^\s']+/,
-    /(?<=--hook[ =]'?)https?:\/\/[^\s']+/,
-  ]
-    .map(({ source }) => source)
-    .join('|'),
+  [...new Set(Object.values(SECRET_KINDS).flatMap(({ forms = [] }) => forms))].map(({ source }) => source).join('|'),
   'gi',
+);
+
+const VARIABLES = new RegExp(
+  `^(${Object.values(SECRET_KINDS)
+    .flatMap(({ variables = [] }) => variables)
+    .join('|')})$`,
 );
 
 /** Shorter values are likely to occur in a message by chance. */
@@ -27,10 +22,8 @@ const NAMED_LENGTH_MIN = 4;
 
 /** The values of the variables that hold credentials for belt or a cloud. */
 export function secretsIn(env: Readonly<Record<string, string | undefined>>): string[] {
-  const pattern =
-    /^(BELT|AWS|AZURE|OS|DIGITALOCEAN|HCLOUD)_(.*_)?(TOKEN|SECRET|PASSWORD|PASSPHRASE|SECRET_ACCESS_KEY|WEBHOOK|HEARTBEAT)$/;
   return Object.entries(env).flatMap(([name, value = '']) =>
-    pattern.test(name) && value.length >= SECRET_LENGTH_MIN ? [value] : [],
+    VARIABLES.test(name) && value.length >= SECRET_LENGTH_MIN ? [value] : [],
   );
 }
 
@@ -48,6 +41,13 @@ export function secretValues(values: Readonly<Record<string, unknown>>, keys: re
   });
   // One secret may contain another.
   return found.toSorted((a, b) => b.length - a.length);
+}
+
+/** All values of `env`, for a script that got only credentials. It may print a part of one, as of `NAME:SECRET`. */
+export function everyValueOf(env: Readonly<Record<string, string | undefined>>): string[] {
+  const values = secretValues(env, Object.keys(env));
+  const parts = values.flatMap((value) => value.split(/[\s:;,']+/)).filter(({ length }) => length >= SECRET_LENGTH_MIN);
+  return [...values, ...parts];
 }
 
 export function redact(text: string, secrets: readonly string[] = []): string {

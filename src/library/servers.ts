@@ -119,7 +119,6 @@ export function revokeInvitation(
 ): Promise<{ readonly revoked: string }> {
   return on(place, 'swarm invite', async (ws) => {
     const { id } = readRequest({ id: TEXT }, request);
-    await invitations.revokeInvitation(ws, id);
-    return { revoked: id };
+    return { revoked: await invitations.revokeInvitation(ws, id) };
   });
 }

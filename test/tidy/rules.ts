@@ -216,7 +216,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     ['src/planning/disks/', 'src/planning/docker/', 'src/planning/domains/', 'src/planning/volumes/model.ts'],
   ],
   ['src/planning/invitations/', ['src/net/']],
-  ['src/planning/images/', ['src/net/']],
+  ['src/planning/images/', ['src/input/secret-kinds.ts', 'src/net/']],
   ['src/planning/load-balancers/', ['src/net/', 'src/range/']],
   ['src/planning/metrics/', ['src/planning/topology/']],
   [

@@ -23,7 +23,7 @@ export const command = defineCommand({
     prefix: textOr('invited', "Start of the machines' names"),
     'auto-approve': flag('Join the machines of a reusable invitation without approval'),
     approve: text('Approve waiting machines, as NAME[,…]'),
-    revoke: text('Revoke the invitation with this ID'),
+    revoke: text('Revoke the invitation with this ID or token'),
   },
   examples: [
     'belt swarm invite',
@@ -34,8 +34,8 @@ export const command = defineCommand({
     if (approve !== undefined && revoke !== undefined)
       throw new BeltError('usage', '--approve cannot be used with --revoke');
     if (revoke !== undefined) {
-      await revokeInvitation(ctx, revoke);
-      return ctx.ui.report({ revoked: revoke }, (ui) => ui.line(`Revoked invitation ${revoke}`));
+      const id = await revokeInvitation(ctx, revoke);
+      return ctx.ui.report({ revoked: id }, (ui) => ui.line(`Revoked invitation ${id}`));
     }
     if (approve !== undefined) {
       const approved = approve.split(',');

@@ -15,6 +15,8 @@ import { readDeclared, findUpward } from '../declaration/declared.ts';
 import { publishFacts, noteFacts } from '../../workspace/facts/publish.ts';
 import { proxyRecord, proxyKeysRecord } from '../../swarm/domains/records.ts';
 import { readUserText } from '../../files/user-text.ts';
+import { protectProject } from '../keys/ignore-files.ts';
+import { rememberSecret } from '../keys/portable-secrets.ts';
 
 const PEM_BYTES_MAX = 32_000;
 
@@ -23,6 +25,8 @@ export interface LoadedProxySettings {
   readonly settings: ProxyEntry;
   readonly acmeCa: string | null | undefined;
   readonly own: KeyPair | null | undefined;
+  /** The absolute path of the key in `own`. */
+  readonly keyFile?: string | undefined;
 }
 
 const invalid = (key: string, why: string): BeltError =>
@@ -72,6 +76,7 @@ export function loadProxySettings(
     settings,
     acmeCa: load(['acme_ca'], () => readPem('acme_ca', at('acme_ca'), parseChain).join('')),
     own: load(['certificate', 'key'], () => readOwnPair(at('certificate'), at('key'), ws.ports.now())),
+    keyFile: at('key'),
   };
 }
 
@@ -107,8 +112,13 @@ export async function changedProxyKeys(
 export async function storeProxySettings(
   ws: Workspace,
   swarm: Swarm,
-  { settings, acmeCa, own }: LoadedProxySettings,
+  { settings, acmeCa, own, keyFile }: LoadedProxySettings,
 ): Promise<void> {
+  if (own && keyFile !== undefined) {
+    rememberSecret(ws, 'site', readUserText(keyFile), keyFile);
+    protectProject(ws);
+  }
+
   if (own !== undefined) {
     const encrypted = own && (await KeyRing.open(swarm)).encrypt(own);
     await proxyKeysRecord.merge(swarm, (keys) => ({ ...keys, own: encrypted }), ws.signal);

@@ -29,6 +29,7 @@ import { ensureController, readControllerSetup } from '../controller/ensure-cont
 import { updateController } from '../controller/install-controller.ts';
 import { invitationCommand, sha256 } from './script.ts';
 import { finishInstallation } from '../controller/deploy-controller.ts';
+import { rememberSecret } from '../keys/portable-secrets.ts';
 
 export interface InviteRequest {
   readonly prefix: string;
@@ -152,22 +153,28 @@ export async function createInvitation(ws: Workspace, request: InviteRequest): P
   ]);
   await shareSources(ws);
   await awaitListener(ws, id);
-  return {
-    id,
-    expires: new Date(expiresAt).toISOString(),
-    requiresApproval,
-    command: invitationCommand(invitation, token, addresses),
-  };
+
+  const command = invitationCommand(invitation, token, addresses);
+  rememberSecret(ws, 'invitation', command);
+  return { id, expires: new Date(expiresAt).toISOString(), requiresApproval, command };
 }
 
-/** Nodes that have joined stay. Throws `failed` for an unknown ID. */
-export async function revokeInvitation(ws: Workspace, id: string): Promise<void> {
-  if (!(await read(ws)).invitations.some((one) => one.id === id))
-    throw new BeltError('failed', `Invitation ${id} not found`, { hint: cmd`belt swarm invitations` });
+const ID_SHOWN_MAX = 12;
+
+/** Revokes the invitation with this ID or token, and returns its ID. Its nodes stay. */
+export async function revokeInvitation(ws: Workspace, idOrToken: string): Promise<string> {
+  const hash = sha256(/\b[0-9a-f]{48}\b/.exec(idOrToken)?.[0] ?? '');
+  const id = (await read(ws)).invitations.find((one) => one.id === idOrToken || one.hash === hash)?.id;
+  if (id === undefined) {
+    // Anything longer than an ID may be a mistyped token.
+    const shown = idOrToken.length <= ID_SHOWN_MAX ? ` ${idOrToken}` : '';
+    throw new BeltError('failed', `Invitation${shown} not found`, { hint: cmd`belt swarm invitations` });
+  }
 
   propose(ws, stepOn('close', [ws.clusterName], `revoke invitation ${id}`));
   await update(ws, (all) => all.map((one) => (one.id === id ? revoked(one) : one)));
   await shareSources(ws);
+  return id;
 }
 
 /** Warns of the open invitations, which pin the current CA, and returns their IDs. */

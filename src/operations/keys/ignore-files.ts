@@ -14,6 +14,7 @@ import {
 import { type ComposeProject, unescaped } from '../../planning/stacks/compose.ts';
 import type { Home } from '../../state/home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { ownSecretFiles } from './own-keys.ts';
 
 type Project = Pick<WorkspaceView, 'home' | 'tell'>;
 
@@ -49,9 +50,13 @@ export function writtenPaths(home: Home): string[] {
   }
 }
 
+/** The resolved paths of the secrets that a service may be given, such as a site's key. */
+export const portablePaths = (home: Home): string[] => ownSecretFiles(home).map(({ file }) => resolved(file));
+
 /** `.belt.yml` is included because it may have cloud credentials. */
 const privatePaths = (home: Home): string[] => [
   ...[home.folder, home.projectFile ?? []].flat().map(resolved),
+  ...portablePaths(home),
   ...writtenPaths(home),
 ];
 
@@ -59,7 +64,7 @@ const privatePaths = (home: Home): string[] => [
 function exclude(ws: Project, context: string, file: string, paths: readonly string[], { isQuiet = false } = {}): void {
   const inner = paths.filter((one) => isInside(context, one)).map((one) => patternFor(path.relative(context, one)));
   if (inner.length === 0 && !existsSync(path.join(context, '.belt'))) return;
-  const patterns = [BELT_FOLDERS, ...inner.filter((one) => !one.split('/').includes('.belt'))];
+  const patterns = [BELT_FOLDERS, ...new Set(inner.filter((one) => !one.split('/').includes('.belt')))];
 
   try {
     const text = readIgnoreFile(file);

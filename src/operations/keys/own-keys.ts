@@ -1,5 +1,4 @@
 /** Recognizes the private keys of this project's clusters by their content. */
-import { createHash } from 'node:crypto';
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 
@@ -7,21 +6,11 @@ import { readHead } from '../../files/user-text.ts';
 import { kindOfName, type OwnKey, type OwnKeys } from '../../planning/images/key-files.ts';
 import { isFolder } from '../../state/find-home.ts';
 import type { Home } from '../../state/home.ts';
+import { isPortable } from '../../input/secret-kinds.ts';
+import { KEY_BYTES_MAX, keyDigests } from './key-digests.ts';
+import { rememberedIn, type SecretFile, secretFiles } from './portable-secrets.ts';
 
-/** No key that {@link keyDigests} finds is longer. */
-export const KEY_BYTES_MAX = 4200;
-const KEY = /KEY-----([\w\s+/=:,\\]{40,4096})-----END|(AGE-SECRET-KEY-1[0-9A-Z]{58})/g;
 const IN_USE = ['ca.key', 'ssh_key', 'operator.key', 'backup.key'];
-
-/** The digests of the PEM and age keys in `content`, also of those that are indented or in a JSON string. */
-export function keyDigests(content: Buffer): string[] {
-  if (!content.includes('KEY-')) return [];
-  return [...content.toString('latin1').matchAll(KEY)].map(([, pem, age = '']) =>
-    createHash('sha256')
-      .update(pem?.replace(/\\+[nr]|\s/g, '') ?? age)
-      .digest('hex'),
-  );
-}
 
 /** Another user's cluster must not block a deployment. Its files are still recognized by their paths. */
 function isReadable(file: string): boolean {
@@ -40,10 +29,32 @@ function foldersIn(parent: string): string[] {
     .filter((folder) => isReadable(folder) && isFolder(folder));
 }
 
+const clusterFolders = (home: Home): string[] => [home.folder, home.clusters ?? []].flat().flatMap(foldersIn);
+
+/** The readable files outside `.belt` that hold secrets of the project's clusters. */
+export const ownSecretFiles = (home: Home): SecretFile[] =>
+  secretFiles(home, clusterFolders(home)).filter(({ file }) => isReadable(file) && statSync(file).isFile());
+
+/** The secrets that are stored outside `.belt`. */
+function readPortableKeys(home: Home): Map<string, OwnKey> {
+  const keys = new Map<string, OwnKey>();
+  for (const { kind, file } of ownSecretFiles(home))
+    for (const digest of keyDigests(readHead(file, 16 * KEY_BYTES_MAX))) keys.set(digest, { kind, cluster: null });
+
+  for (const folder of clusterFolders(home))
+    for (const [kind, own] of Map.groupBy(rememberedIn(folder), (one) => one.kind))
+      for (const [at, { digest }] of own.entries()) {
+        // A new token or invitation does not end the earlier ones.
+        const mayWork = at === own.length - 1 || kind === 'token' || kind === 'invitation';
+        keys.set(digest, { kind, cluster: mayWork ? path.basename(folder) : null });
+      }
+  return keys;
+}
+
 /** The keys of every cluster in the project, and those that removed clusters have left. */
 export function readOwnKeys(home: Home): OwnKeys {
-  const keys = new Map<string, OwnKey>();
-  const clusters = [home.folder, home.clusters ?? []].flat().flatMap(foldersIn);
+  const keys = readPortableKeys(home);
+  const clusters = clusterFolders(home);
 
   for (const folder of [...clusters, ...foldersIn(path.join(home.folder, '_backups'))])
     for (const name of readdirSync(folder)) {
@@ -59,5 +70,8 @@ export function readOwnKeys(home: Home): OwnKeys {
   return keys;
 }
 
+/** Whether `content` has a key that no service or machine may get. */
 export const containsKey = (content: string | Uint8Array, own: OwnKeys): boolean =>
-  keyDigests(Buffer.from(content)).some((digest) => own.has(digest));
+  keyDigests(Buffer.from(content))
+    .flatMap((digest) => own.get(digest) ?? [])
+    .some(({ kind }) => !isPortable(kind));

@@ -3,7 +3,7 @@ import { pipeline, Readable } from 'node:stream';
 import zlib from 'node:zlib';
 
 import { type FileFacts, kindOfName } from '../../planning/images/key-files.ts';
-import { KEY_BYTES_MAX, keyDigests } from './own-keys.ts';
+import { KEY_BYTES_MAX, keyDigests } from './key-digests.ts';
 
 const LIMITS = { unpackedBytes: 200 * 1024 ** 3, files: 50_000, keysInFile: 50_000, pathLength: 1024 } as const;
 const AGE_HEADER = 'age-encryption.org/v1\n';

@@ -8,7 +8,7 @@ import { readHead } from '../../files/user-text.ts';
 import type { FileFacts } from '../../planning/images/key-files.ts';
 
 /** Raise the number whenever a scan finds more than before. */
-const FOLDER = 'key-scans-1';
+const FOLDER = 'key-scans-2';
 const ENTRY_BYTES_MAX = 4 << 20;
 const Entry = v.array(v.object({ path: v.string(), keys: v.array(v.string()), isEncrypted: v.boolean() }));
 

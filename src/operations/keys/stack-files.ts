@@ -9,7 +9,7 @@ import type { ComposeProject } from '../../planning/stacks/compose.ts';
 import type { LocalFiles, StackObject } from '../../planning/stacks/convert.ts';
 import type { Home } from '../../state/home.ts';
 import { containsKey, readOwnKeys } from './own-keys.ts';
-import { writtenPaths } from './ignore-files.ts';
+import { portablePaths, writtenPaths } from './ignore-files.ts';
 
 /** Returns a problem instead of `files` if they include a cluster's private files, or an export or backup in a directory. */
 export function screenLocalFiles(home: Home, root: string, files: LocalFiles): LocalFiles {
@@ -17,10 +17,13 @@ export function screenLocalFiles(home: Home, root: string, files: LocalFiles): L
   const facts = files.map((file) => ({ path: realpathSync(path.join(root, file.path)), keys: [], isEncrypted: false }));
   // A single file was chosen on purpose, such as the key that `belt certs operator` issued for this service.
   const written = files[0]?.path === '' ? [] : writtenPaths(home);
+  const portable = portablePaths(home);
 
   const found = [
     ...findKeyFiles(facts, new Map()),
-    ...facts.filter((file) => written.some((pattern) => coversPath(pattern, file.path))),
+    ...facts.filter(
+      (file) => !portable.includes(file.path) && written.some((pattern) => coversPath(pattern, file.path)),
+    ),
   ];
   return found.length === 0
     ? files

@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 
 import { within } from '../../concurrency/clock.ts';
+import type { KeyKind } from '../../input/secret-kinds.ts';
 import {
   type FileFacts,
   findKeyFiles,
   type KeyFile,
-  type KeyKind,
   kindsToReplace,
   listPaths,
 } from '../../planning/images/key-files.ts';
@@ -33,6 +33,10 @@ const REMEDIES: Readonly<Record<KeyKind, { readonly what: string; readonly next:
     next: 'belt backup create --help # rename backup.key to backup.key.old, then use --new-key with a new destination',
   },
   settings: { what: 'cluster settings', next: 'belt cluster config # replace any credentials that config.yml has' },
+  site: { what: "the key of your site's certificate", next: 'belt proxy config --help # revoke the certificate first' },
+  logs: { what: 'the key of the stored logs', next: "belt log-store enable --help # replace the bucket's access key" },
+  token: { what: 'a deploy token', next: 'belt stack token --help # revoke the token' },
+  invitation: { what: 'an invitation', next: 'belt swarm invitations # revoke it if it is still open' },
 };
 
 interface Leak {

@@ -19,6 +19,7 @@ import type { CollectorSecret } from './collector-duty.ts';
 import { logFolder } from './log-objects.ts';
 import { collectorRecord, LOG_STORE_SECRET, type LogStore, logStoreRecord, NEVER_COLLECTED } from './records.ts';
 import { collectBeforeRemoval, collectNow } from './request-collection.ts';
+import { rememberSecret } from '../keys/portable-secrets.ts';
 
 const FIRST_RUN_MS = 240_000;
 
@@ -119,7 +120,11 @@ export function disableLogStore(whole: Workspace): Promise<void> {
 /** Throws `failed` if the cluster has never stored logs. */
 export async function readLogKey(ws: WorkspaceView): Promise<string> {
   const store = await withEngines(ws, (swarm) => logStoreRecord.value(swarm));
-  if (store !== null) return store.key;
+  if (store !== null) {
+    rememberSecret(ws, 'logs', store.key);
+    return store.key;
+  }
+
   throw new BeltError('failed', `Cluster ${ws.clusterName} has no log store`, {
     hint: cmd`belt log-store enable --help`,
   });

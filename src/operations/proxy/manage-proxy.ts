@@ -55,9 +55,10 @@ export function configureProxy(whole: Workspace, changes: ProxyEntry): Promise<P
     const hasPair = 'certificate' in given || 'key' in given;
     const hasCa = 'acme_ca' in given;
     const files = { ...(hasPair && pick(settings, ['certificate', 'key'])), ...(hasCa && pick(settings, ['acme_ca'])) };
-    const { own, acmeCa } = loadProxySettings(ws, files, ws.ports.cwd, NO_PROXY);
+    const { own, acmeCa, keyFile } = loadProxySettings(ws, files, ws.ports.cwd, NO_PROXY);
     await applyProxySettings(ws, swarm, {
       settings,
+      keyFile,
       own: hasPair ? own : undefined,
       acmeCa: hasCa ? acmeCa : undefined,
     });

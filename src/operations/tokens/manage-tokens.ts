@@ -28,6 +28,7 @@ import { publishFacts } from '../../workspace/facts/publish.ts';
 import { policyViewOf } from '../stacks/policy-view.ts';
 import { grantsRecord } from '../../swarm/records/tokens.ts';
 import { PROXY } from '../../planning/domains/label.ts';
+import { rememberSecret } from '../keys/portable-secrets.ts';
 
 export interface TokenRequest extends Grant {
   readonly name: string;
@@ -160,6 +161,7 @@ export async function issueToken(ws: Workspace, request: TokenRequest): Promise<
       (await swarm.survey()).voters.map((one) => [one.name, requireHostPort(swarm.endpoint(one.name).address).host]),
     );
     const token = encodeToken({ cluster: cluster.name, key, certificate, roots, managers });
+    rememberSecret(ws, 'token', token);
     return { name, serial, expires: new Date(notAfter).toISOString(), stacks, allow, token };
   });
 }

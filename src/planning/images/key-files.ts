@@ -1,6 +1,5 @@
 /** Decides which of an application's files hold a cluster's keys, and what must be replaced after a leak. Pure. */
-
-export type KeyKind = 'ca' | 'ssh' | 'operator' | 'backup' | 'settings';
+import { type KeyKind, keyKinds } from '../../input/secret-kinds.ts';
 
 /** What a check keeps of a file. It depends on no cluster, so it stays valid after a rotation. */
 export interface FileFacts {
@@ -17,21 +16,14 @@ export interface OwnKey {
   readonly cluster: string | null;
 }
 
-/** The keys in this project's `.belt`, by digest. */
+/** The keys of this project's clusters, by digest. */
 export type OwnKeys = ReadonlyMap<string, OwnKey>;
 
 export interface KeyFile extends OwnKey {
   readonly path: string;
 }
 
-/** Rotations and interrupted writes add suffixes to these names. */
-const NAMES: readonly (readonly [RegExp, KeyKind])[] = [
-  [/^ca\.key(\.|$)/, 'ca'],
-  [/^ssh_key(?!.*\.pub)(\.|$)/, 'ssh'],
-  [/^(operator\.key(\.|$)|key\.pem$)/, 'operator'],
-  [/^backup\.key(\.|$)/, 'backup'],
-  [/^(config\.yml|state\.json)$/, 'settings'],
-];
+const KINDS = keyKinds();
 const SHOWN_MAX = 5;
 
 const folderOf = (file: string): string => file.slice(0, file.lastIndexOf('/') + 1);
@@ -39,7 +31,7 @@ const folderOf = (file: string): string => file.slice(0, file.lastIndexOf('/') +
 /** What a file of this name holds if it is in a cluster folder. */
 export function kindOfName(file: string): KeyKind | null {
   const name = file.slice(folderOf(file).length);
-  return NAMES.find(([pattern]) => pattern.test(name))?.[1] ?? null;
+  return KINDS.find(([, { files }]) => files?.test(name))?.[0] ?? null;
 }
 
 /** The files that contain one of `own`, and the private files of any cluster folder, even a renamed one. */

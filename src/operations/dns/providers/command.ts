@@ -9,6 +9,7 @@ import { plainName, groupRecords, dnsFailure } from './zone.ts';
 import { isInZone } from '../../../planning/domains/settings.ts';
 import { quoteMachine } from '../../../swarm/client/agent-errors.ts';
 import { tryProgram } from '../../../concurrency/subprocess.ts';
+import { everyValueOf, redact } from '../../../input/secrets.ts';
 
 async function runDnsScript(
   { zone, script, env, signal }: ZoneOptions,
@@ -30,7 +31,7 @@ async function runDnsScript(
       killSignal: 'SIGKILL',
     } as const;
     const { stdout, failure } = await tryProgram(interpreter, [...flags, file, action, zone, ...args], options);
-    if (failure !== null) throw dnsFailure(zone, quoteMachine('The command', failure));
+    if (failure !== null) throw dnsFailure(zone, quoteMachine('The command', redact(failure, everyValueOf(env))));
     return stdout;
   } finally {
     rmSync(folder, { recursive: true, force: true });
@@ -39,10 +40,11 @@ async function runDnsScript(
 
 export function commandZone(options: ZoneOptions): DnsZone {
   const { zone } = options;
+  const shown = (line: string): string => redact(line, everyValueOf(options.env)).slice(0, 100);
   const parseLine = (line: string): ZoneRecord => {
     const [, name = '', ttl, type = '', value = ''] = /^(\S+)\s+(\d+)\s+(?:IN\s+)?(\w+)\s+(.*)$/i.exec(line) ?? [];
     if (!isInZone(plainName(name), zone))
-      throw dnsFailure(zone, `expected NAME TTL TYPE VALUE. ${quoteMachine('The command', line.slice(0, 100))}`);
+      throw dnsFailure(zone, `expected NAME TTL TYPE VALUE. ${quoteMachine('The command', shown(line))}`);
     return { name: plainName(name), type: type.toUpperCase(), ttl: Number(ttl), value };
   };
 

@@ -1,5 +1,6 @@
 /** Calls a DNS provider's JSON API with a bearer token. */
 import * as v from 'valibot';
+import { redact, secretsIn } from '../../../input/secrets.ts';
 
 import { dnsFailure, type ZoneOptions, DNS_PAGES_MAX } from './zone.ts';
 import type { HttpReply } from '../../../http/send.ts';
@@ -21,7 +22,7 @@ export class DnsApi {
 
   /** A write is not repeated after a lost reply. The next update lists the zone again. Throws `failed`. */
   async call<T>(method: string, path: string, schema: v.GenericSchema<unknown, T>, body?: object): Promise<T> {
-    const { zone, signal } = this.#options;
+    const { zone, signal, env } = this.#options;
     const headers = { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' };
     const send = (): Promise<HttpReply> =>
       sendHttp({
@@ -32,14 +33,14 @@ export class DnsApi {
         idleMs: 20_000,
         signal,
       }).catch((error: Error) => {
-        throw dnsFailure(zone, `no response (${error.message})`);
+        throw dnsFailure(zone, `no response (${redact(error.message, secretsIn(env))})`);
       });
     const isTransient = ({ status }: HttpReply): boolean => status === 429 || status === 423;
     const reply = await withHttpRetries(send, { signal, forMs: RETRY_MS, isTransient });
 
     const text = reply.body.toString();
     if (reply.status >= 300) {
-      const message = /"message":\s*"((?:[^"\\]|\\.){1,200})/.exec(text)?.[1] ?? 'no reason';
+      const message = /"message":\s*"((?:[^"\\]|\\.){1,200})/.exec(redact(text, secretsIn(env)))?.[1] ?? 'no reason';
       throw dnsFailure(zone, `status ${reply.status}. ${quoteMachine('The provider', message)}`);
     }
     const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), text || '{}');
