@@ -129,6 +129,7 @@ export class SimMember {
     this.life += 1;
     this.queue = [];
     this.toApply = [];
+    this.draining = false;
     this.pausedUntil = 0;
     this.options.storage.crash();
     for (const { answer } of this.proposals.values()) answer('unknown');

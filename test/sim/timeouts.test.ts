@@ -7,6 +7,7 @@ import { SimMember } from './member.ts';
 import { ModelStorage } from './model-storage.ts';
 import { Network } from './network.ts';
 import { Random } from './random.ts';
+import { RealStorage } from './real-storage.ts';
 
 /** A cluster with the default configuration and one-way delays of `delayMs`, without any trouble. */
 class Calm {
@@ -15,7 +16,7 @@ class Calm {
   /** Times at which somebody was elected. */
   readonly elections: number[] = [];
 
-  constructor(seed: number, size: number, delayMs: readonly [number, number], syncMs: readonly [number, number]) {
+  constructor(seed: number, size: number, delayMs: readonly [number, number], syncMs, { realLog = false } = {}) {
     const faults = { loss: 0, doubling: 0, delayMs, late: 0, lateMs: 0 };
     const network: Network = new Network(this.events, new Random(seed, 'network'), faults, (message) =>
       this.members.find(({ id }) => id === message.to)?.receive(message),
@@ -23,8 +24,9 @@ class Calm {
     const ids = Array.from({ length: size }, (_, at) => `n${at}`);
     const founding = foundingState({ members: ids.map((id) => ({ id, voter: true, address: `${id}:1` })) });
     const checker = new Checker();
-    this.members = ids.map((id) => {
-      const disk = { syncMs, slowness: 1, failing: 0 };
+    this.members = ids.map((id, at) => {
+      const disk = { syncMs: typeof syncMs === 'function' ? syncMs(at) : syncMs, slowness: 1, failing: 0 };
+      const chance = new Random(seed, `disk ${id}`);
       return new SimMember({
         id,
         config: checkConfig(),
@@ -35,7 +37,9 @@ class Calm {
         checker,
         mistakes: {},
         applyMs: 0,
-        storage: new ModelStorage(this.events, new Random(seed, `disk ${id}`), disk, {}, founding),
+        storage: realLog
+          ? new RealStorage(this.events, chance, disk, founding)
+          : new ModelStorage(this.events, chance, disk, {}, founding),
         send: (message) => network.send(message),
         elected: () => void this.elections.push(this.events.now),
         trace: () => {},
@@ -48,6 +52,15 @@ class Calm {
     const until = this.events.now + ms;
     while (this.events.step(until));
     this.events.now = until;
+  }
+
+  /** Runs until a leader has committed an entry of its own term. Returns the time that took, ms. */
+  untilCommit(limitMs: number): number {
+    const began = this.events.now;
+    const hasCommitted = (member) =>
+      member.isLeader && member.node.status(0).commit === member.node.status(0).lastIndex;
+    while (!this.members.some(hasCommitted)) if (!this.events.step(began + limitMs)) return Infinity;
+    return this.events.now - began;
   }
 
   /** The leader dies, and `follows` happens; how long after its death another was elected, ms. */
@@ -93,6 +106,35 @@ test.each([3, 5])('%i managers in one rack have a leader again within 0.4 s of a
   });
   expect(median(pauses)).toBeLessThan(300);
   expect(Math.max(...pauses)).toBeLessThan(1_200);
+});
+
+describe.each([1, 3, 5])('%i managers on slow disks', (size) => {
+  const DISKS = {
+    '400 ms': [400, 400],
+    '2 s': [2_000, 2_000],
+    'up to 2 s': [0.2, 2_000],
+    '2 s, except on one manager': (at) => (at === 0 ? [0.2, 3] : [2_000, 2_000]),
+    '2 s on a majority': (at) => (at < Math.floor(size / 2) ? [0.2, 3] : [2_000, 2_000]),
+  };
+
+  test.each(Object.entries(DISKS))('elect, commit and recover with flushes of %s', (_name, syncMs) => {
+    for (let seed = 0; seed < 30; seed += 1) {
+      const calm = new Calm(seed, size, [0.1, 0.5], syncMs, { realLog: seed % 2 === 1 });
+      const first = calm.untilCommit(60_000);
+
+      // A rival that was already writing its vote can still depose the first leader.
+      calm.run(20_000);
+      const elected = calm.elections.length;
+      calm.run(10_000);
+      expect(calm.elections.length, `seed ${seed}`).toBe(elected);
+
+      const leader = calm.members.find((member) => member.isLeader);
+      leader?.crash();
+      if (size === 1) leader?.start();
+      const second = calm.untilCommit(60_000);
+      expect(Math.max(first, second), `seed ${seed}`).toBeLessThan(60_000);
+    }
+  });
 });
 
 test('where elections are dear, a leader is replaced soon all the same when its machine says that it has ended', () => {

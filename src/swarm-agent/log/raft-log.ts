@@ -40,6 +40,8 @@ export class DiskLog {
   readonly #spare: SpareSegment;
   #file: DiskFile | null = null;
   #offset = 0;
+  /** False if the active segment was started before a spare was ready. Such a file grows, and syncs half as fast. */
+  #isPreallocated = true;
   #sequence: number;
   #vote: Vote;
   #waiting: Persist[] = [];
@@ -81,13 +83,7 @@ export class DiskLog {
       this.#offset = tail;
     }
     this.#spare = new SpareSegment(this.#disk, this.#segmentBytes);
-    // A log that begins with a new segment waits for it to be filled once: all its syncs are twice as fast for it.
-    this.#writing = tail === null;
-    this.#spare.prepare(() => {
-      if (tail !== null) return;
-      this.#writing = false;
-      this.#next();
-    });
+    this.#spare.prepare();
   }
 
   /** Takes a write of the core; `onDurable` tells when it is on disk. Does nothing after a failure. */
@@ -168,7 +164,7 @@ export class DiskLog {
     });
   }
 
-  /** Begins the next record with all that waits, in a new segment when the last is full. */
+  /** Begins the next record with all that waits, in a new segment when the last is full or a faster one is ready. */
   #next(): void {
     if (this.#closed || this.#waiting.length === 0) return;
     this.#writing = true;
@@ -176,7 +172,8 @@ export class DiskLog {
     const bytes = recordBytes(batch);
     try {
       // A record longer than a segment gets one of its own.
-      if (this.#file !== null && this.#offset + bytes <= this.#segmentBytes) this.#write(batch, bytes);
+      const fits = this.#file !== null && this.#offset + bytes <= this.#segmentBytes;
+      if (fits && (this.#isPreallocated || !this.#spare.ready)) this.#write(batch, bytes);
       else this.#roll(() => this.#write([{ vote: this.#vote, reset: null, entries: [] }, ...batch]));
     } catch (error) {
       this.#fail(error);
@@ -230,6 +227,7 @@ export class DiskLog {
     this.#file?.close();
     this.#file = null;
     const number = (this.#segments.at(-1)?.number ?? 0) + 1;
+    this.#isPreallocated = this.#spare.ready;
     const file = this.#spare.take();
     file.write(0, encodeSegmentHeader({ number, firstSequence: this.#sequence }));
     this.#sync(file, () => {

@@ -29,14 +29,14 @@ export class SpareSegment {
     return this.#file !== null && this.#filled === this.#bytes;
   }
 
-  /** Begins to fill a spare, if there is none. `then` is called when it is filled or given up. */
-  prepare(then: () => void = () => undefined): void {
-    if (this.#file !== null) return then();
+  /** Begins to fill a spare, if there is none. */
+  prepare(): void {
+    if (this.#file !== null) return;
     this.#filled = 0;
     const filling = ++this.#filling;
-    this.#attempt(filling, then, () => {
+    this.#attempt(filling, () => {
       this.#file = this.#disk.open(SpareSegment.fileName);
-      this.#fill(filling, then);
+      this.#fill(filling);
     });
   }
 
@@ -60,21 +60,21 @@ export class SpareSegment {
     this.#file = null;
   }
 
-  #fill(filling: number, then: () => void): void {
-    if (this.#filled === this.#bytes) return then();
+  #fill(filling: number): void {
+    if (this.#filled === this.#bytes) return;
     const bytes = Math.min(STEP.length, this.#bytes - this.#filled);
     this.#file!.write(this.#filled, bytes === STEP.length ? STEP : STEP.subarray(0, bytes));
     this.#file!.sync((error) => {
       if (filling !== this.#filling) return;
       this.#filled += bytes;
-      this.#attempt(filling, then, () => {
+      this.#attempt(filling, () => {
         if (error !== null) throw error;
-        this.#fill(filling, then);
+        this.#fill(filling);
       });
     });
   }
 
-  #attempt(filling: number, then: () => void, work: () => void): void {
+  #attempt(filling: number, work: () => void): void {
     try {
       work();
     } catch {
@@ -85,7 +85,6 @@ export class SpareSegment {
       } catch {
         // A disk that fails altogether shows at the next write of the log, which is the one that counts.
       }
-      then();
     }
   }
 }

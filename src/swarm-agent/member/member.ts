@@ -177,7 +177,7 @@ export class RaftRunner {
     const begun = this.#node.transferLeadership(this.#clock.monotonic(), target);
     if (!begun.ok) throw refusal(begun.why, begun.leader);
     this.#soon();
-    const waitMs = 4 * this.status().electionMs;
+    const waitMs = 4 * this.#node.campaignMs;
     await new Promise<void>((resolve, reject) => {
       const cancel = this.#clock.after(waitMs, () => {
         this.#leavingLead = null;

@@ -61,7 +61,7 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
     'node.renew': () => agent.renewer.renew().then(() => ({ notAfter: isoTime(agent.identity.certificate.notAfter) })),
     'node.init': async ({ pools, mesh }, { deadline }) => {
       const made = await agent.exclusively(() =>
-        initCluster(agent, { pools, mesh: mesh === undefined ? undefined : { subnet: mesh } }),
+        initCluster(agent, { pools, mesh: mesh === undefined ? undefined : { subnet: mesh } }, deadline - 200),
       );
       await agent.settledWithEngine(deadline - 200);
       return made;

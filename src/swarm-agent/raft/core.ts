@@ -37,6 +37,7 @@ export interface PendingWrite {
   /** The last entry it makes durable; lowered when the entry is cut off meanwhile. */
   last: LogIndex;
   readonly vote: Vote | null;
+  readonly handedAt: Millis;
 }
 
 /** A message that waits for a write. */
@@ -229,6 +230,10 @@ export class Core {
     else this.held.push({ seq, message });
   }
 
+  get isWritingVote(): boolean {
+    return this.voteWrite() !== 0;
+  }
+
   /** The write that makes the present vote durable; 0: it is. */
   private voteWrite(): number {
     if (this.voteChanged) return this.seq + 1;
@@ -247,9 +252,11 @@ export class Core {
     this.votedFor = votedFor;
     this.voteChanged = true;
     this.roleChanged = true;
+    this.timing.leaderlessTerms += 1;
   }
 
   setRole(role: RaftRole, leader: MemberId | null): void {
+    if (leader !== null) this.timing.leaderlessTerms = 0;
     if (this.role === role && this.leader === leader) return;
     this.role = role;
     this.leader = leader;

@@ -4,7 +4,7 @@
  * has done comes back through {@link settle}.
  */
 import type { Core } from './core.ts';
-import { countOwnVote } from './election.ts';
+import { allowForVotes, countOwnVote } from './election.ts';
 import { advanceCommit } from './replication.ts';
 import { continueTransfer } from './transfer.ts';
 import type { Entry, LogIndex, Persist } from './types.ts';
@@ -19,7 +19,7 @@ export function takeWrite(core: Core): Persist | null {
   const vote = core.voteChanged ? { term: core.term, votedFor: core.votedFor } : null;
   const reset = core.resetDue;
   const seq = ++core.seq;
-  core.writes.push({ seq, last: log.lastIndex, vote });
+  core.writes.push({ seq, last: log.lastIndex, vote, handedAt: core.now });
   if (vote !== null) core.voteSeq = seq;
   log.handed = log.lastIndex;
   core.voteChanged = false;
@@ -36,7 +36,8 @@ export function settle(core: Core, seq: number): void {
   // 1. On our disk now:
   let done = 0;
   for (; done < core.writes.length && core.writes[done]!.seq <= seq; done += 1) {
-    const { last, vote } = core.writes[done]!;
+    const { last, vote, handedAt } = core.writes[done]!;
+    if (vote !== null) allowForVotes(core, core.now - handedAt);
     core.log.durable = Math.max(core.log.durable, last);
     core.durableVote = vote ?? core.durableVote;
   }

@@ -6,11 +6,26 @@
 import type { Core } from './core.ts';
 import { becomeLeader } from './leader.ts';
 import { stepDown } from './role.ts';
-import type { MemberId, PreVote, PreVoteReply, TimeoutNow, VoteReason, VoteReply, VoteRequest } from './types.ts';
+import type {
+  MemberId,
+  Millis,
+  PreVote,
+  PreVoteReply,
+  TimeoutNow,
+  VoteReason,
+  VoteReply,
+  VoteRequest,
+} from './types.ts';
 
 /** The election timer ran out. Where it rings late this member stood still: what the leader sent is yet to be read. */
 export function electionTimeout(core: Core): void {
   const { now, electionDue, timing } = core;
+  // A new term would discard the vote. If every write outlasts the timeout, no vote would ever count.
+  if (core.isWritingVote) {
+    core.electionDue = now + timing.heartbeatMs;
+    return;
+  }
+
   if (!timing.wasLate && now - electionDue > timing.heartbeatMs) {
     timing.wasLate = true;
     core.electionDue = now + timing.heartbeatMs;
@@ -49,6 +64,14 @@ export function campaign(core: Core, transfer: boolean): void {
   for (const to of core.voters) {
     if (to !== core.id) core.send({ type: 'vote', from: core.id, to, term: core.term, lastIndex, lastTerm, transfer });
   }
+}
+
+/** A term and vote became durable after `writeMs`. On fast disks, the timer stays as it was drawn. */
+export function allowForVotes(core: Core, writeMs: Millis): void {
+  const { timing } = core;
+  timing.voteWriteMs = writeMs;
+  if (core.leader === null && timing.campaignMs > timing.electionMs)
+    core.electionDue = core.now + timing.campaignMs * (1 + core.random());
 }
 
 /** The candidate's vote for itself counts like any other: once it is durable. */

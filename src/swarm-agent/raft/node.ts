@@ -249,6 +249,11 @@ export class RaftNode {
     return { persist, apply, snapshotWanted, role, ...effects };
   }
 
+  /** The base time of an election on this member's disk. */
+  get campaignMs(): Millis {
+    return this.core.timing.campaignMs;
+  }
+
   /** What Raft knows, for people and metrics. */
   status(now: Millis): RaftStatus {
     return statusOf(this.at(now));

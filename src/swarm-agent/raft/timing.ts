@@ -17,6 +17,9 @@ const HELD_UP = { mostMs: 2_400, halfMs: 300_000 } as const;
 /** Heartbeats in an election timeout that is long because a change of leader is dear. */
 const BEATS_A_TIMEOUT = 8;
 
+/** Terms in a row that may end without a leader before elections wait longer. A split vote costs one or two. */
+const FAILED_TERMS_FREE = 2;
+
 const clamp = (value: number, min: number, max: number): number => Math.min(Math.max(value, min), max);
 
 /** The last round trips to one peer. */
@@ -53,6 +56,10 @@ export class Timing {
   wasLate = false;
   /** The leader that this member last took for dead, after a silence of `electionMs`. */
   doubted: { readonly leader: MemberId; readonly electionMs: Millis; readonly at: Millis } | null = null;
+  /** How many terms this member has entered since it last knew a leader. */
+  leaderlessTerms = 0;
+  /** How long the last write of the term and vote took. */
+  voteWriteMs: Millis = 0;
   /** The shortest election timeout for now: since leaders were held up, and for what a change of leader costs. */
   private leastMs: Millis;
   private worthMs: Millis = 0;
@@ -88,6 +95,15 @@ export class Timing {
   /** The leader says which election timeout to use. */
   told(electionMs: Millis): void {
     this.electionMs = clamp(electionMs, this.config.electionMsMin, this.config.electionMsMax);
+  }
+
+  /**
+   * How long an election gets once this member's vote is durable. The other voters must write theirs too, and their
+   * disks are probably as slow as this one. In case they are slower, the time doubles after each failed term.
+   */
+  get campaignMs(): Millis {
+    const backoff = 2 ** Math.max(0, this.leaderlessTerms - FAILED_TERMS_FREE);
+    return clamp(2 * this.voteWriteMs, this.electionMs * backoff, this.config.electionMsMax);
   }
 
   /** Forgets peers that are members no more. */

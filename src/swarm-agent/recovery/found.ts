@@ -29,9 +29,6 @@ export function newNonce(): string {
   return randomBytes(16).toString('hex');
 }
 
-/** How long the only voter may take to elect itself, ms. */
-const LEAD_MS = 10_000;
-
 /**
  * The first manager of a cluster that was before: where its epoch and its roots go on, and the name under which the
  * restore is known.
@@ -54,9 +51,13 @@ export interface Beginning {
 
 /**
  * Makes this machine the first manager, of a new cluster or of one that is restored. Every part is there before the
- * next leans on it, so a repeat after a crash goes on where it stopped.
+ * next leans on it, so a repeat after a crash goes on where it stopped. `deadline` is the caller's, on the monotonic clock.
  */
-export async function initCluster(agent: AgentHandle, beginning: Beginning): Promise<{ id: string; already: boolean }> {
+export async function initCluster(
+  agent: AgentHandle,
+  beginning: Beginning,
+  deadline: number,
+): Promise<{ id: string; already: boolean }> {
   const { resumed = null } = beginning;
   const { identity, ports } = agent;
   const { files } = ports;
@@ -76,7 +77,7 @@ export async function initCluster(agent: AgentHandle, beginning: Beginning): Pro
   if (files.sealKey() === null) files.saveSealKey(newSealingKey().toString('hex'));
   if (identity.role === 'machine') becomeManager(agent, key, resumed);
   await agent.playRole();
-  await firstWrite(agent, key, beginning);
+  await firstWrite(agent, key, beginning, deadline);
   files.remove(files.paths.caKey);
   return { id: identity.certificate.name, already: false };
 }
@@ -116,11 +117,11 @@ function becomeManager({ identity, ports }: AgentHandle, caKey: string, resumed:
  * Cluster, node, tokens and CA in one write, which a repeat finds done. What is of a newer level than the first needs
  * the cluster before, at that level.
  */
-async function firstWrite(agent: AgentHandle, caKey: string, beginning: Beginning): Promise<void> {
+async function firstWrite(agent: AgentHandle, caKey: string, beginning: Beginning, deadline: number): Promise<void> {
   const { identity, manager } = agent;
   if (manager === null)
     throw new BeltError('failed', agent.trouble ?? 'The manager failed to start', { machine: identity.config.machine });
-  await untilLeading(agent, manager.group);
+  await untilLeading(agent, manager.group, deadline);
   await manager.group.read();
   const { tables } = manager.group.state;
   if (tables.authority !== null) return;
@@ -135,17 +136,22 @@ async function firstWrite(agent: AgentHandle, caKey: string, beginning: Beginnin
   await manager.group.write(`init.${manager.group.state.index}`, { type: 'all', changes });
 }
 
-/** Waits until the manager leads the group that it is alone in. Rejects with `timeout`. */
-async function untilLeading({ identity, ports: { clock } }: AgentHandle, group: RaftGroup): Promise<void> {
-  const deadline = clock.monotonic() + LEAD_MS;
-  while (group.status().role !== 'leader') {
+const POLL_MS = 10;
+
+/** Waits until the manager leads the group that it is alone in. Rejects with `timeout`, or with the member's failure. */
+async function untilLeading(agent: AgentHandle, group: RaftGroup, deadline: number): Promise<void> {
+  const { clock } = agent.ports;
+  const { machine } = agent.identity.config;
+  const { signal } = new AbortController();
+
+  for (let { role } = group.status(); role !== 'leader'; { role } = group.status()) {
+    if (role === 'failed') throw new BeltError('failed', agent.trouble ?? 'The manager failed to start', { machine });
     if (clock.monotonic() > deadline)
-      throw new BeltError(
-        'timeout',
-        `Timed out after ${LEAD_MS / 1000}s waiting for ${identity.config.machine} to become the leader`,
-        { machine: identity.config.machine },
-      );
-    await pause(clock, 10, AbortSignal.timeout(LEAD_MS));
+      throw new BeltError('timeout', `Timed out waiting for ${machine} to become the leader. Its disk may be slow.`, {
+        machine,
+        hint: { rerun: true },
+      });
+    await pause(clock, POLL_MS, signal);
   }
 }
 

@@ -29,11 +29,12 @@ export async function restoreCluster(
   const name = digestOf(backup);
   await mayRestore(agent, backup, deadline);
   const sameRoot = identity.roots[0] !== undefined && caDigest(identity.roots[0]) === caDigest(backup.root);
-  const { id } = await initCluster(agent, {
+  const beginning = {
     resumed: { epoch, generation: sameRoot ? backup.generation : backup.generation + 1, name },
     mesh: backup.mesh ?? undefined,
     pools: backup.pools ?? [],
-  });
+  };
+  const { id } = await initCluster(agent, beginning, deadline);
   const { manager } = agent;
   if (manager === null) throw new BeltError('failed', agent.trouble ?? 'The manager failed to start', { machine });
   if (manager.group.state.tables.settings.get(RESTORE_SETTINGS.done)?.value === name) return { id, already: true };
@@ -72,7 +73,7 @@ function digestOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
 }
 
-/** How long a manager may take to lead, ms, before it counts as one of the swarm that was. */
+/** How long a manager whose log lacks this restore may take to catch up, ms. */
 const LEAD_MS = 5000;
 
 /** A manager is one only where this restore was begun on it. */
@@ -87,12 +88,19 @@ async function mayGoOn(agent: AgentHandle, name: string, deadline: number): Prom
         text: "To recover from this manager's state, use belt swarm rebuild.",
       },
     });
+  // A slow election says nothing about whose manager this is, but its log does.
+  const logged = agent.manager?.group.foresee().tables;
+  const isOwn = logged?.settings.get(RESTORE_SETTINGS.begun)?.value === name;
+  const isFounding = logged?.cluster === null && agent.ports.files.caKey() !== null;
+  const leadsBy = isOwn || isFounding ? deadline : Math.min(deadline, agent.ports.clock.monotonic() + LEAD_MS);
+
   try {
-    await agent.settled(Math.min(deadline, agent.ports.clock.monotonic() + LEAD_MS));
+    await agent.settled(leadsBy);
     await agent.manager?.group.read();
   } catch (error) {
     throw other(error);
   }
+
   const tables = agent.manager?.group.state.tables;
   if (tables !== undefined && tables.cluster !== null && tables.settings.get(RESTORE_SETTINGS.begun)?.value !== name)
     throw other();

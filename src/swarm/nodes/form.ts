@@ -61,7 +61,7 @@ export const SAYS = {
 } as const;
 
 /** How long the first manager may take to lead, and its engine to make Docker's swarm, ms. */
-const INIT_MS = 30_000;
+const INIT_MS = 120_000;
 
 /** Makes the machine, which has its agent, the first manager. A repeat finds it done. */
 export async function initSwarm(

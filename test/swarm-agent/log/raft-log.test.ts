@@ -127,6 +127,7 @@ describe('opening again', () => {
   test('writing goes on in the same segment after a clean end, and in a new one after a torn one', () => {
     const disk = new CrashDisk();
     const first = open(disk);
+    disk.settle();
     first.log.append(persist(1, { entries: entries(1, 3, 1) }));
     disk.settle();
     let after = disk.crash(() => false);
@@ -146,10 +147,26 @@ describe('opening again', () => {
   });
 });
 
+test('the first write does not wait for a segment to be filled, and later ones move to a filled one', () => {
+  const disk = new CrashDisk();
+  const { log, durable } = open(disk, 16 * 1024 * 1024);
+  log.append(persist(1, { vote: { term: 1, votedFor: 'a' }, entries: entries(1, 1, 1) }));
+  // A fill takes 64 syncs.
+  for (let syncs = 0; syncs < 5; syncs++) disk.step();
+  expect(durable).toEqual([1]);
+
+  disk.settle();
+  log.append(persist(2, { entries: entries(2, 2, 1) }));
+  while (durable.length < 2) disk.step();
+  expect(disk.bytes(segmentName(2))).toHaveLength(16 * 1024 * 1024);
+  expect(shape(open(disk.crash(() => false)).entries)).toBe('1/1 2/1');
+});
+
 describe('damage', () => {
   function written(): CrashDisk {
     const disk = new CrashDisk();
     const { log } = open(disk);
+    disk.settle();
     for (let seq = 1; seq <= 12; seq++) {
       log.append(persist(seq, { entries: entries(seq, seq, 1, 700) }));
       disk.settle();
