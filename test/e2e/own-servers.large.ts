@@ -73,7 +73,7 @@ describe.skipIf(skipReason !== null)('two servers with the mesh', () => {
 
   test('that server leaves the mesh despite a kill, and then belt', async () => {
     const migrate = 'network migrate private --allow-quorum-loss --yes';
-    await site.killAt(migrate, [/move vps1/]);
+    await site.killAt(migrate, [/Changing nodes/]);
     await site.user.belt(migrate);
     await site.user.belt('cluster detach --yes');
 

@@ -3,6 +3,7 @@ import { operatorAddress } from '../../planning/network/reach.ts';
 import type { StackPlan } from '../../operations/stacks/plan-release.ts';
 import type { Deployment } from '../../operations/stacks/run-release.ts';
 import { EXTENSION, extensionOf, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
+import { joinHostPort } from '../../net/addresses.ts';
 import { counted } from '../../range/counted.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { Context } from '../command-context.ts';
@@ -42,9 +43,10 @@ export function showDeployment(ctx: Context, deployment: Deployment): void {
       const hosts = nodes
         .flatMap((name) => state.machines[name] ?? [])
         .flatMap((machine) => operatorAddress(machine) ?? []);
-      const addresses = listSome(hosts.map((host) => `${host}:${port}/${protocol}`));
+      const addresses = listSome(hosts.map((host) => `${joinHostPort(host, port)}/${protocol}`));
       const where = mode === 'host' ? 'the nodes that run it' : 'any node';
-      ui.line(`  ${service}: ${addresses || `port ${port}/${protocol} on ${where}`}`);
+      const limit = mode !== 'host' && hosts.some((host) => host.includes(':')) ? ' (answers only over IPv4)' : '';
+      ui.line(`  ${service}: ${addresses || `port ${port}/${protocol} on ${where}`}${limit}`);
     }
     for (const { url, status } of deployment.domains ?? []) ui.line(status === 'healthy' ? url : `${url} (${status})`);
   });

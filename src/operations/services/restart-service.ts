@@ -2,12 +2,14 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { isCronjob } from '../../planning/docker/jobs.ts';
 import { isJob, modeOf } from '../../planning/docker/objects.ts';
-import { DEFINITION_LABEL, type LiveService, shortName } from '../../planning/stacks/live.ts';
+import { DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { heldBack, isHeldBack } from '../../planning/stacks/rollout.ts';
 import { DeploymentWatch, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
-import { observeStack } from '../../swarm/stacks/read-stack.ts';
+import { LiveNetwork } from '../../planning/stacks/immutable.ts';
+import { hasKeepalive, withKeepalive } from '../../planning/stacks/keepalive.ts';
+import { observeStack, readList } from '../../swarm/stacks/read-stack.ts';
 import { toService } from '../../swarm/tasks/read-workload.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
@@ -48,10 +50,14 @@ export function restartService(
         stepOn('deploy', [Spec.Name], `replace every task${rollout === undefined ? '' : ` (${rollout.note})`}`),
       );
       if (rollout !== undefined) ws.tell('stack_note', `Service ${Spec.Name}: ${rollout.note}`);
-      await updateService(swarm, id, (spec) => ({
-        ...(rollout?.isHeld ? heldBack(spec) : spec),
-        TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: (spec.TaskTemplate.ForceUpdate ?? 0) + 1 },
-      }));
+      const addsKeepalive = await lacksKeepalive(swarm, service);
+      await updateService(swarm, id, (live) => {
+        const spec = addsKeepalive ? withKeepalive(live as LiveSpec) : live;
+        return {
+          ...(rollout?.isHeld ? heldBack(spec) : spec),
+          TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: (spec.TaskTemplate.ForceUpdate ?? 0) + 1 },
+        };
+      });
       if (rollout?.isHeld || isHeldBack(Spec))
         try {
           await rollOut(ws, swarm, id, { deadline, by: 'endBy' });
@@ -80,6 +86,13 @@ export function restartService(
       );
     }),
   );
+}
+
+/** Whether an earlier release of belt deployed the service, and it uses only overlay networks. */
+async function lacksKeepalive(swarm: Swarm, { Spec }: LiveService): Promise<boolean> {
+  if (hasKeepalive(Spec) || !(DEFINITION_LABEL in Spec.Labels)) return false;
+  const overlays = (await readList(swarm, '/networks', LiveNetwork)).filter(({ Driver }) => Driver === 'overlay');
+  return (Spec.TaskTemplate.Networks ?? []).every(({ Target }) => overlays.some(({ Id }) => Id === Target));
 }
 
 /** Unlike `docker restart`, Swarm creates new containers, possibly on other nodes. */

@@ -23,7 +23,7 @@ import { planRollouts, type RolloutPlan } from './balanced-rollout.ts';
 import { compareWithLive } from './existing-stack.ts';
 import { JobsRunning, runningJobs } from './long-jobs.ts';
 import type { RenderedStack } from './render-stack.ts';
-import { serviceSpecs } from './service-specs.ts';
+import { serviceSpecs, withKeepalives } from './service-specs.ts';
 import { checkUnapplied } from './unapplied-edits.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { checkRestores } from './restore-guard.ts';
@@ -144,7 +144,7 @@ export async function planRelease(
   });
   if (project !== null) refuseDisks(project, [...data.disks.keys()]);
   const { pins, carries, repinned } = data;
-  const rendered = await serviceSpecs(ws, stack, data.file, written, data.disks);
+  const rendered = withKeepalives(await serviceSpecs(ws, stack, data.file, written, data.disks), file, live);
   const restarted = live.flatMap((service) => {
     const name = shortName(service.Spec);
     const wanted = rendered.services.get(name)?.spec;

@@ -4,7 +4,19 @@ import { extensionOf, pick, type StackFile, unescaped } from '../../planning/sta
 import { completeSpec, withConstraints, withSharedData } from '../../planning/stacks/specification.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type RenderedService, type RenderedStack, registryLogins, renderStack } from './render-stack.ts';
+import { withKeepaliveIfFree } from '../../planning/stacks/keepalive.ts';
+import type { LiveService } from '../../planning/stacks/live.ts';
 import { withDiskMounts } from '../../planning/stacks/disks.ts';
+
+/** Adds TCP keepalives to the services that belt defines, where that restarts no additional task. */
+export function withKeepalives(rendered: RenderedStack, file: StackFile, live: readonly LiveService[]): RenderedStack {
+  const services = [...rendered.services].map(([name, service]) => {
+    if (extensionOf(file.services[name]).spec !== undefined) return [name, service] as const;
+    const deployed = live.find(({ Spec }) => Spec.Name === service.spec.Name)?.Spec;
+    return [name, { ...service, spec: withKeepaliveIfFree(service.spec, deployed) }] as const;
+  });
+  return { ...rendered, services: new Map(services) };
+}
 
 /** Changes nothing in the cluster. Throws `failed` if Docker's client rejects the file. */
 export async function serviceSpecs(
