@@ -33,7 +33,7 @@ import type { Names, Workplace } from './workplace.ts';
 import { removeFromCatalog } from '../operations/catalog/remove-backups.ts';
 import { listCatalog, showBackup as show, verifyAnyBackup } from '../operations/catalog/list-catalog.ts';
 import { drillBackup as drill } from '../operations/drills/drill-backup.ts';
-import { restoreAnyCluster } from '../operations/recovery/restore-newest.ts';
+import { restoreFromBackup } from '../operations/recovery/restore-cluster.ts';
 import { extractData } from '../operations/catalog/extract-data.ts';
 import { abandonRestore as abandon } from '../operations/recovery/restore-record.ts';
 
@@ -169,7 +169,7 @@ async function runRestore(ws: Workspace, request: RestoreBackupRequest): Promise
   };
   const { managers, ...rest } = timed(located(readRequest(options, request)));
   const names = managers === undefined ? [] : readRanges(ws, await rangesOf(ws, managers));
-  return restoreAnyCluster(ws, { ...rest, managers: names });
+  return restoreFromBackup(ws, { ...rest, managers: names });
 }
 
 export function previewBackupRestore(place: Workplace, request: RestoreBackupRequest): Promise<Preview> {

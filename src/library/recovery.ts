@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import type { BeltError, Outcome } from '../errors.ts';
 import * as rebuild from '../operations/recovery/rebuild-swarm.ts';
-import { restoreNewest } from '../operations/recovery/restore-newest.ts';
+import { restoreSwarm as restore } from '../operations/recovery/swarm-restore.ts';
 import { checkServices } from '../operations/tasks/check-services.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';
@@ -109,10 +109,7 @@ async function resolveManagers<Request extends { readonly managers?: Names | und
  */
 export function restoreSwarm(place: Workplace, request: RestoreRequest): Promise<RestoreResult> {
   return on(place, 'swarm restore', async (ws) => {
-    const { restored, file, failure } = await restoreNewest(
-      ws,
-      await resolveManagers(ws, readRequest(RESTORE, request)),
-    );
+    const { restored, file, failure } = await restore(ws, await resolveManagers(ws, readRequest(RESTORE, request)));
     const { services: dockerRestored, silent: unreachable, ...rest } = restored;
     const services = await checkServices(ws);
     return { file, ...rest, dockerRestored, unreachable, services, failure };
@@ -122,7 +119,7 @@ export function restoreSwarm(place: Workplace, request: RestoreRequest): Promise
 /** The dry run of {@link restoreSwarm}. Superseded by `previewBackupRestore`. */
 export function previewRestore(place: Workplace, request: RestoreRequest): Promise<Preview> {
   return preview(place, 'swarm restore', async (ws) =>
-    restoreNewest(ws, await resolveManagers(ws, readRequest(RESTORE, request))),
+    restore(ws, await resolveManagers(ws, readRequest(RESTORE, request))),
   );
 }
 

@@ -2,7 +2,11 @@
 import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, text, textOr } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
-import type { RestoredCluster } from '../../operations/recovery/restore-cluster.ts';
+import {
+  type RestoredCluster,
+  restoreFolderFromBackup,
+  restoreFromBackup,
+} from '../../operations/recovery/restore-cluster.ts';
 import { restoreSavedData } from '../../operations/recovery/restore-volume.ts';
 import { describeSchedule } from '../../planning/backups/specification.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -18,7 +22,6 @@ import { abandonRestore } from '../../operations/recovery/restore-record.ts';
 import { extractData } from '../../operations/catalog/extract-data.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { drillBackup } from '../../operations/drills/drill-backup.ts';
-import { restoreAnyCluster, restoreAnyFolder } from '../../operations/recovery/restore-newest.ts';
 
 /** The parser takes the second server in `--onto root@a root@b` for an argument. */
 function readTargets(args: {
@@ -102,7 +105,7 @@ export const restore = defineCommand({
       });
     }
     if (args['folder-only']) {
-      const cluster = await restoreAnyFolder(ctx, choice);
+      const cluster = await restoreFolderFromBackup(ctx, choice);
       return ctx.ui.report({ cluster }, (ui) => ui.line(`${cluster}: the cluster folder is ready`));
     }
     const managers = args.managers === undefined ? [] : readRanges(ctx, [args.managers]);
@@ -115,7 +118,7 @@ export const restore = defineCommand({
       workers,
       create: args.size ?? args.create,
     };
-    const { failure, ...restored } = await restoreAnyCluster(ctx, request);
+    const { failure, ...restored } = await restoreFromBackup(ctx, request);
     ctx.ui.report(restored, (ui) => showRestored(ui, restored));
     for (const warning of restored.warnings) ctx.ui.warn(warning);
     if (failure !== null) throw failure;

@@ -1,6 +1,6 @@
 /** Turns the arguments of `belt swarm restore` and `belt swarm rebuild` into requests. */
 import type { RebuildRequest } from '../../operations/recovery/rebuild-swarm.ts';
-import type { RestoreRequest } from '../../operations/recovery/restore-swarm.ts';
+import type { SwarmRestoreRequest } from '../../operations/recovery/swarm-restore.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -18,7 +18,7 @@ interface RestoreArguments extends Flags<'create' | 'workers' | 'identity'> {
 /** `--create` is the empty string when it has no size. */
 const parseCreate = (flag: string | undefined): boolean | string => flag === '' || (flag ?? false);
 
-export function parseRestore(ws: WorkspaceView, args: RestoreArguments): RestoreRequest {
+export function parseRestore(ws: WorkspaceView, args: RestoreArguments): SwarmRestoreRequest {
   const { file, identity, force, workers, 'without-services': withoutServices } = args;
   const managers = readRanges(ws, args.ranges);
   return {

@@ -17,7 +17,11 @@ export async function openStateFile(
 }
 
 /** Without `open`, the numbers of nodes and services are unknown. */
-export function describeFile(ws: WorkspaceView, entry: FileEntry, open: OpenBackup | null): ListedBackup {
+export function describeFile(
+  ws: WorkspaceView,
+  entry: FileEntry,
+  open: Pick<OpenBackup, 'backup'> | null,
+): ListedBackup {
   const { id, format, condition, problems, archives } = entry;
   const takenAt = new Date(timeOfStamp(id)).toISOString();
   return {

@@ -19,7 +19,7 @@ import { verifyBackup, type OpenBackup } from '../backup-store/backup-files.ts';
 import { clusterFromBackup } from '../recovery/cluster-from-backup.ts';
 import { rebuildFailure, rebuildSwarm } from '../recovery/rebuild-swarm.ts';
 import { removeCluster } from '../cluster/remove-cluster.ts';
-import { restoreBackup } from '../recovery/run-restore.ts';
+import { restoreCluster } from '../recovery/restore.ts';
 
 /** What the copy loses: all managers, the datacenter with the most managers, or all machines. */
 export const LOSSES = ['managers', 'datacenter', 'all'] as const;
@@ -99,7 +99,7 @@ export function drillState(
   return withSandbox(ws, async (sandbox) => {
     let startedAt = performance.now();
     await clusterFromBackup(sandbox, { file, backup: copy }, undefined);
-    await restoreBackup(sandbox, copy, ORIGINAL_LAYOUT);
+    await restoreCopy(sandbox, copy);
     const gone = nodesLostIn(lose, copy);
     if (lose !== 'all') startedAt = await loseAndRecover(sandbox, lose, gone);
     const rtoSeconds = Math.round((performance.now() - startedAt) / 1000);
@@ -155,6 +155,12 @@ async function removeStaleSandboxes(ws: Workspace): Promise<void> {
 
 const ORIGINAL_LAYOUT = { managers: [], create: true } as const;
 
+/** Nobody resumes a drill, so its state needs neither a file nor a digest. */
+async function restoreCopy(sandbox: Workspace, backup: FullBackup): Promise<void> {
+  const state = { file: 'drill', backup, digest: '', isChosen: true, beside: null, resume: ['backup', 'restore'] };
+  await restoreCluster(sandbox, state, { ...ORIGINAL_LAYOUT, id: 'latest', withoutServices: false, timeoutMs: null });
+}
+
 /** The nodes whose machines are destroyed once the copy is running. */
 function nodesLostIn(lose: DrillLoss, { agents: { nodes } }: FullBackup): string[] {
   const managers = nodes.filter(({ role }) => role === 'manager');
@@ -176,7 +182,7 @@ async function loseAndRecover(sandbox: Workspace, lose: DrillLoss, gone: readonl
   const failure = outcomeError(await (await sandbox.driver('local')).destroy(ids, sandbox.signal), 'destroyed');
   if (failure !== null) throw failure;
   const lostAt = performance.now();
-  if (lose === 'managers') await restoreBackup(sandbox, backup, ORIGINAL_LAYOUT);
+  if (lose === 'managers') await restoreCopy(sandbox, backup);
   else {
     const rebuildError = rebuildFailure(await rebuildSwarm(sandbox, { ...ORIGINAL_LAYOUT, force: false }));
     if (rebuildError !== null) throw rebuildError;

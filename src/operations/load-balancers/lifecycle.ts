@@ -1,8 +1,9 @@
 /** The entries of the load balancers' resource kind that call a cloud. */
-import type { Conflict, Declared } from '../declaration/declared.ts';
+import { type Conflict, type Declared, readDeclared } from '../declaration/declared.ts';
 import { resolveEntries, requireBalancers, readStored } from './declared.ts';
-import { describeBalancer, BalancerSet } from './balancer-set.ts';
+import { describeBalancer, BalancerSet, type FoundBalancer } from './balancer-set.ts';
 import { type BalancersPlan, declareBalancers, maintainBalancers, planLoadBalancers } from './reconcile.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
 import { DRIVERS } from '../../../drivers/registry.ts';
 import type { DeclaredBalancers } from '../../planning/load-balancers/model.ts';
 import type { KindInput, KindPlan, KindRemoval } from '../declaration/resource-kind.ts';
@@ -68,6 +69,26 @@ export async function storeDeclared(input: KindInput, swarm: Swarm): Promise<voi
 export async function reconnect(ws: Workspace, swarm: Swarm): Promise<string[]> {
   await maintainBalancers(ws, swarm, WITHOUT_WAITING);
   return [];
+}
+
+/** After a restore from a file, which lacks the declaration: declares the balancers that exist as the cluster file does. */
+export async function reconnectFromClusterFile(ws: Workspace, swarm: Swarm): Promise<void> {
+  const cluster = ws.cluster();
+  const found: FoundBalancer[] = [];
+  for (const driver of driversInPlay(cluster.state)) found.push(...(await findBalancers(ws, cluster, driver)));
+  const [first] = found;
+  if (first === undefined) return;
+
+  const { sections, groups, ws: there } = await readDeclared(ws, undefined);
+  const configured = there.choice.drivers === undefined ? first.driver : (await there.settings()).driver;
+  const declared: Record<string, DeclaredBalancers[string]> = {};
+  for (const [name, entry] of Object.entries(resolveEntries(sections.load_balancers ?? {}, groups, configured))) {
+    const regions = found.filter((balancer) => balancer.name === name).map(({ region }) => region);
+    if (regions.length > 0) declared[name] = { ...entry, regions };
+  }
+
+  await declareBalancers(swarm, declared);
+  await reconnect(ws, swarm);
 }
 
 export async function withoutHealthyMember(ws: Workspace, swarm: Swarm): Promise<string[]> {

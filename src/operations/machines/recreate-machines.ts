@@ -2,7 +2,7 @@
 import { BeltError, type Outcome } from '../../errors.ts';
 import { topInForce } from '../../config/settings.ts';
 import type { Machine } from '../../machines/machine.ts';
-import type { Action, Actions, Step } from '../../planning/steps/step.ts';
+import type { Action, Actions } from '../../planning/steps/step.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
 import { resolveSize } from '../../provision/sizes.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -11,7 +11,6 @@ import { type Batch, type FormerMachines, planRecreate } from '../../planning/re
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { hasHooks, withHooks } from '../../workspace/hooks.ts';
 import { listClouds } from '../../workspace/inventory/clouds.ts';
-import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from './create-request.ts';
 import { createMachinesLocked } from './create-machines.ts';
@@ -127,10 +126,14 @@ export async function describeRecreation(ws: Workspace, recreation: Recreation):
 export interface Recovery extends AsyncDisposable {
   readonly context: StepSight;
   /**
-   * Runs the steps, with an action for `create` added. `required` are the machines that must be bootstrapped before
-   * the swarm is restored, its first manager first. Returns the recreated machines that failed to start.
+   * Adds an action for `create`, and makes the others wait for their machines. `required` are the machines that must be
+   * bootstrapped before the swarm is restored, its first manager first.
    */
-  run(steps: readonly Step[], actions: Actions, required?: readonly string[]): Promise<Outcome<never>[]>;
+  around(actions: Actions, required?: readonly string[]): Actions;
+  /** Joins the machines that started late. Returns the recreated machines that failed to start. */
+  finish(actions: Actions): Promise<Outcome<never>[]>;
+  /** Runs the steps. If they fail, warns about the machines that were created. */
+  warnOnFailure(run: () => Promise<void>): Promise<void>;
 }
 
 /** Prepares the execution of a recovery that may recreate lost machines. */
@@ -169,14 +172,10 @@ export function startRecovery(
   };
   return {
     context: { access, machines, report },
-    run: async (steps, actions, required = []) => {
-      try {
-        await runPlan(ws, {
-          steps,
-          actions: { ...pipeline.around(actions, required), create },
-          managers: null,
-        });
-      } catch (error) {
+    around: (actions, required = []) => ({ ...pipeline.around(actions, required), create }),
+    finish: (actions) => pipeline.finish(actions),
+    warnOnFailure: (run) =>
+      run().catch((error: unknown) => {
         const names = namesIn(recreation).filter((name) => open.store.state.machines[name] !== undefined);
         if (names.length > 0)
           ws.tell(
@@ -184,9 +183,7 @@ export function startRecovery(
             `The recovery did not finish. These machines were created and may be billed: ${compressNames(names)}. Rerun the command to continue.`,
           );
         throw error;
-      }
-      return pipeline.finish(actions);
-    },
+      }),
     [Symbol.asyncDispose]: () => pipeline[Symbol.asyncDispose](),
   };
 }

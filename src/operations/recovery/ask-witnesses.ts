@@ -12,7 +12,7 @@ import {
 import type { Answer } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { SILENT } from '../../workspace/listener.ts';
-import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { cachedDestination, openDestination } from '../backup-store/destination.ts';
 import { ANSWER_MS } from './probe-machines.ts';
 
@@ -40,17 +40,6 @@ export async function askWitnesses(
   ]);
   const backupAgeMs = backupAt === null ? null : ws.ports.now() - backupAt;
   return judgeWitnesses({ answers, fleet: observed.fleet, backupAgeMs }, scope);
-}
-
-/** Asks for confirmation. The warnings are also reported on their own, because `--yes` prints no prompt. */
-export function confirmRecovery(
-  ws: Workspace,
-  code: 'restore' | 'rebuild',
-  question: string,
-  warnings: readonly string[],
-): Promise<void> {
-  for (const warning of warnings) ws.tell('recovery_unverified', warning);
-  return ws.ask({ code, message: [question, ...warnings].join(' '), default: false });
 }
 
 /** A node takes seconds to notice that its leader has died, so its report counts only if it outlasts that time. */

@@ -1,10 +1,11 @@
 /** Recreates a lost cluster folder from a backup and its key. */
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 import { caDigest } from '../../certs/join-token.ts';
 import { splitPem } from '../../certs/identity.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { ensureHome, readCurrent, writeCurrent } from '../../state/home.ts';
@@ -18,6 +19,12 @@ import { cacheFacts } from '../../workspace/facts/learn.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { valueAt } from '../../input/yaml-edit.ts';
 import { configData } from '../../config/config-file.ts';
+import type { HintInput } from '../../hint.ts';
+import { hasClusterState } from '../../planning/backups/manifest.ts';
+import { completeListener, type Question } from '../../workspace/listener.ts';
+import type { BackupChoice } from '../backup-store/list-backups.ts';
+import { type OpenState, openState } from '../backups/inspect-backups.ts';
+import type { RestoreInputs } from './restore-inputs.ts';
 
 /**
  * Adds the swarm's network kind, which was fixed when the swarm was formed. Existing servers in one network keep `auto`,
@@ -92,3 +99,63 @@ export async function clusterFromBackup(
 }
 
 const passphraseOf = ({ ports }: Workspace) => ({ [CA_PASSPHRASE]: ports.env[CA_PASSPHRASE] });
+
+/** The CA and the SSH key come from the newest full backup, so that an older one does not bring back retired keys. */
+export async function recreateFolder(
+  ws: Workspace,
+  state: RestoreInputs | OpenBackup,
+  { force, identity }: Pick<BackupChoice, 'force' | 'identity'>,
+): Promise<void> {
+  if (clusterExists(ws.home, ws.clusterName)) return;
+  if (!('entry' in state)) return clusterFromBackup(ws, state, identity);
+
+  const { backup, catalog, entry, destination, setup } = state;
+  const newest = catalog.entries.find(hasClusterState) ?? entry;
+  const keepOwn = (error: unknown): OpenState => {
+    ws.tell(
+      'backup_damaged',
+      `${failureIn(error).message}. If the CA or the SSH key was rotated after backup ${entry.manifest.id}, rotate it again.`,
+    );
+    return state;
+  };
+  const current = newest === entry ? state : await openState(ws, { ...state, entry: newest }, force).catch(keepOwn);
+
+  const folder = backup.folder &&
+    current.backup.folder && {
+      ...current.backup.folder,
+      config: backup.folder.config,
+      hostKeys: backup.folder.hostKeys,
+    };
+  await clusterFromBackup(ws, { file: state.file, backup: { ...backup, folder } }, undefined, {
+    sshKey: current.setup.sshKey ?? setup.sshKey,
+    backupKey: `${destination.identities.keys.join('\n')}\n`,
+  });
+  if (ws.choice.home === undefined) protectProject(ws, [path.resolve(ws.ports.cwd, destination.identities.file)]);
+}
+
+/** An approval belongs to a project, so none can be given in advance for a temporary one. */
+const TRUST_WITHOUT_FOLDER: HintInput = {
+  text: "Approving the backup's settings requires the cluster's folder. Recreate it first: rerun the command with --folder-only instead of --dry-run and --create.",
+  commands: [cmd`belt cluster config --trust`],
+};
+
+/** Runs a dry run in a temporary project if the cluster's folder is lost, so that the real project does not change. */
+export async function withScratchFolder<T>(ws: Workspace, preview: (ws: Workspace) => Promise<T>): Promise<T> {
+  if (clusterExists(ws.home, ws.clusterName)) return preview(ws);
+
+  const scratch = mkdtempSync(path.join(tmpdir(), 'belt-dry-run-'));
+  const home = { ...ws.home, folder: path.join(scratch, '.belt') };
+  const ask = async (question: Question): Promise<boolean> => {
+    await ws.ask(question).catch((error: unknown) => {
+      if (question.code !== 'file_effects' || !isBeltError(error, 'protected')) throw error;
+      throw new BeltError('protected', error.message, { hint: TRUST_WITHOUT_FOLDER });
+    });
+    return true;
+  };
+
+  try {
+    return await preview(ws.with({ home }, { listener: { ...completeListener(ws.listener), ask } }));
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}

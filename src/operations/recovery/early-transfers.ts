@@ -5,7 +5,9 @@
 import { pipeline } from 'node:stream/promises';
 
 import { eachOf } from '../../concurrency/fan-out.ts';
+import { createSlots } from '../../concurrency/slots.ts';
 import { renderShell } from '../../files/template.ts';
+import { copyKey } from '../../planning/recovery/decide-data.ts';
 import { isBindPath } from '../../planning/volumes/copies.ts';
 import { holdsData } from '../../swarm/backups/node-data.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
@@ -13,96 +15,82 @@ import type { DataSource } from './restore-copy.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import type { Layers } from '../images/push-images.ts';
 
-type Source = VolumeCopy & { readonly open: (() => Promise<DataSource>) | null };
+type Source = VolumeCopy & { readonly open: () => Promise<DataSource | undefined> };
 type OpenNode = (name: string, signal: AbortSignal) => Promise<NodeVolumes>;
 
 export const NODE_CONCURRENCY = 4;
 
-const keyOf = ({ node, volume }: VolumeCopy): string => `${node} ${volume}`;
-
 export class EarlyTransfers implements AsyncDisposable {
-  /** Resolves when no more layers are being sent. */
-  layers: Promise<unknown> = Promise.resolve();
+  /** The copies in which root found no data before their transfer, by `copyKey()`. */
+  readonly empty = new Set<string>();
   readonly #open: OpenNode;
-  readonly #stop = new AbortController();
+  readonly #slots = createSlots(NODE_CONCURRENCY);
   readonly #sessions = new Map<string, Promise<NodeVolumes>>();
-  readonly #staged = new Map<string, { readonly copy: VolumeCopy; readonly isStaged: Promise<boolean> }>();
-  readonly #empty = new Set<string>();
-  #volumes: Promise<unknown> = Promise.resolve();
+  readonly #staged = new Map<string, VolumeCopy>();
 
   constructor(open: OpenNode) {
     this.#open = open;
   }
 
-  sendLayers(manager: string, layers: Layers): void {
+  async sendLayers(manager: string, layers: Layers, signal: AbortSignal): Promise<void> {
     const script = renderShell('volumes/layers.sh');
     const send = async ({ digest, size, open }: Layers[number]): Promise<void> => {
       const words = ['stage_layer', digest.slice('sha256:'.length), String(Math.ceil(size / 1024))];
-      const { stream, ready, done } = await (await this.#session(manager)).start('store a layer', words, { script });
+      const node = await this.#session(manager, signal);
+      const { stream, ready, done } = await node.start('store a layer', words, { script });
       try {
         await ready;
         stream.stdout.resume();
-        await Promise.race([pipeline(open(), stream.stdin, { signal: this.#stop.signal }).then(() => done), done]);
+        await Promise.race([pipeline(open(), stream.stdin, { signal }).then(() => done), done]);
       } finally {
         stream.close();
       }
     };
-    this.layers = eachOf(layers, send, 2).catch(() => undefined);
+    await eachOf(layers, send, 2).catch(() => undefined);
   }
 
-  /** Bind mounts are left out, because a staged copy of one could look like data in another. */
-  sendVolumes(sources: readonly Source[], report: (note: string) => void): void {
-    const stage = async ({ node: name, volume, open }: Source): Promise<boolean> => {
-      this.#stop.signal.throwIfAborted();
-      const backup = await open?.();
-      if (backup === undefined || isBindPath(backup.source)) return false;
-      const node = await this.#session(name);
-      if (await holdsData(node, backup.source)) return false;
-      this.#empty.add(keyOf({ node: name, volume }));
+  /** Sends the volumes of one node in turn. A volume that is bound to a host path is left out, like a bind mount. */
+  sendVolumes(sources: readonly Source[], report: (note: string) => void, signal: AbortSignal): Promise<void> {
+    const stage = async ({ open, ...copy }: Source): Promise<void> => {
+      signal.throwIfAborted();
+      const backup = await open();
+      if (backup === undefined || isBindPath(backup.source)) return;
+
+      const node = await this.#session(copy.node, signal);
+      if (await holdsData(node, backup.source)) return;
+
+      this.empty.add(copyKey(copy));
       await backup.stage(node, report);
-      return true;
+      this.#staged.set(copyKey(copy), copy);
     };
-    const jobs = sources.map((copy) => ({ copy, ...Promise.withResolvers<boolean>() }));
-    for (const { copy, promise } of jobs) this.#staged.set(keyOf(copy), { copy, isStaged: promise });
-    const stageAll = async (own: typeof jobs): Promise<void> => {
-      for (const { copy, resolve } of own) resolve(await stage(copy).catch(() => false));
-    };
-    this.#volumes = eachOf([...Map.groupBy(jobs, ({ copy }) => copy.node).values()], stageAll, NODE_CONCURRENCY);
+    return this.#slots(async () => {
+      for (const source of sources) await stage(source).catch(() => undefined);
+    });
   }
 
-  /** Whether root found no data in this volume before it began the transfer. */
-  foundEmpty(copy: VolumeCopy): boolean {
-    return this.#empty.has(keyOf(copy));
-  }
-
-  /** Waits for the transfers to the copy's node, which share a lock. Returns whether the copy is ready to activate. */
+  /** Returns whether the copy is ready to activate. Call it after the transfers to its node, which share a lock. */
   async take(copy: VolumeCopy): Promise<boolean> {
-    for (const one of this.#staged.values()) if (one.copy.node === copy.node) await one.isStaged;
-    const staged = this.#staged.get(keyOf(copy));
-    this.#staged.delete(keyOf(copy));
-    if ((await staged?.isStaged) !== true) return false;
+    if (!this.#staged.delete(copyKey(copy))) return false;
+
     // The copy is not flushed yet. A session that still works shows that the machine has not restarted since.
-    return (await this.#session(copy.node)).describe(copy.volume).then(
-      () => true,
-      () => false,
-    );
+    const node = await this.#sessions.get(copy.node);
+    return (await node?.describe(copy.volume).catch(() => undefined)) !== undefined;
   }
 
   /** Deletes the copies that nobody has taken, such as outdated ones. */
   async discardRest(): Promise<void> {
-    for (const { copy } of this.#staged.values())
-      if (await this.take(copy)) await (await this.#session(copy.node)).discard(copy.volume).catch(() => undefined);
+    for (const copy of this.#staged.values())
+      if (await this.take(copy))
+        await (await this.#sessions.get(copy.node))?.discard(copy.volume).catch(() => undefined);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#stop.abort();
-    await Promise.all([this.layers, this.#volumes]);
     for (const session of this.#sessions.values())
       await session.then((node) => node[Symbol.asyncDispose]()).catch(() => undefined);
   }
 
-  #session(name: string): Promise<NodeVolumes> {
-    const session = this.#sessions.get(name) ?? this.#open(name, this.#stop.signal);
+  #session(name: string, signal: AbortSignal): Promise<NodeVolumes> {
+    const session = this.#sessions.get(name) ?? this.#open(name, signal);
     this.#sessions.set(name, session);
     return session;
   }

@@ -6,8 +6,8 @@ import type { Machine } from '../../machines/machine.ts';
 import { isIpv4, joinHostPort } from '../../net/addresses.ts';
 import { hostEntry, type NamedHost } from '../../planning/adoption/host-entry.ts';
 import type { WantedData } from '../../planning/backups/coverage.ts';
-import { orderManagers, formerManagers, inheritAddresses } from '../../planning/recovery/recreate-plan.ts';
-import { type Relocation, relocate } from '../../planning/recovery/relocate.ts';
+import { orderManagers, formerManagers } from '../../planning/recovery/recreate-plan.ts';
+import { isDockerInMesh, type Relocation, relocate, relocateNetwork } from '../../planning/recovery/relocate.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -18,8 +18,8 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
 import { inspectTargets, type NewHost, refuseTaken } from '../hosts/new-hosts.ts';
 import { askWitnesses } from './ask-witnesses.ts';
-import type { ClusterRestoreRequest } from './cluster-tasks.ts';
 import { ANSWER_MS } from './probe-machines.ts';
+import type { RestoreRequest } from './request.ts';
 import type { RestoreInputs } from './restore-inputs.ts';
 import { parseSetup } from '../controller/setup.ts';
 import { SSH_PORT } from '../../net/ports.ts';
@@ -103,26 +103,23 @@ function describeMerge(ws: Workspace, { heirs, omitted }: Relocation<WantedData>
   throw new BeltError('protected', what, { hint: 'Specify more servers, or pass --allow-data-loss.' });
 }
 
+async function ipv4Of({ address: host }: NamedHost): Promise<string> {
+  const { address } = await lookup(host, 4).catch(() => ({ address: '' }));
+  if (!isIpv4(address)) throw new BeltError('usage', `--onto requires an IPv4 address for ${host}`);
+  return address;
+}
+
 async function movedBackup(
   saved: FullBackup,
   { nodes, data }: Relocation<WantedData>,
   first: NamedHost,
 ): Promise<FullBackup> {
-  const { agents, docker } = inheritAddresses(
-    saved,
-    formerManagers(nodes).map(({ name }) => name),
-  );
-  const moved = {
-    ...saved,
-    agents: { ...agents, nodes: [...nodes] },
-    data,
-    replaced: agents.nodes.flatMap(({ dockerId }) => dockerId ?? []),
-  };
-  if (docker === null || agents.mesh !== null) return moved;
+  const address = saved.docker === null || isDockerInMesh(saved) ? null : await ipv4Of(first);
+  const managers = formerManagers(nodes).map(({ name }) => name);
+  const moved = relocateNetwork(saved, managers, address);
 
-  const { address } = await lookup(first.address, 4).catch(() => ({ address: '' }));
-  if (!isIpv4(address)) throw new BeltError('usage', `--onto requires an IPv4 address for ${first.address}`);
-  return { ...moved, docker: { ...docker, facts: { ...docker.facts, address } } };
+  const replaced = saved.agents.nodes.flatMap(({ dockerId }) => dockerId ?? []);
+  return { ...moved, agents: { ...moved.agents, nodes: [...nodes] }, data, replaced };
 }
 
 /** Load balancers and healing require groups. */
@@ -137,7 +134,7 @@ const withoutGroups = (setup: ClusterSetup): ClusterSetup => ({
 });
 
 /** Changes no server. Throws `refused` if a server is in another swarm, or a former machine still exists. */
-export async function planOnto(ws: Workspace, request: ClusterRestoreRequest, saved: RestoreInputs): Promise<OntoPlan> {
+export async function planOnto(ws: Workspace, request: RestoreRequest, saved: RestoreInputs): Promise<OntoPlan> {
   const { agents, docker, data = [] } = saved.backup;
   const { clusterId } = ws.cluster().tag;
   if (agents.clusterId !== clusterId)
@@ -171,6 +168,11 @@ export async function planOnto(ws: Workspace, request: ClusterRestoreRequest, sa
   const doubts = await requireLost(ws, saved, recorded, request.allowSplitBrain === true);
 
   const backup = await movedBackup(saved.backup, relocation, entries[0] as NamedHost);
+  if (agents.mesh !== null && backup.agents.mesh === null)
+    notes.push(
+      'The backup is from an unfinished network migration, and Docker was outside the mesh. The restored swarm has no mesh.',
+    );
+
   return {
     inputs: {
       ...saved,

@@ -37,8 +37,9 @@ import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import type { RecoveryVerdict } from '../../planning/recovery/witnesses.ts';
 import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { monotonicMs } from '../../concurrency/clock.ts';
-import { askWitnesses, confirmRecovery } from './ask-witnesses.ts';
+import { askWitnesses } from './ask-witnesses.ts';
 import { VALID_MS } from './probe-machines.ts';
+import { runPlan } from '../../workspace/run-plan.ts';
 import { endWithPreview } from '../preview.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
@@ -94,7 +95,7 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
     if (plan.reform || request.managers.length === 0) reportSurvivors(ws, plan);
     const question = questionFor(plan, recreationText);
     const askedAt = monotonicMs();
-    if (question !== '') await confirmRecovery(ws, 'rebuild', `${question}?`, verdict?.warnings ?? []);
+    if (question !== '') await confirm(ws, `${question}?`, verdict?.warnings ?? []);
     if (plan.reform && monotonicMs() - askedAt > VALID_MS) {
       // The managers may have returned during the prompt. With `from`, the planner refuses if they have a quorum.
       access.swarm.forgetSurvey();
@@ -114,11 +115,18 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
         open: async ({ on }) => void (await openRecoveryPaths(ws, store, { managers: on })),
         ...job.actions(context),
       };
-      const unstarted = await recovery.run(steps, actions);
+      await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));
+      const unstarted = await recovery.finish(actions);
       const rebuilt = await job.end(context);
       return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
     });
   });
+}
+
+/** The warnings are also reported on their own, because `--yes` prints no prompt. */
+function confirm(ws: Workspace, question: string, warnings: readonly string[]): Promise<void> {
+  for (const warning of warnings) ws.tell('recovery_unverified', warning);
+  return ws.ask({ code: 'rebuild', message: [question, ...warnings].join(' '), default: false });
 }
 
 /** The confirmation prompt, or an empty string if nothing can be lost. */

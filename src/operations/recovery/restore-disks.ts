@@ -1,9 +1,14 @@
 /** Restores volumes that are on cloud disks. A backup always goes to a new disk, so that it overwrites nothing. */
 import { cmd, isBeltError, failureIn, BeltError } from '../../errors.ts';
-import type { CloudDisk } from '../../planning/disks/cloud.ts';
+import {
+  type ListedDisk,
+  type ObservedDisks,
+  restoredDiskRecord,
+  survivingDisks,
+} from '../../planning/recovery/surviving-disks.ts';
 import { CloudDisks } from '../volumes/cloud-disks.ts';
 import { type DataSource, noVolumeBackup } from './restore-copy.ts';
-import { adoptedDisk, currentDisk, currentDisks, type DiskEntry } from '../../planning/disks/record.ts';
+import { adoptedDisk, currentDisk, type DiskEntry } from '../../planning/disks/record.ts';
 import type { MoveOptions, VolumeAccess } from '../volumes/volume-access.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import { STACK_LABEL } from '../../planning/docker/objects.ts';
@@ -11,7 +16,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { nameForReplaced, activateData } from '../../swarm/backups/node-data.ts';
-import { disksFor, diskName } from '../../planning/disks/keys.ts';
+import { diskName } from '../../planning/disks/keys.ts';
 import { diskPath } from '../../swarm/volumes/node-disks.ts';
 import { saveDisk, diskRecord } from '../../swarm/volumes/disk-record.ts';
 import { type VolumeView, servicesUsing, eligibleHosts, dockerNodeOf } from '../../planning/volumes/locate.ts';
@@ -68,7 +73,7 @@ export async function refuseUnrecordedDisk(
   if (cluster === null || (cluster.hasEnded && overwrite) || currentDisk(volume, view) !== undefined) return;
 
   const machines = Object.values(ws.cluster().state.machines);
-  const [disk] = (await DiskRestore.find(ws, { machines }, view.disks ?? [])).survivors(volume);
+  const [disk] = survivingDisks(volume, await observeDisks(ws, machines, view.disks ?? []));
   if (disk === undefined) return;
 
   const message = `Disk ${diskName(disk)} has volume ${volume}, and may be newer than the backup`;
@@ -79,165 +84,117 @@ export async function refuseUnrecordedDisk(
   throw new BeltError('refused', message, { hint: { ...hint, verbatim: true } });
 }
 
-type ListedDisk = CloudDisk & { readonly driver: string };
-
-/** The disks of a cluster restore. The clouds decide which have survived, because the backup may be older than a disk. */
-export class DiskRestore {
-  readonly #saved: readonly DiskEntry[];
-  readonly #listed: readonly ListedDisk[];
-  /** Why the disks of a driver are unknown. */
-  readonly #failures: ReadonlyMap<string, string>;
-  /** Clouds change one machine's disks at a time, and all changes share one record. */
-  #queue: Promise<unknown> = Promise.resolve();
-
-  constructor(
-    saved: readonly DiskEntry[] = [],
-    listed: readonly ListedDisk[] = [],
-    failures = new Map<string, string>(),
-  ) {
-    this.#saved = saved;
-    this.#listed = listed;
-    this.#failures = failures;
+/** Asks the clouds of `machines` and of the `saved` disks which disks they have. One that fails causes a warning. */
+export async function observeDisks(
+  ws: Workspace,
+  machines: readonly { readonly driver: string }[],
+  saved: readonly DiskEntry[],
+): Promise<ObservedDisks> {
+  const listed: ListedDisk[] = [];
+  const failures = new Map<string, string>();
+  for (const driver of new Set([...machines, ...saved].map((one) => one.driver))) {
+    const disks = await listCloudDisks(ws, ws.cluster(), driver).catch(failureIn);
+    if (isBeltError(disks)) failures.set(driver, disks.message);
+    else listed.push(...disks.map((disk) => ({ ...disk, driver })));
   }
 
-  static async find(
-    ws: Workspace,
-    { machines }: { readonly machines: readonly { readonly driver: string }[] },
-    saved: readonly DiskEntry[],
-  ): Promise<DiskRestore> {
-    const listed: ListedDisk[] = [];
-    const failures = new Map<string, string>();
-    for (const driver of new Set([...machines, ...saved].map((one) => one.driver))) {
-      const disks = await listCloudDisks(ws, ws.cluster(), driver).catch(failureIn);
-      if (isBeltError(disks)) failures.set(driver, disks.message);
-      else listed.push(...disks.map((disk) => ({ ...disk, driver })));
-    }
+  for (const [driver, why] of failures)
+    ws.tell(
+      'volume_backup',
+      `Failed to list the disks on ${driver}, which may have newer data than the backup: ${why}`,
+    );
+  return { saved, listed, failures };
+}
 
-    for (const [driver, why] of failures)
+/** Gives a new cluster the backup's record of disks. */
+export async function writeDiskRecord(swarm: Swarm, disks: ObservedDisks): Promise<void> {
+  if (disks.saved.length === 0) return;
+
+  const stored = await diskRecord.read(swarm);
+  if (stored?.text === null)
+    await diskRecord.write(swarm, { ...stored.value, disks: restoredDiskRecord(disks) }, stored);
+}
+
+interface DiskRestore {
+  readonly source: DiskSource;
+  readonly disks: ObservedDisks;
+  readonly report: (note: string) => void;
+}
+
+/** Gives the volume to a node during a cluster restore. `backup` is null if a surviving disk is used. */
+export async function restoreDisk(ws: Workspace, access: VolumeAccess, restore: DiskRestore): Promise<RestoredDisk> {
+  const { source, disks, report } = restore;
+  const { volume } = source;
+  const options = { timeoutMs: STOP_MS, report };
+  const cloud = new CloudDisks(ws, access, options);
+  const view = await awaitNode(access, source.node);
+  const recorded = currentDisk(volume, view) ?? currentDisk(volume, { disks: disks.saved });
+
+  const placed = await placeSurvivor(ws, cloud, access, restore, view).catch(failureIn);
+  if (typeof placed === 'string') {
+    ws.tell('disk_attached', `Volume ${volume} uses its surviving disk on ${placed}, which is newer than the backup.`);
+    return { node: placed, backup: null };
+  }
+  if (placed !== null && !(ws.choice.allowDataLoss && recorded !== undefined))
+    throw new BeltError(
+      placed.code,
+      `${placed.message.replace(/\.$/, '')}. To use the older backup instead, run belt backup restore --volume ${volume} --overwrite`,
+    );
+
+  if (placed !== null)
+    ws.tell('volume_backup', `Volume ${volume} gets its backup because of --allow-data-loss. ${placed.message}`);
+
+  const backup = await source.open();
+  if (backup === undefined || recorded === undefined) throw noVolumeBackup(volume);
+  await using node = await access.open(source.node);
+  const activate = await stageForDisk(ws, access, { former: recorded, node, backup }, options);
+  await notePlacement(access.swarm, source, backup.savedAt);
+  await activate();
+  return { node: node.name, backup };
+}
+
+/** Returns the node of the newest complete disk, or null if none has survived. Throws if that is unknown. */
+async function placeSurvivor(
+  ws: Workspace,
+  cloud: CloudDisks,
+  access: VolumeAccess,
+  { source: saved, disks }: DiskRestore,
+  view: VolumeView,
+): Promise<string | null> {
+  const { swarm } = access;
+  const { volume } = saved;
+  const recorded = currentDisk(volume, view);
+  const failure = disks.failures.get((recorded ?? currentDisk(volume, { disks: disks.saved }))?.driver ?? '');
+  if (failure !== undefined)
+    throw new BeltError('driver_unavailable', `Cannot find out whether its disk has survived: ${failure}`);
+
+  const stack = servicesUsing(volume, view.workload)[0]?.labels[STACK_LABEL] ?? '';
+  const entryOf = (disk: ListedDisk): DiskEntry => {
+    const machines = [saved.node, ...view.hosts.map(({ name }) => name)].map((name) => swarm.machine(name));
+    const near = machines.find((one) => one?.driver === disk.driver && one.region === disk.region);
+    const owner = { volume, stack, driver: disk.driver, datacenter: near?.datacenter ?? disk.region };
+    return view.disks?.find(({ key }) => key === disk.key) ?? adoptedDisk(disk, owner);
+  };
+
+  const survivors = survivingDisks(volume, disks).map(entryOf);
+  const isNewest = recorded !== undefined && survivors.every(({ key }) => key <= recorded.key);
+  for (const disk of isNewest ? [recorded] : survivors) {
+    const node = (await cloud.read(disk)) && (await place(cloud, access, disk, saved, view));
+    if (node === null) continue;
+
+    const others = survivors.filter(({ key }) => key !== disk.key).map(diskName);
+    if (others.length > 0)
       ws.tell(
-        'volume_backup',
-        `Failed to list the disks on ${driver}, which may have newer data than the backup: ${why}`,
+        'disk_kept',
+        `Volume ${volume} uses its newest complete disk, ${diskName(disk)}. These are kept: ${others.join(', ')}.`,
       );
-    return new DiskRestore(saved, listed, failures);
+    return node;
   }
-
-  /** The volumes that were on disks. A backup lacks those that were empty or excluded. */
-  get copies(): VolumeCopy[] {
-    return currentDisks({ disks: this.#saved }).map(({ volume, node }) => ({ volume, node: node ?? '' }));
-  }
-
-  has(volume: string): boolean {
-    return currentDisk(volume, { disks: this.#saved }) !== undefined || this.survivors(volume).length > 0;
-  }
-
-  /** The volume's disks that may be newer than the backup, the newest first. */
-  survivors(volume: string): ListedDisk[] {
-    const since = currentDisk(volume, { disks: this.#saved })?.key ?? '';
-    const isOutdated = (key: string): boolean =>
-      this.#saved.some((one) => one.key === key && (one.state === 'retired' || one.state === 'filled'));
-    return disksFor(volume, this.#listed).filter(({ key }) => key >= since && !isOutdated(key));
-  }
-
-  /** Adds the saved entries to a new cluster. An incomplete disk is left out, because it may have been used since. */
-  async writeRecord(swarm: Swarm): Promise<void> {
-    const complete = this.#saved.filter(({ state }) => state === 'current' || state === 'retired');
-    if (this.#saved.length === 0) return;
-
-    const stored = await diskRecord.read(swarm);
-    const disks = complete.map((disk): DiskEntry => {
-      const hasSuccessor = this.survivors(disk.volume).some(({ key }) => key > disk.key);
-      return { ...disk, state: hasSuccessor ? 'retired' : disk.state, node: null };
-    });
-    if (stored?.text === null) await diskRecord.write(swarm, { ...stored.value, disks }, stored);
-  }
-
-  /** Gives the volume to a node. `backup` is null if a surviving disk is used. */
-  restore(
-    ws: Workspace,
-    access: VolumeAccess,
-    source: DiskSource,
-    report: (note: string) => void,
-  ): Promise<RestoredDisk> {
-    const result = this.#queue.then(() => this.#restore(ws, access, source, { timeoutMs: STOP_MS, report }));
-    this.#queue = result.catch(() => undefined);
-    return result;
-  }
-
-  async #restore(ws: Workspace, access: VolumeAccess, source: DiskSource, options: MoveOptions): Promise<RestoredDisk> {
-    const { volume } = source;
-    const cloud = new CloudDisks(ws, access, options);
-    const view = await awaitNode(access, source.node);
-    const recorded = currentDisk(volume, view) ?? currentDisk(volume, { disks: this.#saved });
-
-    const placed = await this.#placeSurvivor(ws, cloud, access, source, view).catch(failureIn);
-    if (typeof placed === 'string') {
-      ws.tell(
-        'disk_attached',
-        `Volume ${volume} uses its surviving disk on ${placed}, which is newer than the backup.`,
-      );
-      return { node: placed, backup: null };
-    }
-    if (placed !== null && !(ws.choice.allowDataLoss && recorded !== undefined))
-      throw new BeltError(
-        placed.code,
-        `${placed.message.replace(/\.$/, '')}. To use the older backup instead, run belt backup restore --volume ${volume} --overwrite`,
-      );
-
-    if (placed !== null)
-      ws.tell('volume_backup', `Volume ${volume} gets its backup because of --allow-data-loss. ${placed.message}`);
-
-    const backup = await source.open?.();
-    if (backup === undefined || recorded === undefined) throw noVolumeBackup(volume);
-    await using node = await access.open(source.node);
-    const activate = await stageForDisk(ws, access, { former: recorded, node, backup }, options);
-    await notePlacement(access.swarm, source, backup.savedAt);
-    await activate();
-    return { node: node.name, backup };
-  }
-
-  /** Returns the node of the newest complete disk, or null if none has survived. Throws if that is unknown. */
-  async #placeSurvivor(
-    ws: Workspace,
-    cloud: CloudDisks,
-    access: VolumeAccess,
-    saved: VolumeCopy,
-    view: VolumeView,
-  ): Promise<string | null> {
-    const { swarm } = access;
-    const { volume } = saved;
-    const recorded = currentDisk(volume, view);
-    const failure = this.#failures.get((recorded ?? currentDisk(volume, { disks: this.#saved }))?.driver ?? '');
-    if (failure !== undefined)
-      throw new BeltError('driver_unavailable', `Cannot find out whether its disk has survived: ${failure}`);
-
-    const stack = servicesUsing(volume, view.workload)[0]?.labels[STACK_LABEL] ?? '';
-    const entryOf = (disk: ListedDisk): DiskEntry => {
-      const machines = [saved.node, ...view.hosts.map(({ name }) => name)].map((name) => swarm.machine(name));
-      const near = machines.find((one) => one?.driver === disk.driver && one.region === disk.region);
-      const owner = { volume, stack, driver: disk.driver, datacenter: near?.datacenter ?? disk.region };
-      return view.disks?.find(({ key }) => key === disk.key) ?? adoptedDisk(disk, owner);
-    };
-
-    const survivors = this.survivors(volume).map(entryOf);
-    const isNewest = recorded !== undefined && survivors.every(({ key }) => key <= recorded.key);
-    for (const disk of isNewest ? [recorded] : survivors) {
-      const node = (await cloud.read(disk)) && (await place(cloud, access, disk, saved, view));
-      if (node === null) continue;
-
-      const others = survivors.filter(({ key }) => key !== disk.key).map(diskName);
-      if (others.length > 0)
-        ws.tell(
-          'disk_kept',
-          `Volume ${volume} uses its newest complete disk, ${diskName(disk)}. These are kept: ${others.join(', ')}.`,
-        );
-      return node;
-    }
-    return null;
-  }
+  return null;
 }
 
 interface DiskSource extends VolumeCopy {
-  readonly open: (() => Promise<DataSource>) | null;
+  readonly open: () => Promise<DataSource | undefined>;
 }
 
 interface RestoredDisk {

@@ -1,7 +1,5 @@
-/** Begins and ends the record of a cluster restore, and `belt backup restore --abandon`. */
-import type { RestoreTarget } from './plan-restore.ts';
+/** Ends the record of a cluster restore, also for `belt backup restore --abandon`. */
 import { unfinishedRestores, restoreRefusal } from '../../planning/recovery/unfinished.ts';
-import type { ClusterRestore } from '../../schemas/restores.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
 import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
@@ -14,35 +12,6 @@ import { writeRestoreFile, readRestoreFile } from '../../state/restore-file.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withLeasedSwarm, withLease } from '../../workspace/with-lease.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-
-/** The options of a restore's command that must stay the same in a rerun. */
-export function commonOptions({
-  workers,
-  withoutServices,
-  force,
-}: Pick<RestoreTarget, 'workers'> & {
-  readonly withoutServices: boolean;
-  readonly force?: boolean | undefined;
-}): string[] {
-  const words: string[] = [];
-  if (workers !== undefined) words.push('--workers', workers);
-  if (withoutServices) words.push('--without-services');
-  if (force) words.push('--force');
-  return words;
-}
-
-/** Gives the record to the restored managers. A rerun keeps what they know about the data. */
-export function handOverRecord(swarm: Swarm, restore: ClusterRestore): Promise<void> {
-  return updateRestores(swarm, ({ cluster }) => ({
-    cluster: {
-      hasEnded: false,
-      hasListedData: false,
-      ...cluster,
-      ...restore,
-      startedAt: Math.max(restore.startedAt, cluster?.startedAt ?? 0),
-    },
-  }));
-}
 
 /** Data that is not back keeps its own entry. */
 export async function endClusterRestore(ws: WorkspaceView, swarm: Swarm): Promise<void> {

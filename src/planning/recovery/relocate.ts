@@ -2,8 +2,11 @@
 import { BeltError } from '../../errors.ts';
 import { compareNames } from '../../range/compare-names.ts';
 import { counted } from '../../range/counted.ts';
+import { contains, parseCidr, requireCidr } from '../../net/cidr.ts';
 import type { BackupNode } from '../../schemas/backup-state.ts';
 import type { DataEntry } from '../volumes/copies.ts';
+import { inheritAddresses } from './recreate-plan.ts';
+import type { SavedSwarm } from './restore-machines.ts';
 
 interface Copy {
   readonly name: string;
@@ -84,4 +87,43 @@ export function relocate<C extends Copy>(
     };
   });
   return { nodes, heirs, copies: restored.map((copy) => ({ ...copy, node: placeOf(copy) })), omitted, data };
+}
+
+/** Whether Docker's saved address stays valid on any server. During a migration, belt has a mesh that Docker may not use. */
+export function isDockerInMesh({ agents: { mesh }, docker }: SavedSwarm): boolean {
+  const address = parseCidr(docker?.facts.address ?? '');
+  return mesh !== null && address !== null && contains(requireCidr(mesh.subnet), address);
+}
+
+/**
+ * Rewrites the backup's network for new servers, which become `managers`. In the mesh, one of them gets Docker's saved
+ * address. Otherwise Docker gets `address`, which is the first one's own, and the swarm has no mesh.
+ */
+export function relocateNetwork<B extends SavedSwarm>(
+  saved: B,
+  managers: readonly string[],
+  address: string | null,
+): B {
+  const { docker } = saved;
+  if (docker !== null && !isDockerInMesh(saved)) {
+    const facts = { ...docker.facts, address: address ?? docker.facts.address };
+    return { ...saved, agents: { ...saved.agents, mesh: null }, docker: { ...docker, facts } };
+  }
+
+  const moved = inheritAddresses(saved, managers);
+  const { mesh } = moved.agents;
+  const [first] = managers;
+  if (mesh === null || docker === null || first === undefined) return moved;
+
+  const owners = new Map(mesh.kept);
+  const owner = owners.get(docker.facts.address);
+  if (owner !== undefined && managers.includes(owner)) return moved;
+
+  // Docker's state came from a temporary manager that belt's state already has as a worker, so the two swap addresses.
+  for (const [own, name] of mesh.kept) {
+    if (name === first && owner === undefined) owners.delete(own);
+    if (name === first && owner !== undefined) owners.set(own, owner);
+  }
+  owners.set(docker.facts.address, first);
+  return { ...moved, agents: { ...moved.agents, mesh: { ...mesh, kept: [...owners] } } };
 }

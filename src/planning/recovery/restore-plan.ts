@@ -1,104 +1,146 @@
-/** Plans a restore when no manager is left: which machine starts from the backup, and which nodes join it. Pure. */
-import { BeltError, cmd } from '../../errors.ts';
-import type { Machine } from '../../machines/machine.ts';
-import { compressNames } from '../../range/compress.ts';
-import type { Backup } from '../../schemas/backup-state.ts';
-import { isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
-import type { Answer, Survey } from '../swarm/survey.ts';
+/** The plan of a cluster restore, from the chosen backup and what was observed. decide-data.ts completes it. Pure. */
+import { diskName } from '../disks/keys.ts';
+import { currentDisk, currentDisks } from '../disks/record.ts';
+import { isBindPath } from '../volumes/copies.ts';
+import { isWithin } from '../volumes/storage-kinds.ts';
+import { type MachinePlan, type ObservedMachines, planMachines, type SavedSwarm } from './restore-machines.ts';
+import { type SavedCopy, savedCopy } from './saved-copies.ts';
+import { type ObservedDisks, survivingDisks } from './surviving-disks.ts';
+import type { RecoveryVerdict } from './witnesses.ts';
 
-type Named = Pick<Machine, 'name'>;
-
-export interface RestorePlan {
-  /** The machine that becomes the first manager. */
-  readonly target: Named;
-  /** Machines that join it as managers. */
-  readonly others: readonly Named[];
-  /** The current leader, if an earlier run has already restored the managers. */
-  readonly leader?: string | undefined;
-  /** The epoch at which the managers begin. */
-  readonly epoch: number;
-  /**
-   * The reachable workers. Those in the backup keep their identity and labels. Those that joined later leave and join
-   * again.
-   */
-  readonly workers: readonly { readonly name: string; readonly id: string | null }[];
-  /** Workers in the backup that are unreachable. They are listed as down until they return. */
-  readonly silent: readonly string[];
+/** What a full backup has besides the swarm and its data. */
+export interface SavedSetup {
+  /** The destination that the restored cluster takes over. */
+  readonly destination: string;
+  /** The resource kinds that require more than their records. */
+  readonly resources: readonly string[];
+  readonly hasController: boolean;
+  readonly hasGroups: boolean;
+  /** Whether a group has packages, files or a setup script. */
+  readonly hasGroupSetup: boolean;
 }
 
-export interface RestoreInput {
-  readonly backup: Backup;
-  readonly clusterId: string;
-  /** The future managers, in order. */
-  readonly managers: readonly [Named, ...Named[]];
-  /** The response of every machine in the cluster. */
-  readonly answers: readonly Answer[];
-  readonly survey: Survey;
+export interface BackupContents<B extends SavedSwarm> {
+  readonly backup: B;
+  readonly copies: readonly SavedCopy[];
+  readonly hasImages: boolean;
+  /** Null for a file of `belt swarm backup`. */
+  readonly setup: SavedSetup | null;
 }
 
-/**
- * Nodes reject managers of an earlier epoch than their own. A node that is off may have seen later rebuilds, each of
- * which added one, so a restore skips far ahead.
- */
-const EPOCH_STEP = 1000;
+export interface ObservedRestore {
+  readonly machines: ObservedMachines;
+  /** Node IDs by name, from the backup or from the managers that an earlier run restored. */
+  readonly nodeIds: ReadonlyMap<string, string>;
+  /** Whether the former swarm is known to be gone. */
+  readonly verdict: RecoveryVerdict;
+  readonly disks: ObservedDisks;
+  /** Whether this folder has an unfinished restore. */
+  readonly isRerun: boolean;
+  readonly hasClusterFile: boolean;
+}
 
-/** Plans a restore. Throws `refused` with all problems at once. Pure. */
-export function planRestore(input: RestoreInput): RestorePlan {
-  const { backup, managers, answers } = input;
-  const answered = new Map(
-    answers.flatMap(({ machine, health }) => (health === null ? [] : [[machine, health] as const])),
-  );
-  const problems = problemsOf(input, answered);
-  if (problems.length > 0) throw new BeltError('refused', problems.join('\n'), { hint: cmd`belt swarm nodes` });
-  const [target, ...others] = managers;
+export interface PlannedCopy extends SavedCopy {
+  readonly isOnDisk: boolean;
+  /** The name of its newest surviving disk, which is used instead of the backup. */
+  readonly survivor: string | null;
+  /** The bind mounts on its node that contain it. They are restored first, because its files would count as their data. */
+  readonly within: readonly string[];
+  /** Whether it is sent to its new machine while Docker elects a leader. */
+  readonly isSentEarly: boolean;
+  /** The role of its node, if Docker can start a task there before belt can stop the services. */
+  readonly exposedOn: 'manager' | 'survivor' | null;
+}
+
+export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachinePlan<B> {
+  /** The reachable workers that keep their identity, and those that joined after the backup and have to join again. */
+  readonly rejoining: readonly string[];
+  readonly strangers: readonly string[];
+  /** The servers of `--onto`. */
+  readonly servers: readonly string[];
+  readonly copies: readonly PlannedCopy[];
+  /** The data waits for the groups' setup, which may mount the file systems that it belongs on. */
+  readonly defersData: boolean;
+  readonly hasImages: boolean;
+  readonly setup: SavedSetup | null;
+  /** The next `belt apply` requires a cluster file, which may be lost with the project. */
+  readonly writesClusterFile: boolean;
+  readonly verdict: RecoveryVerdict;
+  /** Whether resources such as DNS names may be taken from the former cluster. */
+  readonly mayTakeOver: boolean;
+}
+
+/** Throws as {@link planMachines} does. */
+export function planRestore<B extends SavedSwarm>(
+  { backup, copies, hasImages, setup }: BackupContents<B>,
+  observed: ObservedRestore,
+): RestorePlan<B> {
+  const { nodeIds, verdict, disks } = observed;
+  const machines = planMachines(backup, observed.machines);
+  const isKnown = ({ name, id }: (typeof machines.workers)[number]): boolean => nodeIds.get(name) === id;
+  const defersData = setup?.hasGroupSetup === true;
+
+  // A rerun finds its own machines, and `--onto` has forgotten the former ones, so neither can verify their loss.
+  const isOnto = backup.replaced !== undefined;
+  const isVerified = verdict.isVerified && !observed.isRerun && !isOnto;
   return {
-    target,
-    others,
-    leader: answers.find(({ health }) => health?.raft?.state === 'leader')?.machine,
-    epoch: epochFor(input, answered),
-    workers: [...answered].flatMap(([name, { role, nodeId }]) => (role === 'worker' ? [{ name, id: nodeId }] : [])),
-    silent: backup.nodes.flatMap(({ name, role }) => (role === 'worker' && !answered.has(name) ? [name] : [])),
+    ...machines,
+    rejoining: machines.workers.filter(isKnown).map(({ name }) => name),
+    strangers: machines.workers.filter((one) => !isKnown(one)).map(({ name }) => name),
+    servers: isOnto ? backup.agents.nodes.map(({ name }) => name) : [],
+    copies: planCopies(withDiskCopies(copies, disks), machines, disks, { defersData }),
+    defersData,
+    hasImages,
+    setup,
+    writesClusterFile: setup?.hasGroups === true && !observed.hasClusterFile,
+    verdict,
+    mayTakeOver: isVerified || observed.machines.allowSplitBrain,
   };
 }
 
-/** Throws `refused` if a manager of the lost swarm has returned since a restore to `epoch` was planned. */
-export function refuseReturnedManagers(answers: readonly Answer[], epoch: number): void {
-  const returned = answers.flatMap(({ machine, health }) => (health?.raft && health.raft.epoch < epoch ? machine : []));
-  if (returned.length > 0) throw new BeltError('refused', describeSurvivors(returned), { hint: cmd`belt swarm nodes` });
+/** A backup lacks the volumes on disks that were empty or excluded. */
+function withDiskCopies(copies: readonly SavedCopy[], { saved }: ObservedDisks): SavedCopy[] {
+  const volumes = new Set(copies.map(({ volume }) => volume));
+  const unsaved = currentDisks({ disks: saved }).filter(({ volume }) => !volumes.has(volume));
+  return [
+    ...copies,
+    ...unsaved.map(({ volume, node }) => savedCopy({ volume, node: node ?? '' }, null, { isRequired: false })),
+  ];
 }
 
-function describeSurvivors(names: readonly string[]): string {
-  const manage = names.length === 1 ? 'is still a manager' : 'are still managers';
-  return `${compressNames(names)} ${manage} with newer state than a backup. Use belt swarm rebuild instead.`;
-}
-
-type HealthByMachine = ReadonlyMap<string, NonNullable<Answer['health']>>;
-
-/** Returns the reasons why the backup cannot be restored on these machines. */
-function problemsOf({ backup, clusterId, managers }: RestoreInput, answered: HealthByMachine): string[] {
-  // An interrupted restore leaves its first manager, and possibly others, at a later epoch. Starting again on another
-  // machine would create a second swarm that takes the nodes from the first.
-  const isResumed = answered.get(managers[0].name)?.raft != null;
-  const alive = [...answered].flatMap(([name, { raft }]) =>
-    raft === null || (isResumed && raft.epoch >= backup.epoch + EPOCH_STEP) ? [] : [name],
+function planCopies(
+  copies: readonly SavedCopy[],
+  { backup, target, others, bare, workers }: MachinePlan<SavedSwarm>,
+  disks: ObservedDisks,
+  { defersData }: { readonly defersData: boolean },
+): PlannedCopy[] {
+  const hasServices = backup.docker !== null;
+  const newNodes = new Set([target.name, ...others.map(({ name }) => name), ...bare]);
+  const survivors = new Set(workers.map(({ name }) => name));
+  const bindMounts = Map.groupBy(
+    copies.filter(({ volume }) => isBindPath(volume)),
+    ({ node }) => node,
   );
-  const problems: string[] = [];
-  if (backup.clusterId !== clusterId)
-    problems.push(
-      `The backup belongs to cluster ${backup.clusterName} (${backup.clusterId}), not to this cluster (${clusterId})`,
-    );
-  if (alive.length > 0) problems.push(describeSurvivors(alive));
-  for (const { name } of managers)
-    if (answered.get(name)?.role === 'worker')
-      problems.push(`${name} is a worker. Choose a machine that is not a node, or run belt swarm leave ${name} first.`);
-  return problems;
-}
 
-/** Returns the epoch of an interrupted restore, or else one far beyond every credible epoch that machines report. */
-function epochFor({ backup, managers: [target], survey }: RestoreInput, answered: HealthByMachine): number {
-  const known = Math.max(backup.epoch, survey.epoch);
-  const reportedEpochs = [...answered.values()]
-    .map(({ epoch }) => epoch)
-    .filter((epoch) => isPlausibleEpoch(known, epoch));
-  return answered.get(target.name)?.raft?.epoch ?? Math.max(known, ...reportedEpochs) + EPOCH_STEP;
+  return copies.map((copy) => {
+    const { volume, node } = copy;
+    const [survivor] = survivingDisks(volume, disks);
+    const isOnDisk = survivor !== undefined || currentDisk(volume, { disks: disks.saved }) !== undefined;
+    const paths = isBindPath(volume) ? (bindMounts.get(node) ?? []).map((one) => one.volume) : [];
+
+    // A staged copy of one bind mount could look like data in another.
+    const isStaged = copy.backup !== null && copy.isRequired && !isOnDisk && !isBindPath(volume);
+    let exposedOn: PlannedCopy['exposedOn'] = null;
+    if (hasServices && survivors.has(node)) exposedOn = 'survivor';
+    if (hasServices && node === target.name && !isOnDisk) exposedOn = 'manager';
+
+    return {
+      ...copy,
+      isOnDisk,
+      survivor: survivor === undefined ? null : diskName(survivor),
+      within: paths.filter((path) => path !== volume && isWithin(volume, path)),
+      isSentEarly: hasServices && !defersData && isStaged && newNodes.has(node),
+      exposedOn,
+    };
+  });
 }

@@ -1,8 +1,7 @@
-/** The steps of a rebuild and of a restore. Pure. */
-import { StepList, type Step } from '../steps/step.ts';
+/** The steps of a rebuild. Pure. */
+import type { Step } from '../steps/step.ts';
 import type { RebuildPlan } from './rebuild-plan.ts';
-import type { RestorePlan } from './restore-plan.ts';
-import { type Seen, namesOf, OPEN, LACK, begin } from '../swarm/steps.ts';
+import { type Seen, namesOf, OPEN, begin } from '../swarm/steps.ts';
 
 /** The replacements for lost managers. */
 export interface Replacements {
@@ -38,33 +37,4 @@ export function rebuildSteps(plan: RebuildPlan, { successors, recreated }: Repla
     .add('create', recreated, 'recreate lost machines')
     .add('open', recreated, OPEN)
     .add('join', recreated, instead, { as: 'manager', gains: recreated }).steps;
-}
-
-export interface RestoreStepsInput {
-  /** Node IDs by name, from the backup or from the managers that an earlier run restored. */
-  readonly known: ReadonlyMap<string, string>;
-  /** Whether Docker's Swarm state is restored too. */
-  readonly services: boolean;
-  /** The machines to create first. */
-  readonly recreated: readonly string[];
-  /** Workers whose machines are new. */
-  readonly bare: readonly string[];
-}
-
-/** `belt swarm restore`. */
-export function restoreSteps(plan: RestorePlan, { known, services, recreated, bare }: RestoreStepsInput): Step[] {
-  const { target, others, workers } = plan;
-  const back = workers.filter(({ name, id }) => known.get(name) === id);
-  const unknownWorkers = namesOf(workers.filter((one) => !back.includes(one)));
-  const coming = [...namesOf([target, ...others]), ...bare];
-  const what = services ? 'restore the backup, including services' : 'restore the backup';
-  return new StepList([], [])
-    .add('create', recreated, 'recreate lost machines')
-    .add('open', coming, OPEN)
-    .add('bootstrap', coming, LACK)
-    .add('restore', [target.name], what, { as: 'manager', restarts: [target.name] })
-    .add('rejoin', namesOf(back), 'workers that are in the backup', { as: 'worker' })
-    .add('join', unknownWorkers, 'workers that joined after the backup was taken', { as: 'worker' })
-    .add('join', bare, 'replaces a lost worker', { as: 'worker' })
-    .add('join', namesOf(others), 'additional managers', { as: 'manager', gains: namesOf(others) }).steps;
 }

@@ -1,7 +1,7 @@
 /** Decides where a volume backup may be restored. A restore never overwrites data unless it is asked to. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { Service, Workload } from '../tasks/workload.ts';
+import type { Service } from '../tasks/workload.ts';
 import {
   currentHome,
   hasData,
@@ -15,11 +15,10 @@ import {
 import { spotProblem } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
-import { copiesIn, type DataEntry, type DataRecord, homeOf, isBindPath, isSetAside } from './copies.ts';
+import { homeOf, isBindPath } from './copies.ts';
 import { formatCommand, type Hint } from '../../hint.ts';
 import { labelCommand } from './rules.ts';
 import { currentDisk, type DiskEntry } from '../disks/record.ts';
-import type { DataHost } from './at-risk.ts';
 import { listSome } from './messages.ts';
 import { placementProblems } from './placement.ts';
 
@@ -146,81 +145,4 @@ function returnHint(volume: string, home: VolumeHost | undefined, services: read
 export interface VolumeCopy {
   readonly volume: string;
   readonly node: string;
-}
-
-export interface CopyDecision extends VolumeCopy {
-  /** `keep`: the node still has data. `conflict`: the data is now on the node `other`. */
-  readonly action: 'restore' | 'keep' | 'conflict';
-  readonly other?: string;
-  /** Whether this is the copy that the volume's services must be pinned to. */
-  readonly isHome: boolean;
-}
-
-interface SavedHome extends VolumeCopy {
-  /** Whether the backup was taken during a move, when both ends had a copy and neither had the pin label. */
-  readonly wasMoving?: boolean;
-}
-
-/**
- * Where each volume was pinned when the cluster was backed up. The data record comes first, because an interrupted move
- * or restore can leave the pin label on a superseded copy.
- */
-export function savedHomes(
-  copies: readonly VolumeCopy[],
-  nodes: readonly Pick<VolumeHost, 'name' | 'labels'>[],
-  entries: readonly DataEntry[],
-): SavedHome[] {
-  const homes = new Map(entries.filter(({ perNode }) => !perNode).map((entry) => [entry.name, homeOf(entry)]));
-  return [...Map.groupBy(copies, ({ volume }) => volume)].flatMap(([volume, own]): SavedHome | SavedHome[] => {
-    const labelled = nodes.filter((node) => isPinned(node, volume)).map(({ name: node }) => ({ volume, node }));
-    const recorded = own.find(({ node }) => node === homes.get(volume)?.node);
-    if (recorded === undefined) return labelled;
-    if (labelled.length > 0) return { volume, node: recorded.node };
-    return own.length > 1 && homes.get(volume)?.pinned ? { volume, node: recorded.node, wasMoving: true } : [];
-  });
-}
-
-/** Stopping a task that has survived would delete its anonymous volume, which is newer than the backup. */
-const hasAnonymousData = ({ data }: DataHost, volume: string): boolean =>
-  'items' in data && data.items.some(({ kind, name, ignored }) => kind === 'anonymous' && name === volume && !ignored);
-
-/**
- * Decides about each copy after a cluster restore. `pinned` is the result of {@link savedHomes}.
- * Data on any node is newer than the backup, and only the operator knows whether data on another node counts.
- */
-export function decideCopies(
-  copies: readonly VolumeCopy[],
-  pinned: readonly SavedHome[],
-  view: {
-    readonly hosts: readonly Omit<VolumeHost, 'nodeId' | 'machine'>[];
-    readonly workload: Workload;
-    readonly record?: DataRecord;
-  },
-): CopyDecision[] {
-  // A pinned volume has one current copy. The backup may also list outdated ones.
-  const isOutdated = ({ volume, node }: VolumeCopy): boolean =>
-    hasOneHome(volume, view.workload) && (pinned.find((copy) => copy.volume === volume)?.node ?? node) !== node;
-  return copies
-    .filter((copy) => !isOutdated(copy))
-    .map(({ volume, node }) => {
-      const nodes = copies.filter((copy) => copy.volume === volume).map((copy) => copy.node);
-      const home = pinned.find((copy) => copy.volume === volume)?.node ?? (nodes.length === 1 ? node : null);
-      const isIdle = isSetAside(volume) && servicesUsing(volume, view.workload).length === 0;
-      const isHome = home === node && !isIdle && hasOneHome(volume, view.workload);
-      const holders = view.hosts.filter(
-        (host) => host.data.source === 'live' && (hasData(host, volume) || hasAnonymousData(host, volume)),
-      );
-      // That move may have finished since, so its target's copy does not count as outdated.
-      const expected = pinned.some((copy) => copy.volume === volume && copy.wasMoving) ? [node] : nodes;
-      const other = isHome ? holders.find(({ name }) => !expected.includes(name)) : undefined;
-      if (other === undefined)
-        return { volume, node, isHome, action: holders.some(({ name }) => name === node) ? 'keep' : 'restore' };
-
-      const isStale = copiesIn(view.record?.get(volume), 'superseded').some(
-        (copy) => copy.node === other.name && copy.pinned,
-      );
-      // An operator has already chosen that node, and the restore is being rerun.
-      if (isPinned(other, volume) && !isStale) return { volume, node: other.name, isHome, action: 'keep' };
-      return { volume, node, isHome, action: 'conflict', other: other.name };
-    });
 }

@@ -58,7 +58,7 @@ function partsOf(
 }
 
 /** The nodes of an entry, or none if its subject was truncated or names something else, such as a volume. */
-export function namesOfEntry({ subject }: JournalEntry): string[] {
+export function namesOfEntry({ subject }: Pick<JournalEntry, 'subject'>): string[] {
   try {
     return subject === '' || subject.length >= LENGTH.subject ? [] : expandRanges([subject]);
   } catch (error) {

@@ -1,6 +1,7 @@
 import { quoteWord } from '../../quote.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
-import { namesOfEntry, RESUME_MS } from './journal.ts';
+import type { Swarm } from '../client/swarm.ts';
+import { journalDecision, journalOf, namesOfEntry, RESUME_MS } from './journal.ts';
 
 export interface UnfinishedOperation {
   /** Such as `swarm upgrade`. */
@@ -48,4 +49,22 @@ export function unfinishedIn(journal: readonly JournalEntry[], now: number): Unf
 
 export function describeUnfinished({ action, subject, startedAt }: UnfinishedOperation): string {
   return `${action} of ${subject}, started ${startedAt.slice(0, 16).replace('T', ' ')} UTC, did not finish`;
+}
+
+/**
+ * Ends the unfinished operations in a backup's journal that have no node among `survivors`. Nobody can resume them, and
+ * their commands would name the addresses of lost machines.
+ */
+export async function endLostOperations(
+  swarm: Pick<Swarm, 'cluster'>,
+  saved: readonly JournalEntry[],
+  { survivors, now }: { readonly survivors: readonly string[]; readonly now: number },
+): Promise<void> {
+  const lost = unfinishedIn(saved, now).filter((one) => !namesOfEntry(one).some((name) => survivors.includes(name)));
+  if (lost.length === 0) return;
+
+  // In a rerun, the restored cluster may have ended them, or begun operations of its own.
+  for (const current of unfinishedIn(await journalOf(swarm), now))
+    if (lost.some(({ action, startedAt }) => action === current.action && startedAt === current.startedAt))
+      await journalDecision(swarm, { action: current.action, on: namesOfEntry(current), why: 'ended by a restore' });
 }

@@ -15,7 +15,7 @@ import type { SwarmAccess } from '../client/access.ts';
 import type { FullBackup } from './backup-archive.ts';
 import { bringNodes, type GoesOn, rejoinNodes, type StepSight } from './rebuild.ts';
 import { packForRestore } from './restore-pack.ts';
-import type { RestorePlan } from '../../planning/recovery/restore-plan.ts';
+import type { NodePlan } from '../../planning/recovery/restore-nodes.ts';
 import { activateFirstManager, restoreNodeSettings } from './restore-node-settings.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { putSwarm } from './swarm-folder.ts';
@@ -38,7 +38,7 @@ const RESTORE_MS = 120_000;
 
 /** Carries out the steps between machines and managers, and keeps what came of them. */
 export class RestoreWork {
-  readonly #plan: RestorePlan;
+  readonly #plan: NodePlan;
   readonly #backup: FullBackup;
   /** Names of workers whose machines were made again: they join anew. */
   readonly #remade: readonly string[];
@@ -46,7 +46,7 @@ export class RestoreWork {
   readonly #joined: Outcome<string>[] = [];
   #already = false;
 
-  constructor(plan: RestorePlan, backup: FullBackup, remade: readonly string[]) {
+  constructor(plan: NodePlan, backup: FullBackup, remade: readonly string[]) {
     this.#plan = plan;
     this.#backup = backup;
     this.#remade = remade;

@@ -253,7 +253,7 @@ export const REPORT_STORIES = {
     ok(
       'swarm restore latest --create --dry-run',
       'Using .*\\.age',
-      'unless their node still has data: shop_data on node1',
+      'restore volume shop_data .*unless the node has data',
     ),
     ok('swarm restore latest --create', 'shop_data on node1: restored', '!backup schedules|volume data'),
   ],

@@ -13,7 +13,7 @@ const { ask, during } = Workspace.prototype;
 const show = (line) => processes.getStore()?.shown?.add(line);
 
 Workspace.prototype.ask = function (question) {
-  show(`? ${question.message}`);
+  show(`? ${question.message.replaceAll('\n', '\n    ')}`);
   return ask.call(this, question);
 };
 

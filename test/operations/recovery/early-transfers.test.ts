@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { renderShell } from '../../../src/files/template.ts';
 import { EarlyTransfers } from '../../../src/operations/recovery/early-transfers.ts';
 
-function transfers(...volumes) {
+async function transfers(...volumes) {
   const node = {
     isUp: true,
     staged: new Set(),
@@ -21,24 +21,21 @@ function transfers(...volumes) {
   });
   const early = new EarlyTransfers(async () => node);
   onTestFinished(() => early[Symbol.asyncDispose]());
-  early.sendVolumes(volumes.map((volume) => ({ volume, node: 'node1', open: async () => source(volume) })));
+  const sources = volumes.map((volume) => ({ volume, node: 'node1', open: async () => source(volume) }));
+  await early.sendVolumes(sources, () => undefined, new AbortController().signal);
   return { node, early, take: (volume) => early.take({ volume, node: 'node1' }) };
 }
 
 test('stages only missing volumes, and deletes the copies that the restore does not take', async () => {
-  const { node, early, take } = transfers('damaged', 'db', 'kept', '/srv', 'outdated');
+  const { node, early, take } = await transfers('damaged', 'db', 'kept', '/srv', 'outdated');
   expect(await Promise.all(['damaged', 'db', 'kept', '/srv'].map(take))).toEqual([false, true, false, false]);
-  expect(['damaged', 'db', 'kept'].map((volume) => early.foundEmpty({ volume, node: 'node1' }))).toEqual([
-    true,
-    true,
-    false,
-  ]);
+  expect([...early.empty]).toEqual(['node1 damaged', 'node1 db', 'node1 outdated']);
   await early.discardRest();
   expect([...node.staged]).toEqual(['db']);
 });
 
 test('does not trust a staged copy after its machine may have restarted', async () => {
-  const { node, take } = transfers('db', 'files');
+  const { node, take } = await transfers('db', 'files');
   expect(await take('db')).toBe(true);
   node.isUp = false;
   expect(await take('files')).toBe(false);

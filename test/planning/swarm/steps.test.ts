@@ -5,8 +5,7 @@ import { checkSteps } from '../../../src/planning/steps/check.ts';
 import type { Step } from '../../../src/planning/steps/step.ts';
 import { planForm } from '../../../src/planning/swarm/form-plan.ts';
 import type { RebuildPlan } from '../../../src/planning/recovery/rebuild-plan.ts';
-import type { RestorePlan } from '../../../src/planning/recovery/restore-plan.ts';
-import { rebuildSteps, restoreSteps } from '../../../src/planning/recovery/steps.ts';
+import { rebuildSteps } from '../../../src/planning/recovery/steps.ts';
 import { leaveSteps } from '../../../src/planning/swarm/leave-steps.ts';
 import { formSteps, joinSteps } from '../../../src/planning/swarm/join-steps.ts';
 import type { SeenManager, Survey } from '../../../src/planning/swarm/survey.ts';
@@ -97,31 +96,6 @@ describe('plans', () => {
       'join as manager: m2',
     ]);
     expect(problemsOf(lost, steps)).toEqual([]);
-  });
-
-  test('a restore distinguishes the backup’s nodes from newer ones', () => {
-    const workers = [
-      { name: 'w0', id: '1' },
-      { name: 'w1', id: '2' },
-    ];
-    const plan = { target: machine('m0'), others: [machine('m1')], workers } as unknown as RestorePlan;
-    const steps = restoreSteps(plan, {
-      known: new Map([['w0', '1']]),
-      services: true,
-      recreated: ['w2'],
-      bare: ['w2'],
-    });
-    expect(summarize(steps)).toEqual([
-      'create: w2',
-      'open: m0 m1 w2',
-      'bootstrap: m0 m1 w2',
-      'restore as manager: m0',
-      'rejoin as worker: w0',
-      'join as worker: w1',
-      'join as worker: w2',
-      'join as manager: m1',
-    ]);
-    expect(problemsOf(surveyOf([], [], null), steps)).toEqual([]);
   });
 
   test('every permitted leave is ordered to keep quorum', () => {

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { newestBackup, parseName, planBackup, surplusFiles } from '../../../src/planning/volumes/backups.ts';
 import { chooseTargets, withoutMoved } from '../../../src/planning/volumes/evacuate.ts';
 import { canReturn, planMove } from '../../../src/planning/volumes/move.ts';
-import { savedHomes, decideCopies, planRestore } from '../../../src/planning/volumes/restore.ts';
+import { planRestore } from '../../../src/planning/volumes/restore.ts';
 import { live, node, observed, service, task, volume } from './builders.ts';
 import { statefulTasks } from '../../../src/planning/volumes/at-risk.ts';
 
@@ -224,45 +224,5 @@ describe('a restore', () => {
     expect(() => restore({ down: ['a'] })).toThrow(refusal('unreachable', /Node a/));
     expect(restore({ down: ['a'] }, { node: 'b' })).toMatchObject({ node: 'b', replaces: false, pins: true });
     expect(restore({ data: {}, pin: null, tasks: [] }).node).toBe('c');
-  });
-
-  test("of a cluster keeps a survivor's data, and does not choose between two nodes", () => {
-    const copies = [{ volume: 'pg', node: 'a' }];
-    const decide = (state) => decideCopies(copies, copies, view({ tasks: [], ...state }))[0];
-    expect(decide({})).toMatchObject({ action: 'keep', node: 'a' });
-    expect(decide({ data: { a: [volume('pg', [], { ignored: 'empty' })] } })).toMatchObject({
-      action: 'restore',
-      isHome: true,
-    });
-    expect(decide({ data: { b: [volume('pg')] } })).toMatchObject({ action: 'conflict', other: 'b' });
-    expect(decide({ data: { b: [volume('pg')] }, pin: 'b' })).toMatchObject({ action: 'keep', node: 'b' });
-  });
-
-  test('of a cluster ignores a pin label that was left on a superseded copy', () => {
-    const copies = [{ volume: 'pg', node: 'a' }];
-    const entry = {
-      name: 'pg',
-      perNode: false,
-      copies: [
-        { node: 'a', state: 'current', pinned: true },
-        { node: 'b', state: 'superseded', pinned: true },
-      ],
-    };
-    const restored = view({ tasks: [], data: { b: [volume('pg')] }, pin: 'b' });
-
-    expect(savedHomes(copies, restored.hosts, [])).toEqual([{ volume: 'pg', node: 'b' }]);
-    expect(savedHomes(copies, restored.hosts, [entry])).toEqual(copies);
-    expect(decideCopies(copies, copies, { ...restored, record: new Map([['pg', entry]]) })).toMatchObject([
-      { action: 'conflict', node: 'a', other: 'b' },
-    ]);
-  });
-
-  test('of a backup from the middle of a move does not pass over the surviving target', () => {
-    const copies = ['a', 'b'].map((name) => ({ volume: 'pg', node: name }));
-    const entry = { name: 'pg', perNode: false, copies: [{ node: 'a', state: 'current', pinned: true }] };
-    const decide = (data) => decideCopies(copies, savedHomes(copies, [], [entry]), view({ tasks: [], data }));
-
-    expect(decide({ b: [volume('pg')] })).toMatchObject([{ action: 'conflict', node: 'a', other: 'b' }]);
-    expect(decide({})).toMatchObject([{ action: 'restore', node: 'a', isHome: true }]);
   });
 });

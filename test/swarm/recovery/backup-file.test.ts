@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
 import { decodeBackup, encodeBackup } from '../../../src/swarm/recovery/backup-file.ts';
-import { planRestore } from '../../../src/planning/recovery/restore-plan.ts';
+import { planNodes } from '../../../src/planning/recovery/restore-nodes.ts';
 import type { Answer, Health, RaftView } from '../../../src/planning/swarm/survey.ts';
 import type { Backup, BackupNode } from '../../../src/schemas/backup-state.ts';
 import { leaveBehind } from '../../../src/swarm-agent/store/engine-settings.ts';
@@ -127,7 +127,7 @@ describe('the plan of a restore', () => {
   };
 
   test('has the workers that answer come, and names those that do not', () => {
-    const plan = planRestore({
+    const plan = planNodes({
       ...question,
       answers: [
         ...question.answers,
@@ -147,7 +147,7 @@ describe('the plan of a restore', () => {
 
   test('goes on at the epoch of a run that died', () => {
     expect(
-      planRestore({
+      planNodes({
         ...question,
         answers: [answer('mg5', 'manager', { epoch: 1002 }), answer('mg6', 'manager', { epoch: 1002 })],
       }).epoch,
@@ -156,7 +156,7 @@ describe('the plan of a restore', () => {
 
   test('begins no second swarm beside the managers that an earlier restore has made', () => {
     const answers = [answer('mg5', 'machine'), answer('mg6', 'manager', { epoch: 1002 })];
-    expect(failure(() => planRestore({ ...question, answers }))).toEqual([
+    expect(failure(() => planNodes({ ...question, answers }))).toEqual([
       'refused',
       'mg6 is still a manager with newer state than a backup. Use belt swarm rebuild instead.',
     ]);
@@ -164,7 +164,7 @@ describe('the plan of a restore', () => {
 
   test('refuses, with every reason at once', () => {
     const [code, message] = failure(() =>
-      planRestore({
+      planNodes({
         ...question,
         clusterId: id(9),
         answers: [answer('mg5', 'machine'), answer('mg6', 'worker'), answer('mg1', 'manager', { epoch: 2 })],

@@ -3,8 +3,7 @@
  * become managers beside it. With `--create` the lost machines are made again.
  */
 import { BeltError, cmd } from '../../../errors.ts';
-import { restoreNewest, restoreNewestFolder } from '../../../operations/recovery/restore-newest.ts';
-import type { Restored } from '../../../operations/recovery/run-restore.ts';
+import { type RestoredSwarm, restoreSwarm, restoreSwarmFolder } from '../../../operations/recovery/swarm-restore.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { checkServices } from '../../../operations/tasks/check-services.ts';
 import { defineCommand } from '../../command.ts';
@@ -39,18 +38,23 @@ export const command = defineCommand({
         throw new BeltError('usage', '--folder-only cannot be combined with machines, --create or --dry-run', {
           hint: cmd`belt swarm restore --help`,
         });
-      const done = await restoreNewestFolder(ctx, request);
+      const done = await restoreSwarmFolder(ctx, request);
       const outcome = done.created ? 'recreated from the backup' : 'already exists';
       return ctx.ui.report(done, (ui) => ui.text(`${done.cluster}: cluster folder ${outcome}`));
     }
-    const { restored, file, takenAt, failure } = await restoreNewest(ctx, request);
+    const { restored, file, takenAt, failure } = await restoreSwarm(ctx, request);
     report(ctx, restored, `${file} (${takenAt})`, await checkServices(ctx));
     if (failure !== null) throw failure;
   },
 });
 
 /** What was done, for people and as JSON. */
-function report(ctx: Context, restored: Restored, from: string, serviceHealth: ServiceHealth | null): void {
+function report(
+  ctx: Context,
+  restored: RestoredSwarm['restored'],
+  from: string,
+  serviceHealth: ServiceHealth | null,
+): void {
   const { manager, already, services, rejoined, joined, silent, warnings } = restored;
   const document = {
     ...restored,

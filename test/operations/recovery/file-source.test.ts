@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createAuthority } from '../../../src/certs/authority.ts';
 import { storeAccess } from '../../../src/operations/backup-store/store-access.ts';
 import { addRetired } from '../../../src/operations/backup-store/backup-trust.ts';
-import { findVolumeSources } from '../../../src/operations/recovery/find-volumes.ts';
+import { fileSource, openCopy } from '../../../src/operations/recovery/source.ts';
 import { stampOf } from '../../../src/planning/volumes/backups.ts';
 import { signerIn } from '../../../src/swarm/recovery/backup-keys.ts';
 import { signManifest } from '../../../src/swarm/volumes/backup-archive.ts';
@@ -50,12 +50,13 @@ async function found(more) {
   const agents = { clusterId, nodes: [{ name: 'n1', engine: 'docker', labels: {} }] };
   const backup = {
     agents,
-    excluded: { volumes: [], omitted: 1 },
+    machines: [],
+    excluded: { volumes: [], images: [], omitted: 1 },
     folder: { volumeDestinations: [`${cwd}/elsewhere`] },
     ...more,
   };
-  const [source] = await findVolumeSources(ws, backup, { file: 'a.age', found: 'a.age', force: false });
-  return source.open().then(
+  const source = await fileSource(ws, { backup, file: 'a.age', isChosen: true, beside: null, resume: [] }, {});
+  return openCopy(ws, { source, request: {} }, source.copies[0]).then(
     ({ takenAt }) => takenAt,
     ({ code }) => code,
   );

@@ -1,49 +1,27 @@
-/** What `belt backup restore --onto` does before and after an ordinary restore. */
+/** The first and the last phase of `belt backup restore --onto`. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-import { configData } from '../../config/config-file.ts';
-import { clusterNamedIn } from '../../config/cluster-file.ts';
-import { readUserText, writeUserText } from '../../files/user-text.ts';
-import { editYaml, valueAt } from '../../input/yaml-edit.ts';
-import { throwFailure } from '../../machines/outcome-error.ts';
-import { restoreSteps } from '../../planning/recovery/steps.ts';
-import type { Step } from '../../planning/steps/step.ts';
-import { destroyMachines } from '../../provision/bulk.ts';
-import { CLUSTER_FILE } from '../../state/find-home.ts';
-import { forget } from '../../state/machine-records.ts';
-import { cacheFacts } from '../../workspace/facts/learn.ts';
-import { requestKeys } from '../../workspace/facts/publish.ts';
-import { stepOn } from '../../workspace/propose.ts';
-import { agentCache } from '../../workspace/swarm-session.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
-import { describeCluster } from '../cluster-file/describe-cluster.ts';
-import { findUpward } from '../declaration/declared.ts';
-import { configure } from '../hosts/host-list.ts';
-import { authorizeHosts } from '../hosts/new-hosts.ts';
-import { isHidden } from '../hosts/routes.ts';
-import { claimHosts } from '../machines/claim-hosts.ts';
-import type { OntoPlan } from './plan-onto.ts';
-import { allSteps, type RestoreParts } from './run-restore.ts';
-
-/** The steps of a dry run, in which the servers are not machines yet. */
-export function ontoSteps({ entries, managers, inputs: { backup } }: OntoPlan, parts: RestoreParts): Step[] {
-  const names = entries.map(({ name }) => name);
-  const [target = { name: '' }, ...others] = managers.map((name) => ({ name }));
-  const steps = restoreSteps(
-    { target, others, epoch: 0, workers: [], silent: [] },
-    { known: new Map(), services: backup.docker !== null, recreated: [], bare: names.slice(managers.length) },
-  );
-  return [
-    ...stepOn(
-      'setup',
-      names,
-      "authorize the cluster's SSH key, and record the servers in place of the former machines",
-    ),
-    ...allSteps({ steps, backup, target }, parts),
-    ...stepOn('update', [backup.agents.clusterName], 'write the new servers to the cluster file'),
-  ];
-}
+import { configData } from '../../../config/config-file.ts';
+import { clusterNamedIn } from '../../../config/cluster-file.ts';
+import { readUserText, writeUserText } from '../../../files/user-text.ts';
+import { editYaml, valueAt } from '../../../input/yaml-edit.ts';
+import { throwFailure } from '../../../machines/outcome-error.ts';
+import { destroyMachines } from '../../../provision/bulk.ts';
+import { CLUSTER_FILE } from '../../../state/find-home.ts';
+import { forget } from '../../../state/machine-records.ts';
+import { cacheFacts } from '../../../workspace/facts/learn.ts';
+import { requestKeys } from '../../../workspace/facts/publish.ts';
+import { agentCache } from '../../../workspace/swarm-session.ts';
+import type { Workspace } from '../../../workspace/workspace.ts';
+import { describeCluster } from '../../cluster-file/describe-cluster.ts';
+import { findUpward } from '../../declaration/declared.ts';
+import { configure } from '../../hosts/host-list.ts';
+import { authorizeHosts } from '../../hosts/new-hosts.ts';
+import { isHidden } from '../../hosts/routes.ts';
+import { claimHosts } from '../../machines/claim-hosts.ts';
+import type { Restore } from '../context.ts';
+import type { OntoPlan } from '../plan-onto.ts';
 
 /** A bastion that was one of the former machines is lost too. */
 async function proxySetting(ws: Workspace, { former, hosts: [first] }: OntoPlan): Promise<Record<string, unknown>> {
@@ -67,7 +45,9 @@ async function resetNetworkSetting(ws: Workspace, { inputs: { backup } }: OntoPl
 }
 
 /** Records the servers in place of the former machines, which are not contacted. Safe to rerun. */
-export async function replaceMachines(ws: Workspace, plan: OntoPlan): Promise<void> {
+export async function recordServers({ ws, onto: plan }: Restore): Promise<void> {
+  if (plan === null) return;
+
   const { hosts, entries, former, inputs } = plan;
   await authorizeHosts(ws, hosts);
 
@@ -107,7 +87,8 @@ export async function replaceMachines(ws: Workspace, plan: OntoPlan): Promise<vo
 }
 
 /** Otherwise the next `belt apply` would look for the former servers. The user's other keys and comments stay. */
-export async function updateClusterFile(ws: Workspace, { keepsGroups }: OntoPlan): Promise<void> {
+export async function recordServersInFile(restore: Restore): Promise<void> {
+  const ws = restore.ws.with({});
   const file = findUpward(ws.ports.cwd) ?? path.join(path.dirname(ws.home.folder), CLUSTER_FILE);
   const content = await describeCluster(ws);
   if (!existsSync(file)) {
@@ -122,7 +103,7 @@ export async function updateClusterFile(ws: Workspace, { keepsGroups }: OntoPlan
     ['driver'],
     ['ssh_proxy'],
     ['generic', 'hosts'],
-    ...(keepsGroups ? [] : [['groups'], ['load_balancers']]),
+    ...(restore.onto?.keepsGroups ? [] : [['groups'], ['load_balancers']]),
   ];
   const after = keys.reduce((text, key) => editYaml(text, key, valueAt(described, key)), before);
   if (after === before) return;
