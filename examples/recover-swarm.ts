@@ -7,10 +7,10 @@
  */
 import {
   BeltError,
+  previewBackupRestore,
   previewRebuild,
-  previewRestore,
   rebuildSwarm,
-  restoreSwarm,
+  restoreBackup,
   swarmStatus,
   type Workplace,
 } from 'swarmbelt';
@@ -34,12 +34,12 @@ function unless<T>(isExpected: (error: BeltError) => boolean, call: Promise<T>):
 async function recover(): Promise<void> {
   // A surviving manager has newer state than any backup, so try a rebuild first.
   const rebuild = await unless(({ reason }) => reason === 'no_survivor', previewRebuild(place, { create: true }));
-  const backup = { file: 'latest', create: true };
-  const { steps } = rebuild ?? (await previewRestore(place, backup));
+  const backup = { id: 'latest', create: true };
+  const { steps } = rebuild ?? (await previewBackupRestore(place, backup));
   for (const step of steps) console.log(`${step.do} ${step.on.join(',')}: ${step.why}`);
   if (!process.argv.includes('--yes')) return console.log('Pass --yes to run these steps.');
 
-  const { failure, warnings } = await (rebuild ? rebuildSwarm(place, { create: true }) : restoreSwarm(place, backup));
+  const { failure, warnings } = await (rebuild ? rebuildSwarm(place, { create: true }) : restoreBackup(place, backup));
   for (const warning of warnings) console.error(`warning: ${warning}`);
   if (failure !== null) throw failure;
   console.log(rebuild ? 'Rebuilt from a surviving manager.' : 'Restored from the latest backup.');

@@ -4,7 +4,7 @@ set -eu
 
 # Rebuilds from the most up-to-date surviving manager, and recreates the lost ones.
 # If none survived, rebuild changes nothing and the latest backup is restored instead.
-belt swarm rebuild --create --yes || belt swarm restore latest --create --yes
+belt swarm rebuild --create --yes || belt backup restore latest --create --yes
 
 belt swarm status
 belt swarm nodes

@@ -47,11 +47,11 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
   test('has services, a config and a secret', () => swarm.create());
 
   const rounds = Array.from({ length: Number(process.env['BELT_RECOVERY_ROUNDS'] ?? 0) }, (_, at) => at + 1);
-  test.each(rounds)('recovers from the loss of all machines, round %i', async () => {
+  test.each(rounds)('recovers from the loss of all machines, round %i', async (round) => {
     const originalAddresses = await current.addresses();
-    await current.belt('swarm backup');
+    await current.belt(`swarm backup ${round}.age`);
     await current.belt(`rm --yes --force ${mg} ${nodes}`);
-    await expectRestore('latest', '.belt/recovery/backup.key', originalAddresses);
+    await expectRestore(`${round}.age`, '.belt/recovery/backup.key', originalAddresses);
   });
 
   test('recovers from the loss of all machines and the folder', async () => {

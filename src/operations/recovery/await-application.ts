@@ -19,7 +19,7 @@ export interface ApplicationHealth {
 /** A task that crashes on its data runs for a moment, so one good reading is not enough. */
 const STEADY = { readings: 3, everyMs: 1_000 } as const;
 
-/** `stopped` are the services that stay stopped without their data. Others may depend on them, so the wait is short. */
+/** `stopped` are the services that stay stopped without their data. */
 export function awaitApplication(
   ws: Workspace,
   stopped: readonly string[],
@@ -37,11 +37,7 @@ export function awaitApplication(
       readings = health.problems.length === 0 ? readings + 1 : 0;
       return readings >= (health.services?.total ? STEADY.readings : 1) || null;
     };
-    await lookFor(
-      check,
-      { forMs: stopped.length > 0 ? Math.min(timeoutMs, 30_000) : timeoutMs, everyMs: STEADY.everyMs },
-      ws.signal,
-    );
+    await lookFor(check, { forMs: timeoutMs, everyMs: STEADY.everyMs }, ws.signal);
     return health;
   };
   return ws.during('check', 'waiting for the application', null, (report) =>

@@ -5,6 +5,7 @@ import { SPEC_TAG } from '../../machines/machine.ts';
 import { dataVersions } from '../../planning/backups/manifest.ts';
 import { migrationBetween } from '../../planning/backups/migrations.ts';
 import type { DiskEntry } from '../../planning/disks/record.ts';
+import { storedDigest } from '../../planning/images/reference.ts';
 import type { BackupContents } from '../../planning/recovery/restore-plan.ts';
 import {
   copiesOfFile,
@@ -142,6 +143,7 @@ export async function fullSource(
     backup,
     copies: await copiesInFull(ws, inputs, request),
     hasImages: setup.images.length > 0 || backup.images != null,
+    lacksImages: false,
     setup: {
       destination: destination.to,
       resources: kindsToRestore(setup).map(({ name }) => name),
@@ -204,6 +206,7 @@ export async function fileSource(ws: WorkspaceView, state: StateFile, request: R
     backup,
     copies,
     hasImages: backup.images != null,
+    lacksImages: backup.excluded?.images.some((image) => storedDigest(image) !== null) === true,
     setup: null,
     label: `${file} (${backup.agents.takenAt})`,
     digest,

@@ -24,6 +24,8 @@ export interface BackupContents<B extends SavedSwarm> {
   readonly backup: B;
   readonly copies: readonly SavedCopy[];
   readonly hasImages: boolean;
+  /** Whether services use images that belt stored, and that the backup lacks. They cannot start. */
+  readonly lacksImages: boolean;
   /** Null for a file of `belt swarm backup`. */
   readonly setup: SavedSetup | null;
 }
@@ -52,7 +54,7 @@ export interface PlannedCopy extends SavedCopy {
   readonly exposedOn: 'manager' | 'survivor' | null;
 }
 
-export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachinePlan<B> {
+export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachinePlan<B>, BackupContents<B> {
   /** The reachable workers that keep their identity, and those that joined after the backup and have to join again. */
   readonly rejoining: readonly string[];
   readonly strangers: readonly string[];
@@ -61,8 +63,6 @@ export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachineP
   readonly copies: readonly PlannedCopy[];
   /** The data waits for the groups' setup, which may mount the file systems that it belongs on. */
   readonly defersData: boolean;
-  readonly hasImages: boolean;
-  readonly setup: SavedSetup | null;
   /** The next `belt apply` requires a cluster file, which may be lost with the project. */
   readonly writesClusterFile: boolean;
   readonly verdict: RecoveryVerdict;
@@ -72,7 +72,7 @@ export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachineP
 
 /** Throws as {@link planMachines} does. */
 export function planRestore<B extends SavedSwarm>(
-  { backup, copies, hasImages, setup }: BackupContents<B>,
+  { backup, copies, hasImages, lacksImages, setup }: BackupContents<B>,
   observed: ObservedRestore,
 ): RestorePlan<B> {
   const { nodeIds, verdict, disks } = observed;
@@ -91,6 +91,7 @@ export function planRestore<B extends SavedSwarm>(
     copies: planCopies(withDiskCopies(copies, disks), machines, disks, { defersData }),
     defersData,
     hasImages,
+    lacksImages,
     setup,
     writesClusterFile: setup?.hasGroups === true && !observed.hasClusterFile,
     verdict,

@@ -28,6 +28,9 @@ import { endClusterRestore } from '../restore-record.ts';
 import { kindsToRestore, savedClusterOf, startController } from '../restore-resources.ts';
 import { checkSshAccess } from '../ssh-access.ts';
 
+/** The wait for the application if some services cannot start, because others may depend on them, ms. */
+const SHORT_WAIT_MS = 30_000;
+
 /** Runs `action`, and keeps its failure for the end of the restore. */
 export async function attempt({ findings }: Restore, what: string, action: () => Promise<unknown>): Promise<void> {
   await action().catch((error: unknown) => findings.failures.push(`Failed to ${what}: ${failureIn(error).message}`));
@@ -116,10 +119,11 @@ export function endFileRestore(restore: Restore): Promise<void> {
 }
 
 export async function verifyApplication(restore: Restore): Promise<void> {
-  const { ws, request, data, findings } = restore;
+  const { ws, request, plan, data, findings } = restore;
   const timeoutMs = request.timeoutMs ?? 0;
   const stopped = data.outcomes.flatMap((one) => one.stopped);
-  findings.health = await awaitApplication(ws, stopped, timeoutMs);
+  const isHopeless = stopped.length > 0 || plan.lacksImages;
+  findings.health = await awaitApplication(ws, stopped, isHopeless ? Math.min(timeoutMs, SHORT_WAIT_MS) : timeoutMs);
 
   // This also keeps `docker service rollback` from returning to the stopped service.
   const wait = { timeoutMs, signal: ws.signal, report: () => undefined };

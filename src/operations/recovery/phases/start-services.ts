@@ -1,6 +1,5 @@
 /** The phases that record the restored data, and start each service once all its data and dependencies are there. */
 import { failureIn } from '../../../errors.ts';
-import { storedDigest } from '../../../planning/images/reference.ts';
 import type { CopyDecision } from '../../../planning/recovery/decide-data.ts';
 import { isRestoreOf } from '../../../planning/recovery/unfinished.ts';
 import type { Service } from '../../../planning/tasks/workload.ts';
@@ -121,8 +120,7 @@ export async function startDependents(stage: DataStage, signal: AbortSignal): Pr
 
 /** The wait of a restore that does not verify the application. It is pointless if the backup lacks stored images. */
 export async function awaitTasks({ ws, plan, data, volumes, report }: DataStage): Promise<void> {
-  const lacksImages = plan.backup.excluded?.images.some((image) => storedDigest(image) !== null);
-  if (data.started.length === 0 || lacksImages) return;
+  if (data.started.length === 0 || plan.lacksImages) return;
 
   const { swarm, signal } = volumes();
   await awaitStarted(swarm, data.started, { timeoutMs: START_MS, signal, report }).catch((error: unknown) =>
