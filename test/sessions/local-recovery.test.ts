@@ -49,10 +49,14 @@ test('managers are lost: all but one, then all', { timeout: 300_000 }, async () 
   await site.done('swarm join mg0 node[1:3]');
   await site.done('swarm label node1 disk=ssd');
   await site.done('swarm backup');
-  await site.done('rm --yes --force mg[0:1]');
+  const advice = async (range) =>
+    /^belt: warning: Failed to remove.*$/m.exec((await site.quick(`rm --yes --force ${range}`)).stderr)?.[0];
+
+  // The rebuild recreates these names, so advice to remove them afterwards would cost two healthy managers.
+  expect(await advice('mg[0:1]')).toMatch(/Run belt swarm rebuild --create --dry-run\.$/);
   script(site, example('managers-lost'));
   expect(await nodes(site)).toEqual(ALL_NODES);
-  await site.done('rm --yes --force mg[0:2]');
+  expect(await advice('mg[0:2]')).not.toMatch(/swarm (leave|rebuild)/);
   script(site, example('managers-lost'));
   expect(await nodes(site)).toEqual(ALL_NODES);
 });

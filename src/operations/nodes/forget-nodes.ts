@@ -18,13 +18,25 @@ export function rememberedNodes({ files }: ClusterView, names: readonly string[]
 export async function forgetNodes(ctx: WorkspaceView, names: readonly string[]): Promise<void> {
   const cluster = ctx.cluster();
   if (names.length === 0 || agentCache(cluster.files).managers.length === 0) return;
+
+  const { managers } = agentCache(cluster.files);
   try {
     await withSwarm(ctx, cluster, (swarm) => forgetMachines(swarm, names, ctx.signal));
   } catch (error) {
     if (!isBeltError(error)) throw error;
-    ctx.tell(
-      'nodes_left',
-      `Failed to remove ${compressNames(names)} from the swarm: ${error.message}. Once there is a quorum, run belt swarm leave '${compressNames(names)}'.`,
-    );
+    const left = managers.filter(({ name }) => !names.includes(name) && name in cluster.state.machines);
+    const lostManager = managers.some(({ name }) => names.includes(name));
+    const advice = adviceFor(names, { lostManager, hasManager: left.length > 0 });
+    ctx.tell('nodes_left', `Failed to remove ${compressNames(names)} from the swarm: ${error.message}. ${advice}`);
   }
+}
+
+/** A rebuild removes the lost managers itself and may recreate their names, which `swarm leave` would then remove. */
+function adviceFor(
+  names: readonly string[],
+  swarm: { readonly lostManager: boolean; readonly hasManager: boolean },
+): string {
+  if (!swarm.hasManager) return 'To restore a backup or start over, run belt swarm status.';
+  if (swarm.lostManager) return 'Run belt swarm rebuild --create --dry-run.';
+  return `Once there is a quorum, run belt swarm leave '${compressNames(names)}'.`;
 }

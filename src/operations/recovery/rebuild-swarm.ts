@@ -39,6 +39,7 @@ import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { askWitnesses } from './ask-witnesses.ts';
 import { VALID_MS } from './probe-machines.ts';
+import { quoted } from '../../hint.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { endWithPreview } from '../preview.ts';
 
@@ -146,7 +147,8 @@ const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + te
 export function rebuildWarnings(rebuilt: Pick<Rebuilt, 'reformed' | 'missing' | 'absent' | 'warnings'>): string[] {
   const { reformed, missing, absent, warnings } = rebuilt;
   const gone = `Lost managers were not replaced: ${compressNames(missing)}. Run belt swarm rebuild --create to recreate them.`;
-  const late = `${compressNames(absent)} did not respond and missed the rebuild. Managers rejoin automatically once they are running.`;
+  const range = quoted(compressNames(absent));
+  const late = `${compressNames(absent)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so power them on or run belt start ${range}. If they are permanently lost, run belt rm ${range}, and then belt swarm rebuild --create.`;
   return [...warnings, ...(missing.length > 0 ? [gone] : []), ...(reformed && absent.length > 0 ? [late] : [])];
 }
 

@@ -1,5 +1,5 @@
 /** Layouts put onto datacenters that have names, and machines picked for them. */
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { formatTopology, type Topology } from './parse.ts';
 import type { Placed } from './quorum.ts';
 
@@ -107,18 +107,30 @@ function doesNotFit(topology: Topology, there: ReadonlyMap<string, readonly Cand
     layout.length === 1
       ? `${managers} machines in one datacenter`
       : `${layout.join('+')} machines in ${layout.length} datacenters`;
-  const regions = [...there.keys()].map((datacenter) => datacenter.replace(/^[^:]*:/, ''));
-  const where = there.size >= layout.length ? ['--region', regions.join(',')] : [];
   const hint =
     total < managers
-      ? {
-          commands: [cmd`belt create <size> <range> ${where}`],
-          text: `Create ${managers - total} more ${managers - total === 1 ? 'machine' : 'machines'}${where.length === 0 ? ', and choose the datacenters with --region' : ''}.`,
-        }
+      ? `Create ${missingMachines(layout, there)}. Select each datacenter with belt create --region.`
       : `Add machines where they are missing, or use topology ${formatTopology(fittingTopology(managers, [...there.values()].flat()))}.`;
   return new BeltError('does_not_fit', `Topology ${formatTopology(topology)} requires ${needed}, but found ${seen}`, {
     hint,
   });
+}
+
+/** The fewest machines that make `layout` fit, such as `2 machines in a and 1 machine in another datacenter`. */
+function missingMachines(layout: readonly number[], there: ReadonlyMap<string, readonly Candidate[]>): string {
+  const fullestFirst = [...there].toSorted(([, a], [, b]) => b.length - a.length);
+  const parts = layout.toSorted((a, b) => b - a);
+
+  const missing: string[] = [];
+  for (const [at, part] of parts.entries()) {
+    const [datacenter, group = []] = fullestFirst[at] ?? [];
+    const count = part - group.length;
+    if (count <= 0) continue;
+
+    const machines = count === 1 ? '1 machine' : `${count} machines`;
+    missing.push(`${machines} in ${datacenter ?? (at === 0 ? 'one datacenter' : 'another datacenter')}`);
+  }
+  return missing.join(', ').replace(/, ([^,]*)$/, ' and $1');
 }
 
 /** The topology of so many managers that these machines, at least as many, have room for. */

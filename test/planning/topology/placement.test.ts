@@ -45,7 +45,13 @@ describe('assignManagers', () => {
       'a b',
       '3/3',
       'Topology 3/3 requires 1+1+1 machines in 3 datacenters, but found 1 in a, 1 in b',
-      'belt create SIZE RANGE; Create 1 more machine, and choose the datacenters with --region.',
+      'Create 1 machine in another datacenter. Select each datacenter with belt create --region.',
+    ],
+    [
+      'a a b b c',
+      '6/4',
+      'Topology 6/4 requires 3+1+1+1 machines in 4 datacenters, but found 2 in a, 2 in b, 1 in c',
+      'Create 1 machine in a and 1 machine in another datacenter. Select each datacenter with belt create --region.',
     ],
   ])('%s does not fit %s', (existing, spec, message, next) => {
     const error = caught(() => assigned(existing, spec));
