@@ -17,6 +17,8 @@ export interface NamedLog extends LogOrigin {
 export interface LiveLog extends NamedLog {
   readonly isFinal: boolean;
   readonly isNodeDown: boolean;
+  /** For a journal: the result of `incarnationOf()` for its machine. */
+  readonly incarnation?: number | null;
   /** Begins at or before the line at `since`, if that still exists. */
   read(since: string): LineBatches;
   /** When the log began, if rotation may have removed lines before `first`. `bytes` is at least the log's size. */
@@ -49,6 +51,11 @@ async function* withFailure(batches: LineBatches): AsyncIterable<readonly LogLin
   }
 }
 
+/** A replacement can have its predecessor's ID, and so that of its journal. An unknown incarnation decides nothing. */
+function isOfAnotherMachine(position: Position | undefined, { incarnation }: LiveLog): boolean {
+  return position?.incarnation !== undefined && incarnation != null && position.incarnation !== incarnation;
+}
+
 class Collector {
   readonly behind: Record<string, string> = {};
   readonly #writer: LogWriter;
@@ -71,7 +78,8 @@ class Collector {
     const now = logTime(this.#startedAt + SKEW_MS);
 
     const current = new Set(logs.map(({ id }) => id));
-    const removed = Object.entries(known).filter(([id]) => !current.has(id));
+    const replaced = new Set(logs.filter((log) => isOfAnotherMachine(known[log.id], log)).map(({ id }) => id));
+    const removed = Object.entries(known).filter(([id]) => !current.has(id) || replaced.has(id));
     // A node's tasks and events are deleted with the node. Only their replacements show that they may have existed.
     const lostNode = removed.find(([, { source }]) => source.startsWith('engine/'))?.[1].node;
 
@@ -136,6 +144,7 @@ class Collector {
     const position = this.#positionOf(log);
     const before = { ...position };
     position.triedAt = this.#options.now();
+    if (log.incarnation != null) position.incarnation = log.incarnation;
 
     const { first, last, bytes, ending } = await this.#store(log, before, bytesMax);
     if (before.time === null && first !== undefined) {

@@ -33,7 +33,10 @@ const Entry = v.pipe(
   }),
 );
 
-/** A machine that replaces another has its name, but a journal of its own. */
+/**
+ * Stored lines have this ID, so it must not change for a running machine. Where a cloud reuses IDs, the collector tells
+ * a replacement from its predecessor by the incarnation in the position.
+ */
 export function journalOrigin({ name, driver, id }: MachineRecord, unit: string): LogOrigin {
   return { task: unit, node: name, id: sha256Of(`${name} ${driver} ${id} ${unit}`).slice(0, 16) };
 }

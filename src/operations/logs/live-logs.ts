@@ -8,6 +8,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { containersOf, hasExited, type ServiceContainer } from '../engines/find-service.ts';
 import type { LiveLog } from './collect-logs.ts';
 import { readContainerLog } from './container-log.ts';
+import { incarnationOf } from '../../machines/identity.ts';
 import { type Journals, journalOrigin } from './journals.ts';
 import { EARLIEST, type LineBatches, logTime } from './log-line.ts';
 import { JOURNAL_UNITS } from './log-objects.ts';
@@ -82,6 +83,7 @@ export async function findLiveLogs(ws: WorkspaceView, swarm: Swarm, journals: Jo
       logs.push({
         ...journalOrigin(machine, unit),
         source: `${unit}/${name}`,
+        incarnation: incarnationOf(machine),
         isFinal: false,
         isNodeDown: down.has(id),
         read: (since) => journals.read(machine, unit, since, within(READ_MS, ws.signal)),

@@ -20,6 +20,8 @@ const Position = v.object({
   /** When a run last tried to read the log. */
   triedAt: v.number(),
   isDone: v.boolean(),
+  /** For a journal: which of the machines that have had its ID it belongs to. */
+  incarnation: v.optional(v.number()),
 });
 export type Position = v.InferOutput<typeof Position>;
 

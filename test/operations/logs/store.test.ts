@@ -208,3 +208,22 @@ test('expiry deletes only log objects without a recent line', async () => {
   expect((await rig.search()).texts).toEqual(numbers(60, 120));
   expect(await rig.store.list('services/web/2030-01-01T00')).toMatchObject([{ name: 'notes.txt' }]);
 });
+
+test.each([
+  { machine: 'a replacement with the same ID', before: 1, after: 2, gap: /its node was removed/ },
+  { machine: 'the same machine', before: 1, after: 1, gap: /rotated/ },
+  { machine: 'a machine whose position has no incarnation yet', before: null, after: 1, gap: /rotated/ },
+])('the journal of $machine keeps all stored lines, and its gap says why', async ({ before, after, gap }) => {
+  const rig = new Rig();
+  await rig.collect(3, [log(0, 3, { incarnation: before })]);
+  await rig.collect(9, [log(6, 9, { incarnation: after })]);
+
+  const gaps = [];
+  const stored = new StoredLogs(async () => ({ store: rig.store, identities: { keys: [key] } }));
+  const texts = [];
+  await mergeLogs(await stored.parts('services/web', ALL_LINES), ALL_LINES, (lines) => {
+    for (const line of lines) (line.stream === 'stdout' ? texts : gaps).push(line.text);
+  });
+  expect(texts).toEqual([...numbers(0, 3), ...numbers(6, 9)]);
+  expect(gaps).toEqual([expect.stringMatching(gap)]);
+});
