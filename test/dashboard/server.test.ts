@@ -164,6 +164,13 @@ describe.concurrent('state', () => {
     });
   });
 
+  test('a full disk is the problem that status reports, by the same rule', async ({ onTestFinished }) => {
+    const cluster = new SimulatedCluster();
+    cluster.freeGb.set('mg0', 8).set('mg1', 1);
+    const server = await serveForTest(cluster, onTestFinished);
+    await server.until('/api/state', ({ overview }) => expect(overview.problems).toMatchObject([{ id: 'disk/mg1' }]));
+  });
+
   test('problems come by severity, and their commands name a cluster that is not current', async ({
     onTestFinished,
   }) => {

@@ -28,6 +28,8 @@ export class SimulatedCluster {
   down = new Set();
   /** Error messages by the name of a service whose tasks fail. */
   failing = new Map();
+  /** The free space of a disk of 160 GB, by the name of its node. */
+  freeGb = new Map();
   isCurrent = true;
   /** The paths of all requests to Docker's API. */
   requests = [];
@@ -292,7 +294,9 @@ export class SimulatedCluster {
       gauge('node_memory_MemAvailable_bytes', 'Memory', (6 - 5 * share + 0.2 * Math.sin(time / 140)) * GB),
       gauge('belt_data_filesystem_info', 'Disk', [[root, 1]]),
       gauge('node_filesystem_size_bytes', 'Disk', [[root, 160 * GB]]),
-      gauge('node_filesystem_free_bytes', 'Disk', [[root, (140 - 90 * ((seed * 7) % 1)) * GB]]),
+      gauge('node_filesystem_free_bytes', 'Disk', [
+        [root, (this.freeGb.get(name) ?? 140 - 90 * ((seed * 7) % 1)) * GB],
+      ]),
       counter('node_network_receive_bytes_total', 'Traffic', [[{ device: 'eth0' }, count(share * 9e5)]]),
       counter('node_network_transmit_bytes_total', 'Traffic', [[{ device: 'eth0' }, count(share * 2e6)]]),
       gauge(

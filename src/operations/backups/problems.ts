@@ -9,6 +9,8 @@ import { requestVisibleBackups } from '../../swarm/backups/record.ts';
 import { readCurrentBackups } from '../../swarm/volumes/backup-record.ts';
 import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
 import { localBackups, outdatedBackupWarnings } from '../backup-store/backup-age.ts';
+import { journalOf } from '../../swarm/records/journal.ts';
+import { lastBackupAt, staleBackup } from './stale-backup.ts';
 import { backupFindings } from './fact-findings.ts';
 import { backupProblems, swarmBackupProblems, volumeBackupProblems } from './schedule-problems.ts';
 import { readServices } from '../engines/problems.ts';
@@ -51,8 +53,27 @@ const missingBackupCheck: ProblemCheck = {
   },
 };
 
+/** A schedule has problems of its own, and may run less often than weekly. */
+const staleBackupCheck: ProblemCheck = {
+  scopes: ['backup/stale'],
+  async run({ ws, swarm, status, files, read }) {
+    const state = await read(readBackups);
+    if (state?.schedule != null || status.backup != null) return { problems: [] };
+
+    const known = { journal: [], complete: state?.lastComplete?.takenAt, scheduled: undefined };
+    const lastAt = lastBackupAt(files, known);
+    if (lastAt === null || staleBackup(lastAt, ws.ports.now()) === null) return { problems: [] };
+
+    // Only the journal knows a file that was written elsewhere, and it is too long to read every time.
+    const why = staleBackup(lastBackupAt(files, { ...known, journal: await journalOf(swarm) }), ws.ports.now());
+    if (why === null) return { problems: [] };
+    return { problems: [{ ...warning('backup/stale', why, cmd`belt backup create`), severity: 'notice' }] };
+  },
+};
+
 export const BACKUP_CHECKS: readonly ProblemCheck[] = [
   missingBackupCheck,
+  staleBackupCheck,
   {
     scopes: ['swarm-backup/schedule'],
     run: ({ ws, status }) =>

@@ -2,6 +2,7 @@
 import { runAll } from '../../concurrency/run-all.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../../range/counted.ts';
+import { isAlmostFull, isUnderPressure } from '../../planning/images/disk-space.ts';
 import type { Health } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
@@ -9,14 +10,9 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
-const GIB = 1024 ** 3;
 /** The time between two rounds over all nodes. It grows with their number, ms. */
 const INTERVAL_MS = { least: 60_000, perNode: 200 } as const;
 const ASK = { concurrency: 50, ms: 3_000 } as const;
-
-type Disk = Health['storage'];
-const isUnderPressure = (disk: Disk): boolean => disk !== null && disk.free < Math.min(0.15 * disk.size, 10 * GIB);
-export const isAlmostFull = (disk: Disk): boolean => disk !== null && disk.free < Math.min(0.1 * disk.size, 2 * GIB);
 
 /** The health of every reachable node that has an engine. */
 export async function engineHealths(

@@ -238,6 +238,13 @@ export const REPORT_STORIES = {
     ok('volume backup --every off'),
     quiet('swarm status', 'Volume backups', '!keeping'),
   ],
+  'a backup without a schedule becomes stale after a week': [
+    start('db'),
+    story.setUp(CREATE),
+    quiet('swarm status', '!days old'),
+    wait(7 * 86_400),
+    ok('swarm status', 'The last backup is 7 days old'),
+  ],
   'latest compares both formats': [
     start('db'),
     ok('swarm backup', 'Not in the backup: volume data \\(shop_data on node1\\) and local images \\(app:1\\)'),

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
-import { staleBackup } from '../../../src/operations/control-loop/controller-checks.ts';
+import { staleBackup } from '../../../src/operations/backups/stale-backup.ts';
 import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 
 /** What AWS also checks when it receives a call. */
@@ -41,8 +41,8 @@ test.each(['azure', 'digitalocean', 'hetzner', 'openstack'])('%s has a policy', 
 test('warns if there is no backup from the last week', () => {
   const day = 86_400_000;
   expect([staleBackup(null, 0), staleBackup(0, 6.9 * day), staleBackup(0, 7.5 * day)]).toEqual([
-    'The cluster has no backup. Run belt backup create.',
+    'The cluster has no backup',
     null,
-    'The last backup is 7 days old. Run belt backup create.',
+    'The last backup is 7 days old',
   ]);
 });

@@ -11,10 +11,13 @@ import type { NodeView, Problem, QuorumView, Severity } from '../model.ts';
 import { DOWN } from './nodes.ts';
 import { problemView } from './problem-view.ts';
 import { isInScope, SEVERITIES } from '../../../planning/problems/problem.ts';
+import { isAlmostFull } from '../../../planning/images/disk-space.ts';
+import { fullDisk } from '../../images/problems.ts';
 import { leaderCheck } from '../../status/problems.ts';
 
-/** Percentages from which a node is reported. */
-const FULL = { disk: 90, memory: 95 } as const;
+/** Only the dashboard follows the nodes' memory. It reports a node from this percentage. */
+const MEMORY_FULL = 95;
+const DISKS_MAX = 20;
 const SERVICES_MAX = 20;
 const CHECKED_MAX = 100;
 
@@ -34,12 +37,17 @@ export function problemViews(facts: Facts): Problem[] {
   const all = [
     ...managerProblems(facts),
     ...nodeProblems(facts),
+    ...diskProblems(facts),
     ...(errors.services === null ? serviceProblems(observed.services ?? []) : []),
     ...(errors.services !== null && isManaged && !facts.isReader
       ? [
-          problem('critical', 'Failed to check the services', [cmd`belt docker service ls`], errors.services.message, {
-            id: 'docker',
-          }),
+          problem(
+            'docker',
+            'critical',
+            'Failed to check the services',
+            [cmd`belt docker service ls`],
+            errors.services.message,
+          ),
         ]
       : []),
     ...(observed.checks?.problems ?? []).slice(0, CHECKED_MAX).map(problemView),
@@ -50,20 +58,22 @@ export function problemViews(facts: Facts): Problem[] {
   return SEVERITIES.flatMap((severity) => unique.filter((one) => one.severity === severity));
 }
 
+/** `id` is one of the documented problem IDs, and never comes from a message. */
 function problem(
+  id: string,
   severity: Severity,
   title: string,
   commands: readonly Command[],
   detail: string | null = null,
-  more: Partial<Problem> = {},
+  subject: Problem['subject'] = null,
 ): Problem {
-  return { id: title, severity, title, detail, commands: commands.map(formatCommand), subject: null, ...more };
+  return { id, severity, title, detail, commands: commands.map(formatCommand), subject };
 }
 
 function fromError(severity: Severity, { code, message, hint }: BeltError): Problem {
   const commands = (hint?.commands ?? []).map((command) => withoutPlaceholders(withoutDestructive(command)));
   const fallback = commands.length === 0 ? [cmd`belt swarm status`] : commands;
-  return problem(severity, message, fallback, hint?.text ?? null, { id: code });
+  return problem(code, severity, message, fallback, hint?.text ?? null);
 }
 
 function managerProblems({ observed: { managers }, errors }: Facts): Problem[] {
@@ -74,7 +84,9 @@ function managerProblems({ observed: { managers }, errors }: Facts): Problem[] {
   const { survey, error } = managers;
   if (error === null) return leaderProblems(managers);
   if (!hasQuorum(survey)) return [fromError('critical', error)];
-  return [problem('warning', 'The managers have no working leader', [cmd`belt swarm status`], error.message)];
+  return [
+    problem('swarm/leader', 'warning', 'The managers have no working leader', [cmd`belt swarm status`], error.message),
+  ];
 }
 
 /** The risks that follow from an unreachable manager are reported with that manager. */
@@ -92,9 +104,9 @@ const nodeOf = ([name, ...more]: readonly string[]): Problem['subject'] =>
   name === undefined || more.length > 0 ? null : { kind: 'node', name };
 
 function nodeProblems({ observed, nodes, quorum }: Facts): Problem[] {
-  /** One problem for all nodes that match. */
+  /** One problem for all nodes that match, with their range in its ID. */
   const about = (
-    id: string,
+    scope: string,
     matches: (node: NodeView) => boolean,
     describe: (label: string, range: string, names: string[]) => [title: string, Command[], detail?: string | null],
   ): Problem[] => {
@@ -102,11 +114,11 @@ function nodeProblems({ observed, nodes, quorum }: Facts): Problem[] {
     if (names.length === 0) return [];
     const range = compressNames(names);
     const [title, commands, detail] = describe(range.length > 40 ? counted(names.length, 'node') : range, range, names);
-    return [problem('warning', title, commands, detail, { id, subject: nodeOf(names) })];
+    return [problem(`${scope}/${range}`, 'warning', title, commands, detail, nodeOf(names))];
   };
   const unreachable = (role: NodeView['role'], detail: string | null): Problem[] =>
     about(
-      `${role} down`,
+      'node',
       (node) => node.role === role && node.state === 'down' && node.reason !== DOWN.engine,
       (label, range, names) => {
         const machines = observed.machines?.machines ?? {};
@@ -127,44 +139,53 @@ function nodeProblems({ observed, nodes, quorum }: Facts): Problem[] {
     ...unreachable('manager', isAtLimit ? 'Losing one more manager would lose quorum.' : null),
     ...unreachable('worker', null),
     ...about(
-      'engine down',
+      'engine',
       ({ reason }) => reason === DOWN.engine,
       (label, range) => [`Docker Engine is down on ${label}`, [cmd`belt logs --unit engine ${range}`]],
     ),
     ...about(
-      'disk full',
-      ({ load }) => load !== null && load.disk >= FULL.disk,
-      (label, range) => [`The disk is over ${FULL.disk}% full on ${label}`, [cmd`belt exec ${range} -- df -h`]],
-    ),
-    ...about(
-      'memory full',
-      ({ load }) => load !== null && load.memory >= FULL.memory,
-      (label, range) => [`Memory is over ${FULL.memory}% full on ${label}`, [cmd`belt top tasks ${range}`]],
+      'memory',
+      ({ load }) => load !== null && load.memory >= MEMORY_FULL,
+      (label, range) => [`Memory is over ${MEMORY_FULL}% full on ${label}`, [cmd`belt top tasks ${range}`]],
     ),
   ];
 }
 
+/** The problem of `belt swarm status`, found in the dashboard's faster readings. */
+function diskProblems({ observed: { usage }, nodes }: Facts): Problem[] {
+  const isFull = ({ name, load }: NodeView): boolean => {
+    const used = load === null ? undefined : usage?.nodes.get(name);
+    return (
+      used !== undefined && isAlmostFull({ size: used.diskTotalBytes, free: used.diskTotalBytes - used.diskBytes })
+    );
+  };
+  return nodes
+    .filter(isFull)
+    .slice(0, DISKS_MAX)
+    .map(({ name }) => problemView(fullDisk(name)));
+}
+
 function serviceProblems(services: readonly Service[]): Problem[] {
   const all = services.flatMap(({ name, state, running, desired, update, error, lastError }): Problem[] => {
-    const more = { id: `service/${name}`, subject: { kind: 'service', name } } as const;
+    const id = `service/${name}`;
+    const subject = { kind: 'service', name } as const;
     const commands = [cmd`belt docker service ps --no-trunc ${name}`];
     if (state === 'failed' || state === 'degraded') {
       const title = `Service ${name} has ${running} of ${desired} tasks running`;
-      return [problem(state === 'failed' ? 'critical' : 'warning', title, commands, error, more)];
+      return [problem(id, state === 'failed' ? 'critical' : 'warning', title, commands, error, subject)];
     }
     if (state === 'recovering')
-      return [problem('warning', `Service ${name} has just restarted after an error`, commands, lastError, more)];
+      return [
+        problem(id, 'warning', `Service ${name} has just restarted after an error`, commands, lastError, subject),
+      ];
     if (update !== 'paused' && update !== 'rollback_paused') return [];
     const title = `The ${update === 'paused' ? 'update' : 'rollback'} of service ${name} is paused`;
-    return [problem('warning', title, commands, null, more)];
+    return [problem(id, 'warning', title, commands, null, subject)];
   });
   if (all.length <= SERVICES_MAX) return all;
   const sorted = all.toSorted((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
   const title = `${counted(all.length - SERVICES_MAX, 'other service')} with problems`;
-  return [
-    ...sorted.slice(0, SERVICES_MAX),
-    problem('warning', title, [cmd`belt service ls`], null, { id: 'services' }),
-  ];
+  return [...sorted.slice(0, SERVICES_MAX), problem('service', 'warning', title, [cmd`belt service ls`])];
 }
 
 /** Why a card of the page is empty. */
@@ -176,7 +197,11 @@ function setupNotices({ observed: { machines, managers, checks, usage } }: Facts
   const old = [...(usage?.failures ?? [])].flatMap(([name, { code }]) => (code === 'refused' ? name : []));
   const upgrade = cmd`belt swarm upgrade --agent ${compressNames(old)}`;
   return [
-    ...(hasNoBackup ? [problem('notice', 'No backup is scheduled or stored on this computer', backup)] : []),
-    ...(old.length > 0 ? [problem('notice', 'Some agents are too old to report their load', [upgrade])] : []),
+    ...(hasNoBackup
+      ? [problem('backup/none', 'notice', 'No backup is scheduled or stored on this computer', backup)]
+      : []),
+    ...(old.length > 0
+      ? [problem('agent/outdated', 'notice', 'Some agents are too old to report their load', [upgrade])]
+      : []),
   ];
 }
