@@ -107,7 +107,7 @@ async function recover(simulation) {
     const { exit, output } = await follow(simulation, belt);
     answer = exit === 0 ? '' : output;
     // Operators know where their backups are, even if their folder does not.
-    if (answer.includes('belt backup restore with --from'))
+    if (answer.includes('specify their destination with --from'))
       answer = 'belt backup restore latest --from @bucket --create\n';
     if (answer.includes('never received the complete data')) await follow(simulation, `${DEPLOY} --allow-data-loss`);
     if (answer.includes('pass --force to accept')) answer = `belt ${belt} --force\n`;

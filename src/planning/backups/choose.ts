@@ -215,7 +215,7 @@ function followMoves<E extends ListEntry>(
 export const noBackups = (location: string): BeltError =>
   new BeltError('failed', `No backup found in ${location}`, {
     reason: 'not_found',
-    hint: 'Specify another destination with --from. For a file with a name of your own, use belt swarm restore.',
+    hint: 'If the backups are stored elsewhere, as by a colleague, specify their destination with --from. For a file with a name of your own, use belt swarm restore.',
   });
 
 function whyUnusable(entry: ListEntry, { entries }: Catalog<ListEntry>, request: BackupRequest): BeltError | null {
