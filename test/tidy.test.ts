@@ -18,6 +18,7 @@ import {
   unusedExports,
 } from './tidy/rules.ts';
 import { readSource } from './tidy/source.ts';
+import { folderCycles } from './tidy/cycles.ts';
 import { featureOrder } from './tidy/features.ts';
 
 const read = (path: string): string => readFileSync(path, 'utf8');
@@ -63,7 +64,16 @@ describe('sources', () => {
   });
 });
 
+test('the folders of planning, swarm and workspace form no cycle', () => expect(folderCycles(sources)).toEqual([]));
+
 describe('each rule finds what it is for', () => {
+  test('a cycle through three folders', () => {
+    const importing = (from, to) => readSource(`src/swarm/${from}/x.ts`, `import type { X } from '../${to}/x.ts';`);
+    const chain = [importing('a', 'b'), importing('b', 'c')];
+    expect(folderCycles(chain)).toEqual([]);
+    expect(folderCycles([...chain, importing('c', 'a')])).toHaveLength(3);
+  });
+
   test.each<[Rule, string, string, string | null]>([
     [featureOrder, 'src/operations/apply/a.ts', "import { x } from '../groups/b.ts';", null],
     [

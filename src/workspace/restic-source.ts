@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-import type { ResticSource } from '../swarm/volumes/restic-release.ts';
+import type { ResticSource } from '../swarm/client/access.ts';
 import type { WorkspaceView } from './workspace.ts';
 
 export async function resticSourceOf(ws: Pick<WorkspaceView, 'settings' | 'ports'>): Promise<ResticSource> {

@@ -1,7 +1,7 @@
 /** Copies Docker's Swarm state from one of the managers. */
 import { asBeltError, BeltError, isBeltError } from '../../errors.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
-import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../swarm/recovery/backup-source.ts';
+import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../swarm/nodes/backup-source.ts';
 import { journalOf, withJournalEntry } from '../../swarm/records/journal.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { copySwarm } from '../../swarm/recovery/swarm-folder.ts';

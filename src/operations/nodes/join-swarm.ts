@@ -7,7 +7,7 @@ import type { Report } from '../../machines/progress.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
-import { agentAddress } from '../../swarm/nodes/form.ts';
+import { agentAddress } from '../../swarm/client/agent-address.ts';
 import { bootstrapJoiners, type Joined, joinersToBootstrap, joinReady } from '../../swarm/nodes/join.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';

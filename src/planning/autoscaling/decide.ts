@@ -15,7 +15,6 @@ import { isPending, type Snapshot, sum } from './snapshot.ts';
 import { type Move, NEW_NODE_MS, planMoves } from './spread.ts';
 import { followTrend, type ScalingState, type Trend } from './state.ts';
 import { isAffordable } from '../groups/prices.ts';
-import { mapValues } from '../stacks/compose.ts';
 
 /** How long the measured use must stay high before a group grows. */
 const GROW_AFTER_MS = 120_000;
@@ -67,7 +66,9 @@ export function decideScaling(input: ScalingInput): ScalingDecision {
   const { replicas, trends, problems } = scaleServices(input, isRecent ? state.trends : {}, capacity);
   const changing = new Set([...input.kept, ...replicas.map(({ service }) => service.id)]);
   // A decision that covers only services confirms no group's trend.
-  const groups: ScalingState['groups'] = mapValues(state.groups, (group) => ({ ...group, trend: undefined }));
+  const groups: ScalingState['groups'] = Object.fromEntries(
+    Object.entries(state.groups).map(([name, group]) => [name, { ...group, trend: undefined }]),
+  );
   const resizes: Resize[] = [];
   const moves: Move[] = [];
   for (const pool of pools) {

@@ -7,7 +7,6 @@ import type { Machine } from '../../machines/machine.ts';
 import type { MachineConnections } from './machine-connections.ts';
 import type { Swarm } from './swarm.ts';
 import type { AgentPort } from './ports.ts';
-import type { ResticSource } from '../volumes/restic-release.ts';
 
 /** Access to the agents over TLS, to the machines over SSH, and to the CA. */
 export interface SwarmAccess {
@@ -32,4 +31,10 @@ export interface SwarmAccess {
   readonly onBootstrapped?: ((outcomes: readonly Outcome<Bootstrapped>[]) => void) | undefined;
   /** Runs after machines are bootstrapped, and before they join. */
   readonly beforeJoin?: (() => Promise<void>) | undefined;
+}
+
+/** The settings `restic_mirror` and `restic_file`. */
+export interface ResticSource {
+  readonly mirror?: string | undefined;
+  readonly file?: string | undefined;
 }

@@ -8,7 +8,7 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { compareNames } from '../../range/compare-names.ts';
 import { openBridge } from '../../ssh/bridge.ts';
 import type { CallParams } from '../../swarm-agent/protocol/calls.ts';
-import { agentAddress } from '../nodes/form.ts';
+import { agentAddress } from '../client/agent-address.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import { hasQuorum } from '../../planning/swarm/survey.ts';

@@ -7,7 +7,7 @@ import { BeltError, cmd, failureIn, isBeltError, type Outcome } from '../../erro
 import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { ApiManagers, dockerManagers } from '../recovery/backup-source.ts';
+import { ApiManagers, dockerManagers } from './backup-source.ts';
 import type { DockerMembers } from '../../planning/topology/docker-quorum.ts';
 
 export interface ManagerWait {

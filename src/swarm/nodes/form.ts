@@ -3,9 +3,7 @@
  * in.
  */
 import { together } from '../../concurrency/together.ts';
-import { joinHostPort } from '../../net/addresses.ts';
-import { agentPortOf } from '../../net/ports.ts';
-import { operatorAddress } from '../../planning/network/reach.ts';
+import { agentAddress } from '../client/agent-address.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
@@ -85,9 +83,4 @@ export async function initSwarm(
   swarm.forgetSurvey();
   await swarm.recordOwn();
   return { already: founded.already };
-}
-
-/** `host:port` of a machine's agent. */
-export function agentAddress(machine: Machine): string {
-  return joinHostPort(operatorAddress(machine) ?? machine.name, agentPortOf(machine));
 }

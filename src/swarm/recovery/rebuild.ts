@@ -12,7 +12,7 @@ import { isIpv4 } from '../../net/addresses.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
-import { agentAddress } from '../nodes/form.ts';
+import { agentAddress } from '../client/agent-address.ts';
 import { joinMachines } from '../nodes/join.ts';
 import { updateLostManagers, readLostManagers, recordedManagers, stillLost } from '../records/lost-managers.ts';
 import type { Report } from '../../machines/progress.ts';

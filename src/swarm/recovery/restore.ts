@@ -7,7 +7,7 @@ import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { agentAddress } from '../nodes/form.ts';
+import { agentAddress } from '../client/agent-address.ts';
 import type { Report } from '../../machines/progress.ts';
 import { bootstrapAll, unbootstrapped, unprepared } from '../client/operations.ts';
 import { handOverAuthority } from '../client/install-authority.ts';

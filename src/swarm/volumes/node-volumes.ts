@@ -12,7 +12,8 @@ import { LEAD_IN, pastLeadIn, quoteCommand } from '../../quote.ts';
 import type { SshStream } from '../../ssh/channel.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import { quoteMachine } from '../client/agent-errors.ts';
-import { isResticSince, readPinnedRestic, resticProblem, type ResticSource } from './restic-release.ts';
+import { isResticSince, readPinnedRestic, resticProblem } from './restic-release.ts';
+import type { ResticSource } from '../client/access.ts';
 import { keyIn } from '../../planning/disks/keys.ts';
 
 const Definition = v.nullable(

@@ -3,12 +3,7 @@ import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 
 import { BeltError } from '../../errors.ts';
-
-/** The settings `restic_mirror` and `restic_file`. */
-export interface ResticSource {
-  readonly mirror?: string | undefined;
-  readonly file?: string | undefined;
-}
+import type { ResticSource } from '../client/access.ts';
 
 const VERSION = '0.18.1';
 const RELEASE_URL = `https://github.com/restic/restic/releases/download/v${VERSION}`;

@@ -2,12 +2,7 @@
 import fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 
-import {
-  canSpare,
-  dockerManagers,
-  type DockerManager,
-  rankSources,
-} from '../../../src/swarm/recovery/backup-source.ts';
+import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../../src/swarm/nodes/backup-source.ts';
 
 const manager = (machine: string, overrides: Partial<DockerManager> = {}): DockerManager => ({
   machine,
