@@ -393,7 +393,7 @@ test('where belt takes none it says so', async () => {
     expect([ran.exit, ran.stderr]).toEqual([
       1,
       expect.stringMatching(
-        /local driver does not support snapshots.*digitalocean, ec2, azure, openstack and hetzner.*\nnext: belt swarm backup\n$/,
+        /local driver does not support snapshots.*digitalocean, ec2, azure, openstack and hetzner.*\nnext: belt backup create\n$/,
       ),
     ]);
   } finally {
