@@ -139,7 +139,7 @@ function planCopies(
       ...copy,
       isOnDisk,
       survivor: survivor === undefined ? null : diskName(survivor),
-      within: paths.filter((path) => path !== volume && isWithin(volume, path)),
+      within: paths.filter((path) => path.length < volume.length && isWithin(volume, path)),
       isSentEarly: hasServices && !defersData && isStaged && newNodes.has(node),
       exposedOn,
     };
