@@ -19,7 +19,7 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import { splitPem } from '../../certs/identity.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
 import { ClusterRecord } from '../../swarm/records/cluster-record.ts';
-import { currentFolder } from './back-up-swarm.ts';
+import { currentFolder } from './capture-swarm.ts';
 import { backupRecipients } from './cluster-key.ts';
 import { readSwarmSchedule, type SwarmSchedule } from '../../swarm/recovery/swarm-schedule.ts';
 

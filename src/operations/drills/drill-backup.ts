@@ -6,7 +6,7 @@ import { describeData } from '../../planning/volumes/copies.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { Checksum } from '../../swarm/volumes/backup-archive.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { folderOf } from '../backups/back-up-swarm.ts';
+import { folderOf } from '../backups/capture-swarm.ts';
 import { drillState, withSandbox } from './drill-swarm.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
 import { drillServices } from './drill-services.ts';

@@ -13,7 +13,8 @@ import type { FullBackup, ClusterFolder } from '../../swarm/recovery/backup-arch
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { backUpSwarm, folderOf } from '../backups/back-up-swarm.ts';
+import { backUpSwarm } from '../backups/back-up-swarm.ts';
+import { folderOf } from '../backups/capture-swarm.ts';
 import { excludedLines } from '../recovery/backup-contents.ts';
 import { verifyBackup, type OpenBackup } from '../backup-store/backup-files.ts';
 import { clusterFromBackup } from '../recovery/cluster-from-backup.ts';

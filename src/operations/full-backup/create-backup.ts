@@ -31,7 +31,7 @@ import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { hasSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { captureSwarm, missingCaKey } from '../backups/back-up-swarm.ts';
+import { captureSwarm, missingCaKey } from '../backups/capture-swarm.ts';
 import { type BackupRun, withBackupRun } from '../backups/backup-run.ts';
 import { captureSetup } from './capture-setup.ts';
 import { rememberLocation, shareKey } from '../backup-store/destination.ts';
