@@ -5,7 +5,7 @@
 import type { ClusterState } from '../src/state/state.ts';
 import type { DriverBlock } from '../src/config/top-level-keys.ts';
 import type { QuotaReader } from '../src/provision/quota.ts';
-import type { Driver, OptionContext, WayTo } from '../src/provision/driver.ts';
+import type { Driver, OptionContext, HostAccess } from '../src/provision/driver.ts';
 import type { OrderedMachine } from '../src/machines/machine.ts';
 import type { Firewalls } from '../src/provision/firewall.ts';
 import type { Parts } from '../src/provision/parts.ts';
@@ -28,7 +28,7 @@ interface Registered {
   /** Defaults that a cluster keeps because its machines were created with them. They replace the schema's. */
   readonly keptDefaults?: (state: ClusterState) => Promise<Record<string, unknown>>;
   /** `options` were checked by the block's schema. */
-  readonly create: (options: never, wayTo: WayTo) => Promise<Driver>;
+  readonly create: (options: never, access: HostAccess) => Promise<Driver>;
   /** The variables with which the driver works on a manager. Throws `refused` if it cannot work there. */
   readonly onManager?: (options: never, env: Environment) => Promise<Record<string, string>>;
   /** Its list never lags: what was made is on it, and what is not on it will not come. */
@@ -226,7 +226,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
   generic: {
     block: async () => block('generic', (await import('./generic/options.ts')).GenericOptions),
     complete: async (options, context) => (await import('./generic/aliases.ts')).withAliases(options, context),
-    create: async (options, wayTo) => (await import('./generic/driver.ts')).createDriver(options, { wayTo }),
+    create: async (options, access) => (await import('./generic/driver.ts')).createDriver(options, access),
     listsAtOnce: true,
   },
 };

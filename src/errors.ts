@@ -109,6 +109,9 @@ export type Outcome<T = void> =
 /** The `reason` of an error about a cluster whose agents have not formed a swarm. */
 export const NO_SWARM = 'no swarm';
 
+/** The `reason` of an error about a bastion that did not accept the TCP connection in time, and may be off. */
+export const SILENT_BASTION = 'silent bastion';
+
 /** The `reason` of an error about a TLS peer that has not proved to be the expected machine. */
 export const UNVERIFIED_PEER = 'unverified peer';
 

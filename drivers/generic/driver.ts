@@ -4,7 +4,15 @@
  */
 import { BeltError, type Outcome, cmd, type HintInput } from '../../src/errors.ts';
 import type { ClusterName, ClusterTag, Machine, MachineType, OrderedMachine } from '../../src/machines/machine.ts';
-import type { Created, CreateOrder, Driver, PowerAction, Problem, WayTo } from '../../src/provision/driver.ts';
+import type {
+  Created,
+  CreateOrder,
+  Driver,
+  HostAccess,
+  PowerAction,
+  Problem,
+  WayTo,
+} from '../../src/provision/driver.ts';
 import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { done } from '../../src/machines/outcome.ts';
 import { type Claim, Claims } from './claims.ts';
@@ -20,6 +28,7 @@ export interface GenericPorts {
   readonly now?: () => number;
   /** How the host of a machine is dialed; left out: this computer reaches all of them. */
   readonly wayTo?: WayTo;
+  readonly hasLogin?: HostAccess['hasLogin'];
 }
 
 /** The block, and what the cluster has recorded of its hosts. */
@@ -37,6 +46,7 @@ class GenericDriver implements Driver {
   readonly #claims: Claims;
   readonly #now: () => number;
   readonly #wayTo: WayTo;
+  readonly #hasLogin: GenericPorts['hasLogin'];
   /** Ids of hosts that were given back since the record was read. */
   readonly #released = new Set<string>();
 
@@ -45,6 +55,7 @@ class GenericDriver implements Driver {
     this.#claims = new Claims(claimsFolder(options, ports.env ?? process.env));
     this.#now = ports.now ?? Date.now;
     this.#wayTo = ports.wayTo ?? (() => Promise.resolve(null));
+    this.#hasLogin = ports.hasLogin;
   }
 
   async validate(): Promise<Problem[]> {
@@ -201,6 +212,8 @@ class GenericDriver implements Driver {
   /** Waits for the SSH greeting of the host that is, or becomes, the machine `name`. */
   async #greet(name: string, { address, port }: Pick<HostOptions, 'address' | 'port'>, signal: AbortSignal) {
     const through = await this.#wayTo(name);
+    // Another connection would count against the host's rate limit.
+    if (await this.#hasLogin?.(hostId({ address, port }))) return { isUp: true } as const;
     return greet({ address, port: port ?? SSH_PORT, through }, this.#options.timeout * 1000, signal);
   }
 

@@ -225,20 +225,18 @@ export function hostWarnings(facts: Facts, desired: DesiredState): string[] {
   ];
 }
 
-/** Builds the firewall warning, with the command that opens the ports for other nodes and operators. */
+/** Builds the firewall warning. Docker's own ports have no authentication, so its command does not open them. */
 function firewallText(firewall: 'ufw' | 'firewalld', { asRoot, cluster }: DesiredState): string {
   const tcp = [ENGINE_PORT, AGENT_PORT].map((port) => `${port}/tcp`);
-  const command =
-    cluster.mesh === true
-      ? openPortsCommand(firewall, [`${MESH_PORT}/udp`, ...tcp], 'belt0')
-      : openPortsCommand(firewall, [
-          ...tcp,
-          // Encrypted overlay networks.
-          'esp',
-          ...[SWARM_PORT, GOSSIP_PORT].map((port) => `${port}/tcp`),
-          ...[GOSSIP_PORT, DATA_PATH_PORT].map((port) => `${port}/udp`),
-        ]);
-  return `${firewall} is active. To open the ports that nodes require, run: ${formatCommand(cmd`${asRoot} sh -c ${command}`)}`;
+  const isMesh = cluster.mesh === true;
+  const script = isMesh
+    ? openPortsCommand(firewall, [`${MESH_PORT}/udp`, ...tcp], 'belt0')
+    : openPortsCommand(firewall, tcp);
+  const command = formatCommand(cmd`${asRoot} sh -c ${script}`);
+  if (isMesh) return `${firewall} is active. To open the ports that nodes require, run: ${command}`;
+
+  const dockers = `${SWARM_PORT}/tcp, ${GOSSIP_PORT}/tcp, ${GOSSIP_PORT}/udp, ${DATA_PATH_PORT}/udp and ESP`;
+  return `${firewall} is active. Open ${dockers} to the other nodes only. To open belt's ports, run: ${command}`;
 }
 
 /** Summarizes the host for a dry run: operating system, engine or package manager, proxy and free disk space. */

@@ -6,7 +6,8 @@ import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 
 import { asBeltError, BeltError, EXIT } from '../errors.ts';
-import { unpackSecrets } from '../operations/controller/manager-workspace.ts';
+import { agentsRouteTo, unpackSecrets } from '../operations/controller/manager-workspace.ts';
+import { holdLogins } from '../ssh/logins.ts';
 import { type Listener, SILENT } from '../workspace/listener.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import { printable } from './output/printable.ts';
@@ -46,7 +47,8 @@ async function run(signal: AbortSignal): Promise<number> {
   // Drivers and their SDKs read the process's own environment.
   Object.assign(process.env, own.env);
   process.chdir(own.cwd);
-  const ports = { cwd: own.cwd, env: { ...inherited, ...own.env }, now: Date.now, signal };
+  const managerHost = (name: string): string | undefined => agentsRouteTo(root, name);
+  const ports = { cwd: own.cwd, env: { ...inherited, ...own.env }, now: Date.now, signal, managerHost };
   const ws = new Workspace(
     ports,
     mode === 'check' ? { ...logListener(), tell: SILENT.tell } : logListener(),
@@ -58,6 +60,7 @@ async function run(signal: AbortSignal): Promise<number> {
     await (await import('../operations/controller/verify-access.ts')).verifyAccess(ws);
     return EXIT.done;
   }
+  using _logins = holdLogins();
   const { ControllerService } = await import('../operations/control-loop/controller-service.ts');
   const { SecretsWatch } = await import('../operations/control-loop/secrets-watch.ts');
   void new SecretsWatch(ws, paths, key, () => hidden.push(...hiddenValues(ws))).run();

@@ -29,3 +29,63 @@ export function openPortsCommand(firewall: HostFirewall, ports: readonly string[
   }
   return parts.join(' && ');
 }
+
+const PROTOCOLS = ['tcp', 'udp'] as const;
+
+/** The numbers of those `ports` (such as `7946/udp`) that have this protocol, separated by commas. */
+const numbersOf = (ports: readonly string[], protocol: string): string =>
+  ports.flatMap((one) => (one.endsWith(`/${protocol}`) ? one.split('/', 1) : [])).join(',');
+
+/** Commands for root that admit one address to `ports`, ahead of the existing rules. */
+export function admitCommands(firewall: HostFirewall, source: string, ports: readonly string[]): string[] {
+  const isIpv6 = source.includes(':');
+  if (firewall === 'firewalld') {
+    const rules = ports.map((one) => {
+      const [port, protocol] = one.split('/');
+      return `--add-rich-rule="rule family=ipv${isIpv6 ? 6 : 4} source address=${source} port port=${port} protocol=${protocol} accept"`;
+    });
+    return [`firewall-cmd --permanent ${rules.join(' ')}`, 'firewall-cmd --reload'];
+  }
+
+  return PROTOCOLS.filter((protocol) => numbersOf(ports, protocol) !== '').map((protocol) =>
+    firewall === 'ufw'
+      ? `ufw prepend allow from ${source} to any port ${numbersOf(ports, protocol)} proto ${protocol}`
+      : `ip${isIpv6 ? 6 : ''}tables -I INPUT -s ${source} -p ${protocol} -m multiport --dports ${numbersOf(ports, protocol)} -j ACCEPT`,
+  );
+}
+
+/** Commands for root that close `ports` to every other host but `sources`. */
+export function restrictCommands(
+  firewall: HostFirewall,
+  ports: readonly string[],
+  sources: readonly string[],
+): string[] {
+  const admissions = sources.flatMap((source) => admitCommands(firewall, source, ports));
+  // ufw skips a rule that exists, which would then stay behind the new ones that deny.
+  const anew = (command: string): string[] =>
+    firewall === 'ufw' ? [command.replace('prepend', 'delete'), command] : [command];
+  return [...closeCommands(firewall, ports), ...admissions.flatMap(anew)];
+}
+
+function closeCommands(firewall: HostFirewall, ports: readonly string[]): string[] {
+  if (firewall === 'ufw') return ports.flatMap((port) => [`ufw delete allow ${port}`, `ufw prepend deny ${port}`]);
+  if (firewall === 'firewalld') {
+    const removals = ports.map((port) => `--remove-port=${port}`).join(' ');
+    return [
+      `firewall-cmd --permanent ${removals}`,
+      'firewall-cmd --permanent --remove-service=docker-swarm',
+      'firewall-cmd --reload',
+    ];
+  }
+
+  return ['iptables', 'ip6tables'].flatMap((program) =>
+    PROTOCOLS.filter((protocol) => numbersOf(ports, protocol) !== '').map(
+      (protocol) =>
+        `${program} -I INPUT ! -i lo -p ${protocol} -m multiport --dports ${numbersOf(ports, protocol)} -j DROP`,
+    ),
+  );
+}
+
+/** Joins commands for root into one for `user`. */
+export const asUser = (user: string, commands: readonly string[]): string =>
+  commands.map((one) => (user === 'root' ? one : `sudo ${one}`)).join(' && ');

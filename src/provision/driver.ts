@@ -13,6 +13,13 @@ export type Dial = (host: string, port: number) => Promise<Duplex>;
 /** How the machine of this name is dialed; null: directly. */
 export type WayTo = (name: string) => Promise<Dial | null>;
 
+/** How a driver checks the SSH servers of existing hosts. */
+export interface HostAccess {
+  readonly wayTo: WayTo;
+  /** Whether the server at `host:port` responds on a login that this command has open. */
+  readonly hasLogin: (endpoint: string) => Promise<boolean>;
+}
+
 /** One mistake in configuration or credentials, with the key it stands under and the way out. */
 export interface Problem {
   readonly key: string | null;

@@ -20,14 +20,16 @@ export type LoginMethod =
   | { readonly type: 'agent'; readonly username: string; readonly agent: AgentKeys }
   | { readonly type: 'publickey'; readonly username: string; readonly key: ParsedKey };
 
-/** Returns the methods in order: agent keys that match a file, other agent keys, key files, then `ownKey`. */
+/** Returns the methods in order: `ownKey`, agent keys that match a file, other agent keys, then key files. */
 export function loginMethods(user: string, sources: KeySources, ownKey: SshPrivateKey | null): LoginMethod[] {
   const files = sources.identityFiles.flatMap((file) => readIfExists(file, (text) => loadPrivateKey(text, file)));
   const named = sources.identityFiles.flatMap((file) => [
     ...readIfExists(`${file}.pub`, (text) => parseHostKey(text).openssh),
     ...readIfExists(file, extractPublicKey),
   ]);
+  const withKey = ({ parsed }: SshPrivateKey): LoginMethod => ({ type: 'publickey', username: user, key: parsed });
   return [
+    ...(ownKey === null ? [] : [withKey(ownKey)]),
     ...(sources.agent === null
       ? []
       : [
@@ -37,11 +39,7 @@ export function loginMethods(user: string, sources: KeySources, ownKey: SshPriva
             agent: new AgentKeys(sources.agent, named, sources.identitiesOnly),
           },
         ]),
-    ...[...files, ...(ownKey === null ? [] : [ownKey])].map(({ parsed }) => ({
-      type: 'publickey' as const,
-      username: user,
-      key: parsed,
-    })),
+    ...files.map(withKey),
   ];
 }
 

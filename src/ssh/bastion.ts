@@ -1,231 +1,180 @@
 /** Forwards connections over one bastion login with the user's keys. The bastion itself is not trusted. */
-import { once } from 'node:events';
-import { connect as connectTcp } from 'node:net';
 import type { Duplex } from 'node:stream';
-import ssh2, { type Client as Ssh2Client } from 'ssh2';
 
-import { BeltError, isBeltError, cmd } from '../errors.ts';
-import { joinHostPort, requireHostPort } from '../net/addresses.ts';
-import { type KeySources, loginMethods } from './agent-keys.ts';
-import { openBridge, type Bridge } from './bridge.ts';
-import type { SshPrivateKey } from './client.ts';
-import { forwardThrough } from './forward.ts';
-import { hostKeyAlgorithms, HostKeyCheck, type HostKeyPolicy, type HostKey } from './host-key.ts';
-import { type OpenSshLogin, OpenSshWay } from './openssh-route.ts';
+import { BeltError, isBeltError, SILENT_BASTION } from '../errors.ts';
+import { joinHostPort } from '../net/addresses.ts';
 import { type ExecResult, runCommand } from './channel.ts';
-import { setTimeout as sleep } from 'node:timers/promises';
+import type { DialOptions } from './dial.ts';
+import { forwardThrough } from './forward.ts';
+import { dialHop, fitsHop, type Hop, logInToHop, policyOf } from './hop.ts';
+import { acquireLogin, type Login, type SharedLogin } from './logins.ts';
+import { OpenSshWay } from './openssh-route.ts';
 
-/** One SSH login on the route to a machine. */
-export interface Hop extends KeySources {
-  readonly host: string;
-  readonly port: number;
-  readonly user: string;
-  /** OpenSSH lines. If empty, a cluster machine is trusted on first use, and any other hop is refused with a hint. */
-  readonly hostKeys: readonly string[];
-  /** Keys that are refused even if they are among `hostKeys`. */
-  readonly revokedKeys?: readonly string[];
-  /** Set where the login may involve certificates. */
-  readonly openssh?: OpenSshLogin;
-  /** The cluster's key, for a bastion that is one of its machines. */
-  readonly ownKey: SshPrivateKey | null;
-  /** Set for the destination of a login, which is trusted on first use like any machine. Receives its host key. */
-  readonly onHostKey?: (key: HostKey) => void;
-}
+export type { Hop };
 
-/** The timeout for one hop's TCP connection, key exchange and login, in ms. */
-const HOP_MS = 15_000;
-/** How long an idle login stays open for reuse, in ms. */
-const IDLE_MS = 300;
-/** How long a new route waits for the login, ms. */
-const EARLY_LOGIN_MS = 5_000;
+/** How long a bastion may take to connect to an address behind it, ms. A slower login extends this. */
+const FORWARD_MS = 3_000;
+/** The steps of a command each ask again. For this long they get the last timeout instead of waiting for another, ms. */
+const TIMEOUT_MEMORY_MS = 3_000;
+
+/** By route. */
+const recentTimeouts = new Map<string, BeltError>();
+const loginTimes = new WeakMap<Login['client'], number>();
+
+/** Identifies a login by its users and endpoints. */
+export const routeKey = (hops: readonly Pick<Hop, 'user' | 'host' | 'port'>[]): string =>
+  hops.map(({ user, host, port }) => `${user}@${joinHostPort(host, port)}`).join(' ');
 
 export class Bastion {
-  readonly #hops: readonly Hop[];
-  #clients: Promise<readonly Ssh2Client[]> | null = null;
-  #open = 0;
+  /** The nearest first. */
+  readonly hops: readonly Hop[];
+  readonly #options: DialOptions;
+  #opening: Promise<SharedLogin> | null = null;
   /** Replaces the built-in client where certificates are involved. */
   #openssh: OpenSshWay | null = null;
-  readonly #bridges = new Map<string, Promise<Bridge>>();
 
-  /** `hops`: the nearest first. */
-  constructor(hops: readonly Hop[]) {
-    this.#hops = hops;
+  constructor(hops: readonly Hop[], options: DialOptions = {}) {
+    this.hops = hops;
+    this.#options = options;
     if (hops.some(({ openssh }) => openssh?.isRequired)) this.#openssh = OpenSshWay.ifInstalled(hops);
   }
 
-  /** Opens a connection through the bastion. Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
-  readonly forward = async (host: string, port: number): Promise<Duplex> => {
-    if (this.#openssh !== null) return this.#openssh.forward(host, port);
-    this.#open += 1;
+  /** Waits for the login. Concurrent callers share one attempt. Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
+  async logIn(): Promise<void> {
+    if (this.#openssh !== null) return this.#openssh.logIn();
+
+    this.#opening ??= logInThrough(this.hops, { ...this.#options, isUnchecked: true }).finally(() => {
+      this.#opening = null;
+    });
     try {
-      const channel = await channelTo((await this.#login()).at(-1) as Ssh2Client, this.#hops.at(-1) as Hop, host, port);
-      channel.once('close', () => this.#release());
-      return channel;
+      (await this.#opening).release();
     } catch (error) {
-      this.#release();
       // The agent may hold a certificate, which the built-in client cannot offer.
-      if (isBeltError(error, 'ssh_auth')) this.#openssh ??= OpenSshWay.ifInstalled(this.#hops);
-      if (this.#openssh !== null) return this.#openssh.forward(host, port);
-      throw error;
+      if (isBeltError(error, 'ssh_auth')) this.#openssh ??= OpenSshWay.ifInstalled(this.hops);
+      if (this.#openssh === null) throw error;
+      await this.#openssh.logIn();
     }
+  }
+
+  /** Opens a connection through the bastion. Throws as {@link logIn} does. */
+  readonly forward = async (host: string, port: number): Promise<Duplex> => {
+    await this.logIn();
+    if (this.#openssh !== null) return this.#openssh.forward(host, port);
+
+    const last = this.hops.at(-1) as Hop;
+    const login = await logInThrough(this.hops, { ...this.#options, isUnchecked: true });
+    return channelThrough(login, last, host, port).catch(async (error: unknown) => {
+      if (login.isOpen()) throw error;
+      // The bastion has rebooted, or a router has forgotten the idle connection.
+      return channelThrough(await logInThrough(this.hops, this.#options), last, host, port);
+    });
   };
+}
 
-  /** Returns a local address that forwards to `host:port`. Each destination keeps one port until {@link close}. */
-  async route(address: string): Promise<string> {
-    const { host, port } = requireHostPort(address);
-    const known = this.#bridges.get(address) ?? openBridge(() => this.forward(host, port));
-    this.#bridges.set(address, known);
-    await this.#logInAhead();
-    return (await known).address;
-  }
-
-  /** Logs in early, because agent call timeouts are too short for a login. The later connection reports failures. */
-  async #logInAhead(): Promise<void> {
-    if (this.#openssh !== null) return;
-    this.#open += 1;
-    await Promise.race([this.#login().catch(() => undefined), sleep(EARLY_LOGIN_MS, undefined, { ref: false })]);
-    this.#release();
-  }
-
-  /** Closes the local ports. The login closes automatically once it is idle. */
-  close(): void {
-    for (const bridge of this.#bridges.values()) void bridge.then((open) => open.close());
-    this.#bridges.clear();
-  }
-
-  #release(): void {
-    this.#open -= 1;
-    setTimeout(() => {
-      if (this.#open > 0 || this.#clients === null) return;
-      void this.#clients
-        .then((clients) => {
-          for (const client of clients.toReversed()) client.end();
-        })
-        .catch(() => {});
-      this.#clients = null;
-    }, IDLE_MS);
-  }
-
-  #login(): Promise<readonly Ssh2Client[]> {
-    if (this.#clients === null) {
-      const clients = loginAll(this.#hops);
-      this.#clients = clients;
-      const forget = (): void => {
-        if (this.#clients === clients) this.#clients = null;
-      };
-      clients.then((all) => {
-        for (const client of all) client.once('close', forget);
-      }, forget);
-    }
-    return this.#clients;
-  }
+interface ExecOptions extends DialOptions {
+  readonly signal: AbortSignal;
+  readonly timeoutMs: number;
+  readonly maxOutputBytes: number;
 }
 
 /** Runs one command on the last hop, with the user's keys. Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
 export async function execThrough(
   hops: readonly Hop[],
   command: string,
-  options: { readonly signal: AbortSignal; readonly timeoutMs: number; readonly maxOutputBytes: number },
+  options: ExecOptions,
 ): Promise<Pick<ExecResult, 'code' | 'stdout' | 'stderr'>> {
   const openssh = OpenSshWay.ifInstalled(hops);
   if (openssh !== null && hops.some((hop) => hop.openssh?.isRequired)) return openssh.exec(command, options);
-  let clients: Ssh2Client[] = [];
+
+  let login: SharedLogin | undefined;
   try {
-    clients = await loginAll(hops);
-    return await runCommand(clients.at(-1) as Ssh2Client, (hops.at(-1) as Hop).host, command, options);
+    login = await logInThrough(hops, options);
+    return await runCommand(login.client, (hops.at(-1) as Hop).host, command, options);
   } catch (error) {
     // The agent may hold a certificate, which the built-in client cannot offer.
     if (openssh === null || !isBeltError(error, 'ssh_auth')) throw error;
     return await openssh.exec(command, options).catch(() => Promise.reject(error));
   } finally {
-    for (const client of clients.toReversed()) client.end();
+    login?.release();
   }
 }
 
-async function loginAll(hops: readonly Hop[]): Promise<Ssh2Client[]> {
-  const clients: Ssh2Client[] = [];
+/** Returns a login on the last hop, which the caller releases. */
+async function logInThrough(
+  hops: readonly Hop[],
+  options: DialOptions & { readonly isUnchecked?: boolean },
+): Promise<SharedLogin> {
+  const hop = hops.at(-1) as Hop;
+  const route = routeKey(hops);
+  const login = await acquireLogin({
+    route,
+    endpoint: joinHostPort(hop.host, hop.port),
+    isUnchecked: options.isUnchecked === true,
+    accepts: (open) => fitsHop(hop, open),
+    open: () => rememberingTimeouts(route, () => openLogin(hops, options)),
+  });
+  hop.onHostKey?.(login.hostKey);
+  return login;
+}
+
+async function openLogin(hops: readonly Hop[], options: DialOptions): Promise<Login> {
+  const hop = hops.at(-1) as Hop;
+  const jumps = hops.slice(0, -1);
+  const previous = jumps.at(-1);
+  const policy = policyOf(hop);
+  const socket =
+    previous === undefined
+      ? await dialHop(hop, options)
+      : await channelThrough(await logInThrough(jumps, options), previous, hop.host, hop.port);
+
+  const startedAt = performance.now();
+  const login = await logInToHop(hop, policy, socket);
+  loginTimes.set(login.client, performance.now() - startedAt);
+  return login;
+}
+
+async function rememberingTimeouts(route: string, open: () => Promise<Login>): Promise<Login> {
+  const recent = recentTimeouts.get(route);
+  if (recent !== undefined) throw recent;
+
   try {
-    for (const [at, hop] of hops.entries()) {
-      const before = clients.at(-1);
-      const socket = before === undefined ? null : await channelTo(before, hops[at - 1] as Hop, hop.host, hop.port);
-      clients.push(await login(hop, socket));
-    }
-    return clients;
+    return await open();
   } catch (error) {
-    for (const client of clients) client.end();
+    if (isBeltError(error) && (error.reason === SILENT_BASTION || error.reason === 'ETIMEDOUT')) {
+      recentTimeouts.set(route, error);
+      setTimeout(() => recentTimeouts.delete(route), TIMEOUT_MEMORY_MS).unref();
+    }
     throw error;
   }
 }
 
-function policyOf({ host, port, user, hostKeys, ownKey, openssh, onHostKey }: Hop, where: string): HostKeyPolicy {
-  if (hostKeys.length > 0) return { pinned: hostKeys };
-  if (ownKey !== null) return 'first-sight';
-  if (openssh?.isRequired === true)
-    throw new BeltError(
-      'host_key_changed',
-      `${where} has no known host key, and checking its certificate requires ssh`,
-      {
-        hint: { rerun: true, text: 'Install the OpenSSH client, then rerun the command.' },
-      },
-    );
-  if (onHostKey !== undefined) return 'first-sight';
-  throw new BeltError('host_key_changed', `${where} is not in your known_hosts`, {
-    hint: {
-      commands: [cmd`ssh -p ${port} ${user}@${host} true`],
-      text: 'Connect once with ssh to verify and save its host key.',
-    },
-  });
-}
+/** Opens a forwarded connection, and releases `login` when that closes or fails. */
+async function channelThrough(login: SharedLogin, { host: by }: Hop, host: string, port: number): Promise<Duplex> {
+  const failure = (why: string, cause?: Error): BeltError =>
+    new BeltError('unreachable', `Bastion ${by} cannot reach ${joinHostPort(host, port)}: ${why}`, {
+      cause,
+      hint: 'Check that the machine is running and that the bastion allows forwarding (AllowTcpForwarding yes).',
+    });
+  const opening = forwardThrough(login.client, host, port, (cause) => failure(cause.message, cause));
 
-async function login(hop: Hop, channel: Duplex | null): Promise<Ssh2Client> {
-  const where = `${hop.onHostKey === undefined ? 'Bastion' : 'Host'} ${joinHostPort(hop.host, hop.port)}`;
-  const policy = policyOf(hop, where);
-  const client = new ssh2.Client();
-  const signal = AbortSignal.timeout(HOP_MS);
-  const hostKey = new HostKeyCheck(policy, where, hop.revokedKeys);
-  client.on('error', () => {});
-  const ready = once(client, 'ready', { signal });
-  const closed = new Promise<never>((_, reject) => client.once('close', () => reject(new Error('connection closed'))));
-  closed.catch(() => {});
-  const socket = channel ?? connectTcp({ host: hop.host, port: hop.port, noDelay: true });
-  socket.on('error', (error) => client.emit('error', error));
-  client.connect({
-    sock: socket,
-    username: hop.user,
-    readyTimeout: HOP_MS,
-    keepaliveInterval: 15_000,
-    algorithms: { serverHostKey: hostKeyAlgorithms(policy) as never },
-    authHandler: loginMethods(hop.user, hop, hop.ownKey) as never,
-    hostVerifier: hostKey.verify,
-  });
+  // sshd would wait minutes for an address that drops packets. A busy sshd is slow to answer anything, so the verdict
+  // comes only after it has answered a later request.
+  const waitMs = Math.max(FORWARD_MS, loginTimes.get(login.client) ?? 0);
+  const late = Promise.withResolvers<never>();
+  const giveUp = async (): Promise<void> => {
+    const responds = await login.verify();
+    late.reject(failure(responds ? 'timed out' : 'the bastion stopped responding'));
+  };
+  const timer = setTimeout(() => void giveUp(), waitMs);
+
   try {
-    await Promise.race([ready, closed]);
-    if (hostKey.seen !== undefined) hop.onHostKey?.(hostKey.seen);
-    return client;
+    const channel = await Promise.race([opening, late.promise]);
+    return channel.once('close', login.release);
   } catch (error) {
-    ready.catch(() => {});
-    client.destroy();
-    socket.destroy();
-    throw isBeltError(hostKey.refusal) ? hostKey.refusal : loginError(error, hop, where);
+    opening.then((channel) => channel.destroy()).catch(() => {});
+    login.release();
+    throw error;
+  } finally {
+    clearTimeout(timer);
   }
-}
-
-function loginError(error: unknown, { host, port, user }: Hop, where: string): BeltError {
-  const details = { cause: error, hint: cmd`ssh -p ${port} ${user}@${host} true` };
-  return (error as { level?: unknown }).level === 'client-authentication'
-    ? new BeltError('ssh_auth', `${where} rejected all your SSH keys for user ${user}`, details)
-    : new BeltError('unreachable', `${where} is unreachable: ${(error as Error).message}`, details);
-}
-
-function channelTo(client: Ssh2Client, { host: by }: Hop, host: string, port: number): Promise<Duplex> {
-  return forwardThrough(
-    client,
-    host,
-    port,
-    (reason) =>
-      new BeltError('unreachable', `Bastion ${by} cannot reach ${joinHostPort(host, port)}: ${reason.message}`, {
-        cause: reason,
-        hint: 'Check that the machine is running and that the bastion allows forwarding (AllowTcpForwarding yes).',
-      }),
-  );
 }

@@ -28,6 +28,28 @@ export async function openBridge(open: () => Promise<Duplex>): Promise<Bridge> {
   return { address: joinHostPort('127.0.0.1', port), close, [Symbol.asyncDispose]: close };
 }
 
+/** How long a local port waits for its one connection, ms. */
+const UNCLAIMED_MS = 30_000;
+
+/** Returns `127.0.0.1:PORT`, where the first connection is piped to `upstream`. The port then closes. */
+export async function bridgeOnce(upstream: Duplex): Promise<string> {
+  const server = createServer({ noDelay: true }).listen(0, '127.0.0.1');
+  upstream.on('error', () => {});
+  await once(server, 'listening');
+
+  const timer = setTimeout(() => upstream.destroy(), UNCLAIMED_MS);
+  const stopListening = (): void => {
+    clearTimeout(timer);
+    server.close();
+  };
+  upstream.once('close', stopListening);
+  server.once('connection', (socket) => {
+    stopListening();
+    void pipeConnection(socket, () => Promise.resolve(upstream), new Set());
+  });
+  return joinHostPort('127.0.0.1', (server.address() as AddressInfo).port);
+}
+
 async function pipeConnection(socket: Socket, open: () => Promise<Duplex>, sockets: Set<Duplex>): Promise<void> {
   sockets.add(socket);
   socket.on('error', () => socket.destroy());

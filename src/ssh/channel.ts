@@ -54,6 +54,9 @@ export interface SshStream {
   close(): void;
 }
 
+/** The `reason` of an error about a server that opened no session for a command, which therefore did not start. */
+export const NO_SESSION = 'no session';
+
 const DEFAULT_MAX_OUTPUT_BYTES = 16 * 1024 * 1024;
 
 /** How long a machine has to confirm the close, ms: one that is frozen never does. */
@@ -156,6 +159,7 @@ function requestChannel(
         new BeltError(refused ? 'remote_command' : 'unreachable', `${machine}: ${error.message}`, {
           machine,
           cause: error,
+          reason: /open failure/i.test(error.message) ? NO_SESSION : undefined,
         }),
       );
     };

@@ -1,6 +1,6 @@
 /**
- * SSH connections to machines. One connection is cheap (about 2.5 ms of CPU with the key exchange) and none is shared
- * or kept: work on many machines keeps the window. Nagle is off (with it on, each round trip costs 40 ms), curve25519,
+ * SSH connections to machines. One connection is cheap (about 2.5 ms of CPU with the key exchange), and only
+ * `shared-connection.ts` keeps any. Nagle is off (with it on, each round trip costs 40 ms), curve25519,
  * ed25519 and aes128-gcm are preferred, only public keys are offered, and nothing is forwarded but what belt itself
  * asks for.
  */
@@ -22,6 +22,7 @@ import {
   type StreamOptions,
 } from './channel.ts';
 import { LoginRecord } from './login-record.ts';
+import type { Login } from './logins.ts';
 import { hostKeyAlgorithms, HostKeyCheck, hostKeyOf, type HostKey, type HostKeyPolicy } from './host-key.ts';
 
 export interface SshConnectOptions {
@@ -121,15 +122,23 @@ export function loadPrivateKey(text: string, source = 'The SSH key'): SshPrivate
  * algorithm in common), `host_key_changed`, `config` (the key file) or `interrupted`.
  */
 export async function connectSsh(options: SshConnectOptions): Promise<SshConnection> {
+  return connectionOf(await logIn(options), options.machine ?? options.host);
+}
+
+export const privateKeyOf = ({ privateKey }: SshConnectOptions): SshPrivateKey =>
+  typeof privateKey === 'string' ? loadPrivateKey(privateKey) : privateKey;
+
+/** Throws as {@link connectSsh} does. */
+export async function logIn(options: SshConnectOptions): Promise<Login> {
   const machine = options.machine ?? options.host;
-  const key = typeof options.privateKey === 'string' ? loadPrivateKey(options.privateKey) : options.privateKey;
+  const key = privateKeyOf(options);
   const deadline = AbortSignal.timeout(options.timeoutMs ?? 10_000);
   const signal = options.signal === undefined ? deadline : AbortSignal.any([options.signal, deadline]);
   const record = new LoginRecord({ ...ALGORITHMS, hostKey: hostKeyAlgorithms(options.hostKey), mac: ALGORITHMS.hmac });
   let socket: Duplex | undefined;
   try {
-    signal.throwIfAborted();
     socket = await openSocket(options, signal);
+    signal.throwIfAborted();
     return await authenticate(socket, { ...options, machine, key, record }, signal);
   } catch (error) {
     socket?.on('error', () => {}).destroy();
@@ -149,6 +158,7 @@ export async function connectSsh(options: SshConnectOptions): Promise<SshConnect
 
 async function openSocket({ host, port, via }: SshConnectOptions, signal: AbortSignal): Promise<Duplex> {
   if (via !== undefined) return via(host, port);
+  signal.throwIfAborted();
   const socket = connectTcp({ host, port, noDelay: true });
   try {
     await once(socket, 'connect', { signal });
@@ -188,7 +198,7 @@ function loginOf({ user, key, record, hostKey }: AuthenticateOptions) {
 }
 
 /** Key exchange and authentication on a connected socket. The host key is judged before anything of ours is sent. */
-async function authenticate(socket: Duplex, options: AuthenticateOptions, signal: AbortSignal): Promise<SshConnection> {
+async function authenticate(socket: Duplex, options: AuthenticateOptions, signal: AbortSignal): Promise<Login> {
   const { machine, record } = options;
   const client = new ssh2.Client();
   const hostKey = new HostKeyCheck(options.hostKey, machine);
@@ -209,10 +219,15 @@ async function authenticate(socket: Duplex, options: AuthenticateOptions, signal
   }
   const { seen } = hostKey;
   if (seen === undefined) throw new BeltError('unreachable', `${machine} presented no host key`, { machine });
-  return connectionOf(client, socket, seen, machine);
+  return establishedLogin(client, socket, { hostKey: seen, credential: options.key.publicKey });
 }
 
-function connectionOf(client: Ssh2Client, socket: Duplex, hostKey: HostKey, machine: string): SshConnection {
+/** Wraps a client that has authenticated over `socket`. */
+export function establishedLogin(
+  client: Ssh2Client,
+  socket: Duplex,
+  proof: Pick<Login, 'hostKey' | 'credential'>,
+): Login {
   // One listener a running command.
   client.setMaxListeners(0);
   const closed = new Promise<void>((resolve) => client.once('close', () => resolve()));
@@ -223,6 +238,15 @@ function connectionOf(client: Ssh2Client, socket: Duplex, hostKey: HostKey, mach
     await closed;
     clearTimeout(timer);
   };
+
+  let heardAt = performance.now();
+  socket.on('data', () => {
+    heardAt = performance.now();
+  });
+  return { ...proof, client, closed, close, silentMs: () => performance.now() - heardAt };
+}
+
+export function connectionOf({ client, hostKey, closed, close }: Login, machine: string): SshConnection {
   return {
     hostKey,
     machine,

@@ -51,6 +51,12 @@ const LASTING = new Set(['ENOTFOUND']);
 /** Longest piece of a server's own words in a message, characters. */
 const WORDS_MAX = 200;
 
+/** Describes a socket's error, such as "connection refused". */
+export function systemReason(error: unknown): string {
+  const { code } = (error ?? {}) as { code?: unknown };
+  return SYSTEM[String(code)] ?? (error instanceof Error ? error.message : String(error));
+}
+
 /** The `BeltError` for what `connect` or the handshake failed with. */
 export function connectError(error: unknown, context: ConnectContext): BeltError {
   const { machine, host, port, seen } = context;
@@ -62,9 +68,7 @@ export function connectError(error: unknown, context: ConnectContext): BeltError
     const told = toldApart(error, level, where, context, seen);
     if (told !== null) return told;
   }
-  const reason = context.timedOut
-    ? 'timed out'
-    : (SYSTEM[String(code)] ?? (error instanceof Error ? error.message : String(error)));
+  const reason = context.timedOut ? 'timed out' : systemReason(error);
   const words = lastWords(seen);
   return new BeltError('unreachable', `Cannot reach ${where} over SSH: ${reason}${words}`, {
     machine,

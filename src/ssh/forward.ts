@@ -12,9 +12,14 @@ export function forwardThrough(
   refusal: (reason: Error) => BeltError,
 ): Promise<Duplex> {
   return new Promise((resolve, reject) => {
-    client.forwardOut('127.0.0.1', 0, host, port, (error, stream) =>
-      error === undefined ? resolve(readWhenDestroyed(stream)) : reject(refusal(error)),
-    );
+    try {
+      client.forwardOut('127.0.0.1', 0, host, port, (error, stream) =>
+        error === undefined ? resolve(readWhenDestroyed(stream)) : reject(refusal(error)),
+      );
+    } catch (error) {
+      // ssh2 throws if the connection is closing.
+      reject(refusal(error as Error));
+    }
   });
 }
 

@@ -44,6 +44,10 @@ export function parseHostKey(line: string): HostKey {
   return key;
 }
 
+/** Whether `seen` is among these OpenSSH lines, which may have comments. */
+export const isPinned = (lines: readonly string[], seen: HostKey): boolean =>
+  lines.some((line) => line.trim().split(/\s+/, 2).join(' ') === seen.openssh);
+
 /**
  * Throws `host_key_changed` when `seen` is none of the pinned keys. Says what was pinned, what was seen, and the way
  * out.

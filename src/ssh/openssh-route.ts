@@ -97,16 +97,21 @@ export class OpenSshWay {
     return program === undefined ? null : new OpenSshWay(program, hops);
   }
 
+  /** Throws `unreachable`, `ssh_auth` or `host_key_changed`. */
+  logIn(): Promise<void> {
+    this.#login ??= this.#startMaster().catch((error: unknown) => {
+      this.#login = null;
+      throw error;
+    });
+    return this.#login;
+  }
+
   /**
    * A connection to an address behind the last hop. Throws `unreachable`, `ssh_auth` or `host_key_changed` if the login
    * fails. If the bastion does not reach the address, the stream fails with `unreachable`.
    */
   async forward(host: string, port: number): Promise<Duplex> {
-    this.#login ??= this.#startMaster().catch((error: unknown) => {
-      this.#login = null;
-      throw error;
-    });
-    await this.#login;
+    await this.logIn();
     const { child, failure } = this.#run(['-W', joinHostPort(host, port)]);
     const stream = new Duplex({
       allowHalfOpen: false,

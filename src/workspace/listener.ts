@@ -43,6 +43,8 @@ export const EVENTS = {
   account_limit: 'warning',
   network_refusal: 'warning',
   no_public_address: 'warning',
+  ports_exposed: 'warning',
+  rate_limited: 'note',
   shares_computer: 'note',
   there_already: 'note',
   goes_on: 'note',

@@ -8,7 +8,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Settings } from '../config/settings.ts';
 import { agentCacheIn } from '../swarm/client/agent-cache.ts';
 import { Swarm } from '../swarm/client/swarm.ts';
-import { agentRoute, type BastionRoute, bastionRoute } from './access/bastion-route.ts';
+import { type Routes, routesOf } from './access/routes.ts';
 import { readCredentials } from './cluster-credentials.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
 import { networkSettings } from './network/network-settings.ts';
@@ -24,13 +24,12 @@ export async function withRecordedSwarm<T>(
 ): Promise<T> {
   if (!cluster.exists) throw noCluster(cluster);
   const settings = await ctx.settings();
-  const way = await bastionRoute(ctx);
-  const swarm = openSwarm(ctx, cluster.files, cluster.state, settings, way, met);
+  const routes = await routesOf(ctx);
+  const swarm = openSwarm(ctx, cluster.files, cluster.state, settings, routes, met);
   try {
     return await act(swarm);
   } finally {
     swarm.close();
-    way?.bastion.close();
   }
 }
 
@@ -39,7 +38,7 @@ export function openSwarm(
   files: ClusterFiles,
   state: Readonly<ClusterState>,
   settings: Settings,
-  way: BastionRoute | null,
+  routes: Routes,
   met: readonly string[] = Object.keys(state.hostKeys),
 ): Swarm {
   // One that is there tells of others that are lost.
@@ -64,7 +63,7 @@ export function openSwarm(
     idle: ctx.choice.idle,
     // These directories cannot list the machines in the cloud.
     followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']),
-    route: agentRoute(way, state),
+    route: routes.toAgents(state),
     warn: (message) => ctx.tell('agent_problem', message),
     findVacated: (managers) => findVacated(ctx, managers),
   });

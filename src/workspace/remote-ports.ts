@@ -16,6 +16,8 @@ export interface RemotePorts {
   readonly agents?: AgentPort;
   readonly engines?: EnginePort;
   readonly ssh?: SshPort;
+  /** Set for the controller: the host at which the agent on its machine dials a manager. */
+  readonly managerHost?: (name: string) => string | undefined;
   readonly dockerCli?: DockerCliPort;
   readonly openBucket?: (bucket: string, signal: AbortSignal) => ObjectStore;
   /** The files that the managers run as the controller, by path. The default is this installation of belt. */

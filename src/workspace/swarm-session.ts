@@ -13,7 +13,7 @@ import type { ConnectionsOptions } from '../swarm/client/machine-connections.ts'
 import type { SwarmAccess } from '../swarm/client/access.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import { firstSight } from '../ssh/host-key.ts';
-import { type BastionRoute, bastionRoute } from './access/bastion-route.ts';
+import { type Routes, routesOf } from './access/routes.ts';
 import { awaitBooting } from './booting-machines.ts';
 import { reportOptionEffects, requireFactConsent } from './consent.ts';
 import { certificateLifetime } from './certificate-lifetime.ts';
@@ -128,7 +128,7 @@ export async function withSwarmAccess<T>(
     raft: raftLimits((top.raft?.value ?? []) as string[]) ?? undefined,
   };
   const wish = await engineSpec(ctx);
-  const way = await bastionRoute(ctx);
+  const routes = await routesOf(ctx);
   const asked = ctx.cluster();
   if (!asked.exists) throw noCluster(asked);
   await requireFactConsent(ctx, { except: 'cloud_init' });
@@ -144,8 +144,8 @@ export async function withSwarmAccess<T>(
     ensureAuthority(files, store.state.cluster.id, ctx.ports);
     const authority = readAuthority(files, ctx.ports.env[CA_PASSPHRASE] || undefined);
     const roots = readRoots(files).join('');
-    const swarm = openSwarm(ctx, files, store.state, settings, way);
-    const connections = new MachineConnections(waysTo(ctx, open, way, () => readSshKey(files)));
+    const swarm = openSwarm(ctx, files, store.state, settings, routes);
+    const connections = new MachineConnections(waysTo(ctx, open, routes, () => readSshKey(files)));
     try {
       return await act(
         {
@@ -169,7 +169,6 @@ export async function withSwarmAccess<T>(
       );
     } finally {
       swarm.close();
-      way?.bastion.close();
     }
   });
 }
@@ -185,19 +184,18 @@ async function shareControllerKeys(ctx: Workspace, { store }: OpenCluster): Prom
 function waysTo(
   ctx: WorkspaceView,
   { files, store }: OpenCluster,
-  way: BastionRoute | null,
+  routes: Routes,
   readKey: ConnectionsOptions['readKey'],
 ): ConnectionsOptions {
   return {
     keyFile: files.sshKey,
     readKey,
-    ssh: ctx.ports.ssh,
     onRetry: tellOfBooting(ctx),
     now: ctx.ports.now,
     inventory: () => store.state,
     keepsInjectedKey: ctx.choice.dryRun === true,
     findSuccessors: async () => (await import('./inventory/store.ts')).recordSuccessors(ctx, { files, store }),
-    viaOf: (machine) => (way?.appliesTo(machine) === true ? way.bastion.forward : undefined),
+    logIn: routes.logIn,
     onFirstSight: (machine, hostKey) => {
       // Those of `local` are files on this computer.
       if (machine.driver !== 'local' && !ctx.choice.dryRun)

@@ -23,7 +23,7 @@ import type { DriverBlock } from '../config/top-level-keys.ts';
 import { type ClusterState, emptyState } from '../state/state.ts';
 import type { ClusterTag } from '../machines/machine.ts';
 import type { QuotaReader } from '../provision/quota.ts';
-import type { Driver, WayTo } from '../provision/driver.ts';
+import type { Driver, HostAccess } from '../provision/driver.ts';
 import { checkedDriver } from '../provision/validate-machine.ts';
 import type { Disks } from '../provision/disks.ts';
 import type { Firewalls } from '../provision/firewall.ts';
@@ -324,9 +324,11 @@ export class Workspace {
     const registered = findDriver(name, this.ports.env);
     if (registered === undefined) throw unknownDriver(name, driverNames(this.ports.env));
     const options = await this.#allowedOptions(name, settings);
-    const wayTo: WayTo = async (machine) =>
-      (await import('./access/bastion-route.ts')).dialThrough(this, machine, name);
-    return checkedDriver(await registered.create(options as never, wayTo));
+    const access: HostAccess = {
+      wayTo: async (machine) => (await (await import('./access/routes.ts')).routesOf(this)).toHost(machine),
+      hasLogin: async (endpoint) => (await import('../ssh/logins.ts')).hasLogin(endpoint),
+    };
+    return checkedDriver(await registered.create(options as never, access));
   }
 
   /**

@@ -3,7 +3,8 @@
 PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin:/snap/bin
 lists={{lists}}
 managers={{managers}}
-port={{port}}
+probes={{probes}}
+rules={{rules}}
 fact() { printf '\nbelt: %s %s\n' "$1" "$2"; }
 fact hostname "$(uname -n)"
 fact instance "$(instance)"
@@ -27,13 +28,27 @@ for kind in $lists; do
   list=$(printf %s "$ids" | xargs -r timeout 60 docker "$kind" inspect --format {{json}}) || break
   fact "$kind-list" "[$(printf %s "$list" | tr '\n' ,)]"
 done
-[ -z "$managers" ] || fact source "$(ip -4 route get "${managers%% *}" 2>/dev/null | sed -n 's/.* src \([0-9.]*\).*/\1/p')"
-# Nothing listens yet, so a refused connection means that the port is open.
+# Looking up a route sends no packet.
+source_to() { ip -4 route get "$1" 2>/dev/null | sed -n 's/.* src \([0-9.]*\).*/\1/p'; }
+[ -z "$managers" ] || fact source "$(source_to "${managers%% *}")"
+fact outbound "$(source_to 198.51.100.1)"
+fact addresses "$(ip -o address show scope global 2>/dev/null | sed -n 's/.* inet6\{0,1\} \([0-9a-f.:]*\).*/\1/p' | tr '\n' ' ')"
+if grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then fact firewall ufw
+elif systemctl is-active -q firewalld 2>/dev/null; then fact firewall firewalld; fi
+if [ -n "$rules" ]; then
+  fact iptables "$(iptables -w 5 -S 2>/dev/null | tr '\n' '\t')"
+  fact ip6tables "$(ip6tables -w 5 -S 2>/dev/null | tr '\n' '\t')"
+  fact zone "$(timeout 20 firewall-cmd --list-all 2>/dev/null | tr '\n' '\t')"
+fi
+# A refused connection means that the port is open, and nothing listens yet.
 if command -v bash >/dev/null 2>&1; then
-  for manager in $managers; do
-    # shellcheck disable=SC2016
-    why=$(timeout 4 bash -c ': >"/dev/tcp/$0/$1"' "$manager" "$port" 2>&1) ||
-      case $why in *refused*) ;; *) fact blocked "$manager" ;; esac
+  for probe in $probes; do
+    {
+      # shellcheck disable=SC2016
+      why=$(LC_ALL=C timeout 4 bash -c ': >"/dev/tcp/$0/$1"' "${probe%:*}" "${probe##*:}" 2>&1) ||
+        case $why in *refused*) ;; *) fact closed "$probe" ;; esac
+    } &
   done
+  wait
 fi
 fact end yes

@@ -270,11 +270,15 @@ test.each<[string, readonly string[], RegExp[]]>([
   ],
   ['an engine with those bugs fixed', ['engine-version Docker version 29.5.0'], []],
   ['a snap', SNAP, [/installed as a snap/]],
-  ['ufw on Ubuntu', ['firewall ufw'], [/ufw is active.*-- sh -c 'ufw allow 2376\/tcp[^'"]*ufw allow 4789\/udp'$/]],
+  [
+    'ufw on Ubuntu',
+    ['firewall ufw'],
+    [/4789\/udp.* other nodes only.*-- sh -c 'ufw allow 2376\/tcp && ufw allow 2378\/tcp'$/],
+  ],
   [
     'firewalld on Rocky',
     unit('firewalld.service', 'loaded', 'active', 'enabled'),
-    [/firewalld is active.*--add-port=7946\/udp.*--reload/],
+    [/firewalld is active.*--add-port=2378\/tcp && .*--reload/],
   ],
   ['a clock a minute off', ['ahead -60000'], [/60 s behind/]],
   ['little memory', ['memory 240000'], [/234 MB of memory/]],

@@ -28,8 +28,8 @@ export const fetchTls = (options) =>
     ),
   );
 
-async function run(folder, command) {
-  const { code, stderr } = await sh('sh', ['-c', command], { cwd: folder, timeoutMs: 300_000 });
+async function run(folder, command, env) {
+  const { code, stderr } = await sh('sh', ['-c', command], { cwd: folder, env, timeoutMs: 300_000 });
   expect(code, stderr).toBe(0);
 }
 
@@ -64,11 +64,11 @@ export async function startPebble(folder, host, target, { resolver, lifetime } =
     orders: () => log.match(/Added order/g)?.length ?? 0,
     /** The root of the certificates that it issues. */
     root: () => until('Pebble answers', 30_000, () => fetchTls({ host, port: 15_000, path: '/roots/0', ca })),
-    async buildTraefik(image) {
+    async buildTraefik(image, dockerEnv) {
       copyFileSync(TRAEFIK, path.join(folder, 'traefik'));
       copyFileSync('/lib64/ld-linux-x86-64.so.2', path.join(folder, 'ld.so'));
       writeFileSync(path.join(folder, 'Dockerfile'), DOCKERFILE);
-      await run(folder, `docker build --quiet --tag ${image} .`);
+      await run(folder, `docker build --quiet --tag ${image} .`, dockerEnv);
     },
     stop() {
       return Promise.all(children.map((child) => child.kill() && once(child, 'exit')));

@@ -7,7 +7,8 @@ import { fetchTls, startPebble } from './acme.ts';
 
 export const TRAEFIK_IMAGE = 'belt-test-proxy';
 
-export async function startDomainRig(folder, gateway) {
+/** `env` selects the engine that gets Traefik's image. */
+export async function startDomainRig(folder, gateway, { env } = {}) {
   const knot = await startKnot(path.join(folder, 'knot'), gateway);
   // A kept cluster still has the certificates of an earlier run's CA.
   const roots = path.join(folder, 'roots.pem');
@@ -34,7 +35,7 @@ export async function startDomainRig(folder, gateway) {
   };
 
   await rig.startAuthority();
-  await rig.pebble.buildTraefik(TRAEFIK_IMAGE);
+  await rig.pebble.buildTraefik(TRAEFIK_IMAGE, env);
   rig.settings = {
     image: TRAEFIK_IMAGE,
     acme_server: rig.pebble.directory,

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { extractPublicKey } from '../../src/ssh/agent-keys.ts';
 import { Bastion, type Hop } from '../../src/ssh/bastion.ts';
-import { openBridge } from '../../src/ssh/bridge.ts';
+import { bridgeOnce, openBridge } from '../../src/ssh/bridge.ts';
 import { loadPrivateKey, connectSsh } from '../../src/ssh/client.ts';
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import { knownKeys, loginOf, readKnownKeys } from '../../src/ssh/user-config.ts';
@@ -113,11 +113,9 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
         via: bastion.forward,
       });
       expect((await connection.exec('echo $SSH_CONNECTION')).stdout).toMatch(/^127\.0\.0\.1 /);
-      const address = await bastion.route(`127.0.0.1:${port}`);
-      expect(await bastion.route(`127.0.0.1:${port}`)).toBe(address);
+      const address = await bridgeOnce(await bastion.forward('127.0.0.1', port));
       const socket = connect(Number(address.split(':')[1]), '127.0.0.1');
       expect(String(await once(socket, 'data'))).toBe('hello');
-      bastion.close();
     }
     server.close();
   });

@@ -26,8 +26,17 @@ import { applyGroups } from '../apply/apply-groups.ts';
 import type { GroupsPlan } from '../apply/plan-groups.ts';
 import { findUpward, readDeclared } from '../declaration/declared.ts';
 import { requireEngines } from '../engines/require-engines.ts';
+import {
+  isInOtherNetwork,
+  type Managers,
+  machinesFor,
+  questionFor,
+  readManagers,
+  requireOpenPorts,
+} from '../hosts/check-ports.ts';
 import { listedHosts } from '../hosts/host-list.ts';
 import { authorizeHosts, inspectTargets, type NewHost, refuseTaken } from '../hosts/new-hosts.ts';
+import { describeTunnel } from '../hosts/routes.ts';
 import { migrateNetwork } from '../upgrade/migrate-network.ts';
 import { describeMigrationOutage } from './migration-outage.ts';
 
@@ -45,11 +54,8 @@ export interface AddedHosts extends GroupsPlan {
 
 const APPLY = { timeoutMs: 3_600_000, drainMs: 600_000, force: false } as const;
 
-interface SwarmNetwork {
+interface SwarmNetwork extends Managers {
   readonly nodes: readonly string[];
-  /** The reachable managers' addresses in their own networks. */
-  readonly managers: readonly string[];
-  readonly isMesh: boolean;
   readonly isEnteringMesh: boolean;
 }
 
@@ -57,11 +63,9 @@ function readNetwork(ws: Workspace): Promise<SwarmNetwork> {
   return withSwarm(ws, requireCluster(ws), async (swarm) => {
     const { network } = await swarm.cluster('cluster.status', {});
     const { nodes } = await swarm.cluster('cluster.nodes', {});
-    const managers = nodes.filter(({ role, status }) => role === 'manager' && status === 'ready');
     return {
+      ...(await readManagers(ws, swarm)),
       nodes: nodes.map(({ name }) => name),
-      managers: managers.flatMap(({ name }) => swarm.machine(name) ?? []).flatMap((one) => ownAddress(one) ?? []),
-      isMesh: network.kind === 'mesh',
       isEnteringMesh: network.phase === 'entering',
     };
   });
@@ -72,15 +76,15 @@ const machineOf = (ws: Workspace, { login: { host } }: NewHost): Machine | undef
 
 /** Without the mesh, a node must reach the managers at the addresses that Docker uses. */
 function refuseUnconnected(hosts: readonly NewHost[], { isMesh }: SwarmNetwork): void {
-  const blocked = hosts.filter(({ facts }) => facts.blocked.length > 0);
-  if (isMesh || blocked.length === 0) return;
-  const reasons = blocked.map(
+  const apart = hosts.filter(({ facts }) => isInOtherNetwork(facts));
+  if (isMesh || apart.length === 0) return;
+  const reasons = apart.map(
     ({ name, facts }) => `${name} cannot reach port ${AGENT_PORT}/tcp on ${facts.blocked.join(', ')}.`,
   );
   throw new BeltError('refused', `${reasons.join('\n')} Nothing was changed.`, {
     hint: {
       commands: [cmd`belt network migrate mesh --dry-run`],
-      text: 'Open that port between the servers. If they are in different private networks, migrate to the mesh first.',
+      text: 'If the servers are in different private networks, migrate to the mesh first. Otherwise open their firewalls to each other.',
     },
   });
 }
@@ -100,19 +104,27 @@ function entriesFor(
     const name = machineOf(ws, host)?.name ?? known?.name ?? machineNameFor(facts.hostname, suffix, taken);
     taken.add(name);
 
-    if (facts.blocked.some(isPrivate)) return { network: name, ...known, ...entry, name };
-    const own = managers.every(isPrivate) && isPrivate(facts.source) ? facts.source : undefined;
-    return { private_address: own, ...known, ...entry, name };
+    const { private_address: behindNat, ...login } = entry;
+    if (isInOtherNetwork(facts)) return { network: name, private_address: behindNat, ...known, ...login, name };
+    // The managers would dial a private address, so the host only gets one that is in their network.
+    const isShared = managers.every(({ machine }) => isPrivate(ownAddress(machine) ?? '')) && isPrivate(facts.source);
+    return { private_address: isShared ? facts.source : undefined, ...known, ...login, name };
   });
 }
 
 /** Whether the swarm moves to the mesh, because its engines would otherwise use public addresses. */
 async function requiresMesh(ws: Workspace, { isMesh, managers }: SwarmNetwork): Promise<boolean> {
-  if (isMesh || managers.every(isPrivate)) return false;
+  if (isMesh || managers.every(({ dockerAddress }) => dockerAddress === null || isPrivate(dockerAddress))) return false;
   if ((await ws.settings()).top.network?.value !== 'private') return true;
 
   ws.tell('network_kind', 'With network: private, overlay traffic between these public addresses is not encrypted.');
   return false;
+}
+
+/** The manager to tunnel through, if a firewall hides a new host from this computer and there is no tunnel yet. */
+async function proxyToAdd(ws: Workspace, hosts: readonly NewHost[], { managers }: Managers): Promise<string | null> {
+  if ((await ws.settings()).top.ssh_proxy?.value != null || !hosts.some(({ isHidden }) => isHidden)) return null;
+  return managers[0]?.machine.name ?? null;
 }
 
 /** Adding a server must not apply someone's unfinished edits of the file. */
@@ -122,7 +134,7 @@ function refuseOtherChanges({ steps, resources, configuration }: GroupsPlan, nam
       .filter(({ on }) => on.some((name) => !names.includes(name)))
       .map((step) => `${step.do} ${compressNames(step.on)}`),
     ...resources.map(({ summary }) => summary),
-    ...configuration.flatMap(({ key }) => (key === 'generic.hosts' ? [] : `set ${key}`)),
+    ...configuration.flatMap(({ key }) => (key === 'generic.hosts' || key === 'ssh_proxy' ? [] : `set ${key}`)),
   ];
   if (others.length > 0)
     throw new BeltError('refused', `The cluster file has changes that are not applied: ${others.join('; ')}`, {
@@ -141,7 +153,7 @@ export async function addHosts(
     throw new BeltError('failed', 'Adding servers requires a cluster file', { hint: cmd`belt init --from-cluster` });
   const { ws, groups } = await readDeclared(base, undefined);
   const network = await readNetwork(ws);
-  const hosts = await inspectTargets(ws, request.hosts, network.managers);
+  const hosts = await inspectTargets(ws, request.hosts, questionFor(network));
   const fresh = hosts.filter((host) => machineOf(ws, host) === undefined);
   refuseTaken(fresh, ws.cluster().tag.clusterId);
   refuseUnconnected(fresh, network);
@@ -158,8 +170,25 @@ export async function addHosts(
     names,
   });
   const unlisted = entries.filter(({ name }) => !machines.includes(name)).map((one) => hostEntry({ ...one, region }));
+  const isMigrating = await requiresMesh(ws, network);
+  const proxy = await proxyToAdd(ws, hosts, network);
+  const logins = new Map(hosts.flatMap((host, at) => (fresh.includes(host) ? [[names[at] ?? '', host]] : [])));
+  await requireOpenPorts(ws, {
+    managers: network.managers,
+    newcomers: await machinesFor(
+      ws,
+      entries.filter(({ name }) => logins.has(name)),
+    ),
+    areManagers: request.manager,
+    operators: [...network.operators, ...(proxy === null ? [] : [proxy])],
+    usesMesh: network.isMesh || isMigrating,
+    logins,
+  });
+  if (proxy !== null) ws.tell('network_kind', describeTunnel(proxy));
+
   const edit = (content: string): string => {
-    const withGroups = edits.reduce((text, [path, value]) => editYaml(text, ['groups', ...path], value), content);
+    const routed = proxy === null ? content : editYaml(content, ['ssh_proxy'], proxy);
+    const withGroups = edits.reduce((text, [path, value]) => editYaml(text, ['groups', ...path], value), routed);
     return unlisted.length === 0 ? withGroups : editYaml(withGroups, ['generic', 'hosts'], withHosts(listed, unlisted));
   };
 
@@ -170,7 +199,7 @@ export async function addHosts(
       { to: 'mesh', parallel: '1' },
       { allowQuorumLoss: all.length < 3 },
     );
-  const migration = (await requiresMesh(ws, network))
+  const migration = isMigrating
     ? stepOn('move', all, "no private network: migrate to the WireGuard mesh, which restarts each node's tasks")
     : [];
   const outage = migration.length > 0 ? await describeMigrationOutage(ws, network.nodes) : null;

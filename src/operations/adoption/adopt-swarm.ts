@@ -4,7 +4,6 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Report } from '../../machines/progress.ts';
-import { ENGINE_PORT, AGENT_PORT } from '../../net/ports.ts';
 import { adoptionRisks, adoptionSteps } from '../../planning/adoption/adopt.ts';
 import { neededImages } from '../../planning/adoption/detach.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
@@ -26,6 +25,9 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type SkippedNode, type Discovery, type FoundHost, discoverSwarm } from './discover.ts';
 import { onHosts } from '../hosts/host-shells.ts';
+import { exposureWarnings } from '../hosts/exposed-ports.ts';
+import { repairAddresses } from '../upgrade/repair-addresses.ts';
+import { describeTunnel } from '../hosts/routes.ts';
 import { reloaded, recordHosts, prepareCluster, writeAdoptedFile } from './record-hosts.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 
@@ -121,11 +123,7 @@ function warningsFor({ workload, hosts, entry, proxy, former }: Discovery): stri
     ...(entry.facts.swarm?.Cluster?.Spec?.EncryptionConfig?.AutoLockManagers
       ? ['Autolock is enabled, so the swarm cannot be rebuilt if it loses quorum.']
       : []),
-    ...(proxy === null
-      ? []
-      : [
-          `This computer cannot reach ports ${ENGINE_PORT} and ${AGENT_PORT} on every node, so belt will tunnel through SSH (ssh_proxy: ${proxy}).`,
-        ]),
+    ...(proxy === null ? [] : [describeTunnel(proxy)]),
   ];
 }
 
@@ -216,6 +214,7 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
       : `Adopt this swarm as cluster ${ws.clusterName}?`;
   if (steps.length > 0) await ws.ask({ code: 'apply', message, default: false });
   await prepareCluster(ws, found);
+  await repairAddresses(reloaded(ws));
   const failed = new Map<string, BeltError>();
   const run = async (leased: Workspace): Promise<void> => {
     await runPlan(leased, { steps, actions: adoptionActions(leased, plan, failed), managers: null });
@@ -232,13 +231,18 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
       `${CLUSTER_FILE} was left as it is. Add ${compressNames(joiners)} to it before you run belt apply.`,
     );
   if (found.workload === null) await awaitDockerManagers(reloaded(ws), null);
+
+  const peers = found.workload?.nodes.map(({ address }) => address) ?? [];
+  const exposure = await ws.during('look', 'reading the firewalls', null, () => exposureWarnings(reloaded(ws), peers));
+  for (const warning of exposure) ws.tell('ports_exposed', warning);
+
   const skipped = [...plan.skipped, ...[...failed].map(([name, error]) => ({ name, reason: error.message }))];
   return {
     cluster: ws.clusterName,
     nodes: plan.nodes.filter(({ name }) => !failed.has(name)),
     skipped,
     steps,
-    warnings,
+    warnings: [...warnings, ...exposure],
     file,
   };
 }

@@ -15,11 +15,16 @@ import { compareNames } from '../../range/compare-names.ts';
 import type { Hop } from '../../ssh/bastion.ts';
 import { hostResolver } from '../../ssh/user-config.ts';
 import { clusterExists } from '../../state/cluster.ts';
-import { type InspectedHost, type HostShell, inspectHost } from '../../swarm/adoption/inspect-host.ts';
+import {
+  type InspectedHost,
+  type HostQuestion,
+  type HostShell,
+  inspectHost,
+} from '../../swarm/adoption/inspect-host.ts';
 import { workloadOf } from '../../swarm/tasks/read-workload.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type OwnLogin, ownLogin, machineShell, onHosts } from '../hosts/host-shells.ts';
-import { isHidden, probePort, routeTo } from '../hosts/routes.ts';
+import { isHidden, probePort, hopsToHost, tunnelTo } from '../hosts/routes.ts';
 
 /** A host that answered over SSH. It has a `machine`, a `login`, or both. */
 interface Contact {
@@ -57,9 +62,7 @@ export interface Discovery {
 /** sshd drops logins at random when more than 10 are in progress. */
 const JUMP_CONCURRENCY = 8;
 
-type Question = Parameters<typeof inspectHost>[1];
-
-async function contactHost(ws: WorkspaceView, route: readonly Hop[], question: Question): Promise<Contact> {
+async function contactHost(ws: WorkspaceView, route: readonly Hop[], question: HostQuestion): Promise<Contact> {
   const login = ownLogin(ws, route);
   return { login, shell: login.shell, facts: await inspectHost(login.shell, question) };
 }
@@ -68,13 +71,13 @@ const targetOf = (machine: Machine): string =>
   `${machine.sshUser}@${joinHostPort(operatorAddress(machine) ?? machine.name, machine.sshPort)}`;
 
 /** Falls back to the user's login, for a host that was recorded before it had the cluster's key. */
-async function contactMachine(ws: WorkspaceView, machine: Machine, question: Question): Promise<Contact> {
+async function contactMachine(ws: WorkspaceView, machine: Machine, question: HostQuestion): Promise<Contact> {
   const shell = machineShell(ws, machine);
   try {
     return { machine, shell, facts: await inspectHost(shell, question) };
   } catch (error) {
     if (!isBeltError(error, 'ssh_auth')) throw error;
-    return { ...(await contactHost(ws, routeTo(ws, targetOf(machine)), question)), machine };
+    return { ...(await contactHost(ws, hopsToHost(ws, targetOf(machine)), question)), machine };
   }
 }
 
@@ -118,7 +121,7 @@ function routesFor(ws: WorkspaceView, hostname: string, address: string | null, 
   const model = manager.at(-1) as Hop;
   const like = (host: string, port: number): Hop[] => {
     const user = resolve(joinHostPort(host, port))?.user ?? model.user;
-    const route = routeTo(ws, `${user}@${joinHostPort(host, port)}`);
+    const route = hopsToHost(ws, `${user}@${joinHostPort(host, port)}`);
     const own = route.at(-1) as Hop;
     const identityFiles = [...new Set([...model.identityFiles, ...own.identityFiles])];
     return route.with(-1, {
@@ -142,7 +145,7 @@ async function contactNode(
   ws: WorkspaceView,
   id: string,
   routes: readonly Hop[][],
-  question: Question,
+  question: HostQuestion,
 ): Promise<Contact> {
   let failure: BeltError | undefined;
   for (const route of routes) {
@@ -181,8 +184,7 @@ async function chooseProxy(ws: WorkspaceView, target: string, hosts: readonly Fo
   const [entry] = hosts as [FoundHost];
   const first = hidden.findIndex((one) => one.ok && one.value);
   if (first !== 0 || entry.login === undefined) return first < 0 ? null : entry.name;
-  // A bare machine name would mean that only the other machines are behind it.
-  return target.includes('@') ? target : `${entry.login.host.user}@${target}`;
+  return tunnelTo(target, entry.login);
 }
 
 /** Contacts every node that is up, and returns the results by node ID. */
@@ -208,12 +210,12 @@ async function contactNodes(
 
   const missing = nodes.filter(({ id, ready, os }) => ready && os === 'linux' && !found.has(id));
   const manager = (): readonly Hop[] =>
-    entry.login?.hops ?? ownLogin(ws, routeTo(ws, targetOf(entry.machine as Machine))).hops;
+    entry.login?.hops ?? ownLogin(ws, hopsToHost(ws, targetOf(entry.machine as Machine))).hops;
   const attempt = async (some: readonly DockerNode[], isDirect: boolean): Promise<void> => {
     const visit = async ({ id, hostname }: DockerNode): Promise<Contact | null> => {
       const given = logins.get(id) ?? logins.get(hostname);
       const all =
-        given === undefined ? routesFor(ws, hostname, addresses.get(id) ?? null, manager()) : [routeTo(ws, given)];
+        given === undefined ? routesFor(ws, hostname, addresses.get(id) ?? null, manager()) : [hopsToHost(ws, given)];
       const routes = all.filter(({ length }) => (length === 1) === isDirect);
       return routes.length === 0 && all.length > 0 ? null : contactNode(ws, id, routes, question);
     };
@@ -252,10 +254,10 @@ export async function discoverSwarm(
         hint: 'Run the command in an empty directory, or name a new cluster with --cluster.',
       },
     );
-  for (const login of logins.values()) routeTo(ws, login);
+  for (const login of logins.values()) hopsToHost(ws, login);
   const named = recorded.find(({ name }) => name === target);
   const first = await (named === undefined
-    ? contactHost(ws, routeTo(ws, target), { lists: true })
+    ? contactHost(ws, hopsToHost(ws, target), { lists: true })
     : contactMachine(ws, named, { lists: true }));
   requireManager(target, first);
   const { lists, swarm, hostname } = first.facts;

@@ -19,19 +19,26 @@ import type { FoundHost, Discovery } from './discover.ts';
 import { type OwnLogin, onHosts } from '../hosts/host-shells.ts';
 import { hostEntry, type NamedHost, withHosts } from '../../planning/adoption/host-entry.ts';
 import { configure, listedHosts } from '../hosts/host-list.ts';
+import { entryFor } from '../hosts/routes.ts';
 import { claimHosts } from '../machines/claim-hosts.ts';
+
+type LockedHost = FoundHost & { readonly login: OwnLogin };
 
 /** A workspace that reads the configuration again. */
 export const reloaded = (ws: Workspace, driver = ws.choice.driver): Workspace =>
   new Workspace(ws.ports, ws.listener, { ...ws.choice, driver }, ws.command, ws.consents);
 
-/** An entry of `generic.hosts`. Behind a proxy, a host is dialed at the address that it has in the swarm. */
-function entryOf({ name, facts }: FoundHost, login: OwnLogin, isProxied: boolean): NamedHost {
-  const { host, port, user } = login.host;
+/** An entry of `generic.hosts`. A host that only another one reaches is dialed at the address that it has in the swarm. */
+async function entryOf({ name, facts, login }: LockedHost, isBehindOther: boolean): Promise<NamedHost> {
+  const entry = await entryFor(login, facts);
   const advertised = facts.swarm?.NodeAddr ?? '';
-  const own = isIpv4(advertised) ? advertised : host;
-  const address = isProxied ? own : host;
-  return hostEntry({ address, name, port, user, private_address: own, host_key: login.hostKey()?.openssh });
+  if (!isIpv4(advertised)) return hostEntry({ ...entry, name });
+  return hostEntry({
+    ...entry,
+    name,
+    address: isBehindOther ? advertised : entry.address,
+    private_address: advertised,
+  });
 }
 
 /** Creates the cluster if it is missing, with the network settings that the swarm already has. */
@@ -53,7 +60,7 @@ export async function prepareCluster(ws: Workspace, { entry, workload }: Discove
 /** Authorizes the cluster's key and creates the machines. Returns the hosts for which that failed. */
 export async function recordHosts(
   ws: Workspace,
-  { hosts, proxy }: Discovery,
+  { hosts, entry, proxy }: Discovery,
 ): Promise<{ name: string; error: BeltError }[]> {
   const key = clusterPublicKey(ws.cluster().files);
   const locked = hosts.flatMap((host) => (host.login === undefined ? [] : { ...host, login: host.login }));
@@ -75,7 +82,9 @@ export async function recordHosts(
   const settings = await ws.settings();
   const configured = settings.top.ssh_proxy?.value;
   const via = configured ?? proxy;
-  const entries = fresh.map((host) => entryOf(host, host.login, via !== null && via !== host.name));
+  const farEnd = proxy !== null && via === proxy ? entry.name : via;
+  const entries: NamedHost[] = [];
+  for (const host of fresh) entries.push(await entryOf(host, via !== null && host.name !== farEnd));
   await configure(ws, { 'generic.hosts': withHosts(await listedHosts(ws), entries) });
 
   const create = async (ranges: string[]): Promise<void> => {

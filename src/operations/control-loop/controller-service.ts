@@ -1,8 +1,6 @@
 /** The controller's process on a manager: a standby that polls, and runs `belt keep` while it is the active one. */
 import { existsSync, readFileSync } from 'node:fs';
 
-import * as v from 'valibot';
-
 import { realPace } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -15,20 +13,17 @@ import {
   readInstallation,
 } from '../../swarm/controller/record.ts';
 import { controllerName } from '../../swarm/controller/revoke-former.ts';
-import { ManagerAddress } from '../../schemas/shapes.ts';
 import { readAuthority } from '../../workspace/cluster-credentials.ts';
 import { issueOperator } from '../../workspace/new-cluster.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import type { Unpacked } from '../controller/manager-workspace.ts';
+import { readNodeFile, type Unpacked } from '../controller/manager-workspace.ts';
 import type { ActiveController } from './active-controller.ts';
 import { QuorumWatch } from '../notify/quorum-watch.ts';
 import { nextFiles } from '../../workspace/next-authority.ts';
 
 /** `restart`: start over as a standby, which also releases the memory of the active controller. */
 export type ServiceEnd = 'restart' | 'uninstalled';
-
-const NodeFile = v.object({ id: v.string(), membership: v.object({ managers: v.array(ManagerAddress) }) });
 
 /** A standby restarts after this time to get a new certificate, ms. */
 const STANDBY_MS = 30 * 86_400_000;
@@ -56,7 +51,7 @@ export class ControllerService {
     const ws = this.#ws;
     const { files } = ws.cluster();
     issueOperator(files, readAuthority(files, undefined), controllerName(this.#own.machine), ws.ports.now());
-    agentCache(files).learnManagers(this.#node().membership.managers, null);
+    agentCache(files).learnManagers(readNodeFile(this.#root).membership.managers, null);
     const signal = AbortSignal.any([ws.signal, this.#stop.signal]);
     let lastError = '';
     const quorum = new QuorumWatch(ws);
@@ -88,10 +83,6 @@ export class ControllerService {
     }
   }
 
-  #node(): v.InferOutput<typeof NodeFile> {
-    return v.parse(NodeFile, JSON.parse(readFileSync(`${this.#root}/var/lib/belt/node.json`, 'utf8')));
-  }
-
   /** The agent deletes this key when its node is demoted or leaves. */
   #isManager(): boolean {
     return existsSync(`${this.#root}/var/lib/belt/pki/seal.key`);
@@ -103,7 +94,7 @@ export class ControllerService {
     const installation = await readInstallation(swarm);
     const stored = await activityRecord.read(swarm);
     if (installation === null || stored === null) return 'uninstalled';
-    const { id } = this.#node();
+    const { id } = readNodeFile(this.#root);
     if (this.#recorded !== certificate || installation.managers[machine] !== id) {
       // A manager that was removed while it was off still has its key.
       const { managers } = await swarm.cluster('cluster.status', {});

@@ -11,7 +11,7 @@ import type { ClusterTag } from '../../machines/machine.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import { bastionRoute } from '../../workspace/access/bastion-route.ts';
+import { routesOf } from '../../workspace/access/routes.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -60,7 +60,7 @@ export async function writeContext(ws: WorkspaceView): Promise<DockerContext> {
       hint: cmd`belt swarm form <topology> <range>`,
     });
   const machine = cluster.state.machines[chosen.manager];
-  if (machine !== undefined && (await bastionRoute(ws))?.appliesTo(machine) === true)
+  if (machine !== undefined && (await routesOf(ws)).to(machine).isTunneled)
     throw new BeltError('config', 'A Docker context cannot connect through ssh_proxy', {
       hint: cmd`belt docker node ls`,
     });

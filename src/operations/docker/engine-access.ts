@@ -2,9 +2,8 @@
 import { cmd } from '../../errors.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
-import { operatorAddress } from '../../planning/network/reach.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
-import { bastionRoute } from '../../workspace/access/bastion-route.ts';
+import { routesOf } from '../../workspace/access/routes.ts';
 import { dockerFolder, engineSocket, serveEngine, startServing } from '../../workspace/access/engine-route.ts';
 import { requireMachine } from '../../workspace/machines.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -43,11 +42,11 @@ export async function reachEngine(
       ws.during('bootstrap', 'bootstrapping', 1, (report) => needBootstrapped(access, [machine], report)),
     );
   if (!serve) await warnOfClient(ws, name);
-  const route = await bastionRoute(ws);
-  if (route?.appliesTo(machine) === true) {
+  const routes = await routesOf(ws);
+  if (routes.to(machine).isTunneled) {
     const socket = engineSocket(ws, cluster, name);
     if (serve) {
-      await serveEngine(ws, cluster, route, machine, socket);
+      await serveEngine(ws, cluster, routes, machine, socket);
       return null;
     }
     await startServing(ws, name, socket);
@@ -55,7 +54,7 @@ export async function reachEngine(
   }
   const variables = {
     DOCKER_TLS_VERIFY: '1',
-    DOCKER_HOST: `tcp://${joinHostPort(operatorAddress(machine) ?? name, ENGINE_PORT)}`,
+    DOCKER_HOST: `tcp://${joinHostPort(routes.to(machine).host ?? name, ENGINE_PORT)}`,
     DOCKER_CERT_PATH: dockerFolder(cluster),
   };
   return { name, variables };

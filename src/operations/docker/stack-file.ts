@@ -9,10 +9,9 @@ import { BeltError } from '../../errors.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
-import { operatorAddress } from '../../planning/network/reach.ts';
 import type { ExitStatus } from '../../ssh/channel.ts';
 import { localClientVersion } from '../../swarm/upgrade/engine-clients.ts';
-import { bastionRoute } from '../../workspace/access/bastion-route.ts';
+import { routesOf } from '../../workspace/access/routes.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { composeFiles, isFile } from './local-files.ts';
 import { runAttached } from '../../concurrency/subprocess.ts';
@@ -97,8 +96,8 @@ export async function runLocalDocker(
   const { cwd, env, signal } = ws.ports;
   const refuse = (why: string, hint: string): BeltError =>
     new BeltError('refused', `The Compose file must be read on this computer because ${reason}, but ${why}.`, { hint });
-  const address = operatorAddress(machine);
-  if (address === null || (await bastionRoute(ws))?.appliesTo(machine) === true)
+  const { host: address, isTunneled } = (await routesOf(ws)).to(machine);
+  if (address === null || isTunneled)
     throw refuse(
       `the local docker client cannot reach ${machine.name}`,
       'Use a Compose file without variables or file references.',

@@ -142,7 +142,15 @@ export async function saveLocalImage(ports: Ports, name: string, variants: reado
     return { blobs: [...images.flatMap(({ blobs }) => blobs), ...index], [Symbol.dispose]: remove };
   } catch (error) {
     remove();
-    throw error;
+    if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    throw new BeltError('disk', `Failed to export image ${name}: the temporary directory ${tmpdir()} is full`, {
+      cause: error,
+      hint: {
+        commands: [cmd`df -h ${tmpdir()}`],
+        text: 'belt unpacks the whole image there. Free some space, or set TMPDIR to a larger directory.',
+        verbatim: true,
+      },
+    });
   }
 }
 

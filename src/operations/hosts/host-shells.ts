@@ -8,11 +8,15 @@ import { operatorAddress } from '../../planning/network/reach.ts';
 import { plainShell } from '../../quote.ts';
 import { type Hop, execThrough } from '../../ssh/bastion.ts';
 import type { ExecResult } from '../../ssh/channel.ts';
-import { connectSsh } from '../../ssh/client.ts';
 import type { HostKey } from '../../ssh/host-key.ts';
-import { type HostShell, type InspectedHost, inspectHost } from '../../swarm/adoption/inspect-host.ts';
+import {
+  type HostQuestion,
+  type HostShell,
+  type InspectedHost,
+  inspectHost,
+} from '../../swarm/adoption/inspect-host.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
-import { bastionRoute } from '../../workspace/access/bastion-route.ts';
+import { dialOptions, routesOf } from '../../workspace/access/routes.ts';
 import { readSshKey } from '../../workspace/access/ssh-key.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -44,7 +48,7 @@ export interface OwnLogin {
 }
 
 /** A host that is not in known_hosts is trusted on first use, and must then keep its key. */
-export function ownLogin({ signal, ports }: WorkspaceView, route: readonly Hop[]): OwnLogin {
+export function ownLogin(ws: WorkspaceView, route: readonly Hop[]): OwnLogin {
   const last = route.at(-1) as Hop;
   let seen: HostKey | undefined;
   const pinned: Hop = {
@@ -57,9 +61,9 @@ export function ownLogin({ signal, ports }: WorkspaceView, route: readonly Hop[]
     },
   };
   const hops = [...route.slice(0, -1), pinned];
-  const run = ports.ssh?.execThrough ?? execThrough;
+  const run = ws.ports.ssh?.execThrough ?? execThrough;
   const exec: Exec = (command) =>
-    run(hops, command, { ...SCRIPT, signal }).catch((error: unknown) => {
+    run(hops, command, { ...SCRIPT, ...dialOptions(ws), signal: ws.signal }).catch((error: unknown) => {
       if (!isBeltError(error, 'ssh_auth') && !isBeltError(error, 'host_key_changed')) throw error;
       const text =
         error.code === 'ssh_auth'
@@ -81,11 +85,10 @@ export function ownLogin({ signal, ports }: WorkspaceView, route: readonly Hop[]
 export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.signal): HostShell {
   return shellOver(async (command) => {
     const { files, state } = ws.cluster();
-    const bastion = await bastionRoute(ws);
+    const routes = await routesOf(ws);
     const pinned =
       state.hostKeys[machine.name]?.keys ?? (machine.hostKey === undefined ? undefined : [machine.hostKey]);
-    const connect = ws.ports.ssh?.connect ?? connectSsh;
-    await using connection = await connect({
+    await using connection = await routes.logIn(machine, {
       host: operatorAddress(machine) ?? machine.name,
       port: machine.sshPort,
       user: machine.sshUser,
@@ -93,7 +96,6 @@ export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.si
       privateKey: readSshKey(files),
       keyFile: files.sshKey,
       hostKey: pinned === undefined ? 'first-sight' : { pinned },
-      via: bastion?.appliesTo(machine) ? bastion.bastion.forward : undefined,
       signal,
     });
     return await connection.exec(command, { ...SCRIPT, signal });
@@ -117,10 +119,11 @@ export function inspectAll(
   ws: WorkspaceView,
   machines: readonly Machine[],
   ms = 40_000,
+  question: HostQuestion = {},
 ): Promise<Outcome<InspectedHost>[]> {
   return onHosts(ws, machines, (machine) => {
     const signal = within(ms, ws.signal);
-    return inspectHost(machineShell(ws, machine, signal)).catch((error: unknown) => {
+    return inspectHost(machineShell(ws, machine, signal), question).catch((error: unknown) => {
       throw signal.aborted ? new BeltError('timeout', `Timed out waiting for ${machine.name}`) : error;
     });
   });

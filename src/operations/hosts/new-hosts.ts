@@ -1,15 +1,14 @@
 /** Inspects and unlocks the servers that the user names as `[USER@]HOST[:PORT]`, with the user's own SSH login. */
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { expandHosts } from '../../range/hosts.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
-import { AGENT_PORT, ENGINE_PORT } from '../../net/ports.ts';
 import type { HostEntry } from '../../planning/adoption/host-entry.ts';
 import { firstSight } from '../../ssh/host-key.ts';
 import { clusterPublicKey } from '../../state/cluster.ts';
-import { authorizeKey, type InspectedHost, inspectHost } from '../../swarm/adoption/inspect-host.ts';
+import { authorizeKey, type HostQuestion, type InspectedHost, inspectHost } from '../../swarm/adoption/inspect-host.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type OwnLogin, onHosts, ownLogin } from './host-shells.ts';
-import { isHidden, routeTo } from './routes.ts';
+import { entryFor, hopsToHost, isHidden } from './routes.ts';
 
 export interface NewHost {
   /** As the user wrote it. */
@@ -17,6 +16,8 @@ export interface NewHost {
   readonly login: OwnLogin;
   readonly facts: InspectedHost;
   readonly entry: HostEntry;
+  /** Whether this computer requires a tunnel to reach its agent. */
+  readonly isHidden: boolean;
 }
 
 /** Expands `admin@web[1:3].example.com:2222`. A host that begins with a bracket is an IPv6 address. */
@@ -42,30 +43,19 @@ export function refuseTaken(hosts: readonly NewHost[], clusterId: string): void 
   });
 }
 
-/** Changes nothing. Each host tries the agent port of `managers`. Throws if a login fails, or a host is named twice. */
+/** Changes nothing. Throws if a login fails, or a host is named twice. */
 export async function inspectTargets(
   ws: WorkspaceView,
   targets: readonly string[],
-  managers: readonly string[] = [],
+  question: HostQuestion = {},
 ): Promise<NewHost[]> {
   const logins = [...new Set(targets.flatMap(expandTarget))].map((name) => ({
     name,
-    login: ownLogin(ws, routeTo(ws, name)),
+    login: ownLogin(ws, hopsToHost(ws, name)),
   }));
-  const hasProxy = (await ws.settings()).top.ssh_proxy?.value != null;
   const inspect = async ({ name, login }: Pick<NewHost, 'name' | 'login'>): Promise<NewHost> => {
-    const facts = await inspectHost(login.shell, { managers });
-    if (!hasProxy && (await isHidden(ws, login)))
-      throw new BeltError(
-        'unreachable',
-        `This computer cannot reach ports ${ENGINE_PORT} and ${AGENT_PORT} on ${name}`,
-        {
-          hint: { commands: [cmd`belt cluster update --help`], text: 'Open the ports, or set ssh_proxy.' },
-        },
-      );
-
-    const { host: address, port, user } = login.host;
-    return { name, login, facts, entry: { address, port, user, host_key: login.hostKey()?.openssh } };
+    const [facts, hidden] = await Promise.all([inspectHost(login.shell, question), isHidden(ws, login)]);
+    return { name, login, facts, entry: await entryFor(login, facts), isHidden: hidden };
   };
   const outcomes = await ws.during('look', 'inspecting the hosts', null, () => onHosts(ws, logins, inspect));
   throwFailure(outcomes);

@@ -3,11 +3,15 @@ import { connect } from 'node:net';
 import { homedir } from 'node:os';
 
 import { BeltError } from '../../errors.ts';
+import { lookUpIpv4 } from '../../ssh/lookup.ts';
 import { AGENT_PORT, ENGINE_PORT } from '../../net/ports.ts';
+import type { HostEntry } from '../../planning/adoption/host-entry.ts';
+import { addressBehindNat } from '../../planning/network/reach.ts';
 import type { Hop } from '../../ssh/bastion.ts';
 import { loginOf } from '../../ssh/user-config.ts';
 import { hopsTo } from '../../workspace/access/proxy-jumps.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import type { InspectedHost } from '../../swarm/adoption/inspect-host.ts';
 import type { OwnLogin } from './host-shells.ts';
 
 const PORT_MS = 3_000;
@@ -26,7 +30,7 @@ export function probePort(
   }).finally(() => socket.destroy());
 }
 
-export function routeTo(ws: WorkspaceView, target: string): Hop[] {
+export function hopsToHost(ws: WorkspaceView, target: string): Hop[] {
   const { env } = ws.ports;
   const login = loginOf(target, env['HOME'] || homedir(), env);
   if (login === null) throw new BeltError('usage', `Invalid host '${target}': expected [USER@]HOST[:PORT]`);
@@ -45,4 +49,19 @@ export async function isHidden(ws: WorkspaceView, { hops, host: { host } }: OwnL
   if (hops.length > 1) return true;
   const ports = await Promise.all([probePort(ws, host, AGENT_PORT), probePort(ws, host, ENGINE_PORT)]);
   return ports.includes('filtered');
+}
+
+/** The `ssh_proxy` that tunnels to a host through its own SSH server. A bare name would be taken for a machine's. */
+export const tunnelTo = (target: string, { host }: OwnLogin): string =>
+  target.includes('@') ? target : `${host.user}@${target}`;
+
+export const describeTunnel = (proxy: string): string =>
+  `This computer cannot reach ports ${ENGINE_PORT} and ${AGENT_PORT} on every node, so belt will tunnel through SSH (ssh_proxy: ${proxy}).`;
+
+/** The host as an entry of `generic.hosts`, with its own address if it is behind NAT. */
+export async function entryFor(login: OwnLogin, facts: InspectedHost): Promise<HostEntry> {
+  const { host: address, port, user } = login.host;
+  // Only the jump host can resolve a name behind it.
+  const dialed = login.hops.length === 1 && facts.outbound !== '' ? await lookUpIpv4(address) : address;
+  return { address, port, user, private_address: addressBehindNat(dialed, facts), host_key: login.hostKey()?.openssh };
 }

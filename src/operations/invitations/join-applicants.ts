@@ -2,9 +2,8 @@
 import { within } from '../../concurrency/clock.ts';
 import { asBeltError } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { joinHostPort } from '../../net/addresses.ts';
-import { isPrivate } from '../../net/cidr.ts';
 import type { Applicant } from '../../planning/invitations/invitation.ts';
+import { describeClosed, plannedMachine } from '../../planning/network/join-ports.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { record } from '../../state/machine-records.ts';
 import type { ClusterState } from '../../state/state.ts';
@@ -13,6 +12,13 @@ import { type Invitations, readInvitations, updateInvitations } from '../../swar
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { redactorOf } from '../controller/controller-secret.ts';
+import {
+  findClosedPorts,
+  isInOtherNetwork,
+  portsBetweenNodes,
+  questionFor,
+  readManagers,
+} from '../hosts/check-ports.ts';
 import { inspectAll } from '../hosts/host-shells.ts';
 import { whyTaken } from '../hosts/new-hosts.ts';
 import { clearExistingHosts } from '../hosts/uninstall-hosts.ts';
@@ -46,30 +52,49 @@ export const joiningIn = ({ invitations }: Invitations): Applicant[] =>
 function machineOf(ws: Workspace, { name, address, port, user, hostKey }: Applicant, network: string): Machine {
   const { cluster, clusterId } = ws.cluster().tag;
   return {
-    name,
-    driver: 'generic',
-    id: joinHostPort(address, port),
-    status: 'active',
-    publicIpv4: isPrivate(address) ? null : address,
-    privateIpv4: isPrivate(address) ? address : null,
-    network: `generic:${network}`,
-    publicOnInterface: null,
-    sshPort: port,
-    sshUser: user,
-    memoryMb: null,
-    region: 'generic',
-    datacenter: 'generic:generic',
-    image: null,
-    size: 'any',
+    ...plannedMachine({ name, address, port, user, host_key: hostKey }, address, network),
     createdAt: new Date(ws.ports.now()).toISOString(),
     tags: { 'belt.cluster': cluster, 'belt.cluster-id': clusterId, 'belt.order': 'invitation' },
-    hostKey,
   };
 }
 
+/** Returns the machines that are free to join and reach the managers. One in another private network gets its own. */
+async function checkMachines(
+  ws: Workspace,
+  swarm: Swarm,
+  fresh: readonly Machine[],
+  failures: Failures,
+): Promise<Machine[]> {
+  if (fresh.length === 0) return [];
+  const managers = await readManagers(ws, swarm);
+  const outcomes = await inspectAll(ws, fresh, undefined, questionFor(managers));
+  const newcomers = fresh.flatMap((machine, at): Machine[] => {
+    const one = outcomes[at] as (typeof outcomes)[number];
+    const why = one.ok ? whyTaken(one.value, ws.cluster().tag.clusterId) : null;
+    if (!one.ok) failures.set(one.name, one.error.message);
+    else if (why !== null) failures.set(one.name, `The machine ${why}`);
+    else if (managers.isMesh && isInOtherNetwork(one.value)) return [{ ...machine, network: `generic:${one.name}` }];
+    return failures.has(machine.name) ? [] : [machine];
+  });
+
+  const check = { ...managers, newcomers, areManagers: false, usesMesh: managers.isMesh };
+  const { closed } = await findClosedPorts(ws, check);
+  const ports = await portsBetweenNodes(ws, check);
+  for (const machine of newcomers) {
+    const [first] = describeClosed(closed.filter(({ from, to }) => from === machine || to === machine));
+    if (first !== undefined) failures.set(machine.name, `${first}. Open ${ports.join(', ')} between all nodes.`);
+  }
+  return newcomers.filter(({ name }) => !failures.has(name));
+}
+
 /** Records the machines that are free to join. Those of an interrupted run are recorded already. */
-async function recordApplicants(ws: Workspace, applicants: readonly Applicant[], failures: Failures): Promise<void> {
-  const { state, tag } = ws.cluster();
+async function recordApplicants(
+  ws: Workspace,
+  swarm: Swarm,
+  applicants: readonly Applicant[],
+  failures: Failures,
+): Promise<void> {
+  const { state } = ws.cluster();
   const network = String((await ws.driverOptions('generic', await ws.settings()))['network']);
   const owners = addressOwners(state);
   const fresh: Machine[] = [];
@@ -81,14 +106,10 @@ async function recordApplicants(ws: Workspace, applicants: readonly Applicant[],
     if (!owners.has(address)) owners.set(address, name);
   }
 
-  for (const one of await inspectAll(ws, fresh)) {
-    const why = one.ok ? whyTaken(one.value, tag.clusterId) : null;
-    if (!one.ok) failures.set(one.name, one.error.message);
-    else if (why !== null) failures.set(one.name, `The machine ${why}`);
-  }
+  const checked = await checkMachines(ws, swarm, fresh, failures);
   await ws.change(({ store }) =>
     store.change((changed) => {
-      for (const machine of fresh) if (!failures.has(machine.name)) record(changed, machine);
+      for (const machine of checked) record(changed, machine);
     }),
   );
   await ws.choice.share?.('machines');
@@ -132,7 +153,7 @@ export function joinApplicants(unleased: Workspace): Promise<void> {
     const applicants = joiningIn(await readInvitations(swarm)).slice(0, BATCH_MAX);
     const names = applicants.map(({ name }) => name);
     const failures: Failures = new Map();
-    await recordApplicants(ws, applicants, failures);
+    await recordApplicants(ws, swarm, applicants, failures);
     await joinRecorded(
       ws.with({}),
       swarm,

@@ -27,6 +27,7 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { ensureController, readControllerSetup } from '../controller/ensure-controller.ts';
 import { updateController } from '../controller/install-controller.ts';
+import { warnOfClosedInvitationPort } from '../hosts/exposed-ports.ts';
 import { invitationCommand, sha256 } from './script.ts';
 import { finishInstallation } from '../controller/deploy-controller.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
@@ -86,6 +87,12 @@ async function managerAddresses(ws: Workspace, { from }: InviteRequest): Promise
       'network_kind',
       'Overlay traffic between public addresses is not encrypted. See belt network migrate --help.',
     );
+
+  const { machines } = ws.cluster().state;
+  await warnOfClosedInvitationPort(
+    ws,
+    managers.flatMap(({ name }) => machines[name] ?? []),
+  );
   const addresses = [...managers.map((one) => one.privateIpv4), ...managers.map((one) => one.publicIpv4)];
   return [...new Set(addresses)].filter((address) => address !== null);
 }

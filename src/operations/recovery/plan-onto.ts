@@ -16,6 +16,8 @@ import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
+import { proxyFor, requireConnected, withSharedAddresses } from '../hosts/fresh-swarm.ts';
+import { describeTunnel } from '../hosts/routes.ts';
 import { inspectTargets, type NewHost, refuseTaken } from '../hosts/new-hosts.ts';
 import { askWitnesses } from './ask-witnesses.ts';
 import { ANSWER_MS } from './probe-machines.ts';
@@ -30,6 +32,8 @@ export interface OntoPlan {
   readonly hosts: readonly NewHost[];
   /** One for each of `hosts`. */
   readonly entries: readonly NamedHost[];
+  /** The `ssh_proxy` that reaches the servers, if they require one. */
+  readonly proxy: string | undefined;
   /** The machines that belt forgets. */
   readonly former: readonly Machine[];
   readonly managers: readonly string[];
@@ -103,7 +107,7 @@ function describeMerge(ws: Workspace, { heirs, omitted }: Relocation<WantedData>
   throw new BeltError('protected', what, { hint: 'Specify more servers, or pass --allow-data-loss.' });
 }
 
-async function ipv4Of({ address: host }: NamedHost): Promise<string> {
+async function ipv4Of({ address: listed, private_address: host = listed }: NamedHost): Promise<string> {
   const { address } = await lookup(host, 4).catch(() => ({ address: '' }));
   if (!isIpv4(address)) throw new BeltError('usage', `--onto requires an IPv4 address for ${host}`);
   return address;
@@ -144,7 +148,7 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
   // This refuses a backup with autolock.
   orderManagers({ docker, managers: [{ name: '', address: docker?.facts.address ?? null }], isCreating: false });
 
-  const hosts = await inspectTargets(ws, request.onto ?? []);
+  const hosts = await withSharedAddresses(ws, await inspectTargets(ws, request.onto ?? []));
   const relocation = relocate({ nodes: agents.nodes, copies: saved.wanted, data }, hosts.length);
   const keepsGroups =
     relocation.heirs.size === 0 &&
@@ -158,10 +162,13 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
     hosts.filter((_host, at) => !recorded.includes(entries[at]?.name ?? '')),
     clusterId,
   );
+  const proxy = await proxyFor(ws, hosts);
+  await requireConnected(ws, { hosts, entries, isMesh: isDockerInMesh(saved.backup), isTunneled: proxy !== undefined });
 
   const notes = [
     ...entries.map(({ address, name }) => `${address} becomes ${name}, and gets that host name.`),
     ...describeMerge(ws, relocation),
+    ...(proxy === undefined ? [] : [describeTunnel(proxy)]),
   ];
   if (!keepsGroups && saved.setup.records['groups'] != null)
     notes.push('The groups do not fit these servers, so their setup, load balancers and healing are not restored.');
@@ -182,6 +189,7 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
     },
     hosts,
     entries,
+    proxy,
     former: Object.values(ws.cluster().state.machines).filter(({ name }) => !recorded.includes(name)),
     managers: formerManagers(relocation.nodes).map(({ name }) => name),
     keepsGroups,

@@ -7,7 +7,7 @@ import { isUnwritable, replaceFileSync } from '../../files/atomic-file.ts';
 import { cacheFolder } from '../../files/user-folders.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import { bastionRoute } from '../../workspace/access/bastion-route.ts';
+import { routesOf } from '../../workspace/access/routes.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
@@ -91,7 +91,7 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
     throw new BeltError('failed', `Cannot use the directory ${files.folder}, because OpenSSH expands \${…} in paths`, {
       hint: cmd`belt help ssh`,
     });
-  const route = await bastionRoute(ws);
+  const routes = await routesOf(ws);
   const proxy = String((await ws.settings()).top.ssh_proxy?.value ?? '');
   requireCluster(ws);
   const jump = state.machines[proxy] === undefined ? proxy : hostAlias(cluster.name, proxy);
@@ -100,17 +100,20 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
       ? path.join(files.folder, name)
       : writeOrCache(files.folder, cluster.tag.clusterId, name, content);
   const knownHosts = put('known_hosts', knownHostsText(cluster));
-  const blocks = machines.map((machine) =>
-    hostLines({
+  const blocks = machines.map((machine) => {
+    const { host, isTunneled, isItself } = routes.to(machine);
+    // The far end of the tunnel is reached as the tunnel reaches it, which requires a jump only if it has one.
+    const isDirect = !isTunneled || (isItself && !routes.hasJumps);
+    return hostLines({
       machine,
-      address: operatorAddress(machine) ?? '',
+      address: (isDirect ? operatorAddress(machine) : host) ?? '',
       cluster: cluster.name,
       keyFile: files.sshKey,
       knownHosts,
       isPinned: state.hostKeys[machine.name] !== undefined,
-      jump: route?.appliesTo(machine) === true ? jump : null,
-    }).join('\n'),
-  );
+      jump: isDirect ? null : jump,
+    }).join('\n');
+  });
   const text = `${blocks.join('\n\n')}\n`;
   return { text, file: put('ssh_config', text), machines };
 }

@@ -2,6 +2,8 @@
 import { existsSync } from 'node:fs';
 
 import { BeltError, failureIn, isBeltError, NO_SWARM } from '../../errors.ts';
+import { holdLogins } from '../../ssh/logins.ts';
+import { forgetTunnelFailure, tunnelFailure } from '../../workspace/access/tunnel-failure.ts';
 import { withCommandJournal } from '../../workspace/command-journal.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { definitionOf } from './definitions.ts';
@@ -20,9 +22,11 @@ export async function runOperation<T>(ws: Workspace, act: (ws: Workspace) => Pro
   if (ws.ports.env['BELT_TOKEN'] === '' && definitionOf(ws.command).takesToken)
     ws.tell('stack_warning', 'BELT_TOKEN is set but empty, so it is ignored. Check that this job can read the secret.');
 
-  if (!usesToken(ws)) return runOnCluster(ws, act);
+  forgetTunnelFailure(ws);
+  using _logins = holdLogins();
+  if (!usesToken(ws)) return await runOnCluster(ws, act);
   const { withToken } = await import('../tokens/use-token.ts');
-  return withToken(ws, ({ env }, choice) => runOnCluster(ws.with(choice, { env }), act));
+  return await withToken(ws, ({ env }, choice) => runOnCluster(ws.with(choice, { env }), act));
 }
 
 /** The command itself reports an unusable folder. */
@@ -59,8 +63,8 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
         hint: { commands: restore.commands, verbatim: true },
       });
     if (hasNoSwarm) throw await (await noticeSwarm()).pointToAdoption(ws, error);
-    if (isBeltError(error, 'no_quorum')) throw (await noticeSwarm()).pointToDetach(ws, error);
-    throw error;
+    if (!isBeltError(error, 'no_quorum')) throw error;
+    throw tunnelFailure(ws) ?? (await noticeSwarm()).pointToDetach(ws, error);
   });
 
   if (precedesSwarm) await (await noticeSwarm()).warnOfUnmanagedSwarm(ws);

@@ -5,12 +5,16 @@ import { tmpdir } from 'node:os';
 import { isBeltError, BeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { isIpv4, requireHostPort } from '../../net/addresses.ts';
+import { isPrivate } from '../../net/cidr.ts';
 import { SSH_PORT, ENGINE_PORT, AGENT_PORT } from '../../net/ports.ts';
 import { decodeGrant } from '../../planning/tokens/grant.ts';
 import { clusterFiles } from '../../state/cluster.ts';
 import { encodeState } from '../../state/state-file.ts';
 import { type MachineRecord, emptyState } from '../../state/state.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
+import { routesOf } from '../../workspace/access/routes.ts';
+import { tunnelFailure } from '../../workspace/access/tunnel-failure.ts';
 import { replaceOperator } from '../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, Ports, Choice } from '../../workspace/workspace.ts';
@@ -18,12 +22,15 @@ import { decodeToken } from './token-value.ts';
 
 const FIRST_CONTACT_MS = 10_000;
 
+/** `internal` is the address at which the other nodes reach it, if the token requires that. */
+type NodePlace = readonly [name: string, address: string, internal?: string | undefined];
+
 /** A token knows nothing of clouds, so every node is a host with an address. */
-function hostAt(name: string, address: string): MachineRecord {
+function hostAt([name, address, internal]: NodePlace): MachineRecord {
   const place = isIpv4(address) ? { publicIpv4: address } : { publicIpv4: null, hostName: address };
   const unknown = {
-    privateIpv4: null,
-    network: null,
+    privateIpv4: internal ?? null,
+    network: internal === undefined ? null : 'generic:default',
     publicOnInterface: null,
     memoryMb: null,
     image: null,
@@ -61,7 +68,7 @@ function forTokenHolder(error: unknown): unknown {
 }
 
 /** Finds the current managers through those in the token, and returns every node's address. */
-async function findNodes(swarm: Swarm, managers: readonly string[]): Promise<[string, string][]> {
+async function findNodes(ws: Workspace, swarm: Swarm, managers: readonly string[]): Promise<NodePlace[]> {
   // The survey alone would not tell a rejected token from managers that are down.
   const answers = await swarm.healths(managers, FIRST_CONTACT_MS);
   if (answers.every(({ health }) => health === null) || !(await swarm.formed()))
@@ -69,9 +76,16 @@ async function findNodes(swarm: Swarm, managers: readonly string[]): Promise<[st
       answers.find(({ wrong }) => wrong)?.wrong ??
       new BeltError('no_quorum', `No manager of the token is reachable (${managers.join(', ')})`)
     );
-  return (await swarm.cluster('cluster.nodes', {})).nodes.map(({ name, address }) => [
+
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  // A tunnel that ends on a node continues in that node's network. The mesh carries only Docker's own ports.
+  const isInside = nodes.length > 1 && (await routesOf(ws)).farEnd !== null;
+  const engines =
+    isInside && nodes.every(({ nodeAddress }) => nodeAddress === null) ? await readDockerNodes(swarm) : [];
+  return nodes.map(({ name, address, dockerId }) => [
     name,
     requireHostPort(address).host,
+    engines.find((one) => one.id === dockerId && isPrivate(one.address))?.address,
   ]);
 }
 
@@ -98,8 +112,8 @@ export async function withToken<T>(
   try {
     const choice = { cluster, home: { ...outer.home, clusters }, grant: decodeGrant(facts.grant) };
     const files = clusterFiles(choice.home, cluster);
-    const record = (nodes: readonly [string, string][]): void => {
-      const machines = Object.fromEntries(nodes.map(([name, address]) => [name, hostAt(name, address)]));
+    const record = (nodes: readonly NodePlace[]): void => {
+      const machines = Object.fromEntries(nodes.map((node) => [node[0], hostAt(node)]));
       replaceFileSync(files.state, encodeState({ ...emptyState(cluster, facts.cluster, ''), machines }));
     };
     mkdirSync(files.folder, { mode: 0o700 });
@@ -108,10 +122,10 @@ export async function withToken<T>(
     record(Object.entries(managers));
     const ws = outer.with(choice, { env });
     const names = Object.keys(managers);
-    record(await withSwarm(ws, ws.cluster(), (swarm) => findNodes(swarm, names), names));
+    record(await withSwarm(ws, ws.cluster(), (swarm) => findNodes(ws, swarm, names), names));
     return await act(ws.ports, choice);
   } catch (error) {
-    throw forTokenHolder(error);
+    throw (isBeltError(error, 'no_quorum') && tunnelFailure(outer)) || forTokenHolder(error);
   } finally {
     rmSync(clusters, { recursive: true, force: true });
   }

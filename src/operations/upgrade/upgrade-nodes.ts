@@ -72,6 +72,7 @@ export async function upgradeNodes(
     },
     { ...options, force: request.force, allowQuorumLoss: request.allowQuorumLoss === true },
   );
+  if (request.agent) await (await import('./repair-addresses.ts')).repairAddresses(ws);
   if (request.agent && ws.cluster().state.hasController === true)
     await (await import('../controller/install-controller.ts')).upgradeController(ws, request.names);
   return changed;

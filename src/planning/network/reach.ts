@@ -1,4 +1,5 @@
 /** Determines the address at which one machine reaches another, or why it cannot. */
+import { isIpv4 } from '../../net/addresses.ts';
 import { areConnected, type Peerings, type Place } from './place.ts';
 
 /** How an address is reached: inside a private network, over the internet, or by DNS name. */
@@ -42,4 +43,16 @@ export function ownAddress(
   place: Pick<Place, 'publicIpv4' | 'privateIpv4'> & { readonly hostName?: string | null | undefined },
 ): string | null {
   return place.privateIpv4 ?? place.publicIpv4 ?? place.hostName ?? null;
+}
+
+/**
+ * The address of a host that is reached through NAT at `dialed`, which none of its interfaces has. Undefined for any
+ * other host, whose further networks may not lead to the servers that join later.
+ */
+export function addressBehindNat(
+  dialed: string,
+  { addresses, outbound }: { readonly addresses: readonly string[]; readonly outbound: string },
+): string | undefined {
+  const isTranslated = isIpv4(dialed) && !dialed.startsWith('127.') && !addresses.includes(dialed);
+  return isTranslated && addresses.includes(outbound) ? outbound : undefined;
 }

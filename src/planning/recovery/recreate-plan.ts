@@ -117,7 +117,11 @@ export function inheritAddresses<B extends SavedState>(backup: B, managers: read
 export interface FirstManagerInput {
   readonly docker: SavedState['docker'];
   /** The future managers and their addresses, including those still to be created. */
-  readonly managers: readonly { readonly name: string; readonly address: string | null }[];
+  readonly managers: readonly {
+    readonly name: string;
+    readonly address: string | null;
+    readonly publicAddress?: string | null;
+  }[];
   /** Whether the managers will be created. */
   readonly isCreating: boolean;
 }
@@ -135,7 +139,8 @@ export function orderManagers({ docker, managers, isCreating }: FirstManagerInpu
     throw new BeltError('refused', "Cannot restore Docker's Swarm state from a backup taken with autolock enabled", {
       hint: withoutServicesHint,
     });
-  const first = managers.find((one) => one.address === address);
+  // A server behind NAT that belt 0.5.0 adopted advertises its public address.
+  const first = managers.find((one) => one.address === address || one.publicAddress === address);
   if (first !== undefined) return [first.name, ...names.filter((name) => name !== first.name)];
   const why = isCreating
     ? `a new ${machine} cannot get that address from its cloud.`

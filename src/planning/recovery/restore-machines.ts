@@ -21,6 +21,7 @@ export interface SavedSwarm {
 export interface Place {
   readonly name: string;
   readonly address: string | null;
+  readonly publicAddress?: string | null;
 }
 
 interface PlannedRecreation {
@@ -52,7 +53,11 @@ export interface MachinePlan<B extends SavedSwarm> extends NodePlan {
   readonly scope: RecoveryScope;
 }
 
-export const placeOf = (machine: Machine): Place => ({ name: machine.name, address: ownAddress(machine) });
+export const placeOf = (machine: Machine): Place => ({
+  name: machine.name,
+  address: ownAddress(machine),
+  publicAddress: machine.driver === 'generic' ? machine.publicIpv4 : null,
+});
 
 /** Throws `refused` if a manager survives or the machines cannot take the backup, and `unreachable` if one is gone. */
 export function planMachines<B extends SavedSwarm>(saved: B, observed: ObservedMachines): MachinePlan<B> {

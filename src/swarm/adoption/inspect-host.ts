@@ -2,9 +2,12 @@
 import * as v from 'valibot';
 import { BeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
+import { isIpv4, parseAddress } from '../../net/addresses.ts';
 import { asHostName } from '../../net/host-name.ts';
+import type { HostFirewall } from '../../net/host-firewall.ts';
 import { AGENT_PORT } from '../../net/ports.ts';
 import { ApiNode, ApiService } from '../../planning/docker/objects.ts';
+import type { FirewallRules } from '../../planning/network/firewall-rules.ts';
 
 /** Runs a script on one host and returns its output. Throws if the login or the script fails. */
 export type HostShell = (script: string, as: 'root' | 'user') => Promise<string>;
@@ -27,6 +30,20 @@ const Info = v.object({
 });
 type SwarmInfo = v.InferOutput<typeof Info>['Swarm'];
 
+/** A TCP port that a host tries to connect to. */
+export interface Probe {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface HostQuestion {
+  readonly lists?: boolean;
+  /** Addresses whose agent port is tried. */
+  readonly managers?: readonly string[];
+  readonly probes?: readonly Probe[];
+  readonly rules?: boolean;
+}
+
 export interface InspectedHost {
   readonly hostname: string;
   /** The same for all addresses of one running host. */
@@ -45,19 +62,31 @@ export interface InspectedHost {
   readonly blocked: readonly string[];
   /** The host's own address on its route to the first manager. Empty if unknown. */
   readonly source: string;
+  /** The source address of its default route. Empty if unknown. */
+  readonly outbound: string;
+  /** The global IPv4 and IPv6 addresses of its interfaces. */
+  readonly addresses: readonly string[];
+  /** The requested probes that got no answer. */
+  readonly closed: readonly Probe[];
+  readonly firewall: HostFirewall;
+  /** Empty unless they were requested. */
+  readonly rules: FirewallRules;
   /** Null unless they were requested, and the host is a manager with quorum. */
   readonly lists: { readonly nodes: ApiNode[]; readonly services: ApiService[] } | null;
 }
 
-/** `managers`: addresses whose agent port is tried. Throws `remote_command` if the output is incomplete. */
+/** Throws `remote_command` if the output is incomplete. */
 export async function inspectHost(
   shell: HostShell,
-  { lists = false, managers = [] }: { readonly lists?: boolean; readonly managers?: readonly string[] } = {},
+  { lists = false, managers = [], probes = [], rules = false }: HostQuestion = {},
 ): Promise<InspectedHost> {
+  const word = ({ host, port }: Probe): string => `${host}:${port}`;
+  const agentAt = (host: string): Probe => ({ host, port: AGENT_PORT });
   const variables = {
     lists: lists ? 'node service' : '',
     managers: managers.join(' '),
-    port: AGENT_PORT,
+    probes: [...new Set([...managers.map(agentAt), ...probes].map(word))].join(' '),
+    rules: rules ? 'yes' : '',
     json: '{{json .}}',
   };
   const output = await shell(
@@ -75,6 +104,10 @@ export async function inspectHost(
   };
   const swarm = json('info', Info)?.Swarm ?? null;
   const [nodes, services] = [json('node-list', v.array(ApiNode)), json('service-list', v.array(ApiService))];
+  const isClosed = (probe: Probe): boolean => lines.some(([name, value]) => name === 'closed' && value === word(probe));
+  const ipv4 = (name: string): string => (isIpv4(facts.get(name) ?? '') ? (facts.get(name) as string) : '');
+  const linesOf = (name: string): string[] => (facts.get(name) ?? '').split('\t').filter(Boolean);
+
   return {
     hostname: asHostName(facts.get('hostname') ?? ''),
     instance: facts.get('instance') ?? '',
@@ -85,8 +118,13 @@ export async function inspectHost(
     isBeltNode: facts.has('node'),
     usesMesh: facts.has('mesh'),
     predatesBelt: facts.has('predates'),
-    blocked: managers.filter((address) => lines.some(([name, value]) => name === 'blocked' && value === address)),
-    source: facts.get('source') ?? '',
+    blocked: managers.filter((address) => isClosed(agentAt(address))),
+    source: ipv4('source'),
+    outbound: ipv4('outbound'),
+    addresses: (facts.get('addresses') ?? '').split(' ').filter((one) => parseAddress(one) !== null),
+    closed: probes.filter(isClosed),
+    firewall: (['ufw', 'firewalld'] as const).find((one) => one === facts.get('firewall')) ?? null,
+    rules: { iptables: linesOf('iptables'), ip6tables: linesOf('ip6tables'), zone: linesOf('zone') },
     lists: nodes && services && { nodes, services },
   };
 }

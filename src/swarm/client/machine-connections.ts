@@ -13,10 +13,10 @@ import type { SshConnection, SshConnectOptions, SshPrivateKey } from '../../ssh/
 import type { HostKey } from '../../ssh/host-key.ts';
 import { waitForSsh } from '../../ssh/wait.ts';
 import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
-import type { SshPort } from '../../ssh/port.ts';
 
 export interface ConnectionsOptions {
-  readonly ssh?: SshPort | undefined;
+  /** Makes one attempt, along the route to the machine. */
+  readonly logIn: (machine: Machine, options: SshConnectOptions) => Promise<SshConnection>;
   /** The cluster's private key file. */
   readonly keyFile: string;
   /** Reads it, when the first connection is made. Throws `state_damaged`. */
@@ -30,8 +30,6 @@ export interface ConnectionsOptions {
   readonly now: () => number;
   /** Leaves a temporary host key in place, for a caller that may be unable to store its successor. */
   readonly keepsInjectedKey?: boolean;
-  /** The way to a machine that is not reached directly. */
-  readonly viaOf?: ((machine: Machine) => SshConnectOptions['via']) | undefined;
   /** Called where a key is believed because it is the first. */
   readonly onFirstSight?: ((machine: Machine, key: HostKey) => void) | undefined;
   /** Called each time a machine is waited for, with the longest time that takes, milliseconds. */
@@ -62,14 +60,13 @@ function mayLackKey(
 
 /** What a login on a machine takes, for all operations. */
 export interface MachineLogin {
-  readonly ssh: SshPort | undefined;
+  readonly logIn: ConnectionsOptions['logIn'];
   readonly key: SshPrivateKey;
   readonly keyFile: string;
   /** The pinned keys; null for a machine that was never met, whose first key is believed. */
   readonly known: Pick<HostKeyRecord, 'keys' | 'source'> | null;
   /** Finds a newer machine of the cluster that has this machine's address. */
   readonly newerAt: (machine: Machine) => Machine | undefined;
-  readonly via: SshConnectOptions['via'];
   readonly signal: AbortSignal;
   /** How long a machine may take to let us in, ms; one that is off is tried once. */
   readonly budgetMs: number;
@@ -83,7 +80,7 @@ export interface MachineLogin {
  * `unreachable`, `ssh_auth`, `host_key_changed`, `refused`, `interrupted`.
  */
 async function openMachine(machine: Machine, login: MachineLogin): Promise<SshConnection> {
-  const { key, keyFile, known, via, signal, budgetMs, nowMs, onRetry } = login;
+  const { key, keyFile, known, signal, budgetMs, nowMs, onRetry } = login;
   const { name } = machine;
   const host = operatorAddress(machine);
   if (host === null)
@@ -106,7 +103,7 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
   const isOff = machine.status === 'off';
   try {
     return await waitForSsh({
-      connect: login.ssh?.connect,
+      connect: (options) => login.logIn(machine, options),
       host,
       port: machine.sshPort,
       user: machine.sshUser,
@@ -114,7 +111,6 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
       keyFile,
       machine: name,
       signal,
-      via,
       budgetMs: isOff ? 0 : budgetMs,
       mayLackKey: mayLackKey(machine, known, nowMs),
       hostKey: known === null ? 'first-sight' : { pinned: known.keys },
@@ -158,7 +154,7 @@ export class MachineConnections {
     signal: AbortSignal,
     budgetMs: number = machine.driver === 'local' ? BUDGET_MS.local : BUDGET_MS.other,
   ): Promise<SshConnection> {
-    const { keyFile, readKey, inventory, pin, now, viaOf, onFirstSight, onRetry } = this.#options;
+    const { keyFile, readKey, inventory, pin, now, logIn, onFirstSight, onRetry } = this.#options;
     this.#key ??= readKey();
     const { machines, hostKeys } = inventory();
     requireNotReplaced(machine, machines[machine.name]);
@@ -166,12 +162,11 @@ export class MachineConnections {
 
     const known = hostKeys[machine.name] ?? null;
     const connection = await openMachine(machine, {
-      ssh: this.#options.ssh,
+      logIn,
       key: this.#key,
       keyFile,
       known,
       newerAt: this.#newerAt,
-      via: viaOf?.(machine),
       signal,
       budgetMs,
       nowMs: now(),

@@ -1,7 +1,8 @@
 /** Maps agent addresses for connections between machines, which may not be allowed to use an operator's addresses. */
 import { joinHostPort, splitHostPort } from '../../net/addresses.ts';
-import { type Peerings, placeOf } from '../../planning/network/place.ts';
-import { operatorAddress, reach } from '../../planning/network/reach.ts';
+import type { Peerings } from '../../planning/network/place.ts';
+import { operatorAddress } from '../../planning/network/reach.ts';
+import { routeTo } from '../../planning/network/route.ts';
 import type { Machine } from '../../machines/machine.ts';
 
 /**
@@ -20,8 +21,8 @@ export function addressesFor(
       const parts = splitHostPort(address);
       const to = parts === null ? undefined : byHost.get(parts.host);
       if (from === undefined || parts === null || to === undefined) return address;
-      const found = reach(placeOf(from, 'worker', true), placeOf(to, 'manager', true), peerings);
-      return found.via === null ? address : joinHostPort(found.address, parts.port);
+      const { host } = routeTo({ kind: 'agent', machine: from }, to, peerings);
+      return host === null ? address : joinHostPort(host, parts.port);
     });
   };
 }

@@ -11,8 +11,7 @@ import { replaceFileSync } from '../../files/atomic-file.ts';
 import { requireOwnFolder } from '../../files/own-folder.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
-import { operatorAddress } from '../../planning/network/reach.ts';
-import type { BastionRoute } from './bastion-route.ts';
+import type { Routes } from './routes.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { readCredentials } from '../cluster-credentials.ts';
 import { serveEngineSocket } from './engine-socket.ts';
@@ -56,13 +55,12 @@ export function engineSocket({ ports }: Workspace, { state }: ClusterView, name:
 export async function serveEngine(
   ctx: WorkspaceView,
   { files, state }: ClusterView,
-  { bastion }: BastionRoute,
+  routes: Routes,
   machine: MachineRecord,
   socket: string,
 ): Promise<void> {
-  const host = operatorAddress(machine) ?? machine.name;
   await serveEngineSocket({
-    open: () => bastion.forward(host, ENGINE_PORT),
+    open: () => routes.open(machine, ENGINE_PORT),
     machine: machine.name,
     credentials: readCredentials(files, state.cluster.id),
     // Read each time, because the tunnel may stay open for days.

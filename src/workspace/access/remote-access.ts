@@ -10,7 +10,7 @@ import { compressNames } from '../../range/compress.ts';
 import { firstSight, type HostKey } from '../../ssh/host-key.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { MachineConnections } from '../../swarm/client/machine-connections.ts';
-import { bastionRoute } from './bastion-route.ts';
+import { routesOf } from './routes.ts';
 import { readSshKey } from './ssh-key.ts';
 import type { ClusterView, Workspace } from '../workspace.ts';
 import { isSameMachine } from '../../machines/identity.ts';
@@ -85,14 +85,13 @@ export class RemoteAccess {
   }
 
   async #openConnections(): Promise<MachineConnections> {
-    const route = await bastionRoute(this.#ctx);
+    const routes = await routesOf(this.#ctx);
     return new MachineConnections({
       keyFile: this.#keyFile,
       readKey: () => this.#key,
-      ssh: this.#ctx.ports.ssh,
       inventory: () => this.#state,
       now: this.#ctx.ports.now,
-      viaOf: (machine) => (route?.appliesTo(machine) === true ? route.bastion.forward : undefined),
+      logIn: routes.logIn,
       onRetry: (error, bootMs) => this.#sayWaiting(error, bootMs),
       onFirstSight: ({ name }, key) => this.#met.set(name, key),
       pin: () => Promise.resolve(),

@@ -17,7 +17,7 @@ import {
   createAgentClient,
 } from '../../swarm/client/agent-client.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
-import { agentRoute, bastionRoute } from '../access/bastion-route.ts';
+import { routesOf } from '../access/routes.ts';
 import { readCredentials } from '../cluster-credentials.ts';
 import type { WorkspaceView } from '../workspace.ts';
 import type { ManagerWait } from './needs.ts';
@@ -54,12 +54,12 @@ export function mergedVersion(
 export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): Promise<string | BeltError[]> {
   const { files, state } = ws.cluster();
   const cache = agentCacheIn(files.folder);
-  const route = await bastionRoute(ws);
+  const routes = await routesOf(ws);
   const answered = new AbortController();
   const signal = AbortSignal.any([ws.signal, answered.signal]);
   const createClient = ws.ports.agents?.createClient ?? createAgentClient;
   const client = createClient(readCredentials(files, state.cluster.id), {
-    route: agentRoute(route, state),
+    route: routes.toAgents(state),
     connectTimeoutMs: wait.connectMs,
     identify: factsOf,
     isRevoked: (serial) => cache.isRevoked(serial),
@@ -77,7 +77,6 @@ export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): 
   } finally {
     client.close();
     answered.abort();
-    route?.bastion.close();
   }
 }
 

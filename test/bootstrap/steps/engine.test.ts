@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { renderFile, renderShell } from '../../../src/files/template.ts';
 import { engine } from '../../../src/bootstrap/steps/engine.ts';
@@ -119,6 +119,20 @@ describe('apt', () => {
       'begin engine',
       ...DONE,
     ]);
+  });
+
+  test('reports the end of the wait before the installation', async () => {
+    const locks = join(folder, 'proc/locks');
+    mkdirSync(join(folder, 'proc'), { recursive: true });
+    writeFileSync(locks, '1: POSIX  ADVISORY  WRITE 790 fe:00:1234 0 EOF\n');
+    onTestFinished(() => rmSync(locks));
+    const held = 'E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 790 (apt)';
+
+    const { messages } = await install({
+      'apt-get': `[ ! -s ${locks} ] || { : >${locks}; echo '${held}' >&2; exit 100; }`,
+    });
+    const waiting = 'begin engine: waiting for the package manager, in use by process 790 (apt)';
+    expect(messages).toEqual(['begin engine', waiting, 'begin engine', 'begin engine', ...DONE]);
   });
 
   test('completes an interrupted dpkg run before installing', async () => {

@@ -107,5 +107,3 @@ export async function ensureStockDisk(): Promise<StockDisk> {
 export async function ensureOperatorFiles(): Promise<string> {
   return ensureBuilt({ image: await baseImage(), install: OPERATOR, extract: EXTRACT_OPERATOR });
 }
-
-if (import.meta.main) console.log(await ensureStockDisk(), await ensureOperatorFiles());

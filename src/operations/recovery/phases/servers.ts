@@ -18,21 +18,9 @@ import { describeCluster } from '../../cluster-file/describe-cluster.ts';
 import { findUpward } from '../../declaration/declared.ts';
 import { configure } from '../../hosts/host-list.ts';
 import { authorizeHosts } from '../../hosts/new-hosts.ts';
-import { isHidden } from '../../hosts/routes.ts';
 import { claimHosts } from '../../machines/claim-hosts.ts';
 import type { Restore } from '../context.ts';
 import type { OntoPlan } from '../plan-onto.ts';
-
-/** A bastion that was one of the former machines is lost too. */
-async function proxySetting(ws: Workspace, { former, hosts: [first] }: OntoPlan): Promise<Record<string, unknown>> {
-  const proxy = String((await ws.settings()).top.ssh_proxy?.value ?? '').replaceAll(/^.*@|:\d+$/g, '');
-  const isLost = former.some(
-    ({ name, id, publicIpv4 }) => name === proxy || publicIpv4 === proxy || id.startsWith(`${proxy}:`),
-  );
-  if (!isLost || first === undefined) return {};
-  const login = `${first.login.host.user}@${first.name.replace(/^.*@/, '')}`;
-  return { ssh_proxy: (await isHidden(ws, first.login)) ? login : undefined };
-}
 
 /**
  * A folder that is recreated for cloud machines without a mesh gets `network: private`. `belt swarm add` would take
@@ -56,7 +44,7 @@ export async function recordServers({ ws, onto: plan }: Restore): Promise<void> 
     driver: 'generic',
     rename_hosts: true,
     'generic.hosts': entries,
-    ...(await proxySetting(ws, plan)),
+    ssh_proxy: plan.proxy,
   };
   await cacheFacts(ws, inputs.backup.folder?.facts ?? {});
   await resetNetworkSetting(ws, plan);

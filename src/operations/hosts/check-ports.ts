@@ -1,0 +1,158 @@
+/** Checks that servers and managers reach each other, before anything is installed on those servers. */
+import { BeltError, cmd } from '../../errors.ts';
+import type { Command } from '../../hint.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { isIpv4 } from '../../net/addresses.ts';
+import { isPrivate } from '../../net/cidr.ts';
+import { admitCommands, asUser, type HostFirewall } from '../../net/host-firewall.ts';
+import { lookUpIpv4 } from '../../ssh/lookup.ts';
+import type { NamedHost } from '../../planning/adoption/host-entry.ts';
+import {
+  describeClosed,
+  type JoinFlow,
+  type JoinLayout,
+  joinFlows,
+  nodePorts,
+  plannedMachine,
+  sourceOf,
+} from '../../planning/network/join-ports.ts';
+import { ownAddress } from '../../planning/network/reach.ts';
+import {
+  type HostQuestion,
+  type HostShell,
+  type InspectedHost,
+  inspectHost,
+} from '../../swarm/adoption/inspect-host.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
+import { routesOf } from '../../workspace/access/routes.ts';
+import { networkSettings } from '../../workspace/network/network-settings.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { machineShell, onHosts } from './host-shells.ts';
+import type { NewHost } from './new-hosts.ts';
+
+export interface Managers extends Pick<JoinLayout, 'managers' | 'operators'> {
+  readonly isMesh: boolean;
+}
+
+export interface PortCheck extends Omit<JoinLayout, 'peerings'> {
+  /** Whether the swarm uses the mesh, or is about to. */
+  readonly usesMesh: boolean;
+  /** The user's logins on servers that lack the cluster's key, by machine name. */
+  readonly logins?: ReadonlyMap<string, NewHost>;
+}
+
+interface Findings {
+  readonly closed: readonly JoinFlow[];
+  /** By machine name. */
+  readonly firewalls: ReadonlyMap<string, HostFirewall>;
+}
+
+/** An error lists this many pairs of machines, and as many commands. */
+const LISTED_MAX = 10;
+
+/** The managers that are up, as a new server must reach them. */
+export async function readManagers(ws: WorkspaceView, swarm: Swarm): Promise<Managers> {
+  const { network } = await swarm.cluster('cluster.status', {});
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  const rows = nodes.filter(({ role, status }) => role === 'manager' && status === 'ready');
+  const isMesh = network.kind === 'mesh';
+  const engines = isMesh || rows.every(({ dockerId }) => dockerId === null) ? [] : await readDockerNodes(swarm);
+
+  const managers = rows.flatMap(({ name, dockerId }) => {
+    const machine = swarm.machine(name);
+    const advertised = engines.find(({ id }) => id === dockerId)?.address;
+    if (machine === undefined) return [];
+    // Docker can report 0.0.0.0 or a loopback address as a manager's own.
+    const isUsable = advertised !== undefined && isIpv4(advertised) && !/^(0|127)\./.test(advertised);
+    const fallback = advertised === undefined ? null : ownAddress(machine);
+    return { machine, dockerAddress: isUsable ? advertised : fallback };
+  });
+
+  const { farEnd } = await routesOf(ws);
+  const hasController = ws.cluster().state.hasController === true;
+  const operators = managers.flatMap(({ machine: { name } }) => (hasController || name === farEnd?.name ? name : []));
+  return { managers, operators, isMesh };
+}
+
+/** Makes a server try the managers' agents and SSH servers, at their addresses in their own networks. */
+export function questionFor({ managers }: Managers): HostQuestion {
+  const probes = managers.flatMap(({ machine }) => {
+    const host = ownAddress(machine);
+    return host === null ? [] : { host, port: machine.sshPort };
+  });
+  return { managers: probes.map(({ host }) => host), probes: probes.filter(({ host }) => isPrivate(host)) };
+}
+
+/** By the answer to {@link questionFor}. A firewall in the same network would usually admit SSH. */
+export const isInOtherNetwork = ({ blocked, closed }: InspectedHost): boolean =>
+  closed.some(({ host }) => blocked.includes(host));
+
+/** The machines that entries of `generic.hosts` become. */
+export async function machinesFor(ws: WorkspaceView, entries: readonly NamedHost[]): Promise<Machine[]> {
+  const { network = 'default' } = await ws.driverOptions('generic', await ws.settings());
+  const machines: Machine[] = [];
+  for (const entry of entries) machines.push(plannedMachine(entry, await lookUpIpv4(entry.address), String(network)));
+  return machines;
+}
+
+/** Lets each machine try its connections. A machine that cannot be asked is left out, and the join reports it. */
+export async function findClosedPorts(ws: WorkspaceView, check: PortCheck): Promise<Findings> {
+  const { peerings } = networkSettings(await ws.settings());
+  const flows = joinFlows({ ...check, peerings });
+  const machines = [...new Set(flows.flatMap(({ from, to }) => [from, to]))];
+  const shellOf = (machine: Machine): HostShell =>
+    check.logins?.get(machine.name)?.login.shell ?? machineShell(ws, machine);
+
+  const outcomes = await onHosts(ws, machines, (machine) =>
+    inspectHost(shellOf(machine), { probes: flows.filter(({ from }) => from === machine) }),
+  );
+  const found = outcomes.filter((one) => one.ok);
+  const closed = new Set(found.flatMap(({ value }) => value.closed));
+  return {
+    closed: flows.filter((flow) => closed.has(flow)),
+    firewalls: new Map(found.map(({ name, value }) => [name, value.firewall])),
+  };
+}
+
+/** The ports that the nodes of this check open to each other. */
+export async function portsBetweenNodes(ws: WorkspaceView, { managers, usesMesh }: PortCheck): Promise<string[]> {
+  const { dataPathPort } = networkSettings(await ws.settings()).rules;
+  const isPlain = managers.some(({ dockerAddress }) => dockerAddress !== null);
+  return nodePorts({ mesh: usesMesh, dataPathPort: isPlain ? dataPathPort : null });
+}
+
+/** Throws `refused` with the closed ports, and the commands that open them in ufw or firewalld. */
+export async function requireOpenPorts(ws: WorkspaceView, check: PortCheck): Promise<void> {
+  if (check.newcomers.length === 0) return;
+  const findings = await ws.during('look', 'checking the ports', null, () => findClosedPorts(ws, check));
+  if (findings.closed.length === 0) return;
+
+  const ports = await portsBetweenNodes(ws, check);
+  const lines = describeClosed(findings.closed).slice(0, LISTED_MAX);
+  const [first, ...more] = openingCommands(check, findings, ports).slice(0, LISTED_MAX);
+  throw new BeltError('refused', `${lines.join('.\n')}. Nothing was changed.`, {
+    hint: {
+      commands: first === undefined ? [] : [more.reduce((all, next) => cmd`${all} && ${next}`, first)],
+      text: `Open ${ports.join(', ')} between all nodes, in their own firewalls and in your provider's. Then rerun the command.`,
+    },
+  });
+}
+
+/** One command for each machine that has a firewall manager and a closed port. */
+function openingCommands({ logins }: PortCheck, { closed, firewalls }: Findings, ports: readonly string[]): Command[] {
+  return [...Map.groupBy(closed, ({ to }) => to)].flatMap(([{ name, sshUser }, flows]) => {
+    const firewall = firewalls.get(name) ?? null;
+    const all = [...new Set([...ports, ...flows.map(({ port }) => `${port}/tcp`)])];
+    const sources = new Set(flows.flatMap((flow) => sourceOf(flow) ?? []));
+    if (firewall === null || sources.size === 0) return [];
+
+    const script = asUser(
+      sshUser,
+      [...sources].flatMap((source) => admitCommands(firewall, source, all)),
+    );
+    const host = logins?.get(name)?.login.host;
+    if (host === undefined) return [cmd`belt exec ${name} -- ${script}`];
+    return [cmd`ssh -p ${host.port} ${host.user}@${host.host} ${script}`];
+  });
+}

@@ -1,0 +1,106 @@
+/** The connections that servers require before they can join a swarm, and the ports to open for them. Pure. */
+import type { Machine } from '../../machines/machine.ts';
+import { isIpv4, joinHostPort } from '../../net/addresses.ts';
+import { isPrivate } from '../../net/cidr.ts';
+import { AGENT_PORT, ENGINE_PORT, GOSSIP_PORT, MESH_PORT, SSH_PORT, SWARM_PORT } from '../../net/ports.ts';
+import type { Peerings } from './place.ts';
+import { ownAddress } from './reach.ts';
+import { routeTo } from './route.ts';
+
+export interface JoinLayout {
+  /** `dockerAddress` is what the manager's engine advertises. It is null over the mesh, and without an engine. */
+  readonly managers: readonly { readonly machine: Machine; readonly dockerAddress: string | null }[];
+  readonly newcomers: readonly Machine[];
+  /** Whether the newcomers become managers. */
+  readonly areManagers: boolean;
+  /** The names of the managers that operate other machines: a controller's, and the far end of the tunnel. */
+  readonly operators: readonly string[];
+  readonly peerings: Peerings;
+}
+
+/** A TCP connection that must be possible. */
+export interface JoinFlow {
+  readonly from: Machine;
+  readonly to: Machine;
+  readonly host: string;
+  readonly port: number;
+}
+
+/** An entry of `generic.hosts`. */
+interface ListedHost {
+  readonly name: string;
+  readonly address: string;
+  readonly port?: number | undefined;
+  readonly user?: string | undefined;
+  readonly private_address?: string | undefined;
+  readonly network?: string | undefined;
+  readonly host_key?: string | undefined;
+}
+
+/** The machine that a listed host becomes. `dialed` is its address, resolved if possible. */
+export function plannedMachine(host: ListedHost, dialed: string, defaultNetwork: string): Machine {
+  const { name, address, port = SSH_PORT, user = 'root', private_address: own, network = defaultNetwork } = host;
+  const isInternal = isPrivate(dialed) && (own ?? dialed) === dialed;
+  return {
+    name,
+    driver: 'generic',
+    id: joinHostPort(address, port),
+    status: 'active',
+    publicIpv4: isInternal || !isIpv4(dialed) ? null : dialed,
+    privateIpv4: isInternal ? dialed : (own ?? null),
+    ...(isIpv4(dialed) ? {} : { hostName: dialed }),
+    network: `generic:${network}`,
+    publicOnInterface: null,
+    sshPort: port,
+    sshUser: user,
+    memoryMb: null,
+    region: 'generic',
+    datacenter: 'generic:generic',
+    image: null,
+    size: 'any',
+    createdAt: null,
+    tags: {},
+    hostKey: host.host_key,
+  };
+}
+
+export function joinFlows({ managers, newcomers, areManagers, operators, peerings }: JoinLayout): JoinFlow[] {
+  const flows: JoinFlow[] = [];
+  const add = (from: Machine, to: Machine, host: string | null, ports: readonly number[]): void => {
+    if (host !== null) flows.push(...ports.map((port) => ({ from, to, host, port })));
+  };
+  const between = (kind: 'agent' | 'controller', from: Machine, to: Machine, ports: readonly number[]): void =>
+    add(from, to, routeTo({ kind, machine: from }, to, peerings).host, ports);
+
+  for (const newcomer of newcomers)
+    for (const { machine: manager, dockerAddress } of managers) {
+      between('agent', newcomer, manager, [AGENT_PORT]);
+      add(newcomer, manager, dockerAddress, [SWARM_PORT]);
+      if (dockerAddress !== null) add(manager, newcomer, ownAddress(newcomer), [SWARM_PORT]);
+
+      if (operators.includes(manager.name))
+        between('controller', manager, newcomer, [newcomer.sshPort, ENGINE_PORT, AGENT_PORT]);
+      else if (areManagers) between('agent', manager, newcomer, [AGENT_PORT]);
+    }
+  return flows;
+}
+
+/** One line for each pair of machines and address, such as `b cannot reach a at 10.0.0.1 on 2377/tcp, 2378/tcp`. */
+export function describeClosed(closed: readonly JoinFlow[]): string[] {
+  const pairs = Map.groupBy(closed, ({ from, to, host }) => `${from.name} cannot reach ${to.name} at ${host}`);
+  const portsOf = (flows: readonly JoinFlow[]): number[] => flows.map(({ port }) => port).sort((a, b) => a - b);
+  return [...pairs].map(([pair, flows]) => `${pair} on ${portsOf(flows).join('/tcp, ')}/tcp`);
+}
+
+/** The address from which a flow arrives. Null if it is unknown, as behind a router that belt has no record of. */
+export const sourceOf = ({ from, to, host }: JoinFlow): string | null =>
+  host === to.privateIpv4 ? ownAddress(from) : from.publicIpv4;
+
+/** Every port that nodes open to each other, including the UDP ports that no probe can check. */
+export function nodePorts(uses: { readonly mesh: boolean; readonly dataPathPort: number | null }): string[] {
+  const ports = [`${ENGINE_PORT}/tcp`, `${AGENT_PORT}/tcp`];
+  if (uses.dataPathPort !== null)
+    ports.push(`${SWARM_PORT}/tcp`, `${GOSSIP_PORT}/tcp`, `${GOSSIP_PORT}/udp`, `${uses.dataPathPort}/udp`);
+  if (uses.mesh) ports.push(`${MESH_PORT}/udp`);
+  return ports.sort();
+}

@@ -1,0 +1,133 @@
+/** Opens the TCP connection to an SSH server that may limit the rate of connections. */
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { within } from '../concurrency/clock.ts';
+import { requireOwnFolder } from '../files/own-folder.ts';
+import { joinHostPort } from '../net/addresses.ts';
+
+/** The server's kernel accepts a connection even under load, so this can be much shorter than a login. */
+const CONNECT_MS = 5_000;
+/** `ufw limit` admits five connections from an address within 30 s. A rejected one counts twice. */
+const LIMIT = { connections: 5, windowMs: 30_500 } as const;
+/** With fewer recent connections of belt's, a refusal has another cause. The user's own ssh may have made the rest. */
+const SUSPECT_FROM = 3;
+const WAITS_MAX = 3;
+/** A later turn is from a clock that was set back, ms. */
+const QUEUE_MAX_MS = 600_000;
+
+/** The connections of this user's belt processes to one server, in Unix time, ms. */
+interface History {
+  /** Every attempt. The turns of processes that are waiting are in the future. */
+  readonly attempts: readonly number[];
+  readonly accepted: readonly number[];
+}
+
+export interface DialOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Receives a message before a wait for the rate limit. */
+  readonly onWait?: ((message: string) => void) | undefined;
+}
+
+/**
+ * When to connect after a refusal, or null if a rate limit is not the likely cause. `waits` is how often this dial has
+ * waited already. Pure.
+ */
+export function nextTurn({ attempts, accepted }: History, waits: number, now: number): number | null {
+  const recent = accepted.filter((at) => at <= now && now - at < LIMIT.windowMs);
+  const isQueued = attempts.some((at) => at > now);
+  if (waits >= WAITS_MAX || (waits === 0 && !isQueued && recent.length < SUSPECT_FROM)) return null;
+
+  const turn = Math.max(...attempts, (attempts.at(-LIMIT.connections) ?? 0) + LIMIT.windowMs);
+  // If connections that belt does not know have counted, only a whole quiet window is certain to help.
+  return waits === 0 && turn > now ? turn : Math.max(turn, now + LIMIT.windowMs);
+}
+
+/** Rejects with the system's error, which is `ETIMEDOUT` if the server does not answer. */
+export async function dialSsh(host: string, port: number, { signal, onWait }: DialOptions = {}): Promise<Socket> {
+  // Firewalls do not limit the loopback interface.
+  if (host.startsWith('127.')) return connectOnce(host, port, signal);
+
+  const endpoint = joinHostPort(host, port);
+  let waits = 0;
+  const awaitTurn = async (turn: number): Promise<void> => {
+    record(endpoint, { attempts: [turn] });
+    const seconds = Math.ceil((turn - Date.now()) / 1000);
+    onWait?.(`${endpoint} seems to limit the rate of SSH connections (ufw limit). Waiting ${seconds}s.`);
+    await sleep(turn - Date.now(), undefined, { signal });
+    waits += 1;
+  };
+
+  // An attempt out of turn would make the waiting processes fail again.
+  const history = readHistory(endpoint);
+  const queued = history.attempts.some((at) => at > Date.now()) ? nextTurn(history, 0, Date.now()) : null;
+  if (queued === null) record(endpoint, { attempts: [Date.now()] });
+  else await awaitTurn(queued);
+
+  for (;;) {
+    try {
+      const socket = await connectOnce(host, port, signal);
+      record(endpoint, { accepted: [Date.now()] });
+      return socket;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ECONNREFUSED') throw error;
+      record(endpoint, { attempts: [Date.now()] });
+      const turn = nextTurn(readHistory(endpoint), waits, Date.now());
+      if (turn === null) throw error;
+      await awaitTurn(turn);
+    }
+  }
+}
+
+async function connectOnce(host: string, port: number, signal: AbortSignal | undefined): Promise<Socket> {
+  const socket = connect({ host, port, noDelay: true });
+  const limit = signal === undefined ? AbortSignal.timeout(CONNECT_MS) : within(CONNECT_MS, signal);
+  try {
+    await once(socket, 'connect', { signal: limit });
+    // Whoever takes the socket hears of a failure through `close`.
+    return socket.on('error', () => {});
+  } catch (error) {
+    socket.on('error', () => {}).destroy();
+    if (!limit.aborted || signal?.aborted) throw error;
+    throw Object.assign(new Error(`timed out after ${CONNECT_MS / 1000}s`), { code: 'ETIMEDOUT' });
+  }
+}
+
+/** The history is only a hint, so no failure to read or write it is reported. */
+function historyFile(endpoint: string): string {
+  const folder = path.join(tmpdir(), `belt-${process.getuid?.() ?? 0}`);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  requireOwnFolder(folder);
+  return path.join(folder, `ssh-${createHash('sha256').update(endpoint).digest('hex').slice(0, 16)}`);
+}
+
+function readHistory(endpoint: string): History {
+  const now = Date.now();
+  const timesIn = (line = ''): number[] =>
+    line
+      .split(' ')
+      .map(Number)
+      .filter((at) => at > now - LIMIT.windowMs && at < now + QUEUE_MAX_MS);
+  try {
+    const [attempts, accepted] = readFileSync(historyFile(endpoint), 'utf8').split('\n');
+    return { attempts: timesIn(attempts), accepted: timesIn(accepted) };
+  } catch {
+    return { attempts: [], accepted: [] };
+  }
+}
+
+function record(endpoint: string, { attempts = [], accepted = [] }: Partial<History>): void {
+  const known = readHistory(endpoint);
+  const lineOf = (times: number[]): string => times.sort((a, b) => a - b).join(' ');
+  try {
+    const lines = [lineOf([...known.attempts, ...attempts]), lineOf([...known.accepted, ...accepted])];
+    writeFileSync(historyFile(endpoint), lines.join('\n'));
+  } catch {
+    // A later refusal is then reported without a wait.
+  }
+}

@@ -1,0 +1,76 @@
+/** Connections to a machine that share one login. */
+import type { Duplex } from 'node:stream';
+
+import { BeltError, isBeltError } from '../errors.ts';
+import { NO_SESSION } from './channel.ts';
+import { connectionOf, logIn, privateKeyOf, type SshConnection, type SshConnectOptions } from './client.ts';
+import { isPinned } from './host-key.ts';
+import { acquireLogin, type Login, type LoginRequest } from './logins.ts';
+
+/** A loaded server can take much longer to log a user in than to accept the TCP connection, ms. */
+export const LOGIN_MS = 45_000;
+
+interface Sharing extends Pick<LoginRequest, 'route' | 'endpoint'> {
+  /** Opens the transport. Its time does not count against the login's. */
+  readonly dial: () => Promise<Duplex>;
+}
+
+/** As `connectSsh()`. Closing the connection ends its commands and forwardings, and leaves the login to others. */
+export async function connectShared(options: SshConnectOptions, sharing: Sharing): Promise<SshConnection> {
+  const { route, endpoint, dial } = sharing;
+  const machine = options.machine ?? options.host;
+  const { publicKey } = privateKeyOf(options);
+  const open = async (): Promise<Login> => {
+    const transport = dial();
+    await transport.catch(() => undefined);
+    return logIn({ timeoutMs: LOGIN_MS, ...options, via: () => transport });
+  };
+  const accepts = ({ credential, hostKey }: Login): boolean =>
+    credential === publicKey && (options.hostKey === 'first-sight' || isPinned(options.hostKey.pinned, hostKey));
+
+  const shared = await acquireLogin({ route, endpoint, accepts, open });
+  const connection = connectionOf(shared, machine);
+  const ended = new AbortController();
+  const onEnd = (act: () => void): void => ended.signal.addEventListener('abort', act, { once: true });
+
+  // sshd limits the sessions of one login (MaxSessions), and other connections may have used them up.
+  let own: Promise<SshConnection> | undefined;
+  const inSession = async <T>(start: (on: SshConnection) => Promise<T>): Promise<T> => {
+    ended.signal.throwIfAborted();
+    try {
+      return await start(own === undefined ? connection : await own);
+    } catch (error) {
+      if (!isBeltError(error, 'remote_command') || error.reason !== NO_SESSION) throw error;
+      own ??= open().then((login) => connectionOf(login, machine));
+      return start(await own);
+    }
+  };
+
+  const close = async (): Promise<void> => {
+    ended.abort(new BeltError('unreachable', `The connection to ${machine} is closed`, { machine }));
+    shared.release();
+    await (await own?.catch(() => undefined))?.close();
+  };
+  return {
+    hostKey: shared.hostKey,
+    machine,
+    exec: (command, { signal, ...more } = {}) =>
+      inSession((on) => on.exec(command, { ...more, signal: AbortSignal.any([ended.signal, signal ?? ended.signal]) })),
+    async stream(command, streamOptions) {
+      const stream = await inSession((on) => on.stream(command, streamOptions));
+      const closeStream = (): void => stream.close();
+      onEnd(closeStream);
+      stream.exit.finally(() => ended.signal.removeEventListener('abort', closeStream)).catch(() => {});
+      return stream;
+    },
+    async forward(host, port) {
+      const channel = await connection.forward(host, port);
+      const closeChannel = (): void => void channel.destroy();
+      onEnd(closeChannel);
+      return channel.once('close', () => ended.signal.removeEventListener('abort', closeChannel));
+    },
+    closed: Promise.race([shared.closed, new Promise<void>((resolve) => onEnd(resolve))]),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}

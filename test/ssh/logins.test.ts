@@ -1,0 +1,140 @@
+/** Shared logins on a real OpenSSH server. A relay counts the connections, and can delay or cut them. */
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+
+import { Bastion, routeKey } from '../../src/ssh/bastion.ts';
+import { loadPrivateKey } from '../../src/ssh/client.ts';
+import { dialSsh, nextTurn } from '../../src/ssh/dial.ts';
+import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
+import { hasLogin, holdLogins } from '../../src/ssh/logins.ts';
+import { connectShared } from '../../src/ssh/shared-connection.ts';
+import { SSHD_MISSING, startSshd } from './sshd.ts';
+
+describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () => {
+  const key = generateSshKeyPair('test');
+  let sshd;
+  beforeAll(async () => {
+    sshd = await startSshd({ authorizedKeys: [key.publicKey], first: ['MaxSessions 2'] });
+  });
+  afterAll(() => sshd[Symbol.asyncDispose]());
+
+  async function begin({ delayMs = 0 } = {}) {
+    const sockets = [];
+    const relay = createServer((socket) => {
+      sockets.push(socket.on('error', () => {}));
+      setTimeout(() => {
+        const upstream = connect(sshd.port, sshd.host).on('error', () => {});
+        socket
+          .once('close', () => upstream.destroy())
+          .pipe(upstream)
+          .pipe(socket);
+      }, delayMs);
+    }).listen(0, '127.0.0.1');
+    await once(relay, 'listening');
+    const held = holdLogins();
+    onTestFinished(() => {
+      held[Symbol.dispose]();
+      relay.close();
+    });
+
+    const target = { host: '127.0.0.1', port: relay.address().port, user: sshd.user };
+    const endpoint = `127.0.0.1:${target.port}`;
+    const hostKeys = Object.values(sshd.hostKeys);
+    const sharing = { route: routeKey([target]), endpoint, dial: () => dialSsh(target.host, target.port) };
+    const own = { agent: null, identityFiles: [], identitiesOnly: true, ownKey: loadPrivateKey(key.privateKey) };
+    return {
+      sockets,
+      held,
+      endpoint,
+      bastion: new Bastion([{ ...target, ...own, hostKeys }]),
+      open: (more = {}) =>
+        connectShared({ ...target, privateKey: key.privateKey, hostKey: { pinned: hostKeys }, ...more }, sharing),
+    };
+  }
+
+  test('logs in once for its tunnel and its remote commands, and logs out at its end', async () => {
+    const { sockets, held, endpoint, bastion, open } = await begin();
+    for (let round = 0; round < 7; round += 1) {
+      (await bastion.forward(sshd.host, sshd.port)).destroy();
+      await using connection = await open();
+      expect((await connection.exec(`echo ${round}`)).stdout).toBe(`${round}\n`);
+    }
+    expect(await hasLogin(endpoint)).toBe(true);
+    expect(sockets).toHaveLength(1);
+
+    held[Symbol.dispose]();
+    held[Symbol.dispose] = () => {};
+    await once(sockets[0], 'close');
+    expect(await hasLogin(endpoint)).toBe(false);
+  });
+
+  test('waits for a login that takes 11 s', async () => {
+    const { sockets, bastion, open } = await begin({ delayMs: 11_000 });
+    const [channel, connection] = await Promise.all([bastion.forward(sshd.host, sshd.port), open()]);
+    expect(String(await once(channel, 'data'))).toMatch(/^SSH-/);
+    expect(sockets).toHaveLength(1);
+    channel.destroy();
+    await connection.close();
+  });
+
+  test('logs in again after the connection was lost', async () => {
+    const { sockets, bastion, open } = await begin();
+    await (await open()).close();
+    sockets[0].resetAndDestroy();
+    (await bastion.forward(sshd.host, sshd.port)).destroy();
+    sockets[1].resetAndDestroy();
+
+    await using connection = await open();
+    expect((await connection.exec('true')).code).toBe(0);
+    expect(sockets).toHaveLength(3);
+  });
+
+  test('does not reuse a login for another key or another pinned host key', async () => {
+    const { open } = await begin();
+    await using _connection = await open();
+    const other = generateSshKeyPair('other');
+
+    await expect(open({ privateKey: other.privateKey })).rejects.toMatchObject({ code: 'ssh_auth' });
+    await expect(open({ hostKey: { pinned: [other.publicKey] } })).rejects.toMatchObject({ code: 'host_key_changed' });
+  });
+
+  test('logs in again if the sessions of one login are used up', async () => {
+    const { sockets, open } = await begin();
+    await using first = await open();
+    await using second = await open();
+    await Promise.all([first.stream('cat'), first.stream('cat')]);
+
+    expect((await second.exec('echo third')).stdout).toBe('third\n');
+    expect(sockets).toHaveLength(2);
+  });
+
+  test("ends a closed connection's commands, and no others", async () => {
+    const { open } = await begin();
+    const first = await open();
+    await using second = await open();
+    const [ending, lasting] = [await first.stream('cat'), await second.stream('cat')];
+
+    await first.close();
+    await ending.exit.catch(() => {});
+    lasting.stdin.write('still here');
+    expect(String(await once(lasting.stdout, 'data'))).toBe('still here');
+    await expect(first.exec('true')).rejects.toMatchObject({ code: 'unreachable' });
+  });
+});
+
+const FIVE = [40_000, 45_000, 50_000, 55_000, 59_000];
+const REFUSED = [60_000, 60_000];
+
+test.each([
+  ['without recent connections', { attempts: REFUSED, accepted: [1_000, 2_000, 3_000] }, 0, null],
+  ['after many refusals alone', { attempts: [...FIVE, ...REFUSED], accepted: [] }, 0, null],
+  ['after five connections', { attempts: [...FIVE, ...REFUSED], accepted: FIVE }, 0, 80_500],
+  ["after three, and the user's own", { attempts: [...FIVE.slice(2), ...REFUSED], accepted: FIVE.slice(2) }, 0, 80_500],
+  ['behind five waiting processes', { attempts: [...REFUSED, ...Array(5).fill(90_000)], accepted: [] }, 0, 120_500],
+  ['that follows a wait', { attempts: REFUSED, accepted: [] }, 1, 90_500],
+  ['that follows three waits', { attempts: REFUSED, accepted: FIVE }, 3, null],
+])('the next turn after a refusal %s', (_title, history, waits, expected) => {
+  expect(nextTurn(history, waits, 60_000)).toBe(expected);
+});
