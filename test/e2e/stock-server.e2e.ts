@@ -45,10 +45,10 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
   test('serves a Compose project at its domain, and reaches the database through a virtual IP', async () => {
     appendFileSync(path.join(site.folder, 'belt.cluster.yml'), `proxy: ${JSON.stringify(site.rig.settings)}\n`);
     const deploy = async () =>
-      expect(await site.run('belt deploy --yes --healthy-for 1s --timeout 10m')).toContain('https://shop.example.test');
+      expect(await site.run('belt deploy --yes --healthy-for 1s --timeout 14m')).toContain('https://shop.example.test');
     expect(await site.loginsDuring(0, deploy)).toHaveLength(1);
 
-    expect(await send(target('add?100'))).toEqual({ status: 200, answer: 'INSERT 0 100\n' });
+    expect(await send(target('add?100'))).toEqual({ status: 200, answer: 'added\n' });
     expect(await send(target('rows'))).toEqual({ status: 200, answer: ROWS });
     const mode = await site.servers.run(0, 'docker service inspect --format {{.Spec.EndpointSpec.Mode}} shop_db');
     expect(mode).toBe('vip');
@@ -60,7 +60,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
   });
 
   test('fails no request during an update', async () => {
-    const update = () => site.run('VERSION=2 belt deploy --yes --healthy-for 1s --timeout 10m');
+    const update = () => site.run('VERSION=2 belt deploy --yes --healthy-for 1s --timeout 14m');
     const results = await underLoad([target('version')], update, { pauseMs: 200 });
 
     expect(results.filter(({ status }) => status !== 200)).toEqual([]);

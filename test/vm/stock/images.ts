@@ -71,7 +71,7 @@ rm -r root`;
 const OPERATOR = `${PREAMBLE}
 ${UNSTABLE}
 apt-get update -q
-apt-get install -q -y --no-install-recommends docker.io docker-cli
+apt-get install -q -y --no-install-recommends docker.io docker-cli busybox-static
 cd /tmp
 apt-get download -q docker-buildx/unstable
 dpkg-deb -x docker-buildx_*.deb /opt/buildx
@@ -80,6 +80,7 @@ rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/archives/*.deb`;
 const EXTRACT_OPERATOR = `mkdir bin
 docker cp $container:/usr/bin/docker bin/
 docker cp $container:/opt/buildx/usr/libexec/docker/cli-plugins plugins
+docker cp $container:/usr/bin/busybox .
 docker export $container >root.tar`;
 
 const baseImage = () =>
@@ -103,7 +104,10 @@ export async function ensureStockDisk(): Promise<StockDisk> {
   return { disk: path.join(folder, 'disk'), kernel: path.join(folder, 'kernel') };
 }
 
-/** Returns a folder with the operator's `bin/docker`, `plugins/docker-buildx`, and the engine's `root.tar`. */
+/**
+ * Returns a folder with the operator's `bin/docker`, `plugins/docker-buildx` and the engine's `root.tar`. It also has a
+ * static `busybox` for images, because Debian 12's crashes on DNS lookups.
+ */
 export async function ensureOperatorFiles(): Promise<string> {
   return ensureBuilt({ image: await baseImage(), install: OPERATOR, extract: EXTRACT_OPERATOR });
 }

@@ -1,12 +1,11 @@
 /** An operator with a project on stock servers, for tests. Its Compose file has nothing that is specific to Swarm. */
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { ZONE } from '../../domains/knot.ts';
 import { startDomainRig } from '../../e2e/domain-rig.ts';
 import { startMinio } from '../../e2e/minio.ts';
-import { writePostgresContext } from '../../e2e/postgres.ts';
-import { ensureStockDisk } from './images.ts';
+import { ensureOperatorFiles, ensureStockDisk } from './images.ts';
 import { startOperator } from './operator.ts';
 import { StockServers } from './servers.ts';
 
@@ -15,34 +14,44 @@ services:
   db:
     build: db
     volumes: [data:/data]
-    healthcheck: { test: [CMD, pg_isready, -h, 127.0.0.1], interval: 5s, timeout: 20s, start_period: 3m }
   web:
     build: web
     environment: { VERSION: '\${VERSION:-1}' }
-    depends_on: { db: { condition: service_healthy } }
+    depends_on: [db]
     labels: { belt.domain: 'shop.${ZONE}:8080' }
 volumes:
   data:
 `;
 
+/** `db` stores rows in its volume. PostgreSQL would double the time that a server spends on images and startups. */
 const PAGES = {
-  version: 'echo "$VERSION"',
-  rows: `psql -h db -U postgres -XAtc 'select id from rows order by id'`,
-  add: `psql -h db -U postgres -XAtc "insert into rows select generate_series(1, $QUERY_STRING)"`,
+  db: { rows: 'cat /data/rows', add: 'seq "$QUERY_STRING" >>/data/rows && sync && echo added' },
+  web: {
+    version: 'echo "$VERSION"',
+    rows: 'wget -qO- http://db:8080/cgi-bin/rows',
+    add: 'wget -qO- "http://db:8080/cgi-bin/add?$QUERY_STRING"',
+  },
 };
 
-function writeProject(folder) {
-  writePostgresContext(path.join(folder, 'db'), ['pg_isready']);
+const DOCKERFILE = `FROM scratch
+COPY busybox /bin/busybox
+RUN ["/bin/busybox", "--install", "-s", "/bin"]
+COPY pages /www/cgi-bin
+CMD ["sh", "-c", "trap 'sleep 5; exit 0' TERM; httpd -f -p 8080 -h /www & wait"]
+`;
 
-  const web = path.join(folder, 'web');
-  writePostgresContext(web, ['psql']);
-  mkdirSync(path.join(web, 'root/www/cgi-bin'), { recursive: true });
-  for (const [name, command] of Object.entries(PAGES)) {
-    const script = `#!/bin/sh\ncat >/dev/null\nprintf 'Content-Type: text/plain\\r\\n\\r\\n'\n${command}\n`;
-    writeFileSync(path.join(web, 'root/www/cgi-bin', name), script, { mode: 0o755 });
+function writeProject(folder, busybox) {
+  for (const [service, pages] of Object.entries(PAGES)) {
+    const context = path.join(folder, service);
+    mkdirSync(path.join(context, 'pages'), { recursive: true });
+    copyFileSync(busybox, path.join(context, 'busybox'));
+    writeFileSync(path.join(context, 'Dockerfile'), DOCKERFILE);
+
+    for (const [name, command] of Object.entries(pages)) {
+      const script = `#!/bin/sh\ncat >/dev/null\nprintf 'Content-Type: text/plain\\r\\n\\r\\n'\n${command}\n`;
+      writeFileSync(path.join(context, 'pages', name), script, { mode: 0o755 });
+    }
   }
-  const serve = "trap 'sleep 5; exit 0' TERM; httpd -f -p 8080 -h /www & wait";
-  appendFileSync(path.join(web, 'Dockerfile'), `\nSTOPSIGNAL SIGTERM\nCMD ${JSON.stringify(['sh', '-c', serve])}\n`);
   writeFileSync(path.join(folder, 'compose.yaml'), COMPOSE);
 }
 
@@ -68,7 +77,7 @@ export class StockSite {
   async startInternet() {
     const { home, env } = this.operator;
     const address = this.servers.network.operator;
-    writeProject(this.folder);
+    writeProject(this.folder, path.join(await ensureOperatorFiles(), 'busybox'));
     this.s3 = await startMinio(path.join(home, 'minio'), address);
     Object.assign(env, this.s3.env);
     this.rig = await startDomainRig(home, address, { env });
@@ -86,7 +95,7 @@ export class StockSite {
   /** Returns stdout, and throws unless the command exits with 0. */
   async run(command, cwd = this.folder) {
     const { code, stdout, stderr } = await this.tried(command, cwd);
-    if (code !== 0) throw new Error(`${command}: exit ${code}\n${stderr}`);
+    if (code !== 0) throw new Error(`${command}: exit ${code}\n${stderr.slice(-1000)}`);
     return stdout;
   }
 
