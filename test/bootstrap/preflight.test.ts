@@ -291,12 +291,14 @@ test.each<[string, readonly string[], RegExp[]]>([
   for (const [at, warning] of warnings.entries()) expect(reported[at]).toMatch(warning);
 });
 
-test.each([
-  ['firewall ufw', 'ufw allow proto esp from any to any'],
-  [unit('firewalld.service', 'loaded', 'active', 'enabled'), '--add-protocol=esp'],
-])('the command for a host firewall admits encrypted overlay networks: %#', (lines, command) => {
-  expect(hostWarnings(hostFacts([lines].flat()), DESIRED)).toEqual([expect.stringContaining(command)]);
-});
+test.each([['firewall ufw'], [unit('firewalld.service', 'loaded', 'active', 'enabled')]])(
+  "the warning of a host firewall names ESP, and its command opens none of Docker's ports: %#",
+  (lines) => {
+    const [warning] = hostWarnings(hostFacts([lines].flat()), DESIRED);
+    expect(warning).toContain('ESP to the other nodes only');
+    expect(warning.split('run:')[1]).not.toMatch(/2377|4789|7946/);
+  },
+);
 
 test.each([
   ['29.5.2', [], {}, true],
