@@ -54,6 +54,8 @@ const DEFERRED = [
   'test/e2e/generic.e2e.ts',
   // The data guards on their own cluster. CI runs the long-lived cluster's data chapter, volumes.e2e.ts and the simulator.
   'test/e2e/data-safety.e2e.ts',
+  // A site on a server behind NAT and ufw.
+  'test/e2e/stock-server.e2e.ts',
   // Each refusal waits for sessions to expire. CI runs the workers' own refusal, and these commands in the simulator.
   'test/sessions/witnesses.test.ts',
   // The mesh on real engines. CI runs its WireGuard interfaces, and its migration on real agents.

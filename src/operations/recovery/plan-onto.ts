@@ -163,7 +163,8 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
     clusterId,
   );
   const proxy = await proxyFor(ws, hosts);
-  await requireConnected(ws, { hosts, entries, isMesh: isDockerInMesh(saved.backup), isTunneled: proxy !== undefined });
+  const isMesh = docker === null ? agents.mesh !== null : isDockerInMesh(saved.backup);
+  await requireConnected(ws, { hosts, entries, isMesh, isTunneled: proxy !== undefined });
 
   const notes = [
     ...entries.map(({ address, name }) => `${address} becomes ${name}, and gets that host name.`),
