@@ -36,7 +36,7 @@ const ROOT = [
   'test/security/node-lookup',
   'test/cli/full-disk',
   'test/swarm/backups/disks',
-  'test/operations/recovery/local-data',
+  'test/operations/backup/local-data',
 ];
 
 /** Integration and end-to-end files that `.ci/run` leaves to `.ci/full deferred`. */

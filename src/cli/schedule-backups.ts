@@ -1,7 +1,11 @@
 /** `belt swarm backup --every` sets the backup schedule and prints its status. */
 import { readSchedule, type ScheduleArgs } from './requests/schedule.ts';
 import { backupLine } from '../operations/status/status-lines.ts';
-import { disableSchedule, scheduleBackups, type Scheduled } from '../operations/backups/schedule-backups.ts';
+import {
+  disableSchedule,
+  scheduleBackups,
+  type Scheduled,
+} from '../operations/backup-schedules/superseded/schedule-backups.ts';
 import type { Ui } from './output/ui.ts';
 import type { Context } from './command-context.ts';
 import { flag, numberOr, text } from './options.ts';

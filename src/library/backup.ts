@@ -2,8 +2,8 @@
 import * as v from 'valibot';
 
 import type { BeltError } from '../errors.ts';
-import { backUpSwarm, incompleteBackup } from '../operations/backups/back-up-swarm.ts';
-import { backupDocument, excludedLines } from '../operations/recovery/backup-contents.ts';
+import { backUpSwarm, incompleteBackup } from '../operations/backup-schedules/superseded/back-up-swarm.ts';
+import { backupDocument, excludedLines } from '../operations/backup/backup-contents.ts';
 import { newBackupFile, verifyBackup as verify, writeBackup } from '../operations/backup-store/backup-files.ts';
 import { validateRecipients } from '../swarm/recovery/backup-keys.ts';
 import { on } from './call.ts';

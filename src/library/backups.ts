@@ -19,23 +19,23 @@ import type {
 } from './backup-types.ts';
 import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
 import type { BeltError } from '../errors.ts';
-import { takeFullBackup } from '../operations/full-backup/create-backup.ts';
+import { takeFullBackup } from '../operations/backup/create/create-backup.ts';
 import type { DestinationChoice } from '../operations/backup-store/destination.ts';
-import { describeEntry, whyNotComplete } from '../operations/backups/inspect-backups.ts';
-import { pruneDestination } from '../operations/backups/prune-backups.ts';
-import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backups/schedule.ts';
-import { restoreSavedData } from '../operations/recovery/restore-volume.ts';
+import { describeEntry, whyNotComplete } from '../operations/backup/inspect-backups.ts';
+import { pruneDestination } from '../operations/backup/prune-backups.ts';
+import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backup-schedules/schedule.ts';
+import { restoreSavedData } from '../operations/backup/data/restore-volume.ts';
 import { BackupEntry, KeepPolicy } from '../planning/backups/specification.ts';
 import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
-import { removeFromCatalog } from '../operations/catalog/remove-backups.ts';
-import { listCatalog, showBackup as show, verifyAnyBackup } from '../operations/catalog/list-catalog.ts';
-import { drillBackup as drill } from '../operations/drills/drill-backup.ts';
-import { restoreFromBackup } from '../operations/recovery/restore-cluster.ts';
-import { extractData } from '../operations/catalog/extract-data.ts';
-import { abandonRestore as abandon } from '../operations/recovery/restore-record.ts';
+import { removeFromCatalog } from '../operations/backup/remove-backups.ts';
+import { listCatalog, showBackup as show, verifyAnyBackup } from '../operations/backup/list-catalog.ts';
+import { drillBackup as drill } from '../operations/backup/drill/drill-backup.ts';
+import { restoreFromBackup } from '../operations/backup/restore/restore-cluster.ts';
+import { extractData } from '../operations/backup/data/extract-data.ts';
+import { abandonRestore as abandon } from '../operations/backup/restore/restore-record.ts';
 
 const OPTIONAL = v.optional(TEXT);
 const STORE = {

@@ -2,8 +2,8 @@
 import * as v from 'valibot';
 
 import type { BeltError, Outcome } from '../errors.ts';
-import * as rebuild from '../operations/recovery/rebuild-swarm.ts';
-import { restoreSwarm as restore } from '../operations/recovery/swarm-restore.ts';
+import * as rebuild from '../operations/backup/rebuild/rebuild-swarm.ts';
+import { restoreSwarm as restore } from '../operations/backup/restore/swarm-restore.ts';
 import { checkServices } from '../operations/tasks/check-services.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';

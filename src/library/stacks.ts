@@ -8,7 +8,7 @@ import { on } from './call.ts';
 import { BACKUP_FILE, FLAG, readRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import { backUpBeforeDeploy } from '../operations/full-backup/before-deploy.ts';
+import { backUpBeforeDeploy } from '../operations/backup/create/before-deploy.ts';
 
 interface ReleaseRequest {
   /** The limit for the whole call. Default: `10m`, plus the waits for load balancers. */

@@ -5,7 +5,7 @@ import { reportSwarm } from '../operations/status/swarm-report.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { on } from './call.ts';
 import type { Workplace } from './workplace.ts';
-import { backupsDocument } from '../operations/backups/status.ts';
+import { backupsDocument } from '../operations/backup-schedules/status.ts';
 import { formatCommand } from '../hint.ts';
 
 export interface ManagerStatus {

@@ -6,7 +6,12 @@ import { parse } from 'acorn';
 
 import { Random } from '../sim/random.ts';
 
-export const TARGETS = ['src/{planning,swarm,operations}/{volumes,backups}/**/*.ts', 'src/operations/recovery/**/*.ts'];
+export const TARGETS = [
+  'src/{planning,swarm}/{volumes,backups}/**/*.ts',
+  'src/planning/recovery/*.ts',
+  'src/operations/{volumes,backup,backup-schedules}/**/*.ts',
+  'src/operations/backup-store/{list-backups,formats/*}.ts',
+];
 
 const swaps = (...pairs) => new Map(pairs.flatMap((pair) => [pair.split(' '), pair.split(' ').toReversed()]));
 const OPERATORS = swaps('=== !==', '< >=', '> <=', '&& ||', '+ -');

@@ -117,7 +117,7 @@ function recordTests() {
     [...readFileSync(file, 'utf8').matchAll(/src\/[\w/-]+\.ts/g)].some(([name]) => targets.includes(name));
   const files = globSync('test/**/*.test.ts', { exclude: INTEGRATION }).filter(isNear);
   // Its name puts this test among the integration tests, but it runs no cluster.
-  files.push('test/operations/recovery/local-data.test.ts');
+  files.push('test/operations/backup/local-data.test.ts');
 
   writeFileSync('reached.log', '');
   const { status, stdout, stderr } = runTests(files, { BELT_TEST_REACHED: path.resolve('reached.log') });

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 
 import { command as rotate } from '../../src/cli/commands/certs-rotate.ts';
 import { BeltError } from '../../src/errors.ts';
-import { rebuildFailure } from '../../src/operations/recovery/rebuild-swarm.ts';
+import { rebuildFailure } from '../../src/operations/backup/rebuild/rebuild-swarm.ts';
 import { rotationLeft } from '../../src/operations/certs/rotate-authority.ts';
 
 vi.mock(import('../../src/operations/certs/rotate-authority.ts'), async (original) => ({
@@ -12,7 +12,9 @@ vi.mock(import('../../src/operations/certs/rotate-authority.ts'), async (origina
 }));
 vi.mock('../../src/operations/metrics/exporter-certificate.ts', () => ({ tryRenewingExporter: async () => null }));
 vi.mock('../../src/operations/controller/install-controller.ts', () => ({ tryUpdatingController: async () => null }));
-vi.mock('../../src/operations/backups/schedule-backups.ts', () => ({ reencryptSchedule: async () => null }));
+vi.mock('../../src/operations/backup-schedules/superseded/schedule-backups.ts', () => ({
+  reencryptSchedule: async () => null,
+}));
 vi.mock('../../src/operations/tokens/manage-tokens.ts', () => ({ warnOfEndingTokens: async () => undefined }));
 vi.mock('../../src/operations/invitations/manage-invitations.ts', () => ({
   warnOfEndingInvitations: async () => [],

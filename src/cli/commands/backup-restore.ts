@@ -6,8 +6,8 @@ import {
   type RestoredCluster,
   restoreFolderFromBackup,
   restoreFromBackup,
-} from '../../operations/recovery/restore-cluster.ts';
-import { restoreSavedData } from '../../operations/recovery/restore-volume.ts';
+} from '../../operations/backup/restore/restore-cluster.ts';
+import { restoreSavedData } from '../../operations/backup/data/restore-volume.ts';
 import { describeSchedule } from '../../planning/backups/specification.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../../range/counted.ts';
@@ -18,10 +18,10 @@ import type { Ui } from '../output/ui.ts';
 import { BACKUP_FORCE, BACKUP_FROM, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
-import { abandonRestore } from '../../operations/recovery/restore-record.ts';
-import { extractData } from '../../operations/catalog/extract-data.ts';
+import { abandonRestore } from '../../operations/backup/restore/restore-record.ts';
+import { extractData } from '../../operations/backup/data/extract-data.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { drillBackup } from '../../operations/drills/drill-backup.ts';
+import { drillBackup } from '../../operations/backup/drill/drill-backup.ts';
 
 /** The parser takes the second server in `--onto root@a root@b` for an argument. */
 function readTargets(args: {

@@ -2,15 +2,15 @@
 import { DATA_LOSS, DRY_RUN, flag, RECIPIENT, text, textOr } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
-import { takeFullBackup } from '../../operations/full-backup/create-backup.ts';
-import { type BackupDescription, describeEntry, whyNotComplete } from '../../operations/backups/inspect-backups.ts';
-import { pruneDestination, type PruneResult } from '../../operations/backups/prune-backups.ts';
+import { takeFullBackup } from '../../operations/backup/create/create-backup.ts';
+import { type BackupDescription, describeEntry, whyNotComplete } from '../../operations/backup/inspect-backups.ts';
+import { pruneDestination, type PruneResult } from '../../operations/backup/prune-backups.ts';
 import {
   endBackupSchedule,
   parseBackupOption,
   readBackupSchedule,
   setBackupSchedule,
-} from '../../operations/backups/schedule.ts';
+} from '../../operations/backup-schedules/schedule.ts';
 import { BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
 import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
 import { counted } from '../../range/counted.ts';
@@ -21,8 +21,8 @@ import { minuteOf } from '../output/document.ts';
 import { BACKUP_FORCE, BACKUP_FROM, BACKUP_STORE, readDestination, readKeep } from '../requests/backup.ts';
 import { LIST, showList } from '../views/list.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
-import { type CatalogRow, listCatalog, showBackup, verifyAnyBackup } from '../../operations/catalog/list-catalog.ts';
-import { removeFromCatalog } from '../../operations/catalog/remove-backups.ts';
+import { type CatalogRow, listCatalog, showBackup, verifyAnyBackup } from '../../operations/backup/list-catalog.ts';
+import { removeFromCatalog } from '../../operations/backup/remove-backups.ts';
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
 const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;

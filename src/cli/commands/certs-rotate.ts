@@ -7,7 +7,7 @@ import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, textOr } from '../options.ts';
 import { tryUpdatingController } from '../../operations/controller/install-controller.ts';
-import { reencryptSchedule } from '../../operations/backups/schedule-backups.ts';
+import { reencryptSchedule } from '../../operations/backup-schedules/superseded/schedule-backups.ts';
 import { warnOfEndingTokens } from '../../operations/tokens/manage-tokens.ts';
 import { tryRevokingInvitations, warnOfEndingInvitations } from '../../operations/invitations/manage-invitations.ts';
 

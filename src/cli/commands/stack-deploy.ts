@@ -82,7 +82,7 @@ export const deploy = defineCommand({
         build: args.build,
         pull: args.pull,
         backUp: args.backup
-          ? (await import('../../operations/full-backup/before-deploy.ts')).backUpBeforeDeploy
+          ? (await import('../../operations/backup/create/before-deploy.ts')).backUpBeforeDeploy
           : undefined,
         rerunMigrations: args['rerun-migrations'],
         keepSecrets: args['keep-secrets'],

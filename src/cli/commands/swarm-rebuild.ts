@@ -1,7 +1,7 @@
 /**
  * `belt swarm rebuild`: managers are gone for good; the best survivor goes on and all nodes in reach come back to it.
  */
-import { rebuildFailure, rebuildWarnings, rebuildSwarm } from '../../operations/recovery/rebuild-swarm.ts';
+import { rebuildFailure, rebuildWarnings, rebuildSwarm } from '../../operations/backup/rebuild/rebuild-swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Rebuilt } from '../../swarm/recovery/rebuild.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';

@@ -2,7 +2,7 @@
 import { cmd } from '../../errors.ts';
 import { bytesText, msText, statusLines } from '../../operations/status/status-lines.ts';
 import { reportSwarm, type SwarmReport, watchSwarm } from '../../operations/status/swarm-report.ts';
-import { volumeBackupDocument, volumeBackupLines } from '../../operations/backups/volume-status.ts';
+import { volumeBackupDocument, volumeBackupLines } from '../../operations/backup-schedules/superseded/volume-status.ts';
 import { fieldsOf } from '../output/document.ts';
 import type { Ui } from '../output/ui.ts';
 import { defineCommand } from '../command.ts';
@@ -11,7 +11,7 @@ import type { Columns } from '../output/table.ts';
 import { flag, oneOf } from '../options.ts';
 import { showServices } from '../views/services.ts';
 import { controllerLine } from '../views/controller.ts';
-import { backupsDocument, backupsLine } from '../../operations/backups/status.ts';
+import { backupsDocument, backupsLine } from '../../operations/backup-schedules/status.ts';
 import { isInScope, problemDocument, problemLine } from '../../planning/problems/problem.ts';
 import { compressNames } from '../../range/compress.ts';
 

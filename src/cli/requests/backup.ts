@@ -2,7 +2,7 @@
 import { flag, IDENTITY, text } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import type { DestinationChoice } from '../../operations/backup-store/destination.ts';
-import { parseBackupOption } from '../../operations/backups/schedule.ts';
+import { parseBackupOption } from '../../operations/backup-schedules/schedule.ts';
 import { KeepPolicy } from '../../planning/backups/specification.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readStoreKey } from './schedule.ts';

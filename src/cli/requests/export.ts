@@ -9,10 +9,10 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { newBackupFile } from '../../operations/backup-store/backup-files.ts';
 import { findBackup } from '../../operations/backup-store/list-backups.ts';
 import { isNotFound } from '../../files/file-store.ts';
-import { recoveryScript } from '../../operations/recovery/recovery-script.ts';
+import { recoveryScript } from '../../operations/backup/recovery-script.ts';
 import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
 import { hasDestination } from '../../operations/backup-store/destination.ts';
-import { readRestoreInputs } from '../../operations/recovery/restore-inputs.ts';
+import { readRestoreInputs } from '../../operations/backup/restore/restore-inputs.ts';
 
 interface ExportArgs {
   /** `-` for stdout. */

@@ -1,6 +1,6 @@
 /** Turns the arguments of `belt swarm restore` and `belt swarm rebuild` into requests. */
-import type { RebuildRequest } from '../../operations/recovery/rebuild-swarm.ts';
-import type { SwarmRestoreRequest } from '../../operations/recovery/swarm-restore.ts';
+import type { RebuildRequest } from '../../operations/backup/rebuild/rebuild-swarm.ts';
+import type { SwarmRestoreRequest } from '../../operations/backup/restore/swarm-restore.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 

@@ -5,7 +5,7 @@ import { EVERY_MS } from '../../swarm-agent/protocol/backup-calls.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { integerFlag } from '../../workspace/parse-number.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import type { ScheduleRequest } from '../../operations/backups/schedule-backups.ts';
+import type { ScheduleRequest } from '../../operations/backup-schedules/superseded/schedule-backups.ts';
 
 export interface ScheduleArgs {
   readonly every: string;

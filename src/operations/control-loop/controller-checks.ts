@@ -7,7 +7,7 @@ import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import { expiryProblems } from '../../workspace/expiry.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { lastBackupAt, staleBackup } from '../backups/stale-backup.ts';
+import { lastBackupAt, staleBackup } from '../backup-schedules/stale-backup.ts';
 import { issueCertificate } from '../certs/operators.ts';
 import { tryRenewingExporter } from '../metrics/exporter-certificate.ts';
 import { visibleBackups } from '../../swarm/backups/record.ts';

@@ -13,6 +13,6 @@ export const DUTIES: readonly Duty[] = [
     name: 'backups',
     event: 'backup',
     recordsFailures: true,
-    run: async (ws) => (await import('../full-backup/scheduled-run.ts')).runDueBackup(ws),
+    run: async (ws) => (await import('../backup/create/scheduled-run.ts')).runDueBackup(ws),
   },
 ];

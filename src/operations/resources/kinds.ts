@@ -1,5 +1,5 @@
 /** The table of resource kinds. Code that spans features reads it, and names no kind. */
-import { backupSchedules } from '../backups/kind.ts';
+import { backupSchedules } from '../backup-schedules/kind.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
 import { loadBalancers } from '../load-balancers/kind.ts';
 import { notifications } from '../notify/kind.ts';

@@ -17,7 +17,7 @@ import { readServices } from '../engines/problems.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { findProblems } from './find-problems.ts';
 import { problemsOfAgents, readManagerHealths } from './problems.ts';
-import { readBackups, readVolumeBackups } from '../backups/problems.ts';
+import { readBackups, readVolumeBackups } from '../backup-schedules/problems.ts';
 import { readController } from '../controller/problems.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;

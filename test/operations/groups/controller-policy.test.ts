@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
-import { staleBackup } from '../../../src/operations/backups/stale-backup.ts';
+import { staleBackup } from '../../../src/operations/backup-schedules/stale-backup.ts';
 import { controllerPolicy } from '../../../src/operations/controller/controller-policy.ts';
 
 /** What AWS also checks when it receives a call. */

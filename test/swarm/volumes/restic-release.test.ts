@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { renderShell } from '../../../src/files/template.ts';
-import { sourceOf } from '../../../src/operations/recovery/data-source.ts';
+import { sourceOf } from '../../../src/operations/backup/data/data-source.ts';
 import { isResticSince, readPinnedRestic, resticProblem } from '../../../src/swarm/volumes/restic-release.ts';
 
 test.each([

@@ -2,8 +2,8 @@
 import path from 'node:path';
 
 import { BeltError, cmd } from '../../../errors.ts';
-import { backUpSwarm, incompleteBackup } from '../../../operations/backups/back-up-swarm.ts';
-import { backupDocument, contentsLine, excludedLines } from '../../../operations/recovery/backup-contents.ts';
+import { backUpSwarm, incompleteBackup } from '../../../operations/backup-schedules/superseded/back-up-swarm.ts';
+import { backupDocument, contentsLine, excludedLines } from '../../../operations/backup/backup-contents.ts';
 import {
   newBackupFile,
   type OpenOptions,

@@ -1,6 +1,6 @@
 /** `belt swarm drill` tests the latest backup by restoring it on this computer. */
 import { BeltError, cmd } from '../../../errors.ts';
-import { drillSwarm, LOSSES } from '../../../operations/drills/drill-swarm.ts';
+import { drillSwarm, LOSSES } from '../../../operations/backup/drill/drill-swarm.ts';
 import { counted } from '../../output/document.ts';
 import { defineCommand } from '../../command.ts';
 import { IDENTITY, oneOf, TRUST_BACKUP } from '../../options.ts';

@@ -3,7 +3,11 @@
  * become managers beside it. With `--create` the lost machines are made again.
  */
 import { BeltError, cmd } from '../../../errors.ts';
-import { type RestoredSwarm, restoreSwarm, restoreSwarmFolder } from '../../../operations/recovery/swarm-restore.ts';
+import {
+  type RestoredSwarm,
+  restoreSwarm,
+  restoreSwarmFolder,
+} from '../../../operations/backup/restore/swarm-restore.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { checkServices } from '../../../operations/tasks/check-services.ts';
 import { defineCommand } from '../../command.ts';

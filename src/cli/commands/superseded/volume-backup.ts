@@ -1,9 +1,15 @@
 /** `belt volume backup` and `belt volume restore`. */
 import { BeltError } from '../../../errors.ts';
-import { backUpVolumes, type VolumeBackupResult } from '../../../operations/backups/back-up-volumes.ts';
-import { endVolumeSchedule, scheduleVolumeBackups } from '../../../operations/backups/volume-schedule.ts';
+import {
+  backUpVolumes,
+  type VolumeBackupResult,
+} from '../../../operations/backup-schedules/superseded/back-up-volumes.ts';
+import {
+  endVolumeSchedule,
+  scheduleVolumeBackups,
+} from '../../../operations/backup-schedules/superseded/volume-schedule.ts';
 import { resolveLocation } from '../../../operations/backup-store/volume-storage.ts';
-import { restoreVolume } from '../../../operations/recovery/restore-volume.ts';
+import { restoreVolume } from '../../../operations/backup/data/restore-volume.ts';
 import { formatBytes } from '../../../planning/volumes/messages.ts';
 import { validateRecipients } from '../../../swarm/recovery/backup-keys.ts';
 import { EVERY_MS } from '../../../swarm-agent/protocol/backup-calls.ts';
@@ -15,7 +21,7 @@ import { defineCommand } from '../../command.ts';
 import type { Context } from '../../command-context.ts';
 import { DRY_RUN, flag, IDENTITY, RECIPIENT, text, textOr } from '../../options.ts';
 import { propose, stepOn } from '../../../workspace/propose.ts';
-import { backupRecipients } from '../../../operations/backups/cluster-key.ts';
+import { backupRecipients } from '../../../operations/backup-schedules/cluster-key.ts';
 
 const KEEP = { scheduled: 10, max: 1000 } as const;
 

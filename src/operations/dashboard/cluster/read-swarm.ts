@@ -20,7 +20,7 @@ import { checkContext } from '../../../workspace/problem-check.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { findProblems } from '../../status/find-problems.ts';
 import { problemsOfAgents } from '../../status/problems.ts';
-import { readBackups } from '../../backups/problems.ts';
+import { readBackups } from '../../backup-schedules/problems.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;

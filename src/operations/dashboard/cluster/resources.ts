@@ -28,7 +28,7 @@ export async function readVolumes(swarm: Swarm, signal: AbortSignal): Promise<Vo
 export async function readBackups(ws: Workspace, state: BackupState | null): Promise<BackupView[]> {
   if (state?.last == null) return [];
   const { last, lastComplete } = state;
-  const { describeFullBackups } = await import('../../backups/inspect-backups.ts');
+  const { describeFullBackups } = await import('../../backup/inspect-backups.ts');
   const listed = await describeFullBackups(ws).catch(failureIn);
   if (Array.isArray(listed) && listed.length > 0)
     return listed.slice(0, BACKUPS_MAX).map(({ id, takenAt, status, problems, data, images, addedBytes }) => ({

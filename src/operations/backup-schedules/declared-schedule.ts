@@ -1,0 +1,51 @@
+/** Plans and applies the key `backup` of a cluster file. */
+import { isDeepStrictEqual } from 'node:util';
+
+import { requireClearInterval, endBackupSchedule, setBackupSchedule } from './schedule.ts';
+import type { ApplyInput } from '../declaration/resource-kind.ts';
+import { describeScheduleChange, type BackupEntry } from '../../planning/backups/specification.ts';
+import type { ConfigChange } from '../../config/cluster-file.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import { withSwarm, hasSwarm } from '../../workspace/swarm-session.ts';
+import { readBackupState } from '../../swarm/backups/record.ts';
+import { reencryptSchedule } from './superseded/schedule-backups.ts';
+import { storeAccess } from '../backup-store/store-access.ts';
+
+/** What a cluster file changes, as one line of its plan. A file without the key keeps the schedule. */
+export async function declaredScheduleChange(
+  ws: Workspace,
+  entry: BackupEntry | 'off' | undefined,
+): Promise<ConfigChange[]> {
+  const exists = clusterExists(ws.home, ws.clusterName) && (await hasSwarm(ws));
+  const schedule = exists ? (await withSwarm(ws, ws.cluster(), readBackupState)).schedule : null;
+  if (entry === undefined && schedule?.declared)
+    ws.tell(
+      'setting_outdated',
+      'The cluster file omits backup, so the schedule continues. To end it, add backup: off.',
+    );
+  if (entry === undefined || isDeepStrictEqual(schedule === null ? 'off' : schedule.declared, entry)) return [];
+
+  if (entry !== 'off') requireClearInterval(entry);
+  return [{ key: 'backup', ...describeScheduleChange(schedule, entry) }];
+}
+
+/** Waits only long enough to notice a store that the managers cannot reach, ms. */
+const APPLY_WAIT_MS = 60_000;
+
+/** Reports missing credentials before any machine is created. */
+export async function requireStoreAccess({ ws, sections: { backup }, changes }: ApplyInput): Promise<void> {
+  if (changes.own && typeof backup === 'object') await storeAccess(ws, backup.to, backup);
+}
+
+export async function applyDeclaredSchedule({ ws, sections: { backup }, changes }: ApplyInput): Promise<void> {
+  if (changes.own && backup === 'off') await endBackupSchedule(ws);
+  if (changes.own && typeof backup === 'object') {
+    const { first } = await setBackupSchedule(ws, { entry: backup, isDeclared: true, waitMs: APPLY_WAIT_MS });
+    if (first === null)
+      ws.tell('backup_note', 'The first backup is still running. belt swarm status shows its result.');
+  }
+
+  const outdated = changes.any ? await reencryptSchedule(ws) : null;
+  if (outdated !== null) ws.tell('old_backup', outdated);
+}

@@ -1,0 +1,254 @@
+/** Restores one volume or bind mount into a running swarm. */
+import { BeltError } from '../../../errors.ts';
+import { ARCHIVE_SUFFIX } from '../../../planning/volumes/backups.ts';
+import { type VolumeView, currentHome, requireVolumeName } from '../../../planning/volumes/locate.ts';
+import { planRestore, type RestorePlan, stillWaiting } from '../../../planning/volumes/restore.ts';
+import { withJournalEntry } from '../../../swarm/records/journal.ts';
+import {
+  awaitStarted,
+  awaitPins,
+  pinVolumes,
+  setHome,
+  startService,
+  stopService,
+} from '../../../swarm/volumes/volume-services.ts';
+import { withLease } from '../../../workspace/with-lease.ts';
+import type { Workspace } from '../../../workspace/workspace.ts';
+import type { OpenOptions } from '../../backup-store/backup-files.ts';
+import { resolveLocation } from '../../backup-store/volume-storage.ts';
+import { noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
+import { tryUndo, type VolumeAccess, withVolumeAccess } from '../../volumes/volume-access.ts';
+import { syncData } from '../../volumes/sync-data.ts';
+import { cleanPath } from '../../../planning/volumes/storage-kinds.ts';
+import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';
+import { endDryRun, stepOn } from '../../../workspace/propose.ts';
+import { holdsData, requireNoOtherUser, activateData, nameForReplaced } from '../../../swarm/backups/node-data.ts';
+import { DataLock } from '../../../swarm/volumes/data-lock.ts';
+import { sourceInCluster } from './data-source.ts';
+import type { DataRestore } from '../../../schemas/restores.ts';
+import type { LaterMigrations } from '../../../planning/backups/migrations.ts';
+import { warnOfMigrations, publishHistory, archiveDestinations } from './after-restore.ts';
+import { updateRestores, readRestores, readDataHistory, endDataRestores } from '../../../swarm/records/restores.ts';
+import { nodesFoundEmpty, pendingMarks, isRestoreOf } from '../../../planning/recovery/unfinished.ts';
+import { mergeHistories } from '../../../planning/backups/history.ts';
+import { noteRestored } from '../../../swarm/volumes/restored-data.ts';
+import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
+import { type ClusterData, type DataChoice, findArchive, findData, type FoundData, noVersion } from './find-data.ts';
+import { omissionWarnings } from '../../../planning/volumes/omissions.ts';
+import { refuseUnrecordedDisk, stageForDisk } from './restore-disks.ts';
+
+export interface VolumeRestoreRequest extends OpenOptions {
+  readonly volume: string;
+  /** An archive, a destination, or `latest`. */
+  readonly backup: string;
+  /** Default: the volume's current node, or else the one that it was backed up on. */
+  readonly node: string | undefined;
+  /** Replace existing data, which is kept in another volume. */
+  readonly overwrite: boolean;
+  /** The limit for a service to stop or start, ms. */
+  readonly timeoutMs: number;
+}
+
+export interface RestoredVolume {
+  readonly volume: string;
+  readonly node: string;
+  readonly file: string;
+  readonly takenAt: string;
+  /** The volume that has the replaced data. */
+  readonly replaced: string | null;
+  /** The moment of the restored data. */
+  readonly savedAt: string;
+  /** The migrations that ran after that moment, by stack. */
+  readonly migrations: readonly LaterMigrations[];
+}
+
+/**
+ * `belt volume restore`, whose BACKUP is an archive, a destination of archives, or `latest`. Throws `refused` if the
+ * volume has data, `failed` without a backup, and `state_damaged` for a damaged one.
+ */
+export function restoreVolume(ws: Workspace, { backup, ...request }: VolumeRestoreRequest): Promise<RestoredVolume> {
+  const { volume } = request;
+  requireVolumeName(volume);
+
+  return restoreFrom(ws, request, async (leased, cluster) => {
+    if (backup.endsWith(ARCHIVE_SUFFIX))
+      return archiveSource(leased, { file: resolveLocation(leased, backup), volume }, request);
+
+    const choice = { ...request, id: 'latest', node: request.node ?? currentHome(volume, cluster.view)?.name };
+    if (backup === 'latest') {
+      const found = await findData(leased, choice, cluster);
+      if (found === undefined) throw noVolumeBackup(volume);
+      return openFound(leased, found, choice);
+    }
+
+    const archive = await findArchive(leased, { ...choice, location: backup }, cluster);
+    if (archive === undefined) throw noVolumeBackup(volume, ` in ${backup}`);
+    return archiveSource(leased, archive, request);
+  });
+}
+
+type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
+
+/** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
+export function restoreSavedData(ws: Workspace, request: DataRequest & DataChoice): Promise<RestoredVolume> {
+  const volume = cleanPath(request.volume);
+  const as = cleanPath(request.as ?? volume);
+  for (const name of [volume, as]) if (!isBindPath(name)) requireVolumeName(name);
+  if (as === '/') throw new BeltError('usage', 'Cannot restore into the root directory');
+
+  const choice = { ...request, volume, as };
+  return restoreFrom(ws, { ...request, volume: as, original: volume }, async (leased, cluster) => {
+    const found = await findData(leased, choice, cluster);
+    if (found === undefined) throw noVersion(choice);
+    return openFound(leased, found, choice);
+  });
+}
+
+async function openFound(ws: Workspace, found: FoundData, choice: DataChoice): Promise<DataSource> {
+  return 'archive' in found ? archiveSource(ws, found.archive, choice, choice.as) : sourceInCluster(found, choice);
+}
+
+/**
+ * The default node for data without a home. A copy under another name or from another cluster can go to any node. It
+ * prefers the node of the `original` volume, which has the service's other data even if that has moved since the backup.
+ */
+function originOf({ node, isForeign }: DataSource, original: string, view: VolumeView): string {
+  const usable = view.hosts.filter(({ data, isSpot }) => data.source === 'live' && !isSpot).map(({ name }) => name);
+  const home = currentHome(original, view)?.name;
+  if (home !== undefined && usable.includes(home)) return home;
+
+  return isForeign && !usable.includes(node) ? (usable.at(-1) ?? node) : node;
+}
+
+function restoreFrom(
+  ws: Workspace,
+  request: DataRequest & { readonly original?: string },
+  choose: (ws: Workspace, cluster: ClusterData) => Promise<DataSource>,
+): Promise<RestoredVolume> {
+  const { volume } = request;
+  return withLease(ws, (leased) =>
+    withVolumeAccess(leased, async (access) => {
+      const view = await syncData(leased, access, { names: [volume] });
+      const { swarm } = access;
+      const restores = await readRestores(swarm);
+      const history = mergeHistories(await readDataHistory(swarm), pendingMarks(restores));
+      const backup = await choose(leased, {
+        view: { ...view, history },
+        archiveDestinations: () => archiveDestinations(leased, swarm),
+      });
+      const savedAt = new Date(backup.savedAt).toISOString();
+
+      const startedEmpty = nodesFoundEmpty(restores, volume);
+      const plan = planRestore(
+        { ...request, startedEmpty, origin: originOf(backup, request.original ?? volume, view) },
+        view,
+      );
+      const { node, replaces } = plan;
+      await refuseUnrecordedDisk(leased, swarm, { ...request, node }, view);
+      const services = plan.services.map(({ name }) => name);
+      let kept = replaces ? ', and keep its current data in another volume' : '';
+      if (plan.disk !== undefined) kept = ` to a new disk of ${plan.disk.sizeGb} GB, and keep its current disk`;
+      const migrations = warnOfMigrations(ws, volume, backup, { ...view, releases: await readReleaseFacts(swarm) });
+      for (const warning of omissionWarnings('backup', { ...backup, name: volume })) ws.tell('data_omitted', warning);
+      for (const warning of stillWaiting(plan, volume)) ws.tell('volume_backup', warning);
+      endDryRun(ws, [
+        ...stepOn('suspend', services, 'stop the services'),
+        ...stepOn('restore', [node], `restore ${volume} from the backup of ${savedAt}${kept}`),
+        ...stepOn('update', [volume], 'record the restore, so that latest continues from this backup'),
+        ...stepOn('resume', services, `start the services on ${node}`),
+      ]);
+
+      const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${savedAt}?`;
+      if (replaces) await leased.ask({ code: 'restore', message, default: false });
+      const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
+        withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
+          execute(leased, access, plan, backup, { ...request, report: (note) => report({ note }) }),
+        ),
+      );
+      return {
+        volume,
+        node,
+        file: backup.file,
+        takenAt: new Date(backup.takenAt).toISOString(),
+        savedAt,
+        replaced,
+        migrations,
+      };
+    }),
+  );
+}
+
+/** Returns the volume that has the replaced data. */
+async function execute(
+  ws: Workspace,
+  access: VolumeAccess,
+  { node: name, services, pins, replaces, starts, isHome, disk }: RestorePlan,
+  backup: DataSource,
+  options: DataRequest & { readonly report: (note: string) => void },
+): Promise<string | null> {
+  const { swarm, signal } = access;
+  const { volume, report, timeoutMs } = options;
+  const wait = { timeoutMs, signal, report };
+  await using node = await access.open(name);
+  const { source } = backup;
+  await using _lock = await DataLock.take(node, [source]);
+  await requireNoOtherUser(
+    node,
+    source,
+    services.map((service) => service.name),
+    signal,
+  );
+  // The agent takes an empty file, or an unreadable directory of empty files, for no data.
+  const hasFiles = replaces || (await holdsData(node, source));
+  if (hasFiles && !options.overwrite)
+    throw new BeltError('refused', `The ${describeData(volume)} has data on ${name}. Pass --overwrite to replace it.`);
+  const replaced = hasFiles && disk === undefined ? await nameForReplaced(node, source, ws.ports.now()) : null;
+  let activate = (): Promise<void> => activateData(node, backup, replaced ?? '', timeoutMs);
+  if (disk === undefined) await backup.stage(node, report);
+  else activate = await stageForDisk(ws, access, { former: disk, node, backup }, options);
+
+  const copy = { volume, node: name, isHome: pins };
+  const isOwn = (entry: DataRestore): boolean => isRestoreOf(entry, copy);
+  const { data: earlier } = await readRestores(swarm);
+  const resume = [...backup.command, '--node', name, '--overwrite'];
+  const begun = { ...copy, from: backup.isForeign ? 0 : backup.savedAt, resume };
+  // A copy that a cluster restore still awaits keeps that entry too.
+  await updateRestores(swarm, ({ data }) => ({
+    data: [begun, ...data.filter((one) => !isOwn(one) || one.from === null)],
+  }));
+  let mayBeActive = false;
+  try {
+    report('stopping services');
+    for (const service of services) await stopService(swarm, service, { pins: pins ? [volume] : [] });
+    mayBeActive = true;
+    await activate();
+  } catch (error) {
+    // The record may already name the new disk, so only a rerun can start the services.
+    if (disk !== undefined && mayBeActive) throw error;
+    await tryUndo(ws, async (late) => {
+      // The services require the pin label now. Without the current data here, they must keep waiting for it.
+      if (pins && replaces && isHome) await pinVolumes(late, [volume], name);
+      for (const service of services) await startService(late, service);
+      if (!mayBeActive) await updateRestores(late, () => ({ data: earlier }));
+    });
+    throw error;
+  }
+
+  if (pins) await setHome(swarm, [volume], name, 'restored');
+  await noteRestored(swarm, copy, backup);
+  if (pins) await awaitPins(swarm, [volume], name, wait);
+
+  const started = [];
+  for (const service of services)
+    if (await startService(swarm, service, (one) => one.volume === volume && (pins || one.node === name)))
+      started.push(service);
+  await publishHistory(ws, swarm, [volume], backup.isForeign ? undefined : backup.destination);
+  await endDataRestores(swarm, isOwn);
+
+  await awaitStarted(
+    swarm,
+    started.filter((service) => starts.includes(service)),
+    wait,
+  );
+  return replaced;
+}

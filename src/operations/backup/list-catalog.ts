@@ -1,0 +1,96 @@
+/** `belt backup ls`, `show` and `verify`, for every format. They require no running cluster. */
+import { failureIn, isBeltError } from '../../errors.ts';
+import { chooseBackup } from '../../planning/backups/choose.ts';
+import { hasRunningBackup, readBackupState } from '../../swarm/backups/record.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import type { OpenBackup } from '../backup-store/backup-files.ts';
+import type { DestinationChoice } from '../backup-store/destination.ts';
+import type { FileEntry } from '../backup-store/formats/separate-files.ts';
+import { type AnyEntry, type BackupChoice, findBackup, listBackupsFor } from '../backup-store/list-backups.ts';
+import { requireDirectory } from '../backup-store/store-access.ts';
+import { describerIn, type ListedBackup, type VerifiedBackup, verifyEntry } from './inspect-backups.ts';
+import { describeFile, openStateFile } from './inspect-files.ts';
+import { archiveSource } from './data/restore-copy.ts';
+
+export interface CatalogRow extends ListedBackup {
+  /** Whether `latest` stands for it. */
+  readonly isLatest: boolean;
+}
+
+/** The separate files come last, because scripts take the first row for the newest backup of everything. */
+export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice): Promise<CatalogRow[]> {
+  if (choice.location !== undefined) requireDirectory(ws, choice.location);
+
+  const search = { ...choice, id: 'latest', purpose: 'inspect', anyCluster: true } as const;
+  const list = await listBackupsFor(ws, search, { withArchives: true });
+  const full = list.catalogs[0]?.entries ?? [];
+  const { result: latest, warnings } = chooseBackup<AnyEntry>(list, search);
+
+  const rows: CatalogRow[] = [];
+  const describe = full[0] && describerIn(full[0].catalog);
+  for (const one of full) {
+    if (one.error !== null) ws.tell('backup_damaged', `Backup ${one.id} is unreadable: ${one.error.message}`);
+    if (one.entry !== null && describe !== undefined) rows.push({ ...describe(one.entry), isLatest: one === latest });
+  }
+  for (const one of list.files) rows.push({ ...describeFile(ws, one, null), isLatest: one === latest });
+
+  if (!rows.some(({ isLatest }) => isLatest)) for (const { code, message } of warnings) ws.tell(code, message);
+  if (rows.length > 0 || !isBeltError(latest)) return rows;
+
+  if (choice.location === undefined)
+    await withSwarm(ws, ws.cluster(), (swarm) => explainEmptyList(ws, swarm)).catch(failureIn);
+  else if (list.catalogs.length === 0) ws.tell('backup_note', latest.message);
+  return rows;
+}
+
+async function explainEmptyList(ws: WorkspaceView, swarm: Swarm): Promise<void> {
+  const { voters, leader } = await swarm.survey();
+  if (voters.length === 0) return;
+  if (leader === null)
+    return ws.tell(
+      'old_backup',
+      "No manager reported the cluster's backup destination. If it has one, specify it with --from.",
+    );
+
+  const state = await readBackupState(swarm);
+  if (hasRunningBackup(state, state.now)) ws.tell('backup_note', 'The first backup is running');
+}
+
+export async function showBackup(
+  ws: WorkspaceView,
+  choice: BackupChoice,
+): Promise<ListedBackup & { readonly location: string }> {
+  const found = await findBackup(ws, { ...choice, purpose: 'inspect', anyCluster: true });
+  const { location } = found;
+  if (found.format === 'backup') return { ...describerIn(found.catalog)(found.entry), location };
+
+  return { ...describeFile(ws, found, await openStateFile(ws, found, { ...choice, isCheck: true })), location };
+}
+
+/** `readsAll` compares every checksum of a full backup, instead of a sample. */
+export async function verifyAnyBackup(
+  ws: WorkspaceView,
+  choice: BackupChoice,
+  { readsAll }: { readonly readsAll: boolean },
+): Promise<VerifiedBackup> {
+  const found = await findBackup(ws, { ...choice, purpose: 'inspect' });
+  if (found.format === 'backup') return verifyEntry(ws, found, { force: choice.force, readsAll });
+  return (await verifyFiles(ws, found, choice)).backup;
+}
+
+/** An archive has one checksum, so it is always read whole. Throws `state_damaged`. */
+export async function verifyFiles(
+  ws: WorkspaceView,
+  entry: FileEntry,
+  choice: BackupChoice,
+): Promise<{ readonly backup: VerifiedBackup; readonly open: OpenBackup | null }> {
+  const open = await openStateFile(ws, entry, { ...choice, isCheck: true });
+  await ws.during('check', `Verifying backup ${entry.id}`, null, async () => {
+    for (const archive of entry.archives) for await (const _chunk of (await archiveSource(ws, archive, choice)).read());
+  });
+
+  const backup = describeFile(ws, entry, open);
+  return { backup: { ...backup, readBytes: backup.addedBytes, totalBytes: backup.addedBytes }, open };
+}

@@ -1,0 +1,284 @@
+/** Rebuilds a swarm that has lost quorum from its best surviving manager, and reconnects all reachable nodes. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { BeltError, cmd } from '../../../errors.ts';
+import type { StateStore } from '../../../state/store.ts';
+import type { Machine } from '../../../machines/machine.ts';
+import { outcomeError } from '../../../machines/outcome-error.ts';
+import type { Actions, Step } from '../../../planning/steps/step.ts';
+import { forget } from '../../../state/machine-records.ts';
+import { compressNames } from '../../../range/compress.ts';
+import {
+  selectSuccessors,
+  readLostManagers,
+  type LostManager,
+  recordedManagers,
+} from '../../../swarm/records/lost-managers.ts';
+import type { SwarmAccess } from '../../../swarm/client/access.ts';
+import { RebuildWork, type Rebuilt } from '../../../swarm/recovery/rebuild.ts';
+import { planRebuild, type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
+import { rebuildSteps } from '../../../planning/recovery/steps.ts';
+import { isElecting, nameMembers, noSwarm } from '../../../planning/swarm/survey.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { requireMachines } from '../../../workspace/machines.ts';
+import { withSwarmAccess } from '../../../workspace/swarm-session.ts';
+import { withLease } from '../../../workspace/with-lease.ts';
+import type { Workspace, WorkspaceView } from '../../../workspace/workspace.ts';
+import type { Preview } from '../../preview.ts';
+import {
+  planRecreation,
+  namesIn,
+  openRecoveryPaths,
+  startRecovery,
+  type Recreation,
+  describeRecreation,
+} from '../../machines/recreate-machines.ts';
+import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
+import type { RecoveryVerdict } from '../../../planning/recovery/witnesses.ts';
+import type { MachineFleet } from '../../../planning/machines/fleet.ts';
+import { monotonicMs } from '../../../concurrency/clock.ts';
+import { askWitnesses } from '../ask-witnesses.ts';
+import { VALID_MS } from '../probe-machines.ts';
+import { quoted } from '../../../hint.ts';
+import { runPlan } from '../../../workspace/run-plan.ts';
+import { endWithPreview } from '../../preview.ts';
+
+/** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
+const POLL = { everyMs: 500, maxAttempts: 6 } as const;
+/** How long a machine may take to answer, ms. */
+const RESPONSE_TIMEOUT_MS = 2_000;
+
+export interface RebuildRequest {
+  /** The manager to recover from. Default: the one with the newest state. */
+  readonly from?: string | undefined;
+  /** Machines that replace the lost managers. If there are more than needed, the best fitting ones are used. */
+  readonly managers: readonly string[];
+  /** Recreate the lost managers, as they were or with this size. */
+  readonly create: boolean | string;
+  /** Rebuild even if the managers have a quorum. */
+  readonly force: boolean;
+  /** Continue even if a node reports that the swarm is still running. */
+  readonly allowSplitBrain?: boolean;
+}
+
+interface PlannedRebuild {
+  readonly plan: RebuildPlan;
+  readonly steps: readonly Step[];
+  /** Null if the managers have a leader and keep it. */
+  readonly verdict: RecoveryVerdict | null;
+}
+
+/** Throws `unknown_machine`, `no_swarm`, `refused`, `no_survivor`. */
+async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<Preview> {
+  const replacements = await planReplacements(ws, request);
+  return withSwarmAccess(ws, async (access, { store }) => {
+    const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
+    reportSurvivors(ws, plan);
+    return { steps, warnings: verdict?.warnings ?? [] };
+  });
+}
+
+/** Rebuilds the swarm after confirmation, if it needs a rebuild. Throws as {@link previewRebuild} does. */
+export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
+  if (ws.choice.dryRun) endWithPreview(ws, await previewRebuild(ws, request));
+
+  return withLease(ws, (leased) => rebuild(leased, request), { allowWithoutQuorum: true, restoresQuorum: true });
+}
+
+async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
+  const replacements = await planReplacements(ws, request);
+  const { recreation } = replacements;
+  const recreationText =
+    recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
+  return withSwarmAccess(ws, async (access, open) => {
+    const { store } = open;
+    const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
+    if (plan.reform || request.managers.length === 0) reportSurvivors(ws, plan);
+    const question = questionFor(plan, recreationText);
+    const askedAt = monotonicMs();
+    if (question !== '') await confirm(ws, `${question}?`, verdict?.warnings ?? []);
+    if (plan.reform && monotonicMs() - askedAt > VALID_MS) {
+      // The managers may have returned during the prompt. With `from`, the planner refuses if they have a quorum.
+      access.swarm.forgetSurvey();
+      await prepareRebuild(ws, access, store, { ...request, from: plan.survivor.machine }, replacements);
+    }
+
+    if (recreation !== null)
+      await store.change((state) => {
+        for (const name of recreation.gone) forget(state, name);
+      });
+    const joining = steps.flatMap(({ do: action, on }) => (action === 'rejoin' || action === 'join' ? on : []));
+    return ws.during('rebuild', 'rebuilding the swarm', joining.length || null, async (report) => {
+      await using recovery = startRecovery(ws, { access, open, report, managers: replacements.names }, recreation);
+      const context = { ...recovery.context, takesWorkers: request.allowSplitBrain === true };
+      const job = new RebuildWork(plan);
+      const actions: Actions = {
+        open: async ({ on }) => void (await openRecoveryPaths(ws, store, { managers: on })),
+        ...job.actions(context),
+      };
+      await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));
+      const unstarted = await recovery.finish(actions);
+      const rebuilt = await job.end(context);
+      return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
+    });
+  });
+}
+
+/** The warnings are also reported on their own, because `--yes` prints no prompt. */
+function confirm(ws: Workspace, question: string, warnings: readonly string[]): Promise<void> {
+  for (const warning of warnings) ws.tell('recovery_unverified', warning);
+  return ws.ask({ code: 'rebuild', message: [question, ...warnings].join(' '), default: false });
+}
+
+/** The confirmation prompt, or an empty string if nothing can be lost. */
+function questionFor({ reform, survivor, survivors }: RebuildPlan, recreationText: string | null): string {
+  const extra = recreationText === null ? [] : [recreationText];
+  if (!reform) return extra.map(capitalize).join('');
+  const lost = survivor.raft.members
+    .map(({ name }) => name)
+    .filter((name) => !survivors.some((one) => one.machine === name));
+  const without = compressNames(lost) || 'the other managers until they rejoin';
+  return [`Rebuild the swarm from ${survivor.machine} without ${without}`, ...extra].join(', and ');
+}
+
+const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
+
+/** The warnings of a rebuild, including those about managers that are still missing. */
+export function rebuildWarnings(rebuilt: Pick<Rebuilt, 'reformed' | 'missing' | 'absent' | 'warnings'>): string[] {
+  const { reformed, missing, absent, warnings } = rebuilt;
+  const gone = `Lost managers were not replaced: ${compressNames(missing)}. Run belt swarm rebuild --create to recreate them.`;
+  const range = quoted(compressNames(absent));
+  const late = `${compressNames(absent)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so power them on or run belt start ${range}. If they are permanently lost, run belt rm ${range}, and then belt swarm rebuild --create.`;
+  return [...warnings, ...(missing.length > 0 ? [gone] : []), ...(reformed && absent.length > 0 ? [late] : [])];
+}
+
+/** The error for an incomplete rebuild, or null if everything recovered. */
+export function rebuildFailure(rebuilt: Pick<Rebuilt, 'rejoined' | 'replaced' | 'enginesBack'>): BeltError | null {
+  const error = outcomeError([...rebuilt.rejoined, ...rebuilt.replaced], 'recovered');
+  if (error !== null || rebuilt.enginesBack) return error;
+  return new BeltError('partly', "belt's agents have recovered, but Docker Swarm has not yet", {
+    hint: { commands: [cmd`belt swarm status`], text: 'The agents keep trying automatically.' },
+  });
+}
+
+async function prepareRebuild(
+  ws: WorkspaceView,
+  { swarm }: SwarmAccess,
+  { state }: StateStore,
+  { from, managers, force, allowSplitBrain = false }: Omit<RebuildRequest, 'create'>,
+  { names: replaced, recreation, fleet }: Replacements,
+): Promise<PlannedRebuild> {
+  const machines = await requireMachines(ws, ws.cluster({ state }), managers);
+  const names = Object.keys(state.machines).filter((name) => recreation?.gone.includes(name) !== true);
+  const { plan, survey, present, answers } = await ws.during('look', 'checking the managers', null, async () => {
+    // Read before any agent is asked, so that an answer cannot influence who is trusted.
+    const { managers: remembered, epoch } = swarm.cache;
+    const answers = nameMembers(await swarm.healths(names, RESPONSE_TIMEOUT_MS), remembered);
+    let latestSurvey = await swarm.census();
+    for (let polls = 0; isElecting(latestSurvey) && !force && polls < POLL.maxAttempts; polls += 1) {
+      await sleep(POLL.everyMs, undefined, { signal: ws.signal });
+      swarm.forgetSurvey();
+      latestSurvey = await swarm.census();
+    }
+    const isUntouched = swarm.cache.bootstrapped.length === 0 && Object.keys(state.hostKeys).length === 0;
+    if (latestSurvey.voters.length === 0 && isUntouched) throw noSwarm();
+    const known = new Set(remembered.map(({ id }) => id));
+    const drivers = remembered.map(({ name }) => swarm.driverOf(name) ?? swarm.driver);
+    const options = { from: from ?? null, force, replacements: managers, drivers };
+    // A machine that was recreated under the same name, or has left, is no longer that manager.
+    const nonMembers = new Set(answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])));
+    const bootstrapped = new Set(names.filter((name) => !nonMembers.has(name)));
+    return {
+      plan: planRebuild({ answers, survey: latestSurvey, machines: bootstrapped, known, epoch, ...options }),
+      survey: latestSurvey,
+      present: bootstrapped,
+      answers,
+    };
+  });
+
+  const { managerIds, ...heard } = rebuildWitnesses(plan, { answers, survey, from: from ?? null });
+  const scope = { managerIds, spares: [...managers, ...replaced], allowSplitBrain };
+  const verdict = plan.reform ? await askWitnesses(ws, swarm, { ...heard, fleet }, scope) : null;
+
+  const recorded = await recordedManagers(swarm, plan.survivor.machine);
+  // Managers whose machines were destroyed would count as pending forever. A recreated machine without an agent is as
+  // unreachable as a stopped manager, so the node id tells them apart.
+  const gone = recorded
+    .filter(({ id, name }) => !present.has(name) || swarm.cache.isDestroyed(id))
+    .map(({ name }) => name);
+  const absent = plan.absent.filter((name) => !gone.includes(name));
+  const fullPlan = { ...plan, absent, gone: [...new Set([...plan.gone, ...gone])] };
+  const recreated = namesIn(recreation);
+  const chosen = (await chooseSuccessors(swarm, plan, machines, recorded)).map(({ name }) => name);
+  const successors = [...chosen, ...replaced.filter((name) => !recreated.includes(name))];
+  return { plan: fullPlan, verdict, steps: rebuildSteps(fullPlan, { successors, recreated }, survey) };
+}
+
+function reportSurvivors(ws: WorkspaceView, { survivors }: RebuildPlan): void {
+  for (const { machine, raft } of survivors)
+    ws.tell(
+      'survivor',
+      `Surviving manager ${machine}: epoch ${raft.epoch}, term ${raft.term}, commit index ${raft.commitIndex}, last index ${raft.lastIndex}`,
+    );
+}
+
+/** Chooses as many of the named machines as are needed. */
+async function chooseSuccessors(
+  swarm: Swarm,
+  { survivors }: RebuildPlan,
+  spares: readonly Machine[],
+  managers: readonly LostManager[],
+): Promise<readonly Machine[]> {
+  if (spares.length < 2) return spares;
+  const survivorNames = new Set(survivors.map(({ machine }) => machine));
+  const { lost: storedLost } = await readLostManagers(swarm);
+  const recorded = managers.map(toPlacement);
+  const isSurvivor = ({ name }: { readonly name: string }): boolean => survivorNames.has(name);
+  const lost = [...recorded.filter((one) => !isSurvivor(one)), ...storedLost.map(toPlacement)];
+  return selectSuccessors({ spares, survivors: recorded.filter(isSurvivor), lost });
+}
+
+const toPlacement = ({ name, datacenter }: LostManager) => ({ name, datacenter: datacenter ?? '' });
+
+/** The lost managers that are recreated, and join after the rebuild. */
+interface Replacements {
+  readonly names: readonly string[];
+  readonly recreation: Recreation | null;
+  /** The clouds' lists, or null if they did not answer. */
+  readonly fleet: MachineFleet | null;
+}
+
+/** How long a new machine may be missing from a cloud's listing, ms. */
+const LIST_LAG_MS = 120_000;
+
+/** Plans `--create` from the survivor's records of the former managers. */
+async function planReplacements(ws: Workspace, request: RebuildRequest): Promise<Replacements> {
+  // A colleague may have replaced the lost managers already.
+  const { fleet } = await refreshInventory(ws, 'verified');
+  const none = { names: [], recreation: null, fleet };
+  const { create } = request;
+  if (create === false) return none;
+  const { machines } = ws.cluster().state;
+  if (request.managers.length > 0)
+    throw new BeltError('usage', '--managers and --create cannot be combined', {
+      hint: cmd`belt swarm rebuild --create`,
+    });
+  const { lost, gone, recorded } = await withSwarmAccess(ws, async (access, { store }) => {
+    const { plan } = await prepareRebuild(ws, access, store, request, none);
+    const { lost: storedLost } = await readLostManagers(access.swarm);
+    return { lost: storedLost, gone: plan.gone, recorded: await recordedManagers(access.swarm, plan.survivor.machine) };
+  });
+  const names = new Set(recorded.map(({ name }) => name));
+  const nodes = [...recorded, ...lost.filter(({ name }) => !names.has(name))];
+  const lags = nodes.some(({ driver }) => driver !== null && ws.listLags(driver));
+  const takenAt = new Date(ws.ports.now() - (lags ? LIST_LAG_MS : 0)).toISOString();
+  const former = { agents: { nodes, takenAt }, machines: Object.values(machines) };
+  const recreation = await planRecreation(ws, former, { create, workers: 'none' });
+  // Include the machines that an interrupted run or the operator has already recreated.
+  const missing = new Set([...namesIn(recreation), ...gone, ...lost.map(({ name }) => name)]);
+  return {
+    fleet: recreation.fleet,
+    names: [...missing].filter((name) => !recreation.skipped.includes(name)),
+    recreation: { ...recreation, gone: recreation.gone.filter((name) => missing.has(name)) },
+  };
+}

@@ -1,0 +1,51 @@
+/** `belt backup rm`, for every format. */
+import { BeltError, cmd } from '../../errors.ts';
+import { isFileId } from '../../planning/backups/choose.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { isOnManager } from '../backup-store/backup-locations.ts';
+import type { DestinationChoice } from '../backup-store/destination.ts';
+import { listBackupsFor } from '../backup-store/list-backups.ts';
+import { fileAt, manifestOf, resolveLocation } from '../backup-store/volume-storage.ts';
+import { type PruneResult, removeBackupsById } from './prune-backups.ts';
+
+/** Throws `usage` for IDs of several formats, because each format has its own checks and confirmation. */
+export function removeFromCatalog(
+  ws: Workspace,
+  choice: DestinationChoice,
+  ids: readonly string[],
+): Promise<PruneResult> {
+  if (!ids.some(isFileId)) return removeBackupsById(ws, choice, ids);
+  if (ids.every(isFileId)) return removeFiles(ws, choice, ids);
+  throw new BeltError('usage', 'Remove the files of belt swarm backup and belt volume backup with a separate command');
+}
+
+async function removeFiles(ws: Workspace, choice: DestinationChoice, ids: readonly string[]): Promise<PruneResult> {
+  const { files: all } = await listBackupsFor(ws, { ...choice, id: ids[0] ?? '', purpose: 'inspect' });
+  const unknown = ids.find((id) => !all.some((one) => one.id === id));
+  if (unknown !== undefined) throw new BeltError('usage', `Backup ${unknown} not found`, { hint: cmd`belt backup ls` });
+
+  const files = all
+    .filter(({ id }) => ids.includes(id))
+    .flatMap((one) => [...one.files, ...one.archives.flatMap(({ file }) => [manifestOf(file), file])]);
+  if (files.some(isOnManager))
+    throw new BeltError('refused', 'Only the schedule of belt swarm backup removes the files that managers store', {
+      hint: cmd`belt swarm backup --help`,
+    });
+  if (!ws.choice.allowDataLoss)
+    throw new BeltError('refused', `Cannot tell whether ${listSome([...ids])} has the last backup of some data`, {
+      hint: 'To remove it anyway, pass --allow-data-loss.',
+    });
+
+  const steps = stepOn('prune', [ws.clusterName], `remove backup ${ids.join(', ')}`);
+  endDryRun(ws, steps);
+  await ws.ask({ code: 'destroy', message: `Remove ${listSome(files)}?`, default: false });
+  propose(ws, steps);
+
+  for (const file of files) {
+    const [store, name] = await fileAt(ws, resolveLocation(ws, file));
+    await store.remove(name);
+  }
+  return { removed: ids, kept: all.map(({ id }) => id).filter((id) => !ids.includes(id)), warnings: [] };
+}

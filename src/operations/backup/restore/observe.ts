@@ -1,0 +1,136 @@
+/** Reads what the plan of a cluster restore depends on: the clouds, the machines and the witnesses. It changes nothing. */
+import { monotonicMs } from '../../../concurrency/clock.ts';
+import { failureIn, isBeltError } from '../../../errors.ts';
+import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
+import { type ObservedMachines, placeOf, planMachines } from '../../../planning/recovery/restore-machines.ts';
+import type { ObservedRestore } from '../../../planning/recovery/restore-plan.ts';
+import { NO_RESTORES, restoreRefusal, unfinishedRestores } from '../../../planning/recovery/unfinished.ts';
+import { readRestoreFile } from '../../../state/restore-file.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { readRestores } from '../../../swarm/records/restores.ts';
+import { needSameRestore } from '../../../swarm/recovery/restore.ts';
+import { awaitMachinesUp } from '../../../workspace/booting-machines.ts';
+import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
+import { requireMachines } from '../../../workspace/machines.ts';
+import { withSwarmAccess } from '../../../workspace/swarm-session.ts';
+import type { Workspace } from '../../../workspace/workspace.ts';
+import { findUpward } from '../../declaration/declared.ts';
+import { describeRecreation, planRecreation, type Recreation } from '../../machines/recreate-machines.ts';
+import { askWitnesses } from '../ask-witnesses.ts';
+import type { RestoreRequest } from './request.ts';
+import type { OntoPlan } from './plan-onto.ts';
+import { isStillValid, type Probe, probeMachines } from '../probe-machines.ts';
+import { observeDisks } from '../data/restore-disks.ts';
+import type { RestoreSource } from './source.ts';
+
+export interface Observation extends ObservedRestore {
+  readonly recreation: Recreation | null;
+  /** The machines to create and their price, as a phrase. Null if there are none. */
+  readonly order: string | null;
+}
+
+/** What does not depend on the machines. */
+export type Surroundings = Pick<ObservedRestore, 'disks' | 'hasClusterFile'>;
+
+export async function observeSurroundings(ws: Workspace, source: RestoreSource): Promise<Surroundings> {
+  const hasData = source.copies.length + source.disks.length > 0;
+  const disks = await observeDisks(ws, hasData ? source.backup.machines : [], source.disks);
+  return { disks, hasClusterFile: findUpward(ws.ports.cwd) !== null };
+}
+
+/**
+ * `probing` is a probe that began earlier. Throws `unknown_machine`, and `refused` if the swarm is still running or the
+ * machines cannot take the backup.
+ */
+export async function observeRestore(
+  ws: Workspace,
+  { source, request, surroundings }: { source: RestoreSource; request: RestoreRequest; surroundings: Surroundings },
+  probing: Promise<Probe | null> | null = null,
+): Promise<Observation> {
+  const { backup: saved, full } = source;
+  const usesFormer = request.create === false && request.managers.length === 0;
+  const named = usesFormer ? formerManagers(saved.agents.nodes).map(({ name }) => name) : request.managers;
+
+  // A colleague may have replaced every manager that this directory knows.
+  const { fleet } = await refreshInventory(ws, 'verified');
+  await awaitMachinesUp(ws, named);
+  const recreation = request.create === false ? null : await planRecreation(ws, saved, request);
+
+  const observed = await withSwarmAccess(ws, async ({ swarm }, { store, files }) => {
+    const { machines: records, cluster } = store.state;
+    const managers = recreation ?? (await requireMachines(ws, ws.cluster(store), named)).map(placeOf);
+    const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
+      const early = await probing;
+      return early !== null && isStillValid(early, records, monotonicMs()) ? early : probeMachines(swarm, records);
+    });
+    const machines: ObservedMachines = {
+      clusterId: cluster.id,
+      recorded: Object.keys(records),
+      unlisted: fleet?.missing.map(({ name }) => name) ?? [],
+      managers,
+      answers,
+      survey,
+      allowSplitBrain: request.allowSplitBrain === true,
+    };
+
+    // The plan says whom to ask next, and its refusals spare the wait for the witnesses.
+    const { backup, leader, target, scope } = planMachines(saved, machines);
+    // Only a leader can confirm which backup it was restored from.
+    if (answers.some(({ health }) => health?.raft != null))
+      await needSameRestore(swarm, leader ?? target.name, backup).catch((error) => nameOtherRestore(swarm, error));
+
+    const newestBackupAt = full?.catalog.entries[0]?.manifest.takenAt;
+    const verdict = await askWitnesses(
+      ws,
+      swarm,
+      { answers, fleet: recreation?.fleet ?? fleet, newestBackupAt },
+      scope,
+    );
+
+    // An interrupted restore may have added nodes since the backup.
+    const { nodes } = survey.leader === null ? saved.agents : await swarm.cluster('cluster.nodes', {});
+    const nodeIds = new Map(nodes.map(({ name, id }) => [name, id]));
+    return { machines, verdict, nodeIds, isRerun: readRestoreFile(files) !== null };
+  });
+
+  const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
+  return { ...observed, ...surroundings, recreation, order };
+}
+
+/** If the managers are those of another unfinished restore, the operator must continue that one instead of rebuilding. */
+async function nameOtherRestore(swarm: Swarm, error: unknown): Promise<never> {
+  const restores = isBeltError(error, 'refused') ? await readRestores(swarm).catch(failureIn) : NO_RESTORES;
+  const [unfinished] = isBeltError(restores) ? [] : unfinishedRestores(restores);
+  throw unfinished === undefined
+    ? error
+    : restoreRefusal(unfinished, 'The managers are running, so another backup cannot replace them.');
+}
+
+/** What {@link observeRestore} will find once the servers of `--onto` are machines. */
+export function forecastOnto(
+  { inputs: { backup }, managers, doubts }: Pick<OntoPlan, 'inputs' | 'managers' | 'doubts'>,
+  surroundings: Surroundings,
+): Observation {
+  // Without a mesh, the rewritten backup already has the first server's address.
+  const places = managers.map((name, at) => ({
+    name,
+    address: at === 0 ? (backup.docker?.facts.address ?? null) : null,
+  }));
+  return {
+    ...surroundings,
+    machines: {
+      clusterId: backup.agents.clusterId,
+      recorded: [],
+      unlisted: [],
+      managers: places,
+      answers: [],
+      survey: { voters: [], epoch: 0 },
+      allowSplitBrain: false,
+    },
+    nodeIds: new Map(),
+    verdict: { isVerified: false, isOverridden: false, warnings: doubts },
+    isRerun: false,
+    recreation: null,
+    order: null,
+  };
+}

@@ -1,0 +1,336 @@
+/**
+ * The order of a cluster restore. The stages run one after the other. Within a stage, a phase starts when the phases in
+ * its `after` have ended, or else after all earlier ones. A dry run prints the phases that have a `step`.
+ */
+import type { PlannedCopy } from '../../../planning/recovery/restore-plan.ts';
+import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';
+import { LACK, OPEN } from '../../../planning/swarm/steps.ts';
+import { type Phase, stepOf } from '../../../workspace/run-plan.ts';
+import type { DataStage, Restore, SwarmStage } from './context.ts';
+import { takeOverDestination, recordStart } from './phases/begin.ts';
+import * as finish from './phases/finish.ts';
+import { holdServices, markEmptyCopies } from './phases/hold-services.ts';
+import { placeVolume } from './phases/place-data.ts';
+import { recordServers, recordServersInFile } from './phases/servers.ts';
+import * as start from './phases/start-services.ts';
+import * as swarm from './phases/swarm.ts';
+
+type Planned = Pick<Restore, 'plan' | 'request'>;
+
+/** The stages, in order. restore.ts gives each one the lease and the connections that it requires. */
+export function restoreStages(restore: Planned) {
+  return {
+    servers: serverPhases(restore),
+    begin: beginPhases(restore),
+    swarm: swarmPhases(restore),
+    records: recordPhases(restore),
+    lateData: restore.plan.defersData ? dataPhases(restore, { joined: [], labeled: [], activated: [] }) : [],
+    finish: finishPhases(restore),
+  };
+}
+
+/** The step of a phase that changes the cluster as a whole. */
+const onCluster = ({ plan }: Planned, act: 'update' | 'setup' | 'start' | 'verify'): Phase<never>['step'] => ({
+  do: act,
+  on: [plan.backup.agents.clusterName],
+});
+
+const serverPhases = ({ plan }: Planned): Phase<Restore>[] => [
+  {
+    id: 'servers',
+    title: "authorize the cluster's SSH key, and record the servers in place of the former machines",
+    step: { do: 'setup', on: plan.servers },
+    run: recordServers,
+  },
+];
+
+const beginPhases = (restore: Planned): Phase<Restore>[] => [
+  { id: 'begin', title: 'recording the restore in this folder', run: recordStart },
+  {
+    id: 'destination',
+    title: `record that a restore has begun, and take over ${restore.plan.setup?.destination}`,
+    isNeeded: restore.plan.setup !== null,
+    step: onCluster(restore, 'update'),
+    run: takeOverDestination,
+  },
+];
+
+/** A step that a rebuild has too. It waits only for the machines that it cannot do without. */
+function machinePhase(phase: Omit<Phase<SwarmStage>, 'run'>): Phase<SwarmStage> {
+  return { ...phase, run: (stage) => swarm.runMachineStep(stage, stepOf(phase)) };
+}
+
+function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
+  const { plan } = restore;
+  const first = plan.target.name;
+  const others = plan.others.map(({ name }) => name);
+  const coming = [first, ...others, ...plan.bare];
+  const hasServices = plan.backup.docker !== null;
+  const before = { managers: 1, reachable: 1, needed: 1 };
+  const receivers = new Set(plan.copies.filter(({ isSentEarly }) => isSentEarly).map(({ node }) => node));
+
+  return [
+    machinePhase({ id: 'create', title: 'recreate lost machines', step: { do: 'create', on: plan.recreated } }),
+    machinePhase({ id: 'open', title: OPEN, step: { do: 'open', on: coming } }),
+    machinePhase({ id: 'bootstrap', title: LACK, step: { do: 'bootstrap', on: coming } }),
+    {
+      id: 'still lost',
+      title: 'checking the former managers again',
+      isNeeded: plan.recreated.length > 0,
+      run: swarm.requireManagersStillLost,
+    },
+
+    // Docker's election takes 10 to 20 s, so these transfers run beside it. They activate nothing.
+    {
+      id: 'send images',
+      title: `sending the stored images to ${first}`,
+      after: ['still lost'],
+      isNeeded: hasServices && plan.hasImages,
+      run: swarm.sendImages,
+    },
+    ...[...receivers].map(
+      (node): Phase<SwarmStage> => ({
+        id: `send to ${node}`,
+        title: `sending volumes to ${node}`,
+        after: ['still lost'],
+        run: (stage, signal) => swarm.sendVolumes(stage, node, signal),
+      }),
+    ),
+
+    {
+      id: 'mark',
+      title: 'marking the empty volumes',
+      after: ['still lost'],
+      isNeeded: plan.copies.some(({ exposedOn }) => exposedOn !== null),
+      run: markEmptyCopies,
+    },
+    machinePhase({
+      id: 'restore',
+      title: hasServices ? 'restore the backup, including services' : 'restore the backup',
+      after: ['mark'],
+      step: { do: 'restore', on: [first], as: 'manager' },
+    }),
+    { id: 'hand over', title: 'recording the restore', after: ['restore'], run: swarm.handOverRestore },
+    {
+      id: 'hold',
+      title: 'stopping the services that wait for data',
+      after: ['hand over'],
+      isNeeded: plan.copies.length > 0,
+      run: holdServices,
+    },
+
+    machinePhase({
+      id: 'rejoin',
+      title: 'workers that are in the backup',
+      after: ['hold'],
+      step: { do: 'rejoin', on: plan.rejoining, as: 'worker', before },
+    }),
+    machinePhase({
+      id: 'join strangers',
+      title: 'workers that joined after the backup was taken',
+      after: ['rejoin'],
+      step: { do: 'join', on: plan.strangers, as: 'worker', before },
+    }),
+    machinePhase({
+      id: 'join workers',
+      title: 'replaces a lost worker',
+      after: ['join strangers'],
+      step: { do: 'join', on: plan.bare, as: 'worker', before },
+    }),
+    machinePhase({
+      id: 'join managers',
+      title: 'additional managers',
+      after: ['join workers'],
+      step: { do: 'join', on: others, as: 'manager', before },
+    }),
+    {
+      id: 'joined',
+      title: 'joining the machines that started late',
+      after: ['join managers'],
+      isNeeded: plan.recreated.length > 0,
+      run: swarm.joinStragglers,
+    },
+
+    {
+      id: 'label',
+      title: `restore ${plan.hasImages ? "the stored images, and the nodes' labels" : "the nodes' labels"} and availability`,
+      after: ['joined', 'send images'],
+      step: { do: 'label', on: [first] },
+      run: swarm.restoreImagesAndLabels,
+    },
+    { id: 'activate', title: "waiting for Docker's managers", after: ['label'], run: swarm.activateManagers },
+    ...(plan.defersData
+      ? []
+      : dataPhases(restore, { joined: ['joined'], labeled: ['label'], activated: ['activate'], receivers })),
+    { id: 'journal', title: 'cleaning up', run: swarm.endSwarmStage },
+  ];
+}
+
+/** What the data waits for. After the groups' setup, all of that has happened. */
+interface DataWaits {
+  /** Every machine is a node. */
+  readonly joined: readonly string[];
+  /** The images and the nodes' labels are back. */
+  readonly labeled: readonly string[];
+  /** Every node takes tasks. A service without a pin could start on the wrong node before then. */
+  readonly activated: readonly string[];
+  /** The nodes that have a phase `send to NODE`. */
+  readonly receivers?: ReadonlySet<string>;
+}
+
+/** Each volume has its own phases, so that no service waits for the data of another. */
+function dataPhases({ plan, request }: Planned, waits: DataWaits): Phase<DataStage>[] {
+  const { joined, labeled, activated, receivers } = waits;
+  const volumePhases = (volume: string, copies: readonly PlannedCopy[]): Phase<DataStage>[] => {
+    const saved = copies.filter(({ backup, isOnDisk }) => backup !== null || isOnDisk).map(({ node }) => node);
+    const transfers = copies.filter(({ node }) => receivers?.has(node)).map(({ node }) => `send to ${node}`);
+    const outer = copies.flatMap(({ within }) => within).map((path) => `copy ${path}`);
+    // Any node of its zone may get a disk.
+    const nodes = copies.some(({ isOnDisk }) => isOnDisk) ? activated : joined;
+
+    return [
+      {
+        id: `copy ${volume}`,
+        title: copyTitle(volume, copies),
+        after: [...nodes, ...transfers, ...outer],
+        step: saved.length === 0 ? undefined : { do: 'copy', on: saved },
+        run: (stage, signal) => placeVolume(stage, volume, signal),
+      },
+      {
+        id: `start pinned ${volume}`,
+        title: `starting the services of ${volume}`,
+        after: [`copy ${volume}`, 'data record'],
+        run: (stage) => start.startServicesOf(stage, volume, { isPinned: true }),
+      },
+      {
+        id: `start unpinned ${volume}`,
+        title: `starting the services of ${volume}`,
+        after: [`start pinned ${volume}`, ...activated],
+        run: (stage) => start.startServicesOf(stage, volume, { isPinned: false }),
+      },
+    ];
+  };
+
+  return [
+    {
+      id: 'data record',
+      title: 'restoring the data record',
+      after: labeled,
+      isNeeded: (plan.backup.data ?? []).length > 0,
+      run: start.restoreRecordOfData,
+    },
+    ...outerFirst(plan.copies).flatMap(([volume, copies]) => volumePhases(volume, copies)),
+    {
+      id: 'start dependents',
+      title: 'starting services in the order of their dependencies',
+      after: activated,
+      isNeeded: plan.copies.length > 0,
+      run: start.startDependents,
+    },
+    {
+      id: 'await tasks',
+      title: 'waiting for the services to start',
+      isNeeded: request.timeoutMs === null && plan.copies.length > 0,
+      run: start.awaitTasks,
+    },
+  ];
+}
+
+/** Groups the copies by volume. A bind mount comes after those that contain it, which have shorter paths. */
+function outerFirst(copies: readonly PlannedCopy[]): [string, PlannedCopy[]][] {
+  const isNested = copies.some(({ within }) => within.length > 0);
+  const depthOf = (volume: string): number => (isNested && isBindPath(volume) ? volume.length : 0);
+  return [...Map.groupBy(copies, ({ volume }) => volume)].toSorted(([a], [b]) => depthOf(a) - depthOf(b));
+}
+
+function copyTitle(volume: string, copies: readonly PlannedCopy[]): string {
+  if (copies.some(({ survivor }) => survivor !== null))
+    return `attach the surviving disk of volume ${volume}, which is newer than the backup, and start its services`;
+
+  const savedAt = copies.find(({ backup }) => backup !== null)?.backup?.savedAt;
+  if (savedAt === undefined && !copies.some(({ isOnDisk }) => isOnDisk)) return `checking ${describeData(volume)}`;
+
+  const moment = savedAt === undefined ? '' : ` as of ${new Date(savedAt).toISOString()}`;
+  return `restore ${describeData(volume)}${moment} unless the node has data, and start its services`;
+}
+
+const recordPhases = (restore: Planned): Phase<Restore>[] => [
+  { id: 'ssh', title: 'checking the SSH key on the surviving workers', run: finish.checkSurvivors },
+  {
+    id: 'records',
+    title: "restore the cluster's records, with any groups paused",
+    isNeeded: restore.plan.setup !== null,
+    step: onCluster(restore, 'update'),
+    run: finish.restoreClusterRecords,
+  },
+  optional({
+    id: 'group setup',
+    title: "run the groups' setup",
+    isNeeded: restore.plan.defersData,
+    step: onCluster(restore, 'setup'),
+    run: finish.runGroupSetup,
+  }),
+];
+
+/** A phase whose failure is reported at the end, and stops no other. */
+function optional(phase: Phase<Restore>): Phase<Restore> {
+  return { ...phase, run: (restore, signal) => finish.attempt(restore, phase.title, () => phase.run(restore, signal)) };
+}
+
+function finishPhases(restore: Planned): Phase<Restore>[] {
+  const { setup, writesClusterFile, servers } = restore.plan;
+  const update = onCluster(restore, 'update');
+
+  return [
+    ...(setup?.resources ?? []).map((kind) =>
+      optional({
+        id: `restore ${kind}`,
+        title: `restore the ${kind}`,
+        step: update,
+        run: (context) => finish.restoreResource(context, kind),
+      }),
+    ),
+    optional({
+      id: 'controller',
+      title: 'restore the controller',
+      isNeeded: setup?.hasController === true,
+      step: onCluster(restore, 'start'),
+      run: finish.restoreController,
+    }),
+    optional({
+      id: 'cluster file',
+      title: 'write the cluster file',
+      isNeeded: writesClusterFile,
+      step: update,
+      run: finish.writeLostClusterFile,
+    }),
+    {
+      id: 'end',
+      title: 'record the restore, so that latest continues from this backup',
+      isNeeded: setup !== null,
+      step: update,
+      run: finish.endFullRestore,
+    },
+    {
+      id: 'end of a file',
+      title: 'reconnect any load balancers, and record the restore',
+      isNeeded: setup === null,
+      step: update,
+      run: finish.endFileRestore,
+    },
+    {
+      id: 'verify',
+      title: 'wait until the application is healthy',
+      isNeeded: restore.request.timeoutMs !== null,
+      step: onCluster(restore, 'verify'),
+      run: finish.verifyApplication,
+    },
+    {
+      id: 'servers in file',
+      title: 'write the new servers to the cluster file',
+      isNeeded: servers.length > 0,
+      step: update,
+      run: recordServersInFile,
+    },
+  ];
+}

@@ -1,0 +1,34 @@
+/** The phases that record a restore before its first change to a machine. */
+import { failureIn } from '../../../../errors.ts';
+import { forget } from '../../../../state/machine-records.ts';
+import { writeRestoreFile } from '../../../../state/restore-file.ts';
+import { claimDestination } from '../../../../swarm/backups/ownership.ts';
+import { agentCache } from '../../../../workspace/swarm-session.ts';
+import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
+import type { Restore } from '../context.ts';
+
+export async function recordStart({ ws, source, plan, observed }: Restore): Promise<void> {
+  const { files } = ws.cluster();
+  writeRestoreFile(files, source.record);
+
+  const cache = agentCache(files);
+  cache.beginRestore(source.digest);
+  // Otherwise the new machines would count as bootstrapped, and fail their first join.
+  cache.forget(plan.recreated);
+
+  const gone = observed.recreation?.gone ?? [];
+  if (gone.length > 0)
+    await ws.change(({ store }) =>
+      store.change((state) => {
+        for (const name of gone) forget(state, name);
+      }),
+    );
+}
+
+/** A full or read-only store must not prevent a recovery. The claim is repeated, and reported, later. */
+export async function takeOverDestination({ source: { full, record } }: Restore): Promise<void> {
+  if (full === null) return;
+  await claimDestination(full.destination, record.startedAt)
+    .then(() => writeRestoreMarker(full.destination, record))
+    .catch(failureIn);
+}

@@ -1,0 +1,102 @@
+/** The phases that bring back the machines, the managers and the nodes. */
+import { assert } from '../../../../errors.ts';
+import { formerManagers } from '../../../../planning/recovery/recreate-plan.ts';
+import { refuseReturnedManagers } from '../../../../planning/recovery/restore-nodes.ts';
+import type { Step } from '../../../../planning/steps/step.ts';
+import { journalDecision } from '../../../../swarm/records/journal.ts';
+import { updateRestores } from '../../../../swarm/records/restores.ts';
+import { endLostOperations } from '../../../../swarm/records/unfinished.ts';
+import { restoreLayers, savedLayers } from '../../data/image-layers.ts';
+import { layersOf, restoreImages } from '../../../images/image-backup.ts';
+import { askWitnesses } from '../../ask-witnesses.ts';
+import type { SwarmStage } from '../context.ts';
+import { ANSWER_MS } from '../../probe-machines.ts';
+import { writeDiskRecord } from '../../data/restore-disks.ts';
+import { openCopy } from '../source.ts';
+import { attempt } from './finish.ts';
+
+export async function runMachineStep({ waitingActions }: SwarmStage, step: Step | null): Promise<void> {
+  const action = step && waitingActions[step.do];
+  assert(step && action, 'a step on machines has an action');
+  await action(step, () => undefined);
+}
+
+/** Creating machines takes minutes. Throws `refused` if the former swarm has returned meanwhile. */
+export async function requireManagersStillLost({ ws, plan, observed, session }: SwarmStage): Promise<void> {
+  const { swarm } = session.access;
+  const { agents } = plan.backup;
+  const { existing = [], skipped = [], fleet = null } = observed.recreation ?? {};
+
+  const surviving = new Set([...existing.map(({ name }) => name), ...skipped]);
+  const managers = formerManagers(agents.nodes).filter(({ name }) => surviving.has(name));
+  const answers = await swarm.healths([...new Set([...managers, ...plan.workers].map(({ name }) => name))], ANSWER_MS);
+  refuseReturnedManagers(answers, plan.epoch);
+
+  await askWitnesses(ws, swarm, { answers, fleet, newestBackupAt: Date.parse(agents.takenAt) }, plan.scope);
+}
+
+export function sendImages({ source: { full }, plan, transfers }: SwarmStage, signal: AbortSignal): Promise<void> {
+  const layers = full?.setup.images.length
+    ? savedLayers(full.destination, full.entry.manifest.layers)
+    : layersOf(plan.backup.images);
+  return transfers.sendLayers(plan.target.name, layers, signal);
+}
+
+export function sendVolumes(stage: SwarmStage, node: string, signal: AbortSignal): Promise<void> {
+  const sources = stage.plan.copies
+    .filter((copy) => copy.isSentEarly && copy.node === node)
+    .map((copy) => ({ volume: copy.volume, node, open: () => openCopy(stage.ws, stage, copy) }));
+  return stage.transfers.sendVolumes(sources, stage.report, signal);
+}
+
+/** Gives the restored managers the record of this restore, and that of the disks. A rerun keeps what they know. */
+export async function handOverRestore({ source: { record }, observed, session }: SwarmStage): Promise<void> {
+  const { swarm } = session.access;
+  await updateRestores(swarm, ({ cluster }) => ({
+    cluster: {
+      hasEnded: false,
+      hasListedData: false,
+      ...cluster,
+      ...record,
+      startedAt: Math.max(record.startedAt, cluster?.startedAt ?? 0),
+    },
+  }));
+  await writeDiskRecord(swarm, observed.disks);
+}
+
+export async function joinStragglers({ recovery, actions, findings }: SwarmStage): Promise<void> {
+  findings.unstarted = await recovery.finish(actions);
+}
+
+export async function restoreImagesAndLabels(stage: SwarmStage): Promise<void> {
+  const { ws, source, plan, session, work, findings } = stage;
+  const { swarm } = session.access;
+  const { full } = source;
+  if (full?.setup.images.length) {
+    const images = { images: full.setup.images, layers: full.entry.manifest.layers };
+    await attempt(stage, 'restore the images', () => restoreLayers(ws, swarm, full.destination, images));
+  }
+  findings.warnings.push(...(await restoreImages(ws, swarm, plan.backup.images)));
+
+  await work.restoreSettings(session);
+}
+
+export async function activateManagers({ work, session, findings }: SwarmStage): Promise<void> {
+  findings.nodes = await work.end(session);
+}
+
+export async function endSwarmStage({ ws, plan, session, transfers, findings }: SwarmStage): Promise<void> {
+  const { swarm } = session.access;
+  const { journal = [], takenAt } = plan.backup.agents;
+  await transfers.discardRest();
+
+  const survivors = [...plan.rejoining, ...plan.silent].filter((name) => !plan.bare.includes(name));
+  await endLostOperations(swarm, journal, { survivors, now: ws.ports.now() });
+
+  if (findings.nodes?.already !== true)
+    await journalDecision(swarm, {
+      action: 'swarm restore',
+      on: [plan.target.name],
+      why: `from the backup of ${takenAt}`,
+    });
+}

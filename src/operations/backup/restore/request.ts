@@ -1,0 +1,38 @@
+/** The request for a cluster restore, and the arguments that repeat it. */
+import { compressNames } from '../../../range/compress.ts';
+import type { BackupChoice } from '../../backup-store/list-backups.ts';
+import type { RecreateOptions } from '../../machines/recreate-machines.ts';
+
+export interface RestoreRequest extends BackupChoice, RecreateOptions {
+  /** Existing machines that become the managers. Default: the former ones, unless `create` is set. */
+  readonly managers: readonly string[];
+  /** New servers that replace all nodes, each as `[USER@]HOST[:PORT]`. */
+  readonly onto?: readonly string[] | undefined;
+  /** Leave out Docker's Swarm state, which requires the former managers' addresses. */
+  readonly withoutServices: boolean;
+  /** Continue even if a node reports that the swarm is still running. */
+  readonly allowSplitBrain?: boolean;
+  /** How long the services and balancers may take to become healthy, ms. Null only waits for the restored tasks. */
+  readonly timeoutMs: number | null;
+  /** The backup is the newest in any format and destination, so the data is searched for in the same way. */
+  readonly isNewest?: boolean;
+}
+
+/** The options that must stay the same in a rerun. */
+export function commonOptions(request: Pick<RestoreRequest, 'workers' | 'withoutServices' | 'force'>): string[] {
+  const words: string[] = [];
+  if (request.workers !== undefined) words.push('--workers', request.workers);
+  if (request.withoutServices) words.push('--without-services');
+  if (request.force) words.push('--force');
+  return words;
+}
+
+/** The arguments of `belt backup restore` that select the machines. */
+export function machineOptions({ create, managers, onto = [] }: RestoreRequest): string[] {
+  const words: string[] = [];
+  if (create !== false) words.push('--create');
+  if (typeof create === 'string') words.push('--size', create);
+  if (managers.length > 0) words.push('--managers', compressNames(managers));
+  for (const host of onto) words.push('--onto', host);
+  return words;
+}

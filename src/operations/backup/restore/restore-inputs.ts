@@ -1,0 +1,89 @@
+/** Opens what a restore or a drill reads from a full backup. */
+import { withBackupsOf, latestVersion, dataToRestore, type WantedData } from '../../../planning/backups/coverage.ts';
+import { type CatalogEntry, dataVersions } from '../../../planning/backups/manifest.ts';
+import { describeData } from '../../../planning/volumes/copies.ts';
+import { listSome } from '../../../planning/volumes/messages.ts';
+import type { WorkspaceView } from '../../../workspace/workspace.ts';
+import { type OpenState, openState } from '../inspect-backups.ts';
+import type { BackupChoice, ChosenBackup } from '../../backup-store/list-backups.ts';
+import { spanOf } from '../../../range/counted.ts';
+import { readFactsCache } from '../../../workspace/facts/cache.ts';
+import { marksOf } from '../../../planning/backups/history.ts';
+
+/** Everything that is read and checked before the first change. */
+export interface RestoreInputs extends ChosenBackup, OpenState {
+  readonly wanted: readonly WantedData[];
+}
+
+/** Throws `state_damaged`, and `refused` for a backup without the cluster's state. */
+export async function readRestoreInputs(
+  ws: WorkspaceView,
+  { destination, catalog, entry }: ChosenBackup,
+  choice: BackupChoice & { readonly withoutServices?: boolean },
+): Promise<RestoreInputs> {
+  const chosen = { destination, catalog, entry };
+  const state = await openState(ws, chosen, choice.force);
+  if (choice.id === 'latest') warnIfOld(ws, entry, state);
+  // Only a schedule leaves a pointer to its next destination.
+  if (choice.id === 'latest' && choice.location === undefined && readFactsCache(ws).facts['backup']?.value == null)
+    ws.tell(
+      'old_backup',
+      `Only ${chosen.destination.to} was searched. If a colleague has backed up elsewhere since, pass --from.`,
+    );
+  const skipped = entry.manifest.skipped?.map(({ name, node }) => `${name} on ${node}`) ?? [];
+  if (skipped.length > 0)
+    ws.tell(
+      'volume_backup',
+      `The backup lacks ${listSome(skipped)} (belt.backup=false). If that data is lost, its services stay stopped after a restore.`,
+    );
+
+  const at = catalog.entries.indexOf(entry);
+  const record = new Map(state.backup.data?.map((one) => [one.name, one]));
+  const own = dataToRestore(entry, catalog.entries.slice(at + 1), record, catalog.history);
+  const versions = dataVersions(catalog.entries);
+  const wanted =
+    choice.id === 'latest'
+      ? own.map((one) => ({ ...one, version: latestVersion(one, versions, catalog.history) }))
+      : own;
+
+  const data = withBackupsOf(wanted, [...record.values()], chosen.destination.to);
+  const docker = choice.withoutServices ? null : state.backup.docker;
+  return { ...chosen, ...state, backup: { ...state.backup, data, docker }, wanted };
+}
+
+/** A backup that is older than this many intervals of its schedule may not be the cluster's last one. */
+const INTERVALS_MAX = 3;
+
+function warnIfOld(ws: WorkspaceView, { manifest }: CatalogEntry, { setup: { schedule } }: OpenState): void {
+  const ageMs = ws.ports.now() - manifest.takenAt;
+  if (schedule !== null && ageMs > INTERVALS_MAX * schedule.everyMs)
+    ws.tell(
+      'old_backup',
+      `Backup ${manifest.id} is ${spanOf(ageMs)} old, but its schedule ran every ${schedule.entry.every}. Another destination may have a newer one.`,
+    );
+}
+
+/** What a partial backup lacks, and what replaces it. */
+export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
+  const { id, missing } = entry.manifest;
+  const others = wanted.flatMap(({ name, node, version }) => {
+    const [mark] = marksOf({ name, node }, catalog.history);
+    const isElsewhere = mark !== undefined && version?.id !== id && (version?.savedAt ?? -1) < mark.from;
+    if (isElsewhere)
+      return `The ${describeData(name)} was last restored from a backup that this destination lacks, so ${version === undefined ? 'its services stay stopped' : `it comes from the older backup ${version.id}`}.`;
+    if (version === undefined) return `No backup has ${describeData(name)} on ${node}, so its services stay stopped.`;
+    return version.id === id ? [] : `The ${describeData(name)} on ${node} comes from backup ${version.id}.`;
+  });
+  return [
+    ...(missing.length === 0
+      ? []
+      : [
+          `Backup ${id} is partial. ${listSome(
+            missing.map(({ why }) => why.replace(/\.?$/, '.')),
+            0,
+            ' ',
+          )}`,
+        ]),
+    ...others,
+  ];
+}

@@ -1,0 +1,70 @@
+/** Ends the record of a cluster restore, also for `belt backup restore --abandon`. */
+import { unfinishedRestores, restoreRefusal } from '../../../planning/recovery/unfinished.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import type { WorkspaceView, Workspace } from '../../../workspace/workspace.ts';
+import { cleanPath } from '../../../planning/volumes/storage-kinds.ts';
+import { describeData } from '../../../planning/volumes/copies.ts';
+import { updateRestores, readRestores, endDataRestores } from '../../../swarm/records/restores.ts';
+import { propose, stepOn, endDryRun } from '../../../workspace/propose.ts';
+import { isBeltError, failureIn } from '../../../errors.ts';
+import { writeRestoreMarker, findRestoreMarker } from '../../backup-store/restore-marker.ts';
+import { writeRestoreFile, readRestoreFile } from '../../../state/restore-file.ts';
+import { requireCluster } from '../../../workspace/require-cluster.ts';
+import { withLeasedSwarm, withLease } from '../../../workspace/with-lease.ts';
+import { withSwarm } from '../../../workspace/swarm-session.ts';
+
+/** Data that is not back keeps its own entry. */
+export async function endClusterRestore(ws: WorkspaceView, swarm: Swarm): Promise<void> {
+  await updateRestores(swarm, ({ cluster }) => ({ cluster: cluster && { ...cluster, hasEnded: true } }));
+  writeRestoreFile(ws.cluster().files, null);
+}
+
+/** Ends the unfinished restore of the cluster, or of one volume, after confirmation. Returns whether there was one. */
+export function abandonRestore(ws: Workspace, volume: string | undefined): Promise<boolean> {
+  requireCluster(ws);
+  if (volume !== undefined)
+    return withLeasedSwarm(ws, (leased, swarm) => abandonData(leased, swarm, cleanPath(volume)));
+  return withLease(ws, abandonCluster, { allowWithoutQuorum: true });
+}
+
+async function confirmEnd(ws: Workspace, subject: string, message: string): Promise<void> {
+  const steps = stepOn('update', [subject], 'end the unfinished restore');
+  endDryRun(ws, steps);
+  await ws.ask({ code: 'restore', message, default: false });
+  propose(ws, steps);
+}
+
+async function abandonData(ws: Workspace, swarm: Swarm, volume: string): Promise<boolean> {
+  if (!(await readRestores(swarm)).data.some((entry) => entry.volume === volume)) return false;
+
+  await confirmEnd(
+    ws,
+    volume,
+    `End the restore of ${describeData(volume)}? The node keeps what it has now, and stopped services stay stopped.`,
+  );
+  await endDataRestores(swarm, (entry) => entry.volume === volume);
+  return true;
+}
+
+async function abandonCluster(ws: Workspace): Promise<boolean> {
+  const cluster = ws.cluster();
+  const stored = await withSwarm(ws, cluster, readRestores).catch(failureIn);
+  const isStored = !isBeltError(stored) && stored.cluster?.hasEnded === false;
+  const marker = await findRestoreMarker(ws);
+  if (!isStored && marker === null && readRestoreFile(cluster.files) === null) {
+    if (isBeltError(stored, 'no_quorum')) throw stored;
+    const [other] = isBeltError(stored) ? [] : unfinishedRestores(stored);
+    if (other !== undefined) throw restoreRefusal(other, 'Specify the volume with --volume.');
+    return false;
+  }
+
+  await confirmEnd(
+    ws,
+    cluster.name,
+    `End the restore of cluster ${cluster.name}? Whatever is not back yet stays missing, and the next backup becomes the latest.`,
+  );
+  if (marker !== null) await writeRestoreMarker(marker.destination, null);
+  if (isStored) await withSwarm(ws, cluster, (swarm) => endClusterRestore(ws, swarm));
+  writeRestoreFile(cluster.files, null);
+  return true;
+}
