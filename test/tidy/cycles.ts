@@ -1,7 +1,7 @@
 /** The folders of these layers form no cycle. `src/operations/` has a fixed order instead, in features.ts. */
 import type { Source } from './source.ts';
 
-const LAYERS = ['src/planning/', 'src/swarm/'];
+const LAYERS = ['src/planning/', 'src/swarm/', 'src/workspace/'];
 
 /** Null for a file outside the layers' folders. The files directly in a layer are its shared core. */
 function folderOf(path: string): string | null {

@@ -7,7 +7,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { copySwarm } from '../../swarm/recovery/swarm-folder.ts';
 import type { Backup } from '../../schemas/backup-state.ts';
 import { checkFolder, type FolderCopy } from '../../swarm-agent/protocol/encrypted-archive.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 export interface CopyOptions {

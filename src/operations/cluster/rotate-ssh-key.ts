@@ -17,7 +17,7 @@ import { type ClusterFiles, clusterPublicKey } from '../../state/cluster.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { keysRecord } from '../../swarm/records/keys.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import { keyIdsOf } from '../../workspace/former-managers.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';

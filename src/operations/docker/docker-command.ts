@@ -15,7 +15,7 @@ import {
   withAdvertise,
   withoutDoubledFlags,
 } from '../../swarm/nodes/docker-line.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { syncAgentsWithDocker, missingToken } from './docker-swarm.ts';
 import { composeFiles, isFile, withComposeFile } from './local-files.ts';

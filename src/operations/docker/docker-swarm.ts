@@ -9,7 +9,7 @@ import { initSwarm } from '../../swarm/nodes/form.ts';
 import { joinMachines } from '../../swarm/nodes/join.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
 import { openPaths } from '../../workspace/network/network-plan.ts';
-import { FIRST_BOOT_MS, RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { FIRST_BOOT_MS, RemoteAccess } from '../../workspace/remote-access.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';

@@ -9,7 +9,7 @@ import { exitCodeOf } from '../../ssh/exit-code.ts';
 import { readLines } from '../../ssh/lines.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { journalMatch } from '../remote/log-command.ts';
 import { unlessStalled } from './container-log.ts';

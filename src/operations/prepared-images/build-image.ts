@@ -21,7 +21,7 @@ import type { Machine } from '../../machines/machine.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { NO_RECORDED_IDENTITY } from '../../bootstrap/recorded-identity.ts';
 import { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Report } from '../../machines/progress.ts';
 import { SNAPSHOT_TERMS } from '../../../drivers/registry.ts';
 import type { SshConnection } from '../../ssh/client.ts';

@@ -11,7 +11,7 @@ import { withErrorPath } from '../../files/atomic-file.ts';
 import { LEAD_IN, loginCommand, pastLeadIn, plainShell, quoteWord } from '../../quote.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 /** The number of concurrent uploads. More would only share the same uplink. */

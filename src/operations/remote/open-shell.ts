@@ -5,7 +5,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { ExitStatus } from '../../ssh/channel.ts';
 import { runOnTerminal, type TerminalStreams } from '../../ssh/terminal.ts';
 import { requireMachine } from '../../workspace/machines.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 

@@ -11,7 +11,7 @@ import type { ExitStatus } from '../../ssh/channel.ts';
 import { exitCodeOf } from '../../ssh/exit-code.ts';
 import { readLines } from '../../ssh/lines.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 /** Total output kept, in characters. JSON escaping can grow it sixfold, and a string holds at most 2^29. */

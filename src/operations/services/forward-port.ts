@@ -8,7 +8,7 @@ import { asRoot } from '../../bootstrap/login.ts';
 import { within } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError, cmd } from '../../errors.ts';
 import { quoteCommand } from '../../quote.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { requireRunning } from '../engines/find-service.ts';

@@ -5,7 +5,7 @@ import type { SshConnection } from '../../ssh/client.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { type SessionOptions, NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';

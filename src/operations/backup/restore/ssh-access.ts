@@ -8,7 +8,7 @@ import { BeltError, cmd } from '../../../errors.ts';
 import type { Machine } from '../../../machines/machine.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { clusterPublicKey } from '../../../state/cluster.ts';
-import { RemoteAccess } from '../../../workspace/access/remote-access.ts';
+import { RemoteAccess } from '../../../workspace/remote-access.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 
 const CONCURRENCY = 50;

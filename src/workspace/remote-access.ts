@@ -2,19 +2,19 @@
  * SSH to the cluster's machines from the command line: addresses and pinned keys of the inventory in, keys met for the
  * first time out.
  */
-import { DRIVERS } from '../../../drivers/registry.ts';
-import { BeltError, isBeltError, cmd } from '../../errors.ts';
-import type { MachineRecord } from '../../state/state.ts';
-import type { SshConnection, SshPrivateKey } from '../../ssh/client.ts';
-import { compressNames } from '../../range/compress.ts';
-import { firstSight, type HostKey } from '../../ssh/host-key.ts';
-import { operatorAddress } from '../../planning/network/reach.ts';
-import { MachineConnections } from '../../swarm/client/machine-connections.ts';
-import { routesOf } from './routes.ts';
-import { readSshKey } from './ssh-key.ts';
-import type { ClusterView, Workspace } from '../workspace.ts';
-import { isSameMachine } from '../../machines/identity.ts';
-import { refreshInventory } from '../inventory/refresh.ts';
+import { DRIVERS } from '../../drivers/registry.ts';
+import { BeltError, isBeltError, cmd } from '../errors.ts';
+import type { MachineRecord } from '../state/state.ts';
+import type { SshConnection, SshPrivateKey } from '../ssh/client.ts';
+import { compressNames } from '../range/compress.ts';
+import { firstSight, type HostKey } from '../ssh/host-key.ts';
+import { operatorAddress } from '../planning/network/reach.ts';
+import { MachineConnections } from '../swarm/client/machine-connections.ts';
+import { routesOf } from './access/routes.ts';
+import { readSshKey } from './access/ssh-key.ts';
+import type { ClusterView, Workspace } from './workspace.ts';
+import { isSameMachine } from '../machines/identity.ts';
+import { refreshInventory } from './inventory/refresh.ts';
 
 /** How long a machine that refuses may go on booting, milliseconds. */
 const BOOT_MS = 15_000;
