@@ -112,6 +112,21 @@ export const NO_SWARM = 'no swarm';
 /** The `reason` of an error about a bastion that did not accept the TCP connection in time, and may be off. */
 export const SILENT_BASTION = 'silent bastion';
 
+/** The `reason` of an `unreachable` error about an agent. */
+export const CONNECT_FAILURE = {
+  /** No TCP connection in time. The machine is off, or a firewall drops the packets. */
+  timedOut: 'connect timeout',
+  /** The machine is running, but nothing listens on the port. */
+  refused: 'ECONNREFUSED',
+  /** The machine accepted the connection, but did not finish the TLS handshake in time. */
+  slow: 'handshake timeout',
+} as const;
+
+/** Whether the machine accepted the connection, and then did not respond in time. */
+export function isSlowResponse(error: unknown): boolean {
+  return isBeltError(error) && (error.code === 'timeout' || error.reason === CONNECT_FAILURE.slow);
+}
+
 /** The `reason` of an error about a TLS peer that has not proved to be the expected machine. */
 export const UNVERIFIED_PEER = 'unverified peer';
 

@@ -63,6 +63,8 @@ export function openSwarm(
     idle: ctx.choice.idle,
     // These directories cannot list the machines in the cloud.
     followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']),
+    // The controller starts without machine records, and gets none while the managers or the clouds do not answer.
+    mayLackMachines: Boolean(ctx.ports.env['BELT_CONTROLLER']),
     route: routes.toAgents(state),
     warn: (message) => ctx.tell('agent_problem', message),
     findVacated: (managers) => findVacated(ctx, managers),

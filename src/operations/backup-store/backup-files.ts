@@ -79,7 +79,7 @@ export async function readBackup(ws: WorkspaceView, fileArg: string, options: Op
     throw new BeltError('usage', 'No cluster found here. Recreating it requires a backup file and its key.', {
       hint: {
         commands: [cmd`belt backup restore --help`],
-        text: 'Run belt backup restore latest --from DESTINATION --identity KEY_FILE --create.',
+        text: 'Run belt backup restore latest --from DESTINATION --identity KEY_FILE, with --create or --onto SERVER.',
       },
     });
   const newest = await findBackupFile(ws, fileArg, options);
@@ -130,7 +130,7 @@ async function openFound(
 
 const COPY_KEY = 'Copy the key to that path, or pass a copy or the key of another recipient with --identity FILE.';
 const COPY_KEY_OR_REBUILD: HintInput = {
-  commands: [cmd`belt swarm rebuild --create --dry-run`],
+  commands: [cmd`belt swarm rebuild --dry-run`],
   text: `${COPY_KEY} If a manager survives, rebuild instead: its state is newer than any backup.`,
 };
 

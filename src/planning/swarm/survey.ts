@@ -6,8 +6,8 @@
 import { compareNames } from '../../range/compare-names.ts';
 import { startHint } from '../../machines/start-hint.ts';
 import { noQuorum, quorumOf } from '../topology/quorum.ts';
-import { BeltError, cmd, NO_SWARM } from '../../errors.ts';
-import type { Command } from '../../hint.ts';
+import { BeltError, cmd, CONNECT_FAILURE, isSlowResponse, NO_SWARM } from '../../errors.ts';
+import type { Command, Hint } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Health, RaftView } from '../../schemas/shapes.ts';
 
@@ -20,6 +20,8 @@ export interface Answer {
   readonly health: Health | null;
   /** Why who answered is not believed, or does not believe us: a `certificate` error. */
   readonly wrong?: BeltError;
+  /** Why there was no answer. */
+  readonly failure?: BeltError;
 }
 
 export interface Survey {
@@ -37,6 +39,8 @@ export interface Survey {
   readonly wrong: readonly BeltError[];
   /** A quorum of the managers that were known before says so: secrets go to no others. */
   readonly agreed: boolean;
+  /** Why machines did not answer, by name. */
+  readonly failures?: ReadonlyMap<string, BeltError>;
 }
 
 /**
@@ -87,6 +91,7 @@ export function judgeSurvey(answers: readonly Answer[], known: readonly KnownMan
       : [{ id: health.nodeId, raft: health.raft }],
   );
   const wrong = answers.flatMap((answer) => answer.wrong ?? []);
+  const failures = new Map(answers.flatMap(({ machine, failure }) => (failure ? [[machine, failure] as const] : [])));
   const ids = new Set(known.map(({ id }) => id));
   const counted = ids.size === 0 ? views : views.filter(({ id }) => ids.has(id));
   const best = backedMost(counted, views);
@@ -99,6 +104,7 @@ export function judgeSurvey(answers: readonly Answer[], known: readonly KnownMan
       epoch: 0,
       wrong,
       agreed: false,
+      failures,
     };
   const { epoch } = best.raft;
   const voters = votersOf(best.raft).toSorted((a, b) => compareNames(a.name, b.name));
@@ -107,7 +113,7 @@ export function judgeSurvey(answers: readonly Answer[], known: readonly KnownMan
   const agreed = ids.size > 0 && best.near >= quorumOf(ids.size);
   const others = answers.filter(({ health }) => health !== null && health.role !== 'manager');
   const left = voters.map(({ name }) => name).filter((name) => others.some(({ machine }) => machine === name));
-  return { voters, reachable, left, leader: leaderOf(here, voters), epoch, wrong, agreed };
+  return { voters, reachable, left, leader: leaderOf(here, voters), epoch, wrong, agreed, failures };
 }
 
 interface Backed {
@@ -196,6 +202,8 @@ export function isElecting(survey: Survey): boolean {
 /** What is known of managers' machines. */
 interface Machines {
   readonly driverOf: (name: string) => string | undefined;
+  /** The configured driver, for machines without a record. */
+  readonly driver?: string | undefined;
   /** Whether it is there yet, and may answer again. */
   readonly isThere: (manager: Pick<SeenManager, 'id' | 'name'>) => boolean;
 }
@@ -210,36 +218,92 @@ export function restoreHint(drivers: readonly (string | undefined)[]): Command {
   return cmd`belt backup restore latest ${machines} --dry-run`;
 }
 
-/**
- * The refusal of a cluster call for want of managers: nothing was sent. `machines`: which of the silent ones are
- * switched on, and how.
- */
+/** The dry run that rebuilds a swarm whose lost managers had these drivers. belt cannot create an own server. */
+function rebuildHint(drivers: readonly (string | undefined)[]): Command {
+  return cmd`belt swarm rebuild ${drivers.includes('generic') ? [] : ['--create']} --dry-run`;
+}
+
+/** How many managers' failures an error lists. */
+const CAUSES_MAX = 3;
+
+/** Refuses a cluster call because too few managers answered. Nothing was sent. */
 export function quorumError(
-  { voters, reachable, left, wrong }: Survey,
-  { driverOf, isThere }: Machines = { driverOf: () => undefined, isThere: () => true },
+  survey: Survey,
+  machines: Machines = { driverOf: () => undefined, isThere: () => true },
 ): BeltError {
+  const { voters, reachable, left, wrong, failures } = survey;
+  const completesQuorum = (count: number): boolean => count > 0 && reachable.length + count >= quorumOf(voters.length);
   // Where it is for their certificates that there are too few, that is what is to be mended.
-  if (wrong[0] !== undefined && reachable.length + wrong.length >= quorumOf(voters.length)) return wrong[0];
+  if (wrong[0] !== undefined && completesQuorum(wrong.length)) return wrong[0];
+
   const answered = new Set([...reachable, ...left]);
-  const silent = voters.filter((one) => !answered.has(one.name) && isThere(one)).map(({ name }) => name);
-  const said = `No quorum: ${noQuorum(reachable.length, voters.length)}`;
-  const rebuild = cmd`belt swarm rebuild --create --dry-run`;
-  const isCut = silent.length === voters.length && silent.every((name) => GUARDED.has(driverOf(name)));
-  // A rebuild needs a surviving manager.
-  const recover = reachable.length === 0 ? restoreHint(voters.map(({ name }) => driverOf(name))) : rebuild;
-  if (silent.length > 0) {
-    const { commands = [], text = 'Start the unreachable managers.' } = startHint(silent, driverOf);
-    const allow = isCut ? [cmd`belt cluster update allow_from=me && belt network apply`] : [];
-    const ifLost = `If they are permanently lost, ${recover === rebuild ? 'rebuild the swarm' : 'restore a backup'}.`;
-    return new BeltError('no_quorum', said, {
-      hint: { commands: [...commands, ...allow, recover], text: `${text}${isCut ? MOVED : ''} ${ifLost}` },
-    });
-  }
-  if (left.length === 0) return new BeltError('no_quorum', said, { hint: rebuild });
+  const silent = voters.filter((one) => !answered.has(one.name) && machines.isThere(one)).map(({ name }) => name);
+  const causes = silent.flatMap((name) => failures?.get(name)?.message ?? []).slice(0, CAUSES_MAX);
+  const slow = silent.filter((name) => isSlowResponse(failures?.get(name)));
+  if (completesQuorum(slow.length)) return slowManagers(slow, causes);
+
+  const counts = `No quorum: ${noQuorum(reachable.length, voters.length)}`;
+  const message = [counts, ...causes].join('. ');
+  // A stopped machine of the `local` driver also refuses connections.
+  const refusing = silent.filter(
+    (name) => failures?.get(name)?.reason === CONNECT_FAILURE.refused && machines.driverOf(name) !== 'local',
+  );
+  if (completesQuorum(slow.length + refusing.length))
+    return new BeltError('no_quorum', message, { hint: stoppedAgentsHint(refusing) });
+  if (silent.length > 0) return new BeltError('no_quorum', message, { hint: silentHint(survey, silent, machines) });
+
+  const rebuild = rebuildHint(missingDrivers(survey, machines));
+  if (left.length === 0) return new BeltError('no_quorum', counts, { hint: rebuild });
   const are = left.length === 1 ? 'is no longer a manager' : 'are no longer managers';
-  return new BeltError('no_quorum', `${said} (${compressNames(left)} ${are})`, {
+  return new BeltError('no_quorum', `${counts} (${compressNames(left)} ${are})`, {
     hint: { commands: [rebuild, cmd`belt swarm leave --force ${compressNames(reachable)} --dry-run`] },
   });
+}
+
+function missingDrivers({ voters, reachable }: Survey, { driverOf, driver }: Machines): (string | undefined)[] {
+  return voters.filter(({ name }) => !reachable.includes(name)).map(({ name }) => driverOf(name) ?? driver);
+}
+
+/** These managers are running, so nothing suggests that the quorum is lost. */
+function slowManagers(names: readonly string[], causes: readonly string[]): BeltError {
+  const range = compressNames(names);
+  return new BeltError('no_quorum', [`Timed out waiting for ${range}`, ...causes].join('. '), {
+    hint: {
+      commands: [cmd`belt exec ${range} -- uptime`],
+      text: 'Check for high load, low memory or a paused machine.',
+    },
+  });
+}
+
+function stoppedAgentsHint(names: readonly string[]): Hint {
+  const range = compressNames(names);
+  return {
+    commands: [cmd`belt exec ${range} -- systemctl status belt-agent`, cmd`belt bootstrap ${range}`],
+    text: 'The agent is not running, or a firewall rejects its port.',
+  };
+}
+
+/** The cheap checks come first, and a rebuild or a restore last. */
+function silentHint(survey: Survey, silent: readonly string[], machines: Machines): Hint {
+  const { driverOf } = machines;
+  const commands = [...(startHint(silent, driverOf).commands ?? [])];
+  const ownServers = compressNames(silent.filter((name) => driverOf(name) === 'generic'));
+  let text = 'Start the unreachable managers.';
+  if (ownServers !== '') {
+    commands.push(cmd`belt exec ${ownServers} -- systemctl status belt-agent`);
+    text = `Check the power, the network and the firewall of ${ownServers}.`;
+  }
+  if (silent.length === survey.voters.length && silent.every((name) => GUARDED.has(driverOf(name)))) {
+    commands.push(cmd`belt cluster update allow_from=me && belt network apply`);
+    text += MOVED;
+  }
+
+  const drivers = missingDrivers(survey, machines);
+  const ifLost = `${text} If ${silent.length === 1 ? `${silent[0]} is` : 'they are'} permanently lost,`;
+  // A rebuild needs a surviving manager.
+  if (survey.reachable.length === 0)
+    return { commands: [...commands, restoreHint(drivers)], text: `${ifLost} restore a backup.` };
+  return { commands: [...commands, rebuildHint(drivers)], text: `${ifLost} rebuild the swarm.` };
 }
 
 /** Whether every manager was on a machine that the cluster has no more, so that none can ever answer. */

@@ -1,11 +1,13 @@
 /** Waits for an outgoing TLS connection to be established. */
 import type { TLSSocket } from 'node:tls';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, CONNECT_FAILURE } from '../../errors.ts';
 
 export interface HandshakeOptions {
   /** `host:port`. */
   readonly address: string;
+  /** Replaces `address` in messages, because the local end of a tunnel means nothing to the reader. */
+  readonly shownAs?: string | undefined;
   /** The peer's name for messages. */
   readonly machine: string;
   /** The timeout for the TCP connection and handshake together, in ms. With `handshakeMs`, only for the connection. */
@@ -18,8 +20,9 @@ export interface HandshakeOptions {
 /** Resolves when the handshake completes. Rejects with `unreachable`, or with `interrupted` if `signal` aborts. */
 export function awaitHandshake(
   socket: TLSSocket,
-  { machine, address, timeoutMs, handshakeMs, signal }: HandshakeOptions,
+  { machine, address: dialed, shownAs, timeoutMs, handshakeMs, signal }: HandshakeOptions,
 ): Promise<void> {
+  const address = shownAs ?? dialed;
   return new Promise((resolve, reject) => {
     const fail = (error: BeltError): void => {
       clearTimeout(timer);
@@ -27,14 +30,7 @@ export function awaitHandshake(
       reject(error);
     };
     const giveUpAfter = (ms: number): NodeJS.Timeout =>
-      setTimeout(() => {
-        const why = `Timed out after ${ms / 1000}s connecting to ${machine} at ${address}`;
-        const hint = {
-          commands: [cmd`belt network`],
-          text: 'Check that the machine is running and no firewall blocks the port.',
-        };
-        fail(new BeltError('unreachable', why, { machine, hint }));
-      }, ms);
+      setTimeout(() => fail((socket.connecting ? connectTimeout : handshakeTimeout)(machine, address, ms)), ms);
     let timer = giveUpAfter(timeoutMs);
     if (handshakeMs !== undefined)
       socket.once('connect', () => {
@@ -44,11 +40,18 @@ export function awaitHandshake(
     socket.once('error', (error: NodeJS.ErrnoException) => {
       if (signal?.aborted === true)
         fail(new BeltError('interrupted', `The call to ${machine} was interrupted`, { machine }));
+      else if (error.code === 'ECONNREFUSED')
+        fail(
+          new BeltError('unreachable', `${machine} (${address}) refused the connection`, {
+            machine,
+            reason: CONNECT_FAILURE.refused,
+            cause: error,
+          }),
+        );
       else
         fail(
           new BeltError('unreachable', `${machine} (${address}) is unreachable: ${error.message}`, {
             machine,
-            reason: error.code === 'ECONNREFUSED' ? error.code : undefined,
             cause: error,
           }),
         );
@@ -64,5 +67,22 @@ export function awaitHandshake(
       socket.once('close', () => undefined);
       resolve();
     });
+  });
+}
+
+function connectTimeout(machine: string, address: string, ms: number): BeltError {
+  return new BeltError('unreachable', `Timed out after ${ms / 1000}s connecting to ${machine} at ${address}`, {
+    machine,
+    reason: CONNECT_FAILURE.timedOut,
+    hint: { commands: [cmd`belt network`], text: 'Check that the machine is running and no firewall blocks the port.' },
+  });
+}
+
+function handshakeTimeout(machine: string, address: string, ms: number): BeltError {
+  const message = `${machine} (${address}) accepted the connection, but did not respond within ${ms / 1000}s`;
+  return new BeltError('unreachable', message, {
+    machine,
+    reason: CONNECT_FAILURE.slow,
+    hint: { commands: [cmd`belt exec ${machine} -- uptime`], text: 'The machine may be overloaded.' },
   });
 }

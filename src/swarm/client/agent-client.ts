@@ -4,7 +4,9 @@
  */
 import { X509Certificate } from 'node:crypto';
 
+import { untilAborted } from '../../concurrency/clock.ts';
 import { assert, BeltError, isBeltError, cmd } from '../../errors.ts';
+import { shownAddress } from './shown-address.ts';
 import type { CALLS, CallName, CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { dial, DialContext, type CallClient, type CallOptions } from '../../swarm-agent/rpc/client.ts';
 import { translateAgentError, certificateRejection } from './agent-errors.ts';
@@ -29,7 +31,7 @@ export interface OperatorCredentials {
 }
 
 export interface AgentClientOptions extends AgentChecks {
-  /** Connect and handshake, ms. Default 3,000. */
+  /** The timeout for the TCP connection, and the shortest one for the handshake, ms. Default 3,000. */
   readonly connectTimeoutMs?: number;
   /** Ends the connections, including those that are still being opened. */
   readonly signal?: AbortSignal;
@@ -41,8 +43,14 @@ export interface AgentClientOptions extends AgentChecks {
   readonly idle?: IdleConnections<Peer> | undefined;
 }
 
-/** Without `timeoutMs` the agent has 15 s. */
+/** How long an agent has for a call without `timeoutMs`. */
+export const CALL_MS = 15_000;
+/** A machine that has accepted the connection is running, so it gets the call's timeout for the handshake, up to this. */
+const HANDSHAKE_MAX_MS = 30_000;
+
 export interface AgentCallOptions extends Omit<CallOptions, 'onEvent'> {
+  /** Replaces the client's `connectTimeoutMs`. */
+  readonly connectMs?: number | undefined;
   /** The connection is closed after the answer: who asks thousands of machines has no room for one to each. */
   readonly isLast?: boolean | undefined;
 }
@@ -89,12 +97,17 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
     agent: AgentEndpoint,
     name: N,
     params: CallParams<N>,
-    { isLast = false, ...call }: AgentCallOptions,
+    { isLast = false, connectMs = options.connectTimeoutMs ?? 3000, timeoutMs = CALL_MS, ...call }: AgentCallOptions,
   ): Promise<CallResult<N>> {
     call.signal?.throwIfAborted();
-    const client = await connections.to(agent);
+    const handshakeMs = Math.max(connectMs, Math.min(timeoutMs, HANDSHAKE_MAX_MS));
+    const opening = connections.to(agent, { connectMs, handshakeMs });
+    const interrupted = (): BeltError =>
+      new BeltError('interrupted', `The call to ${agent.machine} was interrupted`, { machine: agent.machine });
+    const client = await (call.signal === undefined ? opening : untilAborted(opening, call.signal, interrupted));
+
     try {
-      return await client.call(name, params, { timeoutMs: 15_000, ...call });
+      return await client.call(name, params, { ...call, timeoutMs });
     } finally {
       if (isLast) client.close();
     }
@@ -112,12 +125,9 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
           last = error;
         }
       }
-      throw new BeltError('no_quorum', `None of the ${managers.length} known managers is reachable`, {
+      throw new BeltError('no_quorum', `No manager is reachable${last === null ? '' : `: ${last.message}`}`, {
         cause: last ?? undefined,
-        hint: {
-          commands: [cmd`belt ls`, cmd`belt swarm rebuild --create --dry-run`],
-          text: 'Check that the managers are running. Rebuild the swarm only if they are permanently lost.',
-        },
+        hint: cmd`belt swarm status`,
       });
     },
     identityOf: (agent) => connections.identityOf(agent),
@@ -136,6 +146,11 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
  */
 const connectionKey = ({ machine, address }: AgentEndpoint): string => `${machine} ${address}`;
 
+interface DialTimeouts {
+  readonly connectMs: number;
+  readonly handshakeMs: number;
+}
+
 /** One connection to each agent, with who it is by its certificate. */
 class Connections {
   readonly #credentials: OperatorCredentials;
@@ -147,6 +162,8 @@ class Connections {
   /** The connections that may be passed on. */
   readonly #reusable = new Map<CallClient, (idle: IdleConnections<Peer>) => void>();
   readonly #context = new DialContext();
+  /** Ends the unfinished handshakes, which would keep the process alive after the command. */
+  readonly #dialing = new Set<AbortController>();
 
   constructor(credentials: OperatorCredentials, options: AgentClientOptions) {
     this.#credentials = credentials;
@@ -154,7 +171,7 @@ class Connections {
   }
 
   /** A connection to an agent that is who it shall be. */
-  async to(agent: AgentEndpoint): Promise<CallClient> {
+  async to(agent: AgentEndpoint, timeouts: DialTimeouts): Promise<CallClient> {
     const key = connectionKey(agent);
     const known = this.#current.get(key);
     if (known !== undefined) {
@@ -162,9 +179,9 @@ class Connections {
       // Who has another role by now shows its certificate of now on the next connection.
       if (identityMismatch(identity, agent, this.#isRevoked) === null) return client;
       if (this.#current.get(key) === known) this.#current.delete(key);
-      return this.to(agent);
+      return this.to(agent, timeouts);
     }
-    const fresh = this.#open(agent);
+    const fresh = this.#open(agent, timeouts);
     this.#current.set(key, fresh);
     const forget = (): void => {
       if (this.#current.get(key) === fresh) this.#current.delete(key);
@@ -195,6 +212,7 @@ class Connections {
         ({ client }) => open.has(client) || client.close(),
         () => undefined,
       );
+    for (const dialing of this.#dialing) dialing.abort();
     this.#current.clear();
     this.#all.clear();
     this.#reusable.clear();
@@ -202,14 +220,14 @@ class Connections {
 
   readonly #isRevoked = (serial: string): boolean => this.#options.isRevoked?.(serial) ?? false;
 
-  async #open(agent: AgentEndpoint): Promise<Peer> {
+  async #open(agent: AgentEndpoint, timeouts: DialTimeouts): Promise<Peer> {
     const { idle, route, onBareMachine } = this.#options;
     const address = (await route?.(agent)) ?? agent.address;
     const [key, generation] = [connectionKey({ ...agent, address }), idle?.generation ?? 0];
     const kept = idle?.take(key);
     const fits = kept !== undefined && identityMismatch(kept.identity, agent, this.#isRevoked) === null;
     if (!fits) kept?.client.close();
-    const peer = fits ? kept : await this.#dial(agent, address);
+    const peer = fits ? kept : await this.#dialUntilClosed(agent, address, timeouts);
     const { client, identity } = peer;
     this.#all.add(client);
     // A tunnel ends with the step that opened it.
@@ -221,19 +239,37 @@ class Connections {
     return peer;
   }
 
-  async #dial(agent: AgentEndpoint, address: string): Promise<Peer> {
+  async #dialUntilClosed(agent: AgentEndpoint, address: string, timeouts: DialTimeouts): Promise<Peer> {
+    const { machine } = agent;
+    const { signal: outer } = this.#options;
+    const dialing = new AbortController();
+    const signal = outer === undefined ? dialing.signal : AbortSignal.any([outer, dialing.signal]);
+
+    this.#dialing.add(dialing);
+    try {
+      return await this.#dial(agent, address, timeouts, signal);
+    } catch (error) {
+      if (!dialing.signal.aborted) throw error;
+      throw new BeltError('unreachable', `The connection to ${machine} was closed`, { machine });
+    } finally {
+      this.#dialing.delete(dialing);
+    }
+  }
+
+  async #dial(agent: AgentEndpoint, address: string, timeouts: DialTimeouts, signal: AbortSignal): Promise<Peer> {
     const { key, cert, roots, clusterId } = this.#credentials;
-    const { connectTimeoutMs = 3000, signal } = this.#options;
     let identity: CertificateIdentity | undefined;
     const client = await dial({
       address,
+      shownAs: shownAddress(agent.address, address),
       machine: agent.machine,
       protocol: 'belt/1',
       identity: { key, cert },
       roots,
       context: this.#context,
-      timeoutMs: connectTimeoutMs,
-      ...(signal && { signal }),
+      timeoutMs: timeouts.connectMs,
+      handshakeMs: timeouts.handshakeMs,
+      signal,
       hear: (error, isGoodbye) =>
         (isGoodbye && error.code === 'certificate' ? certificateRejection : translateAgentError)(
           error,

@@ -9,6 +9,7 @@ import { connect, type TLSSocket } from 'node:tls';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
+import { shownAddress } from './shown-address.ts';
 import type { AgentClientOptions, AgentEndpoint, OperatorCredentials } from './agent-client.ts';
 import { verifyAgent } from './verify-agent.ts';
 import { parseExact, stringifyExact } from './exact-json.ts';
@@ -32,8 +33,8 @@ export interface EngineCaller extends Pick<AgentClientOptions, 'identify' | 'isR
   readonly signal: AbortSignal;
 }
 
-/** The timeouts for connecting and for the whole call, in ms. */
-const TIMEOUT_MS = { connect: 5_000, call: 30_000 } as const;
+/** The timeouts for the TCP connection, the handshake and the whole call, in ms. */
+const TIMEOUT_MS = { connect: 5_000, handshake: 15_000, call: 30_000 } as const;
 /** Tasks of thousands of nodes are some tens of megabytes. */
 const BYTES_MAX = 256 * 1024 * 1024;
 /** Reused while the credentials stay the same, because a command makes several calls. */
@@ -85,7 +86,8 @@ export async function openAgentPort(
   protocol?: string,
 ): Promise<TLSSocket> {
   const { credentials, route } = caller;
-  const { host, port } = requireHostPort((await route?.(agent)) ?? agent.address);
+  const dialed = (await route?.(agent)) ?? agent.address;
+  const { host, port } = requireHostPort(dialed);
   const { key, cert, roots, clusterId } = credentials;
   const socket = connect({
     host,
@@ -101,13 +103,27 @@ export async function openAgentPort(
   socket.on('error', () => undefined);
   try {
     // The signal is not passed to `connect`: it would destroy the socket whenever it fires, also during the call.
-    await once(socket, 'secureConnect', { signal: within(TIMEOUT_MS.connect, signal) });
+    await awaitConnection(socket, shownAddress(agent.address, dialed), signal);
     verifyAgent(socket, agent, clusterId, caller);
   } catch (error) {
     socket.destroy();
     throw error;
   }
   return socket;
+}
+
+/** A machine that has accepted the connection is running, and gets more time for the handshake. */
+async function awaitConnection(socket: TLSSocket, address: string, signal: AbortSignal): Promise<void> {
+  const awaitEvent = async (event: string, ms: number, failure: string): Promise<void> => {
+    const limit = within(ms, signal);
+    await once(socket, event, { signal: limit }).catch((error: unknown) => {
+      if (signal.aborted || !limit.aborted) throw error;
+      throw Object.assign(new Error(`${address} ${failure} within ${ms / 1000}s`), { code: 'ETIMEDOUT' });
+    });
+  };
+
+  await awaitEvent('connect', TIMEOUT_MS.connect, 'did not accept the connection');
+  await awaitEvent('secureConnect', TIMEOUT_MS.handshake, 'accepted the connection, but did not respond');
 }
 
 function sendRequest(

@@ -1,6 +1,7 @@
 /** Queries the managers' status and caches who they are. survey.ts evaluates the answers. */
 import type { Machine } from '../../machines/machine.ts';
-import { isBeltError, UNVERIFIED_PEER } from '../../errors.ts';
+import { BeltError, CONNECT_FAILURE, isBeltError, isSlowResponse, UNVERIFIED_PEER } from '../../errors.ts';
+import { monotonicMs, realPace } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
@@ -8,6 +9,7 @@ import type { AgentClient, AgentClientOptions, AgentEndpoint } from './agent-cli
 import type { AgentCache, KnownManager } from './agent-cache.ts';
 import { hasQuorum, judgeSurvey, type Answer, type Health, type Survey } from '../../planning/swarm/survey.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
+import { responseTimes } from './response-times.ts';
 
 /** What is known before any agent is asked. */
 export interface SurveyorOptions {
@@ -32,6 +34,11 @@ export interface SurveyorOptions {
 const HEALTH_MS = 1000;
 /** The timeout when too few have answered, ms. A busy manager reported as lost could prompt a needless rebuild. */
 const BUSY_MS = 3000;
+/**
+ * The second attempt, before a machine is reported as unreachable, ms. A machine that is off costs only `connectMs`,
+ * which covers two lost packets. The pause lets a restarting agent open its port.
+ */
+const RETRY = { connectMs: 3_500, timeoutMs: 30_000, pauseMs: 300 } as const;
 /** How many machines are asked for the managers if none is known, and how many concurrently. */
 const SEARCH = { machines: 200, concurrency: 20 } as const;
 
@@ -104,41 +111,43 @@ export class Surveyor {
   /** Fetches revocations once per command. Returns true if any are new, and false otherwise or on failure. */
   #fetchRevocations(survey: Survey): Promise<boolean> {
     const { cache, idle } = this.#options;
-    this.#revocations ??= this.#client
-      .cluster(this.managersOf(survey), 'certs.list', { revoked: true }, { timeoutMs: HEALTH_MS })
-      .then(
-        ({ certificates, signed }) => {
-          const hasNewRevocations = certificates.some(({ serial }) => !cache.isRevoked(serial));
-          cache.learnRevoked(certificates, signed, Date.now());
-          idle?.learnedRevocations();
-          return hasNewRevocations;
-        },
-        () => false,
-      );
+    const managers = this.managersOf(survey);
+    const timeoutMs = responseTimes.timeoutFor(managers, HEALTH_MS);
+    this.#revocations ??= this.#client.cluster(managers, 'certs.list', { revoked: true }, { timeoutMs }).then(
+      ({ certificates, signed }) => {
+        const hasNewRevocations = certificates.some(({ serial }) => !cache.isRevoked(serial));
+        cache.learnRevoked(certificates, signed, Date.now());
+        idle?.learnedRevocations();
+        return hasNewRevocations;
+      },
+      () => false,
+    );
     return this.#revocations;
   }
 
-  #node<N extends 'node.health' | 'node.cluster'>(
-    name: string,
-    call: N,
-    timeoutMs = HEALTH_MS,
-  ): Promise<CallResult<N>> {
-    return this.#client.call(this.#endpoint(name), call, {}, { signal: this.#options.signal, timeoutMs });
+  async #node<N extends 'node.health' | 'node.cluster'>(name: string, call: N, waits: Waits): Promise<CallResult<N>> {
+    const agent = this.#endpoint(name);
+    const timeoutMs = responseTimes.timeoutFor([agent], waits.timeoutMs);
+    const options = { signal: this.#options.signal, connectMs: waits.connectMs, timeoutMs };
+
+    const startedAt = monotonicMs();
+    const result = await this.#client.call(agent, call, {}, options);
+    responseTimes.recordResponse(agent, monotonicMs() - startedAt);
+    return result;
   }
 
-  /** Queries the machines' health concurrently. `health` is null for an unreachable machine. */
-  async healths(names: readonly string[], timeoutMs: number = HEALTH_MS): Promise<Answer[]> {
+  /**
+   * Queries the machines' health concurrently. `health` is null for an unreachable machine. Callers that decide whether
+   * a machine is lost specify `timeoutMs`. A machine that accepts the connection then gets a second, longer attempt.
+   */
+  async healths(names: readonly string[], timeoutMs?: number): Promise<Answer[]> {
     const { signal } = this.#options;
-    const outcomes = await runAll(names, (name) => this.#node(name, 'node.health', timeoutMs), {
-      limit: 50,
-      signal,
-      nameOf: (name) => name,
-    });
-    return outcomes.map((outcome) =>
-      outcome.ok
-        ? { machine: outcome.name, health: this.#withVerifiedIdentity(outcome.name, outcome.value) }
-        : failedAnswer(outcome.name, outcome.error),
-    );
+    const query = async (name: string): Promise<Answer> => {
+      const answer = await this.#healthOf(name, { timeoutMs: timeoutMs ?? HEALTH_MS });
+      return timeoutMs !== undefined && isSlowResponse(answer.failure) ? this.#retry(answer) : answer;
+    };
+    const outcomes = await runAll(names, query, { limit: 50, signal, nameOf: (name) => name });
+    return outcomes.map((outcome) => (outcome.ok ? outcome.value : failedAnswer(outcome.name, outcome.error)));
   }
 
   /** Overrides a machine's self-reported identity with the one in its certificate, which is authoritative. */
@@ -241,52 +250,57 @@ export class Surveyor {
     this.#warned.add(message);
   }
 
-  /**
-   * `enough` returns once the leader and a quorum have answered, so a stopped manager does not cost a second each time.
-   * `all` waits for every answer or timeout, and the timeout is longer until there is a quorum.
-   */
+  /** Asks each manager. Without a quorum, those that did not answer get a second, longer attempt. */
   async #queryEach(
     names: readonly string[],
     until: 'enough' | 'all',
     known: readonly KnownManager[],
   ): Promise<Answer[]> {
-    const answers: Answer[] = [];
-    if (names.length === 0) return answers;
-    let isLate = false;
-    let timer: NodeJS.Timeout | undefined;
-    const queried = new Promise<void>((resolve, reject) => {
-      const evaluate = (): void => {
-        const survey = judgeSurvey(answers, known);
-        const isEnough = until === 'enough' && survey.leader !== null && survey.agreed;
-        if (answers.length === names.length || ((isEnough || isLate) && hasQuorum(survey))) resolve();
-      };
-      timer = setTimeout(() => {
-        isLate = true;
-        evaluate();
-      }, HEALTH_MS);
-      for (const machine of names) {
-        void this.#healthOf(machine).then((answer) => {
-          answers.push(answer);
-          evaluate();
-        }, reject);
-      }
-    });
-    await queried.finally(() => clearTimeout(timer));
-    return [...answers];
+    const ask = async (name: string): Promise<Answer> => this.#note(await this.#healthOf(name, { timeoutMs: BUSY_MS }));
+    const answers = await collectAnswers(names.map(ask), until, known);
+    if (hasQuorum(judgeSurvey(answers, known))) return answers;
+
+    const destroyed = known.filter(({ id }) => this.#options.cache.isDestroyed(id)).map(({ name }) => name);
+    const askAgain = async (answer: Answer): Promise<Answer> =>
+      isWorthRetrying(answer) && !destroyed.includes(answer.machine) ? this.#note(await this.#retry(answer)) : answer;
+    return collectAnswers(answers.map(askAgain), until, known);
   }
 
-  async #healthOf(machine: string): Promise<Answer> {
+  async #retry({ machine, failure }: Answer): Promise<Answer> {
+    const agent = this.#endpoint(machine);
+    const recent = responseTimes.failedRetry(agent);
+    if (recent !== undefined && isSlowResponse(recent) === isSlowResponse(failure))
+      return failedAnswer(machine, failure?.reason === recent.reason ? recent : failure);
+
+    await realPace.sleep(RETRY.pauseMs, this.#options.signal);
+    const answer = await this.#healthOf(machine, RETRY);
+    if (answer.failure !== undefined) responseTimes.recordFailedRetry(agent, answer.failure);
+    return answer;
+  }
+
+  async #healthOf(machine: string, waits: Waits): Promise<Answer> {
     try {
-      const health = await this.#node(machine, 'node.health', BUSY_MS);
-      this.#meshes.set(machine, health.mesh !== null);
-      const members = health.raft?.members ?? [];
-      const isBlank = members.length === 1 && members[0]?.name === members[0]?.id;
-      this.#blank[isBlank ? 'add' : 'delete'](machine);
-      return { machine, health: this.#withVerifiedIdentity(machine, health) };
+      return { machine, health: this.#withVerifiedIdentity(machine, await this.#node(machine, 'node.health', waits)) };
     } catch (error) {
       if (isBeltError(error, 'interrupted')) throw error;
-      return failedAnswer(machine, error);
+      if (!isBeltError(error, 'timeout')) return failedAnswer(machine, error);
+
+      // The call's own error has no address.
+      const message = `${machine} (${this.#endpoint(machine).address}) accepted the connection, but did not respond in time`;
+      return failedAnswer(machine, new BeltError('timeout', message, { machine, cause: error }));
     }
+  }
+
+  /** Records what a manager reports about the mesh and its own state. */
+  #note(answer: Answer): Answer {
+    const { machine, health } = answer;
+    if (health === null) return answer;
+
+    this.#meshes.set(machine, health.mesh !== null);
+    const members = health.raft?.members ?? [];
+    const isBlank = members.length === 1 && members[0]?.name === members[0]?.id;
+    this.#blank[isBlank ? 'add' : 'delete'](machine);
+    return answer;
   }
 
   /** Returns the cached managers, or else those that machines report. */
@@ -322,7 +336,7 @@ export class Surveyor {
     for (let at = 0; at < names.length; at += SEARCH.concurrency) {
       const outcomes = await runAll(
         names.slice(at, at + SEARCH.concurrency),
-        (name) => this.#node(name, 'node.cluster'),
+        (name) => this.#node(name, 'node.cluster', { timeoutMs: HEALTH_MS }),
         {
           limit: SEARCH.concurrency,
           signal: this.#options.signal,
@@ -346,6 +360,65 @@ export class Surveyor {
   }
 }
 
-/** Returns an answer without health. A certificate error is kept, because it shows that the machine is up. */
-const failedAnswer = (machine: string, error: unknown): Answer =>
-  isBeltError(error, 'certificate') ? { machine, health: null, wrong: error } : { machine, health: null };
+interface Waits {
+  readonly timeoutMs: number;
+  readonly connectMs?: number;
+}
+
+/** Returns an answer without health. A certificate error is kept apart, because it shows that the machine is up. */
+function failedAnswer(machine: string, error: unknown): Answer {
+  if (isBeltError(error, 'certificate')) return { machine, health: null, wrong: error };
+  return isBeltError(error) ? { machine, health: null, failure: error } : { machine, health: null };
+}
+
+/** A failed tunnel is not retried, because the SSH client has already waited for it. */
+function isWorthRetrying({ failure }: Answer): boolean {
+  const reason = failure?.reason;
+  return isSlowResponse(failure) || reason === CONNECT_FAILURE.timedOut || reason === CONNECT_FAILURE.refused;
+}
+
+/**
+ * `enough` returns once the leader and a quorum have answered, so a stopped manager does not cost a second each time.
+ * Otherwise, once there is a quorum, the remaining managers get as long again as that quorum took.
+ */
+async function collectAnswers(
+  pending: readonly Promise<Answer>[],
+  until: 'enough' | 'all',
+  known: readonly KnownManager[],
+): Promise<Answer[]> {
+  const answers: Answer[] = [];
+  if (pending.length === 0) return answers;
+
+  const startedAt = monotonicMs();
+  const done = Promise.withResolvers<void>();
+  let timer: NodeJS.Timeout | undefined;
+  let isLate = false;
+  let isDone = false;
+  const evaluate = (): void => {
+    if (isDone) return;
+    const survey = judgeSurvey(answers, known);
+    const isEnough = isLate || (until === 'enough' && survey.leader !== null && survey.agreed);
+    if (answers.length === pending.length || (isEnough && hasQuorum(survey))) done.resolve();
+    if (!hasQuorum(survey)) return;
+
+    const elapsedMs = monotonicMs() - startedAt;
+    const giveUp = (): void => {
+      isLate = true;
+      evaluate();
+    };
+    timer ??= setTimeout(giveUp, Math.max(HEALTH_MS - elapsedMs, elapsedMs));
+  };
+
+  for (const answer of pending)
+    void answer.then((one) => {
+      answers.push(one);
+      evaluate();
+    }, done.reject);
+  try {
+    await done.promise;
+    return [...answers];
+  } finally {
+    isDone = true;
+    clearTimeout(timer);
+  }
+}

@@ -13,6 +13,7 @@ import type { Peerings } from '../../planning/network/place.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import {
+  CALL_MS,
   createAgentClient,
   type AgentCallOptions,
   type AgentClient,
@@ -29,6 +30,7 @@ import { addressesFor } from './member-paths.ts';
 import {
   type Answer,
   hasQuorum,
+  isElecting,
   isLost,
   lostSwarm,
   noSwarm,
@@ -37,6 +39,8 @@ import {
   type Survey,
 } from '../../planning/swarm/survey.ts';
 import { requireValidParams } from './call-compatibility.ts';
+import { responseTimes } from './response-times.ts';
+import { realPace } from '../../concurrency/clock.ts';
 import { Surveyor, type SurveyorOptions } from './surveyor.ts';
 import type { TLSSocket } from 'node:tls';
 import { IMAGE_PROTOCOL } from '../../swarm-agent/protocol/images.ts';
@@ -50,13 +54,17 @@ export interface SwarmOptions extends SurveyorOptions {
   readonly peerings: Peerings;
   /** The configured driver. */
   readonly driver?: string | undefined;
+  /** Whether `machines` may lack a machine that exists, so that a missing record does not prove a removal. */
+  readonly mayLackMachines?: boolean | undefined;
   readonly route?: AgentClientOptions['route'];
   readonly agents?: AgentPort | undefined;
   readonly engines?: EnginePort | undefined;
 }
 
-/** Milliseconds. A manager that does not shake hands in `dial` counts as gone. */
-const PACE = { dial: 1500, cluster: 15_000 } as const;
+/** The timeout for the first attempt at a TCP connection, ms. */
+const CONNECT_MS = 1500;
+/** How long a call waits for an election, and the pause between its attempts, ms. On slow disks, one term takes 8 s. */
+const ELECTION = { forMs: 30_000, pauseMs: 250 } as const;
 /** Calls that carry a secret to the managers: a quorum of those that were known must say who these are. */
 const SECRET_CALLS: ReadonlySet<ClusterCall> = new Set(['ca.rotate']);
 /** Calls that say nothing which a machine that has left must not know. */
@@ -80,7 +88,7 @@ export class Swarm {
     const createClient = options.agents?.createClient ?? createAgentClient;
     this.#client = createClient(credentials, {
       route: async (agent) => this.detours.addressTo(agent.machine) ?? options.route?.(agent) ?? agent.address,
-      connectTimeoutMs: PACE.dial,
+      connectTimeoutMs: CONNECT_MS,
       idle: options.idle,
       identify: (x509: X509Certificate) => ({ ...factsOf(x509), der: x509.raw }),
       isRevoked: (serial) => cache.isRevoked(serial),
@@ -88,7 +96,7 @@ export class Swarm {
       onBareMachine: async (connection) => {
         const { revokedWord } = cache;
         if (revokedWord === null) return;
-        await connection.call('node.revoked', revokedWord, { timeoutMs: PACE.dial }).catch(() => undefined);
+        await connection.call('node.revoked', revokedWord, { timeoutMs: CONNECT_MS }).catch(() => undefined);
       },
     });
     this.#surveyor = new Surveyor(options, this.#client, (name) => this.endpoint(name));
@@ -132,7 +140,7 @@ export class Swarm {
 
   /** Whether a manager's machine is on the record, and no other that has its name since. */
   readonly isThere = ({ name, id }: Pick<KnownManager, 'name' | 'id'>): boolean =>
-    this.machine(name) !== undefined && !this.cache.isDestroyed(id);
+    (this.machine(name) !== undefined || this.#options.mayLackMachines === true) && !this.cache.isDestroyed(id);
 
   /** Agents' addresses as the machine of a name dials them. */
   addressesFor(addresses: readonly string[]): (name: string) => string[] {
@@ -182,7 +190,9 @@ export class Swarm {
     params: CallParams<N>,
     options: AgentCallOptions = {},
   ): Promise<CallResult<N>> {
-    return this.#client.call(this.endpoint(name), call, params, { signal: this.#options.signal, ...options });
+    const agent = this.endpoint(name);
+    const timeoutMs = responseTimes.timeoutFor([agent], options.timeoutMs ?? CALL_MS);
+    return this.#client.call(agent, call, params, { signal: this.#options.signal, ...options, timeoutMs });
   }
 
   /** The certificate that a machine's agent showed on its last connection. */
@@ -214,28 +224,51 @@ export class Swarm {
   /**
    * Asks the cluster: the leader first, then other managers. Rejects with `no_quorum` before anything is sent where too
    * few answer; a write whose answer was lost is repeated once under the same id before it is `outcome_unknown`.
+   * Waits for an election while a quorum answers.
    */
   async cluster<N extends ClusterCall>(
     call: N,
     params: CallParams<N>,
     options: AgentCallOptions = {},
   ): Promise<CallResult<N>> {
+    const request = options.request ?? randomBytes(16).toString('hex');
+    const signal = options.signal ?? this.#options.signal;
+    let survey = await this.#requireQuorum(call);
+    const deadline = performance.now() + (options.timeoutMs ?? ELECTION.forMs);
+
+    for (let isFirst = true; ; isFirst = false) {
+      try {
+        return await this.#askManagers(survey, call, params, { ...options, request });
+      } catch (error) {
+        if (!isBeltError(error, 'no_quorum') || performance.now() >= deadline) throw error;
+        // Nothing was changed. A new survey tells a lost quorum from an election or a connection that failed once.
+        if (!isFirst && !isElecting(survey)) throw error;
+        await realPace.sleep(ELECTION.pauseMs, signal);
+        survey = await this.#requireQuorum(call);
+      }
+    }
+  }
+
+  async #requireQuorum(call: ClusterCall): Promise<Survey> {
     const survey = await (SECRET_CALLS.has(call) ? this.census() : this.survey());
     if (survey.voters.length === 0) throw noSwarm();
     if (isLost(survey, this.isThere)) throw lostSwarm(survey, this.driver);
     if (!hasQuorum(survey)) throw quorumError(survey, this);
     if (SECRET_CALLS.has(call) && !survey.agreed) throw notAgreed(survey);
+    return survey;
+  }
+
+  async #askManagers<N extends ClusterCall>(
+    survey: Survey,
+    call: N,
+    params: CallParams<N>,
+    options: AgentCallOptions,
+  ): Promise<CallResult<N>> {
     const managers = this.#surveyor.managersOf(survey);
-    const request = options.request ?? randomBytes(16).toString('hex');
+    const timeoutMs = responseTimes.timeoutFor(managers, options.timeoutMs ?? CALL_MS);
     const began = performance.now();
     const attempt = (ageMs?: number): Promise<CallResult<N>> =>
-      this.#client.cluster(managers, call, params, {
-        timeoutMs: PACE.cluster,
-        signal: this.#options.signal,
-        ageMs,
-        ...options,
-        request,
-      });
+      this.#client.cluster(managers, call, params, { signal: this.#options.signal, ageMs, ...options, timeoutMs });
     try {
       const answer = await attempt();
       if (call === 'cluster.nodes') this.#learnNodes(answer as CallResult<'cluster.nodes'>);

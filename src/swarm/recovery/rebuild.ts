@@ -40,7 +40,7 @@ export interface Rebuilt {
 
 /** How long the survivor may take to lead, and a node to come back, ms. */
 const REFORM_MS = 120_000;
-const REJOIN_MS = 15_000;
+const REJOIN_MS = 60_000;
 /**
  * How long the engines' half is waited for and how often it is asked after, ms: Docker alone takes up to 25 s to show
  * that its quorum is lost.

@@ -130,7 +130,7 @@ const knowsMore = (machine: string, cause: BeltError): BeltError =>
   new BeltError('refused', cause.message, {
     machine,
     hint: {
-      commands: [cmd`belt swarm status`, cmd`belt swarm rebuild --create --dry-run`],
+      commands: [cmd`belt swarm status`, cmd`belt swarm rebuild --dry-run`],
       text: 'This manager has newer state than a backup. Rebuild the swarm instead.',
     },
     cause,

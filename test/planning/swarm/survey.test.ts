@@ -31,6 +31,12 @@ describe('a survey', () => {
     expect(quorumError(survey, machines).next).toMatch(/^belt start mg4; belt swarm rebuild/);
     expect(quorumError(survey, { ...machines, isThere: () => false }).next).toMatch(/^belt swarm rebuild/);
   });
+  test('suggests a check before a rebuild, and no --create, for own servers', () => {
+    const survey = judgeSurvey([answer('mg0', view()), ...['mg1', 'mg2', 'mg3', 'mg4'].map(unreachable)], []);
+    expect(quorumError(survey, { driverOf: () => 'generic', isThere: () => true }).next).toMatch(
+      /^belt exec 'mg\[1:4\]' -- systemctl status belt-agent; belt swarm rebuild --dry-run;/,
+    );
+  });
   test('does not wait for quorum if the other managers left while one was off', () => {
     const alone = view({ members: members(['mg0', 'mg1', 'mg2']) });
     const survey = judgeSurvey([answer('mg0', null), answer('mg1', alone), answer('mg2', null)], []);

@@ -8,8 +8,7 @@ import { requireHostPort } from '../../../src/net/addresses.ts';
 import { createAgentClient } from '../../../src/swarm/client/agent-client.ts';
 import { Harness, until } from '../../swarm-agent/node/harness.ts';
 
-test('reports the port of an agent behind a firewall', async () => {
-  // Simulates a firewall that drops packets: the server accepts and never responds.
+test('reports the port of an agent that does not respond', async () => {
   const unresponsive = createServer(() => undefined);
   await new Promise<void>((resolve) => unresponsive.listen(0, '127.0.0.1', resolve));
   const { port } = unresponsive.address() as { port: number };
@@ -21,10 +20,11 @@ test('reports the port of an agent behind a firewall', async () => {
     { clusterId: ca.cluster, key: pem, cert: certificate, roots: [ca.certificate] },
     { identify: factsOf, connectTimeoutMs: 100 },
   );
-  await expect(client.call({ machine: 'mg0', address: `127.0.0.1:${port}` }, 'node.health', {})).rejects.toMatchObject({
+  const agent = { machine: 'mg0', address: `127.0.0.1:${port}` };
+  await expect(client.call(agent, 'node.health', {}, { timeoutMs: 200 })).rejects.toMatchObject({
     code: 'unreachable',
-    message: `Timed out after 0.1s connecting to mg0 at 127.0.0.1:${port}`,
-    next: expect.stringMatching(/belt network.*firewall/s) as string,
+    message: `mg0 (127.0.0.1:${port}) accepted the connection, but did not respond within 0.2s`,
+    next: expect.stringMatching(/uptime.*overloaded/s) as string,
   });
   client.close();
   unresponsive.close();

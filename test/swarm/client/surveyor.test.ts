@@ -8,8 +8,9 @@ import { answer, id, members, view } from './manager-answers.ts';
 test.each([
   ['waits for a busy manager that the quorum requires', [0, 1_100, 9_000], ['mg0', 'mg1']],
   ['does not wait for a busy manager once it has a quorum', [0, 0, 1_100], ['mg0', 'mg1']],
-  ['gives up on managers that do not answer', [0, 9_000, 9_000], ['mg0']],
-])('a census %s', async (_, delays, reachable) => {
+  ['retries slow managers that the quorum requires', [0, 9_000, 60_000], ['mg0', 'mg1']],
+  ['gives up on managers that do not answer', [0, 60_000, 60_000], ['mg0']],
+])('a census %s', async (title, delays, reachable) => {
   vi.useFakeTimers();
   onTestFinished(() => vi.useRealTimers());
   const managers = members(['mg0', 'mg1', 'mg2']);
@@ -22,9 +23,15 @@ test.each([
       return answer(machine, view({ members: managers })).health;
     },
   };
-  const cache = { managers, learnManagers: () => {}, learnNetwork: () => {}, addManagers: () => {} };
+  const cache = {
+    managers,
+    isDestroyed: () => false,
+    learnManagers: () => {},
+    learnNetwork: () => {},
+    addManagers: () => {},
+  };
   const options = { cache, machines: new Map(), signal: new AbortController().signal };
-  const survey = new Surveyor(options, client, (machine) => ({ machine })).surveyAll();
+  const survey = new Surveyor(options, client, (machine) => ({ machine, address: title })).surveyAll();
   await vi.runAllTimersAsync();
   expect((await survey).reachable).toEqual(reachable);
 });

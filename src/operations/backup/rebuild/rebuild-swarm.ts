@@ -146,7 +146,7 @@ const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + te
 /** The warnings of a rebuild, including those about managers that are still missing. */
 export function rebuildWarnings(rebuilt: Pick<Rebuilt, 'reformed' | 'missing' | 'absent' | 'warnings'>): string[] {
   const { reformed, missing, absent, warnings } = rebuilt;
-  const gone = `Lost managers were not replaced: ${compressNames(missing)}. Run belt swarm rebuild --create to recreate them.`;
+  const gone = `Lost managers were not replaced: ${compressNames(missing)}. Run belt swarm rebuild --create to recreate them, or belt swarm add for your own servers.`;
   const range = quoted(compressNames(absent));
   const late = `${compressNames(absent)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so power them on or run belt start ${range}. If they are permanently lost, run belt rm ${range}, and then belt swarm rebuild --create.`;
   return [...warnings, ...(missing.length > 0 ? [gone] : []), ...(reformed && absent.length > 0 ? [late] : [])];

@@ -1,0 +1,77 @@
+/** Daily commands on a stock server that is overloaded, and on one that is off. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+
+import { StockSite } from '../vm/stock/site.ts';
+import { skipReason } from './stage.ts';
+
+const DAILY = ['swarm status', 'stack ls', 'service logs app_web', 'deploy --yes --healthy-for 1s'];
+const VERDICT_MS = 20_000;
+
+const COMPOSE = 'name: app\nservices:\n  web:\n    image: app-web\n    build: .\n';
+const DOCKERFILE = 'FROM scratch\nCOPY busybox /busybox\nCMD ["/busybox", "httpd", "-f"]\n';
+
+describe.skipIf(skipReason !== null)('a stock server', () => {
+  const site = new StockSite();
+  const onServer = (script) => site.servers.run(0, script, { timeoutMs: 300_000 });
+
+  /** Runs a script as a service until the test ends. */
+  async function load(script) {
+    await onServer(`systemd-run --quiet --collect --unit load sh -c '${script}'`);
+    onTestFinished(() => onServer('systemctl stop load'), 300_000);
+  }
+
+  async function expectNoLostQuorum() {
+    for (const command of DAILY) {
+      const { code, stderr } = await site.tried(`belt ${command}`);
+      expect.soft(stderr, command).not.toMatch(/quorum|restore|rebuild/i);
+      // `swarm status` exits with 3 if it has warnings.
+      expect.soft([0, 3], command).toContain(code);
+    }
+  }
+
+  beforeAll(async () => {
+    await site.open();
+    await site.servers.start(0);
+    writeFileSync(path.join(site.folder, 'compose.yaml'), COMPOSE);
+    writeFileSync(path.join(site.folder, 'Dockerfile'), DOCKERFILE);
+    await site.run('cp "$(dirname "$(command -v docker)")/../busybox" .');
+    await site.run(`belt swarm adopt admin@${site.servers.addressOf(0)} --yes`);
+    await site.run('belt deploy --yes --healthy-for 1s');
+  });
+  afterAll(() => site.close());
+
+  test('keeps its quorum while its CPU and disk are saturated', async () => {
+    const write = 'while :; do dd if=/dev/zero of=/var/tmp/load bs=1M count=100 conv=fsync; done';
+    await load(`for n in 1 2 3 4 5 6 7 8; do while :; do :; done & done; ${write}`);
+    await expectNoLostQuorum();
+  });
+
+  test('keeps its quorum while its agent stalls for 8 s at a time', async () => {
+    const signal = (name) => `systemctl kill --signal ${name} belt-agent`;
+    onTestFinished(() => onServer(signal('CONT')));
+    await load(`while :; do ${signal('STOP')}; sleep 8; ${signal('CONT')}; sleep 4; done`);
+    await expectNoLostQuorum();
+  });
+
+  test('keeps its quorum while logins take 10 s', async () => {
+    await onServer('echo "account optional pam_exec.so /bin/sleep 10" >>/etc/pam.d/sshd');
+    onTestFinished(() => onServer('sed -i /pam_exec/d /etc/pam.d/sshd'), 60_000);
+    await expectNoLostQuorum();
+  });
+
+  test('is reported within 20 s when it is off, with its address and a restore that fits', async () => {
+    await site.servers.kill(0);
+    for (const command of DAILY) {
+      const startedAt = performance.now();
+      const { code, stderr } = await site.tried(`belt ${command}`);
+
+      expect.soft(performance.now() - startedAt, command).toBeLessThan(VERDICT_MS);
+      expect.soft(code, command).toBe(5);
+      expect.soft(stderr, command).toContain(site.servers.addressOf(0));
+      expect.soft(stderr, command).toContain('--onto');
+    }
+  });
+});
