@@ -4,6 +4,7 @@ import path from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { run } from '../lab/namespaces.ts';
 import { StockSite } from '../vm/stock/site.ts';
 import { skipReason } from './stage.ts';
 
@@ -63,14 +64,17 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
   });
 
   test('is reported within 20 s when it is off, with its address and a restore that fits', async () => {
+    // A cloud drops the packets for such a server silently. The router would report that there is no route.
+    await run(site.servers.network.namespace, 'iptables -I OUTPUT -p icmp -j DROP');
     await site.servers.kill(0);
+
     for (const command of DAILY) {
       const startedAt = performance.now();
       const { code, stderr } = await site.tried(`belt ${command}`);
 
       expect.soft(performance.now() - startedAt, command).toBeLessThan(VERDICT_MS);
       expect.soft(code, command).toBe(5);
-      expect.soft(stderr, command).toContain(site.servers.addressOf(0));
+      expect.soft(stderr, command).toContain(`${site.servers.addressOf(0)}:22`);
       expect.soft(stderr, command).toContain('--onto');
     }
   });
