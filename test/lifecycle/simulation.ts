@@ -145,6 +145,9 @@ class Simulation {
       previous: ids.at(-2),
       newest: ids.at(-1),
       archive: /\d{4}-\d\d-\d\dT[\d-]+Z/.exec(Object.keys(world.bucket))?.[0],
+      stateFile: /([\dT-]+Z)\.age/.exec(
+        this.trace.findLast(({ belt }) => belt?.startsWith('swarm backup'))?.output,
+      )?.[1],
       bucket: BUCKET,
       spare: spares[0]?.name,
       spare2: spares.at(-1)?.name,
