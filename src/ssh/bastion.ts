@@ -14,11 +14,14 @@ export type { Hop };
 
 /** How long a bastion may take to connect to an address behind it, ms. A slower login extends this. */
 const FORWARD_MS = 3_000;
-/** The steps of a command each ask again. For this long they get the last timeout instead of waiting for another, ms. */
-const TIMEOUT_MEMORY_MS = 3_000;
+/**
+ * The steps of a command each ask again. For this long they get the last failure, ms. Another attempt would wait again,
+ * or count against the server's rate limit.
+ */
+const MEMORY_MS = { timeout: 3_000, hostKey: 30_000 } as const;
 
-/** By route. */
-const recentTimeouts = new Map<string, BeltError>();
+/** By route and expected host keys. */
+const recentFailures = new Map<string, BeltError>();
 const loginTimes = new WeakMap<Login['client'], number>();
 
 /** Identifies a login by its users and endpoints. */
@@ -111,11 +114,19 @@ async function logInThrough(
     endpoint: joinHostPort(hop.host, hop.port),
     isUnchecked: options.isUnchecked === true,
     accepts: (open) => fitsHop(hop, open),
-    open: () => rememberingTimeouts(route, () => openLogin(hops, options)),
+    open: () => rememberingFailures(JSON.stringify(hops.map(expectationOf)), () => openLogin(hops, options)),
   });
   hop.onHostKey?.(login.hostKey);
   return login;
 }
+
+const expectationOf = (hop: Hop): unknown[] => [
+  routeKey([hop]),
+  hop.hostKeys,
+  hop.revokedKeys,
+  hop.ownKey === null,
+  hop.onHostKey === undefined,
+];
 
 async function openLogin(hops: readonly Hop[], options: DialOptions): Promise<Login> {
   const hop = hops.at(-1) as Hop;
@@ -133,17 +144,19 @@ async function openLogin(hops: readonly Hop[], options: DialOptions): Promise<Lo
   return login;
 }
 
-async function rememberingTimeouts(route: string, open: () => Promise<Login>): Promise<Login> {
-  const recent = recentTimeouts.get(route);
+async function rememberingFailures(key: string, open: () => Promise<Login>): Promise<Login> {
+  const recent = recentFailures.get(key);
   if (recent !== undefined) throw recent;
 
   try {
     return await open();
   } catch (error) {
-    if (isBeltError(error) && (error.reason === SILENT_BASTION || error.reason === 'ETIMEDOUT')) {
-      recentTimeouts.set(route, error);
-      setTimeout(() => recentTimeouts.delete(route), TIMEOUT_MEMORY_MS).unref();
-    }
+    if (!isBeltError(error)) throw error;
+    const isTimeout = error.reason === SILENT_BASTION || error.reason === 'ETIMEDOUT';
+    if (!isTimeout && error.code !== 'host_key_changed') throw error;
+
+    recentFailures.set(key, error);
+    setTimeout(() => recentFailures.delete(key), isTimeout ? MEMORY_MS.timeout : MEMORY_MS.hostKey).unref();
     throw error;
   }
 }

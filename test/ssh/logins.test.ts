@@ -49,6 +49,7 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
       held,
       endpoint,
       bastion: new Bastion([{ ...target, ...own, hostKeys }]),
+      misled: new Bastion([{ ...target, ...own, hostKeys: [key.publicKey] }]),
       open: (more = {}) =>
         connectShared({ ...target, privateKey: key.privateKey, hostKey: { pinned: hostKeys }, ...more }, sharing),
     };
@@ -98,6 +99,14 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
 
     await expect(open({ privateKey: other.privateKey })).rejects.toMatchObject({ code: 'ssh_auth' });
     await expect(open({ hostKey: { pinned: [other.publicKey] } })).rejects.toMatchObject({ code: 'host_key_changed' });
+  });
+
+  test('connects only once to a bastion whose host key has changed', async () => {
+    const { sockets, misled, bastion } = await begin();
+    for (let round = 0; round < 3; round += 1)
+      await expect(misled.logIn()).rejects.toMatchObject({ code: 'host_key_changed' });
+    expect(sockets).toHaveLength(1);
+    await bastion.logIn();
   });
 
   test('logs in again if the sessions of one login are used up', async () => {

@@ -123,10 +123,12 @@ export async function finishInstallation(ws: Workspace, installation: Installati
         state.hasController = true;
       });
       await applyRules(leased, store, await planCluster(leased, store.state));
+      const { now: since = 0 } = (await activityRecord.read(access.swarm)) ?? {};
       for (const machine of await findWaiting(access)) {
         await onManager(access, machine, 'check');
         await onManager(access, machine, 'activate');
       }
+      await awaitActive(leased, access.swarm, since);
     });
   await withLease(ws, activate, LEASE);
 }
