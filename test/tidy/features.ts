@@ -7,9 +7,9 @@ const FEATURES = [
     'notify',
     'network',
     'dns',
-    'load-balancers',
     'volumes',
     'servers',
+    'load-balancers',
     'domains',
     'disks',
     'images',
@@ -45,6 +45,9 @@ export const featureOrder: Rule = ({ path, imports }) => {
   if (!path.startsWith('src/operations/')) return [];
   const own = featureOf(path);
   if (own !== '' && !ORDER.includes(own)) return [`${path}: add ${own} to test/tidy/features.ts`];
+
+  // The features call the resource kinds through this file, which loads their table on first use.
+  if (path === 'src/operations/declaration/kind-hooks.ts') return [];
 
   return imports
     .filter(({ ours, target }) => ours && ORDER.indexOf(featureOf(target)) > ORDER.indexOf(own))

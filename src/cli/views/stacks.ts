@@ -1,8 +1,8 @@
 /** Prints the plan and the result of a deployment. */
 import { operatorAddress } from '../../planning/network/reach.ts';
-import type { StackPlan } from '../../operations/stacks/plan-release.ts';
-import type { Deployment } from '../../operations/stacks/run-release.ts';
+import type { Deployment, StackPlan } from '../../operations/stacks/run-release.ts';
 import { EXTENSION, extensionOf, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
+import type { Exposure } from '../../planning/stacks/exposure.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { counted } from '../../range/counted.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
@@ -11,8 +11,20 @@ import type { Ui } from '../output/ui.ts';
 import { isBindPath } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 
-export function showStackPlan(ui: Ui, { changes, pins, steps }: StackPlan): void {
+function describeExposure({ address, change, target }: Exposure): string {
+  if (address.includes('://')) {
+    const verb = { starts: 'starts on', moves: 'moves to', stops: 'stops, and was served by' }[change];
+    return `URL ${address} ${verb} ${target}`;
+  }
+
+  const port = address.startsWith('any ') ? 'A port that Docker chooses' : `Port ${address}`;
+  const verb = { starts: 'becomes public for', moves: 'moves to', stops: 'closes, and was published for' }[change];
+  return `${port} ${verb} ${target}`;
+}
+
+export function showStackPlan(ui: Ui, { sources, changes, exposure, pins, steps }: StackPlan): void {
   if (ui.json) return;
+  if (sources.length > 0) ui.line(`Read: ${sources.join(', ')}`);
   ui.table(changes, {
     SERVICE: ({ service }) => service,
     CHANGE: ({ change }) => change,
@@ -24,19 +36,22 @@ export function showStackPlan(ui: Ui, { changes, pins, steps }: StackPlan): void
   if (waves.length > 1) ui.line(`Order: ${waves.join(' → ')}`);
   for (const { volume, node } of pins)
     ui.line(`${isBindPath(volume) ? 'Bind mount' : 'Volume'} ${volume} is pinned to ${node}`);
+  for (const one of exposure) ui.line(describeExposure(one));
+}
+
+function summaryOf({ stack, release, isNew, changes, unbuilt }: Deployment): string {
+  if (isNew || changes.some(({ change }) => change !== 'unchanged'))
+    return `Deployed release ${release} of stack ${stack}`;
+  if (unbuilt.length === 0) return `Stack ${stack} is up to date (release ${release})`;
+  return `Stack ${stack} is unchanged (release ${release}), but ${unbuilt.join(', ')} was not rebuilt`;
 }
 
 export function showDeployment(ctx: Context, deployment: Deployment): void {
-  const { stack, release, changes, ports } = deployment;
+  const { release, changes, ports } = deployment;
   ctx.ui.report(deployment, (ui) => {
     if (release === null) return ui.line('Nothing was changed (--dry-run).');
     const healthy = `${counted(changes.filter(({ change }) => change !== 'remove').length, 'service')} healthy`;
-    const isChange = changes.some(({ change }) => change !== 'unchanged');
-    ui.line(
-      isChange
-        ? `Deployed release ${release} of stack ${stack}: ${healthy}`
-        : `Stack ${stack} is up to date (release ${release}): ${healthy}`,
-    );
+    ui.line(`${summaryOf(deployment)}: ${healthy}`);
     const { files, state } = ctx.cluster();
     const manager = agentCache(files).managers[0]?.name ?? '';
     for (const { service, port, protocol, mode, nodes = [manager] } of ports) {

@@ -49,7 +49,7 @@ import { forgottenData } from '../../planning/volumes/remains.ts';
 import { knownRestores } from '../../workspace/unfinished-restore.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { unfinishedRestores } from '../../planning/recovery/unfinished.ts';
-import { collectIfReachable } from '../logs/request-collection.ts';
+import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
 
 export interface DetachChoice {
   /** Continue although machines are unreachable, the managers cannot be asked, or an operation is unfinished. */
@@ -237,7 +237,7 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
         if (waiting !== undefined) throw new BeltError('refused', waiting, { hint: cmd`belt swarm status` });
       }),
     stop: async () => {
-      await collectIfReachable(ws);
+      await beforeRemovalIfReachable(ws);
       await uninstallController(ws).catch((error: unknown) =>
         choice.force ? warn('uninstall the controller')(error) : Promise.reject(error),
       );

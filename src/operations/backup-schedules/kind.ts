@@ -47,7 +47,8 @@ export const backupSchedules: ResourceKind = {
   removal: null,
   detach: async (_ws, swarm) =>
     hasAny(await readSchedules(swarm)) ? ['Scheduled backups end. Existing backups stay in their destination.'] : [],
-  token: { 'volume-backups': 'empty' },
+  release: null,
+  beforeRemoval: null,
   duties: [
     {
       name: 'volume backups',

@@ -38,7 +38,7 @@ import { KINDS } from '../resources/kinds.ts';
 import type { CloudResource, DataResource } from '../declaration/resource-kind.ts';
 import { counted } from '../../range/counted.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
-import { collectIfReachable } from '../logs/request-collection.ts';
+import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
 import { preparedAmong } from '../../provision/prepared-images.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
@@ -95,7 +95,7 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
   ]);
   await ws.ask({ code: 'destroy', message, default: false });
   await withHooks(ws, { rm: names }, async () => {
-    if (mayHoldData(found.cluster, names)) await collectIfReachable(ws);
+    if (mayHoldData(found.cluster, names)) await beforeRemovalIfReachable(ws);
     await clearExistingHosts(ws, names);
     await releaseKeys(ws, names);
     const { store, close } = openCluster(ws.home, name, ws.command, ws.ports.now());

@@ -9,7 +9,7 @@ import type { Duty } from '../../workspace/duty.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import type { NamedRecord } from '../../swarm/records/cluster-record.ts';
 import type { OpenDestination } from '../backup-store/destination.ts';
-import type { RECORD_RULES } from '../../planning/tokens/record-rules.ts';
+import type { ReleaseKind } from './release-kind.ts';
 import type { SectionKey, Sections } from '../../config/sections.ts';
 import type { Settings } from '../../config/settings.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -36,11 +36,18 @@ export interface ResourceKind {
   readonly removal: KindRemoval | null;
   /** What ends or stays behind when belt is removed from a running swarm, as sentences. */
   readonly detach: ((ws: Workspace, swarm: Swarm) => Promise<string[]>) | null;
-  /** Its rows in `planning/tokens/record-rules.ts`. Agents deny a deploy token every other record. */
-  readonly token: Partial<typeof RECORD_RULES> | null;
+  /** Loads its part in a deployment. */
+  readonly release: (() => Promise<ReleaseKind>) | null;
+  /** Runs before containers are removed, with their service or their node. It must not fail. */
+  readonly beforeRemoval: ((ws: WorkspaceView, swarm: Swarm, limit: RemovalLimit) => Promise<void>) | null;
   readonly duties: readonly Duty[];
   /** Its checks, which everything that reports problems runs. */
   readonly problems: readonly ProblemCheck[];
+}
+
+export interface RemovalLimit {
+  /** How long the removal can wait, ms. */
+  readonly limitMs?: number;
 }
 
 interface GroupOrder {

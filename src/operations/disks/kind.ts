@@ -47,7 +47,8 @@ export const cloudDisks: ResourceKind = {
   },
   detach: async (_ws, swarm) =>
     (await readDisks(swarm)).length === 0 ? [] : ['Disks stay attached, and no longer follow their services.'],
-  token: { disks: 'disks', 'token-disks': 'own' },
+  release: async () => ({ plan: (await import('./release.ts')).planDiskRelease }),
+  beforeRemoval: null,
   duties: [
     { name: 'the failover of disks', run: runFailovers },
     { name: 'the disks of deploy tokens', run: runRequests },

@@ -37,7 +37,8 @@ export const dnsRecords: ResourceKind = {
     orphans: () => Promise.resolve([]),
   },
   detach: async (_ws, swarm) => ((await isManaged(swarm)) ? ['DNS records stay, and no longer follow the nodes.'] : []),
-  token: null,
+  release: null,
+  beforeRemoval: null,
   duties: [
     {
       name: 'the update of DNS records',

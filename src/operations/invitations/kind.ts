@@ -41,7 +41,8 @@ export const workerInvitations: ResourceKind = {
     const { invitations, now } = await readInvitations(swarm);
     return invitations.some((one) => statusOf(one, now) === 'open') ? ['Open invitations stop working.'] : [];
   },
-  token: null,
+  release: null,
+  beforeRemoval: null,
   duties: [{ name: 'invitations', run: runDuty }],
   problems: [
     {

@@ -34,7 +34,8 @@ export const loadBalancers: ResourceKind = {
     Object.keys((await readStored(swarm)).declared).map(
       (name) => `Load balancer ${name} stays with its provider, and its members no longer follow the nodes.`,
     ),
-  token: { 'load-balancers': 'read' },
+  release: async () => ({ rollouts: (await import('./balanced-rollout.ts')).BALANCED_ROLLOUTS }),
+  beforeRemoval: null,
   duties: [],
   problems: [],
 };

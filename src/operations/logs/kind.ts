@@ -40,7 +40,8 @@ export const storedLogs: ResourceKind = {
     (await logStoreRecord.value(swarm)) === null
       ? []
       : ['Stored logs stay, and no longer expire. Save their key first with belt log-store key.'],
-  token: { 'logs-state': 'collector' },
+  release: null,
+  beforeRemoval: async (...args) => (await import('./request-collection.ts')).collectBeforeRemoval(...args),
   duties: [
     {
       name: 'log collection',

@@ -5,7 +5,6 @@ import { BeltError, failureIn } from '../../errors.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { collectorFailure, collectorRecord, type LogStore, logStoreRecord } from './records.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
 
 const MANAGERS_MS = 5_000;
 const REMOVAL_MS = 45_000;
@@ -53,9 +52,4 @@ export async function collectBeforeRemoval(
   };
   const why = await collect().catch((error: unknown) => failureIn(error).message);
   if (why !== null) ws.tell('logs_omitted', `Failed to store the latest logs: ${why}`);
-}
-
-/** {@link collectBeforeRemoval} for commands that also work without a swarm. */
-export async function collectIfReachable(ws: WorkspaceView): Promise<void> {
-  await withSwarm(ws, ws.cluster(), (swarm) => collectBeforeRemoval(ws, swarm)).catch(failureIn);
 }

@@ -38,7 +38,7 @@ import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { type Down, nameOfDown } from '../../planning/machines/fleet.ts';
 import { endWithPreview } from '../preview.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
-import { collectIfReachable } from '../logs/request-collection.ts';
+import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
 import { reattachDisks } from '../volumes/attach-disks.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */
@@ -211,7 +211,7 @@ async function remove(ws: Workspace, names: readonly string[], options: Evacuati
   };
   const { machines } = await selectMachines(ws, ws.cluster(), names);
   const collectLogs = async (): Promise<void> => {
-    if (hadEngines) await collectIfReachable(ws);
+    if (hadEngines) await beforeRemovalIfReachable(ws);
   };
   const actions: Actions = {
     drain: async ({ on }) => void (await drain(ws, on)),

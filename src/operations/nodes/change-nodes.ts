@@ -44,7 +44,7 @@ import { withOwnPins } from '../../swarm/volumes/read-data.ts';
 import { guardDockerQuorum } from '../../workspace/quorum-guard.ts';
 import { endWithPreview } from '../preview.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
-import { collectBeforeRemoval } from '../logs/request-collection.ts';
+import { beforeRemoval } from '../declaration/kind-hooks.ts';
 import { attachLooseDisks } from '../volumes/attach-disks.ts';
 import { currentDisks } from '../../planning/disks/record.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
@@ -290,7 +290,7 @@ function nodeActions(
       swarm.forgetSurvey();
     },
     leave: async ({ on }) => {
-      await collectBeforeRemoval(ws, swarm);
+      await beforeRemoval(ws, swarm);
       throwFailure(await executeLeave(access, on, report));
     },
     forget: async ({ on }) => {

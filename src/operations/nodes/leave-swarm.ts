@@ -22,7 +22,7 @@ import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
 import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { endWithPreview } from '../preview.ts';
-import { collectBeforeRemoval } from '../logs/request-collection.ts';
+import { beforeRemoval } from '../declaration/kind-hooks.ts';
 
 /** Throws `unknown_machine` if a name is neither a machine nor a node. */
 function previewLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Preview> {
@@ -72,7 +72,7 @@ function leave(ws: Workspace, names: readonly string[], options: EvacuationOptio
       drain: async ({ on }) => void (await drain(ws, on)),
       leave: async ({ on }) => {
         await withdrawIfPossible(ws, on);
-        await collectBeforeRemoval(ws, swarm);
+        await beforeRemoval(ws, swarm);
         await ws.during('leave', 'leaving the swarm', on.length, (report) => job.leave(on, report));
       },
       // Do not uninstall from a host that failed to leave the swarm.

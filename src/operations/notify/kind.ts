@@ -16,7 +16,8 @@ export const notifications: ResourceKind = {
   removal: null,
   detach: async (_ws, swarm) =>
     (await noticesRecord.read(swarm))?.value.isEnabled ? ['Notifications and the heartbeat end.'] : [],
-  token: null,
+  release: null,
+  beforeRemoval: null,
   duties: [],
   problems: NOTIFY_CHECKS,
 };

@@ -35,7 +35,8 @@ export const preparedImages: ResourceKind = {
     hasPrepared((await GroupState.read(swarm)).current.groups)
       ? ['Prepared images stay with their provider. Remove them first with belt snapshot rm.']
       : [],
-  token: null,
+  release: null,
+  beforeRemoval: null,
   duties: [
     {
       name: 'the removal of abandoned image builders',

@@ -42,7 +42,8 @@ export const domainRoutes: ResourceKind = {
     (await proxyRecord.value(swarm)).isEnabled
       ? ['The proxy keeps its routes only until its node reboots, and no certificate is renewed. Replace it first.']
       : [],
-  token: { proxy: 'read', 'proxy-state': 'read' },
+  release: async () => ({ plan: (await import('./release.ts')).planDomainRelease }),
+  beforeRemoval: null,
   duties: [
     proxyDuty('the update of routes', 'updateRoutes'),
     proxyDuty('the renewal of site certificates', 'updateCertificates'),

@@ -23,7 +23,7 @@ import { syncProxies } from '../domains/sync-proxies.ts';
 import { checkDomains } from '../domains/check-domains.ts';
 import type { Conflict } from '../declaration/declared.ts';
 import type { Declared } from '../declaration/declared.ts';
-import { closedProxyPorts } from '../stacks/proxy-ports.ts';
+import { closedProxyPorts } from './proxy-ports.ts';
 
 async function declaredSettings(
   { ws, sections, folder }: KindInput,

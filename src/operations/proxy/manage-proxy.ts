@@ -8,7 +8,7 @@ import { PROXY_LABEL } from '../../planning/domains/proxy-nodes.ts';
 import { ProxyEntry } from '../../planning/domains/settings.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { planInstallation, installProxy } from '../stacks/install-proxy.ts';
+import { planInstallation, installProxy } from './install-proxy.ts';
 import { storeProxySettings, loadProxySettings } from '../domains/proxy-settings.ts';
 import { parseSection } from '../../config/sections.ts';
 import { pick } from '../../planning/stacks/compose.ts';
@@ -20,7 +20,6 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { requireEngines } from '../engines/require-engines.ts';
-import { deployBuiltIn } from '../stacks/deploy-stack.ts';
 
 /** Stores the settings, and updates the proxy if it is installed. Requires the lease. */
 export async function applyProxySettings(
@@ -31,7 +30,7 @@ export async function applyProxySettings(
   if ((await proxyRecord.value(swarm)).isEnabled) {
     const installation = await planInstallation(ws, swarm, settings);
     propose(ws, installation.steps);
-    await installProxy(ws, swarm, installation, deployBuiltIn);
+    await installProxy(ws, swarm, installation);
   } else if (settings !== null) {
     propose(ws, stepOn('update', [ws.clusterName], "store the proxy's settings"));
     await storeProxySettings(ws, swarm, settings);
@@ -72,7 +71,7 @@ export function enableProxy(whole: Workspace): Promise<{ nodes: readonly string[
   return withLeasedSwarm(whole, async (ws, swarm) => {
     const installation = await planInstallation(ws, swarm, null);
     propose(ws, installation.steps);
-    await installProxy(ws, swarm, installation, deployBuiltIn);
+    await installProxy(ws, swarm, installation);
     return {
       nodes: installation.nodes,
       addresses: targetsOf(await proxyRecord.value(swarm), await proxyStateRecord.value(swarm)),

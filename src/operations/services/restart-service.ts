@@ -16,8 +16,8 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { findAnonymous } from '../volumes/anonymous-data.ts';
 import { awaitStack } from '../stacks/await-stack.ts';
-import { planRollouts, restoreMembers, rollOut } from '../stacks/balanced-rollout.ts';
-import { withinTimeout } from '../stacks/deadline.ts';
+import { loadRollouts } from '../declaration/kind-hooks.ts';
+import { withinTimeout } from '../../workspace/deadline.ts';
 import { findContainers } from '../engines/find-service.ts';
 import { requireEngines } from '../engines/require-engines.ts';
 import { unpinnedData } from './service-data.ts';
@@ -44,7 +44,8 @@ export function restartService(
         });
       const before = await observeStack(swarm, { id }, new Set());
       await refuseDataLoss(ws, swarm, service, before);
-      const rollout = (await planRollouts(ws, swarm, [[service, Spec]], before)).get(name);
+      const rollouts = await loadRollouts();
+      const rollout = (await rollouts.plan(ws, swarm, [[service, Spec]], before)).get(name);
       propose(
         ws,
         stepOn('deploy', [Spec.Name], `replace every task${rollout === undefined ? '' : ` (${rollout.note})`}`),
@@ -60,9 +61,9 @@ export function restartService(
       });
       if (rollout?.isHeld || isHeldBack(Spec))
         try {
-          await rollOut(ws, swarm, id, { deadline, by: 'endBy' });
+          await rollouts.run(ws, swarm, id, { deadline, by: 'endBy' });
         } finally {
-          await restoreMembers(ws);
+          await rollouts.repair(ws);
         }
       const expected = new Map([[name, Spec.Labels[DEFINITION_LABEL]]]);
       const watch = new DeploymentWatch(before, expected, {

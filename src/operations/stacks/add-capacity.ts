@@ -14,7 +14,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { openAppliedContext } from '../groups/context.ts';
 import { converge } from '../groups/converge.ts';
 import { observe } from '../groups/observe.ts';
-import { whyNoDelegate } from './delegate.ts';
+import { whyNoDelegate } from '../controller/delegate.ts';
 import { announceResizes } from '../groups/group-sizes.ts';
 import { scalingInput } from '../autoscaling/input.ts';
 

@@ -11,8 +11,8 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { createService, updateService } from '../../swarm/services/service-update.ts';
 import { withObjectIds } from '../../swarm/stacks/objects.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { rollOut } from './balanced-rollout.ts';
-import type { Deadline } from './deadline.ts';
+import { loadRollouts } from '../declaration/kind-hooks.ts';
+import type { Deadline } from '../../workspace/deadline.ts';
 import { withRoomForMesh } from './network-mtu.ts';
 import type { PlannedRelease } from './plan-release.ts';
 
@@ -56,14 +56,16 @@ export class ServiceWriter {
         throw new BeltError('failed', `Docker rejected service ${name}: ${cause}`);
       }
       // One service at a time, because the update of a node releases all of its held tasks.
-      if (live !== undefined && isHeld) await rollOut(ws, swarm, live.ID, { deadline, by: 'verdictBy' });
+      if (live !== undefined && isHeld)
+        await (await loadRollouts()).run(ws, swarm, live.ID, { deadline, by: 'verdictBy' });
     }
   }
 
   /** Creates the networks and looks up all configs and secrets, so that no later wave fails for lack of one. */
   async #prepare(): Promise<Map<string, LiveSpec>> {
-    const [swarm, { request, rendered, networks }] = [this.#swarm, this.#planned];
-    const specs = [...rendered.services].map(([name, { spec }]) => {
+    const [swarm, { request, rendered, networks, kinds }] = [this.#swarm, this.#planned];
+    const specs = [...rendered.services].map(([name, { spec: final }]) => {
+      const spec = kinds.reduce((one, { interim }) => interim?.(one) ?? one, final);
       const { role, spec: stored } = extensionOf(request.file.services[name]);
       if (role === undefined || stored !== undefined || !isJob(spec)) return spec;
       // The database has moved on, so a rollback does not run the earlier migration.

@@ -4,28 +4,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
-import { canonical, DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
-import { DeploymentWatch, type ServiceProblem, type StackObservation } from '../../planning/stacks/verdict.ts';
+import { type LiveService, shortName } from '../../planning/stacks/live.ts';
+import type { DeploymentWatch, ServiceProblem, StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { updateService } from '../../swarm/services/service-update.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
 import { observeStack, readNodeNames, type Scope } from '../../swarm/stacks/read-stack.ts';
-import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { isJob } from '../../planning/docker/objects.ts';
-import { hasCompleted } from '../../planning/docker/health.ts';
 import { exitChecker } from './exited-tasks.ts';
 import type { Need } from '../../planning/stacks/compose.ts';
-import { isIdle, runsOnce, SCHEDULE_LABEL, isCronjob } from '../../planning/docker/jobs.ts';
-import { heldBack, isHeldBack, withOwnUpdateConfig } from '../../planning/stacks/rollout.ts';
-import { succeeding } from '../../planning/stacks/specification.ts';
-import { planRollouts, rollOut } from './balanced-rollout.ts';
-import type { Deadline } from './deadline.ts';
 import { LONG_JOB_MS, runningJobs } from './long-jobs.ts';
-import { autoscaleLabels, withLiveReplicas } from '../../planning/autoscaling/labels.ts';
-import { hasSameRepository } from '../../planning/images/registry-login.ts';
-import { optionalLogin } from './render-stack.ts';
-import { collectBeforeRemoval } from '../logs/request-collection.ts';
 
 const POLL_MS = 200;
 /** How often the list of nodes is read again. It is large in a large cluster. */
@@ -137,65 +124,4 @@ async function explain(
   });
   const more = problems.slice(DIAGNOSED_MAX).map(({ service, reason }) => `Service ${service} ${reason}`);
   return [...outcomes.map((one) => (one.ok ? one.value.join('\n    ') : `Service ${one.name} failed`)), ...more];
-}
-
-/**
- * Gives the changed services their earlier specifications, and removes the new ones. A job is restored only if that does
- * not run it again; another unfinished one is removed, so that Swarm stops retrying it. Resolves with a watch for the
- * restored services.
- */
-export async function undoRelease(
-  ws: Workspace,
-  swarm: Swarm,
-  { undo }: Release,
-  before: StackObservation,
-  deadline: Deadline,
-): Promise<DeploymentWatch> {
-  const restored = new Map<string, string | undefined>();
-  const isFirst = before.services.every(({ Spec }) => undo[shortName(Spec)] === null);
-  // A rollout of another service would release the tasks that are still held back.
-  const services = before.services.toSorted((a, b) => Number(isHeldBack(b.Spec)) - Number(isHeldBack(a.Spec)));
-  let collection: Promise<void> | undefined;
-  for (const service of services) {
-    const { ID, Spec } = service;
-    const name = shortName(Spec);
-    const earlier = Object.hasOwn(undo, name) ? undo[name] : undefined;
-    if (earlier === undefined || (canonical(earlier) === canonical(Spec) && !isHeldBack(Spec))) continue;
-    if (runsOnce(Spec) && !isFirst && runningJobs(before, [name]).length > 0)
-      ws.tell('stack_warning', `Job ${Spec.Name} keeps running, because a rollback would stop it halfway`);
-    else if (earlier !== null && !isJob(earlier)) {
-      const isHeld = (await planRollouts(ws, swarm, [[service, earlier]], before)).get(name)?.isHeld;
-      // Unless the release changed the bounds, the live replica count is the controller's latest decision.
-      const hasBounds = canonical(autoscaleLabels(earlier.Labels)) === canonical(autoscaleLabels(Spec.Labels));
-      const spec = withLiveReplicas(earlier, hasBounds ? Spec : null);
-      await updateService(
-        swarm,
-        ID,
-        () => (isHeld ? heldBack(spec) : withOwnUpdateConfig(spec)),
-        await loginForUndo(ws, Spec, earlier),
-      );
-      if (isHeld) await rollOut(ws, swarm, ID, { deadline, by: 'endBy', isUndo: true });
-      if (!isCronjob(earlier.Labels)) restored.set(name, earlier.Labels[DEFINITION_LABEL]);
-    } else if (earlier !== null && (SCHEDULE_LABEL in earlier.Labels || (isIdle(earlier) && !hasCompleted(service))))
-      await updateService(
-        swarm,
-        ID,
-        (live) => succeeding(earlier, live, ws.ports.now()),
-        await loginForUndo(ws, Spec, earlier),
-      );
-    else if (earlier === null || !hasCompleted(service)) {
-      // The log explains the failure, but most of the remaining time belongs to the rollback.
-      collection ??= collectBeforeRemoval(ws, swarm, {
-        limitMs: Math.min(deadline.reserveMs, deadline.endBy - performance.now()) / 4,
-      });
-      await collection;
-      await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
-    }
-  }
-  return new DeploymentWatch(before, restored, { healthyMs: 0, now: ws.ports.now(), changed: [...restored.keys()] });
-}
-
-/** This computer's login, if the release has replaced the stored one together with the repository. */
-async function loginForUndo(ws: Workspace, live: LiveSpec, earlier: LiveSpec): Promise<string | undefined> {
-  return hasSameRepository(live, earlier) ? undefined : optionalLogin(ws, earlier.TaskTemplate.ContainerSpec.Image);
 }

@@ -48,15 +48,15 @@ export async function checkServers(
   planned: PlannedRelease,
   { allowConflicts }: { readonly allowConflicts: boolean },
 ): Promise<void> {
-  const { plan, before, takeover } = planned;
+  const { request, data, before, takeover } = planned;
   const claims = claimsOf(planned);
   const published = serviceClaims(before.services.map(({ Spec }) => Spec)).map(({ name }) => name);
 
   const isReplaced = ({ node, holder }: NodeConflict): boolean =>
-    node === takeover?.node && holder.project === plan.stack;
+    node === takeover?.node && holder.project === request.stack;
   const observe = async (): Promise<ServerReport> => {
-    const report = await findServerConflicts(ws, swarm, claims, { pins: plan.pins });
-    const conflicts = report.conflicts.filter((one) => isObstacle(one, plan.stack, published) && !isReplaced(one));
+    const report = await findServerConflicts(ws, swarm, claims, { pins: data.pins });
+    const conflicts = report.conflicts.filter((one) => isObstacle(one, request.stack, published) && !isReplaced(one));
     return { ...report, conflicts };
   };
   const isFinal = ({ conflicts }: ServerReport): boolean =>
@@ -69,7 +69,7 @@ export async function checkServers(
     return flag !== null && given[flag];
   };
   const refused = report.conflicts.filter((one) => !isAllowed(one));
-  if (refused.length > 0) throw conflictRefusal(plan.stack, refused);
+  if (refused.length > 0) throw conflictRefusal(request.stack, refused);
 
   for (const warning of [...describeConflicts(report.conflicts), describeUnchecked(report.unchecked)])
     if (warning !== null) ws.tell('stack_warning', warning);

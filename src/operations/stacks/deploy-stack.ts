@@ -31,7 +31,7 @@ import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { prepareImages } from './build-images.ts';
-import { withinTimeout } from './deadline.ts';
+import { withinTimeout } from '../../workspace/deadline.ts';
 import { renderFiles } from './render-stack.ts';
 import { requireGranted } from './require-granted.ts';
 import { runSecretCommands } from './secret-commands.ts';
@@ -39,12 +39,10 @@ import { trustedKeys, verifySignature } from './signed-images.ts';
 import { protectBuilds } from '../keys/ignore-files.ts';
 import { refuseStackWithKeys } from '../keys/stack-files.ts';
 import { warnOfStoredKeys } from '../keys/stored-images.ts';
-import { ROLLBACK } from '../../swarm/stacks/release-facts.ts';
 import { deployedSecrets, withKeptSecrets } from '../../planning/stacks/secrets.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { keepServerPaths } from './server-paths.ts';
 import { projectCommit } from './project.ts';
-import type { DeployBuiltIn } from './install-proxy.ts';
 import { PROXY } from '../../planning/domains/label.ts';
 
 export interface DeployOptions extends Pick<ReleaseOptions, 'healthyMs' | 'rollback' | 'allowConflicts' | 'onPlan'> {
@@ -126,7 +124,7 @@ export function deployStack(
       if (backUp !== undefined && dryRun) unleased.tell('backup_note', 'A backup is taken before the first step');
       else if (backUp !== undefined) await deadline.excluding(() => backUp(unleased, stack, checked.file));
 
-      return runRelease(unleased, { ...choice, deadline, deployBuiltIn }, async (ws, swarm) => {
+      return runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
         const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull });
         const hasSecrets = Object.values(secrets).some(({ external }) => !external);
         // A colleague may have changed a secret during the build.
@@ -165,7 +163,8 @@ export function deployStack(
   });
 }
 
-export const deployBuiltIn: DeployBuiltIn = (ws, compose) =>
+/** Deploys one of belt's own projects. */
+export const deployBuiltIn = (ws: Workspace, compose: ComposeRequest): Promise<Deployment> =>
   deployStack(ws, compose, {
     build: false,
     rollback: true,
@@ -186,7 +185,7 @@ export function rollBackStack(
   requireGranted(whole, stack);
   return withinTimeout(whole, choice, (unleased, deadline) =>
     withHooks(unleased, { rollback: [stack] }, () =>
-      runRelease(unleased, { ...choice, deadline, deployBuiltIn }, async (ws, swarm) => {
+      runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
         const target = rollbackTarget(stack, await readReleases(swarm, stack), number);
         const { grant, commit } = target;
         if (grant !== undefined) (await import('./check-release.ts')).checkStoredFile(target);
@@ -217,7 +216,7 @@ export function rollBackStack(
             );
         const keep = (absent: readonly string[]): Promise<string[]> =>
           Promise.resolve(absent.filter((name) => Object.hasOwn(target.deployed, name)));
-        const description = `${ROLLBACK}${target.number}`;
+        const description = `roll back to release ${target.number}`;
         return {
           stack,
           file: { ...target.file, services },
@@ -225,6 +224,8 @@ export function rollBackStack(
           description,
           keep,
           isRollback: true,
+          rollbackTo: target.number,
+          origin: target.origin,
           grant,
           commit,
         };
@@ -237,10 +238,7 @@ function rollbackTarget(stack: string, releases: readonly Release[], number: num
   const deployed = releases.filter(({ status }) => status === 'deployed');
   const last = releases.findLast(({ status }) => status !== 'rolled back');
   // A rerun of an interrupted rollback has the same target.
-  const resumed =
-    last?.status === 'deploying' && last.description.startsWith(ROLLBACK)
-      ? Number(last.description.slice(ROLLBACK.length))
-      : undefined;
+  const resumed = last?.status === 'deploying' ? last.rollbackTo : undefined;
   const wanted = number ?? resumed;
   const target =
     wanted === undefined ? deployed.findLast((one) => one !== last) : deployed.find((one) => one.number === wanted);

@@ -5,6 +5,7 @@ import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { tagOf } from '../../planning/images/reference.ts';
 import { changedFields, describeField, explainReading, type Fields, fieldsOf } from '../../planning/stacks/compare.ts';
 import { extensionOf } from '../../planning/stacks/compose.ts';
+import type { Difference } from '../../planning/stacks/diff.ts';
 import { LiveNetwork } from '../../planning/stacks/immutable.ts';
 import {
   DEFINITION_LABEL,
@@ -31,13 +32,13 @@ export async function compareWithLive(
   swarm: Swarm,
   request: ReleaseRequest,
   before: StackObservation,
-): Promise<Map<string, string[]>> {
+): Promise<Map<string, Difference[]>> {
   const { stack, file } = request;
   const services = before.services.filter(({ Spec }) => {
     const wanted = file.services[shortName(Spec)];
     return wanted !== undefined && (!(DEFINITION_LABEL in Spec.Labels) || extensionOf(wanted).spec !== undefined);
   });
-  const compared = new Map<string, string[]>();
+  const compared = new Map<string, Difference[]>();
   if (services.length === 0) return compared;
   const [rendered, networks, byDocker] = await Promise.all([
     serviceSpecs(
@@ -65,7 +66,7 @@ export async function compareWithLive(
     const changed = changedFields(live, wanted);
     compared.set(
       name,
-      changed.map((key) => describeField(key, live, wanted)),
+      changed.map((key) => ({ key, text: describeField(key, live, wanted) })),
     );
     const docker = byDocker?.services.get(name)?.spec;
     const edited = docker === undefined ? changed : changedFields(live, read(docker));

@@ -22,7 +22,7 @@ import { isHealthy } from '../../planning/docker/health.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import type { LiveService } from '../../planning/stacks/live.ts';
 import { requireService } from '../engines/find-service.ts';
-import { collectBeforeRemoval } from '../logs/request-collection.ts';
+import { beforeRemoval } from '../declaration/kind-hooks.ts';
 import { PROXY } from '../../planning/domains/label.ts';
 import { routedHosts } from '../../planning/domains/routes.ts';
 import { readRouteTable } from '../../swarm/domains/routes.ts';
@@ -158,7 +158,7 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
     await ws.ask({ code: 'destroy', message, default: false });
     const prune = async (): Promise<void> => {
       await rescueAnonymous(ws, swarm, stack);
-      await collectBeforeRemoval(ws, swarm);
+      await beforeRemoval(ws, swarm);
       const hosts = (await readLiveTasks(swarm, services)).map(({ NodeID }) => NodeID);
       if (takeover !== null) await undoTakeover(ws, takeover);
       else for (const { ID } of services) await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });

@@ -73,18 +73,13 @@ export interface ReleaseData {
   readonly unattached: readonly string[];
 }
 
-/** Changes for which Swarm keeps the running tasks. */
-export const KEEPS_TASKS = /^deploy\.(labels|update_config|rollback_config)\b/;
-
 const constraintsOf = (spec: LiveSpec | undefined): string[] => spec?.TaskTemplate.Placement?.Constraints ?? [];
 
 /** Throws as {@link planHomes} does. Unless it is a dry run, the data record is updated first. */
 export async function planReleaseData(ws: Workspace, swarm: Swarm, request: DataRequest): Promise<ReleaseData> {
   const { stack, changes, before, dryRun } = request;
   const specs = new Map(before.services.map(({ Spec }) => [shortName(Spec), Spec]));
-  const restarts = ({ change, details }: ServiceChange): boolean =>
-    change === 'remove' || details.some((one) => !KEEPS_TASKS.test(one));
-  const changing = new Set(changes.filter(restarts).map(({ service }) => service));
+  const changing = new Set(changes.filter(({ restarts }) => restarts).map(({ service }) => service));
   const needsNodes = changing.size > 0 || [...specs.values()].some((spec) => mountsOf(spec).length > 0);
   const nodes = needsNodes ? (await swarm.cluster('cluster.nodes', {})).nodes : [];
   const { file, carries } = await keepAnonymous(ws, swarm, request, changing, nodes);

@@ -28,7 +28,8 @@ export const deployTokens: ResourceKind = {
   },
   removal: null,
   detach: async (ws, swarm) => (await validNames(ws, swarm)).map((name) => `Deploy token ${name} stops working.`),
-  token: { 'token-rollout': 'own' },
+  release: null,
+  beforeRemoval: null,
   duties: [
     { name: 'rollouts for deploy tokens', run: async (ws) => (await import('./rollout-duty.ts')).runTokenRollout(ws) },
   ],

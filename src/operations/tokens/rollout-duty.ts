@@ -4,7 +4,7 @@ import type { TokenRollout } from '../../swarm-agent/protocol/token-rollout.ts';
 import { CONFLICTS } from '../../swarm/records/cluster-record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { Deadline } from '../stacks/deadline.ts';
+import { Deadline } from '../../workspace/deadline.ts';
 import { rolloutRecord } from '../../swarm/records/tokens.ts';
 
 /** The controller's duty. It also finishes a request whose pipeline was cancelled, or whose controller has died. */
@@ -16,7 +16,7 @@ export async function runTokenRollout(ws: Workspace): Promise<null> {
     const { id, service, isUndo, timeoutMs } = request;
     const takenBy = `${ws.ports.env['BELT_CONTROLLER'] ?? 'keep'} ${stored.revision}`;
     if (isBeltError(await rolloutRecord.write(swarm, { ...request, takenBy }, stored).catch(failureIn))) return;
-    const { restoreMembers, rollOut } = await import('../stacks/balanced-rollout.ts');
+    const { restoreMembers, rollOut } = await import('../load-balancers/balanced-rollout.ts');
     using deadline = new Deadline(timeoutMs);
     const failure = await rollOut(ws, swarm, service, { deadline, by: 'endBy', isUndo }).catch(failureIn);
     if (failure !== undefined) await restoreMembers(ws);

@@ -20,7 +20,7 @@ import { createRequestFor } from '../machines/recreate-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { isSameMachine } from '../../machines/identity.ts';
-import { collectBeforeRemoval } from '../logs/request-collection.ts';
+import { beforeRemoval } from '../declaration/kind-hooks.ts';
 
 type Records = Readonly<Record<string, Machine>>;
 
@@ -123,7 +123,7 @@ export function recreateActions(context: RecreateContext): Actions {
       });
       for (const [name, placement] of replaced) placements.set(name, placement);
       await savePlacements(swarm, Object.fromEntries(replaced));
-      await collectBeforeRemoval(context.ws, swarm);
+      await beforeRemoval(context.ws, swarm);
       throwFailure(await executeLeave(access, on, () => undefined));
     },
     create: async ({ on }) => {

@@ -27,10 +27,13 @@ export interface RouteTable {
 
 const hasTasks = ({ ServiceStatus }: ApiService): boolean => (ServiceStatus?.RunningTasks ?? 0) > 0;
 
-/** A name stays with the stack that has it in `previous`. Within a stack, the newest running service gets the route. */
+/**
+ * A name stays with the stack that has it in `previous`. Within a stack, it stays with its service while that runs, and
+ * otherwise goes to the newest running one.
+ */
 export function routeTable(
   services: readonly ApiService[],
-  previous: readonly Pick<ProxyRoute, 'host' | 'stack'>[],
+  previous: readonly (Pick<ProxyRoute, 'host' | 'stack'> & Partial<Pick<ProxyRoute, 'path' | 'service'>>)[],
 ): RouteTable {
   const labelled = services
     .filter(({ Spec }) => DOMAIN_LABEL in Spec.Labels && !isJob(Spec) && !(RUN_LABEL in Spec.Labels))
@@ -51,12 +54,16 @@ export function routeTable(
   });
 
   const owners = new Map(previous.map(({ host, stack }) => [host, stack]));
+  const incumbents = new Map(previous.map(({ host, path = '', service }) => [siteOf({ host, path }), service]));
+  const held = new Set<string>();
   const routes = new Map<string, ProxyRoute>();
   for (const [host, rivals] of Map.groupBy(candidates, ({ route }) => route.host)) {
     const owner = (rivals.find(({ route }) => route.stack === owners.get(host)) ?? rivals[0])?.route.stack;
     for (const { route, isRunning } of rivals) {
+      const site = siteOf(route);
       if (route.stack !== owner) ignored.push({ service: route.service, why: `${host} belongs to stack ${owner}` });
-      else if (isRunning || !routes.has(siteOf(route))) routes.set(siteOf(route), route);
+      else if (!held.has(site) && (isRunning || !routes.has(site))) routes.set(site, route);
+      if (isRunning && routes.get(site) === route && incumbents.get(site) === route.service) held.add(site);
     }
   }
 

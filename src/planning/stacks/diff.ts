@@ -1,6 +1,8 @@
 /** Compares a stack file with what is deployed. Pure. */
 import { digestOf, storedDigest } from '../images/reference.ts';
-import { EXTENSION, extensionOf, pick, type StackFile, type StackService } from './compose.ts';
+import { EXTENSION, extensionOf, pick, type StackFile, type StackService, unescaped } from './compose.ts';
+import { cleanPath } from '../volumes/storage-kinds.ts';
+import { writtenBy } from './replacement.ts';
 import { canonical, DEFINITION_LABEL, EXTRAS_LABEL, type LiveService, type LiveSpec, shortName } from './live.ts';
 import { modeOf } from '../docker/objects.ts';
 import { isIdle } from '../docker/jobs.ts';
@@ -13,7 +15,19 @@ export interface ServiceChange {
   readonly change: 'create' | 'update' | 'remove' | 'unchanged';
   /** What differs. Values of environment variables are never shown. */
   readonly details: readonly string[];
+  /** Whether the change can start or stop a task. */
+  readonly restarts: boolean;
 }
+
+export interface Difference {
+  /** The path of the setting in the Compose file. Empty if the cause is not a setting. */
+  readonly key: string;
+  readonly text: string;
+}
+
+/** Settings whose change makes Swarm keep the running tasks. */
+const KEEPS_TASKS = /^deploy\.(labels|update_config|rollback_config)\b/;
+const because = (text: string): Difference[] => [{ key: '', text }];
 
 /** A service with the networks, volumes, configs and secrets that it refers to, without belt's own label. */
 export function definitionOf(file: StackFile, service: StackService): Record<string, unknown> {
@@ -68,29 +82,40 @@ export interface DiffInput {
   /** Services that stay although `file` lacks them. */
   readonly kept: readonly string[];
   /** What differs in the services that were compared with their live specification. */
-  readonly compared?: ReadonlyMap<string, readonly string[]>;
+  readonly compared?: ReadonlyMap<string, readonly Difference[]>;
 }
 
 export function diffStack({ file, live, previous, stale, kept, compared }: DiffInput): ServiceChange[] {
   const deployed = new Map(live.map(({ Spec }) => [shortName(Spec), Spec]));
   const changes = Object.entries(file.services).map(([service, wanted]): ServiceChange => {
     const spec = deployed.get(service);
-    if (spec === undefined) return { service, change: 'create', details: [`image ${shortImage(wanted.image)}`] };
+    if (spec === undefined)
+      return { service, change: 'create', details: [`image ${shortImage(wanted.image)}`], restarts: true };
     const own = compared?.get(service) ?? changesSince(previous, file, spec, wanted);
-    const details = own.length > 0 ? own : [stale.get(service) ?? []].flat();
-    return { service, change: details.length > 0 ? 'update' : 'unchanged', details };
+    const found = own.length > 0 ? own : [stale.get(service) ?? []].flat().flatMap(because);
+    return {
+      service,
+      change: found.length > 0 ? 'update' : 'unchanged',
+      details: [...new Set(found.map(({ text }) => text))],
+      restarts: found.some(({ key }) => !KEEPS_TASKS.test(key)),
+    };
   });
   const removed = [...deployed.keys()].filter(
     (service) => !Object.hasOwn(file.services, service) && !kept.includes(service),
   );
-  return [...changes, ...removed.map((service): ServiceChange => ({ service, change: 'remove', details: [] }))];
+  return [
+    ...changes,
+    ...removed.map((service): ServiceChange => ({ service, change: 'remove', details: [], restarts: true })),
+  ];
 }
 
-function changesSince(previous: StackFile | null, file: StackFile, spec: LiveSpec, wanted: StackService): string[] {
+function changesSince(previous: StackFile | null, file: StackFile, spec: LiveSpec, wanted: StackService): Difference[] {
   const { digest, resolved, owner } = extensionOf(wanted);
   const { Image } = spec.TaskTemplate.ContainerSpec;
   const hasMoved = resolved !== undefined && ![digestOf(Image), ''].includes(digestOf(resolved.reference));
-  const moved = hasMoved ? [`image ${shortImage(Image)} → ${shortImage(resolved.reference)}`] : [];
+  const moved = hasMoved
+    ? [{ key: 'image', text: `image ${shortImage(Image)} → ${shortImage(resolved.reference)}` }]
+    : [];
   const before = previous?.services[shortName(spec)];
   // A release of belt 0.3 has no digest, and no extra settings.
   const hasExtras =
@@ -106,18 +131,18 @@ function changesSince(previous: StackFile | null, file: StackFile, spec: LiveSpe
           ...(before.image === wanted.image ? moved : []),
         ]
       : [];
-  if (details.length > 0) return withReplicaChange([...new Set(details)], spec, wanted);
-  return [owner === undefined ? 'last changed outside a successful release' : `${owner} changed`];
+  if (details.length > 0) return withReplicaChange(details, spec, wanted);
+  return because(owner === undefined ? 'last changed outside a successful release' : `${owner} changed`);
 }
 
 /** With autoscaling, a deployment starts from the live replica count instead of the one in the last file. */
-function withReplicaChange(details: string[], { Mode, Labels }: LiveSpec, { deploy }: StackService): string[] {
+function withReplicaChange(details: Difference[], { Mode, Labels }: LiveSpec, { deploy }: StackService): Difference[] {
   const [policy, live, { replicas = 1 }] = [validPolicy(deploy.labels), Mode.Replicated?.Replicas, deploy];
   if (!live || (policy ?? validPolicy(Labels)) === null) return details;
   const next = policy === null || replicas === 0 ? replicas : clamp(live, policy);
-  const others = details.filter((detail) => !detail.startsWith('replicas '));
-  if (next !== live) return [...others, `replicas ${live} → ${next}`];
-  return others.length > 0 ? others : ['initial replicas changed'];
+  const others = details.filter(({ key }) => key !== 'deploy.replicas');
+  if (next !== live) return [...others, { key: 'deploy.replicas', text: `replicas ${live} → ${next}` }];
+  return others.length > 0 ? others : because('initial replicas changed');
 }
 
 /** The deployed services whose mode differs from the file. Docker cannot change a mode. */
@@ -130,15 +155,16 @@ export function modeChanges(file: StackFile, live: readonly LiveService[]): Live
     });
 }
 
-/**
- * The old services that would run beside a new one with the same volume or published port, because services are
- * removed last. This happens when a service is renamed.
- */
+/** The `removed` services whose data or published port a service of `file` takes over, as after a rename. */
 export function replacedInUse(file: StackFile, live: readonly LiveService[], removed: readonly string[]): LiveSpec[] {
   const deployed = new Set(live.map(({ Spec }) => shortName(Spec)));
   const services = Object.entries(file.services);
   const volumes = services.flatMap(([name, { volumes: mounts }]) =>
-    deployed.has(name) ? [] : mounts.flatMap(({ source = '' }) => file.volumes[source]?.name ?? []),
+    deployed.has(name)
+      ? []
+      : mounts
+          .filter((one) => !one.read_only)
+          .map(({ source = '' }) => file.volumes[source]?.name ?? cleanPath(unescaped(source))),
   );
   const nodesOf = (constraints?: readonly string[] | null): string =>
     (constraints ?? [])
@@ -161,10 +187,7 @@ export function replacedInUse(file: StackFile, live: readonly LiveService[], rem
       return !has && (places.includes('') || places[0] === places[1]);
     });
   const collides = ({ Spec, Endpoint }: LiveService): boolean =>
-    [Spec.TaskTemplate.ContainerSpec['Mounts'] ?? []]
-      .flat()
-      .some((mount) => isMapping(mount) && volumes.includes(String(mount['Source']))) ||
-    Endpoint.Ports.some((port) => takesOver(Spec, port));
+    writtenBy(Spec).some((name) => volumes.includes(name)) || Endpoint.Ports.some((port) => takesOver(Spec, port));
   return live
     .filter((service) => removed.includes(shortName(service.Spec)) && !isIdle(service.Spec) && collides(service))
     .map(({ Spec }) => Spec);
@@ -179,17 +202,22 @@ export const shortImage = (image: string): string =>
 const isMapping = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-function differences(before: Record<string, unknown>, after: Record<string, unknown>, prefix = ''): string[] {
+function differences(before: Record<string, unknown>, after: Record<string, unknown>, prefix = ''): Difference[] {
   return [...new Set([...Object.keys(after), ...Object.keys(before)])].flatMap((key) => {
     const [was, is, path] = [before[key], after[key], prefix + key];
     if (canonical(was) === canonical(is)) return [];
     if (isMapping(was ?? {}) && isMapping(is ?? {}))
       return differences({ ...(was as object) }, { ...(is as object) }, `${path}.`);
-    if (path === 'image') return `image ${shortImage(String(was))} → ${shortImage(String(is))}`;
-    if (path === 'deploy.replicas') return `replicas ${was ?? 1} → ${is ?? 1}`;
-    if (path === 'configs' || path === 'secrets') return changedFiles(path, was, is);
-    return `${path} ${was === undefined ? 'added' : is === undefined ? 'removed' : 'changed'}`;
+    return { key: path, text: describeChange(path, was, is) };
   });
+}
+
+function describeChange(path: string, was: unknown, is: unknown): string {
+  if (path === 'image') return `image ${shortImage(String(was))} → ${shortImage(String(is))}`;
+  if (path === 'deploy.replicas') return `replicas ${was ?? 1} → ${is ?? 1}`;
+  if (path === 'configs' || path === 'secrets') return changedFiles(path, was, is);
+  if (was === undefined) return `${path} added`;
+  return `${path} ${is === undefined ? 'removed' : 'changed'}`;
 }
 
 function changedFiles(kind: string, was: unknown, is: unknown): string {

@@ -21,6 +21,10 @@ const Content = v.object({
   by: v.string(),
   description: v.string(),
   commit: v.optional(v.string()),
+  /** The release that a rollback returns to. */
+  rollbackTo: v.optional(v.number()),
+  /** A digest of the computer and directory, and whether the stack's stored variables replaced that directory's `.env`. */
+  origin: v.optional(v.object({ checkout: v.string(), hasStoredVariables: v.boolean() })),
   file: StackFile,
   /** What a failure restores: the earlier specification of each changed service, or null for a new one. */
   undo: v.record(v.string(), v.nullable(ContainerServiceSpec)),
@@ -65,6 +69,12 @@ export function parseReleases(configs: readonly StoredConfig[]): Release[] {
     .sort((a, b) => a.number - b.number);
 }
 
+/** belt 0.5 and earlier stored a rollback's target only in its description. */
+function describedRollback({ description }: ReleaseContent): number | undefined {
+  const [, number] = /^roll back to release (\d+)$/.exec(description) ?? [];
+  return number === undefined ? undefined : Number(number);
+}
+
 function parseRelease({ ID: id, Spec: { Name, Labels, Data } }: StoredConfig): Release {
   const origin = {
     id,
@@ -77,7 +87,8 @@ function parseRelease({ ID: id, Spec: { Name, Labels, Data } }: StoredConfig): R
     text = gunzipSync(Buffer.from(Data, 'base64'), { maxOutputLength: CONTENT_BYTES_MAX }).toString();
     const status = v.parse(v.picklist(STATUSES), Labels[LABEL.status]);
     const deployed = v.parse(Deployed, JSON.parse(Labels[LABEL.services] ?? '{}'));
-    return { ...v.parse(Content, JSON.parse(text)), ...origin, status, deployed };
+    const content = v.parse(Content, JSON.parse(text));
+    return { ...content, rollbackTo: content.rollbackTo ?? describedRollback(content), ...origin, status, deployed };
   } catch {
     const images = `${text}"${Labels[LABEL.services]}`.split('"').filter((word) => word.includes('@sha256:'));
     const isNewer = v.safeParse(NewerContent, text).success;

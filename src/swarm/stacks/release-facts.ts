@@ -5,12 +5,9 @@ import { extensionOf } from '../../planning/stacks/compose.ts';
 import { readReleases } from './releases.ts';
 import type { Release } from '../../swarm-agent/protocol/releases.ts';
 
-/** The description of a release that `belt stack rollback` has created begins with this. */
-export const ROLLBACK = 'roll back to release ';
-
 /** A rollback starts no migration. */
-export function migrationsOf({ undo, file, description }: Release): string[] {
-  if (description.startsWith(ROLLBACK)) return [];
+export function migrationsOf({ undo, file, rollbackTo }: Release): string[] {
+  if (rollbackTo !== undefined) return [];
   return Object.keys(undo).filter((name) => extensionOf(file.services[name]).role === 'migration');
 }
 

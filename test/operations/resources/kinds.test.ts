@@ -26,10 +26,9 @@ test('each section of the cluster file has a kind that plans, applies and descri
   expect(complete.map(({ schema }) => schema.section)).toEqual(SECTION_KEYS);
 });
 
-test("agents apply exactly the kinds' token rules, each to a record of that kind", () => {
-  expect(Object.assign({}, ...KINDS.map(({ token }) => token))).toEqual(RECORD_RULES);
-  for (const { token, records } of KINDS)
-    expect(records.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(token ?? {})));
+test('each token rule is for a record of a kind', () => {
+  const records = KINDS.flatMap((kind) => kind.records).map(({ name }) => name);
+  expect(records).toEqual(expect.arrayContaining(Object.keys(RECORD_RULES)));
 });
 
 test('a backup has every page of a record', async () => {

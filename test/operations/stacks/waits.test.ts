@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { runWithEvents } from '../../../src/cli/output/progress-events.ts';
 import { BeltError } from '../../../src/errors.ts';
 import { awaitStack } from '../../../src/operations/stacks/await-stack.ts';
-import { Deadline } from '../../../src/operations/stacks/deadline.ts';
+import { Deadline } from '../../../src/workspace/deadline.ts';
 import { exitChecker } from '../../../src/operations/stacks/exited-tasks.ts';
 import { liveService, liveTask } from '../../planning/stacks/live.ts';
 

@@ -1,15 +1,18 @@
 /** The exchange between a token and the controller. test/e2e/token-rollout.large.ts has the rollout itself. */
 import { expect, test, vi } from 'vitest';
 import { BeltError } from '../../../src/errors.ts';
-import { restoreMembers, rollOut } from '../../../src/operations/stacks/balanced-rollout.ts';
-import { Deadline } from '../../../src/operations/stacks/deadline.ts';
-import { delegateRollout } from '../../../src/operations/stacks/delegate.ts';
+import { restoreMembers, rollOut } from '../../../src/operations/load-balancers/balanced-rollout.ts';
+import { Deadline } from '../../../src/workspace/deadline.ts';
+import { delegateRollout } from '../../../src/operations/controller/delegate.ts';
 import { rolloutRecord } from '../../../src/swarm/records/tokens.ts';
 import { runTokenRollout } from '../../../src/operations/tokens/rollout-duty.ts';
 import { installationRecord } from '../../../src/swarm/controller/record.ts';
 import { until } from '../../until.ts';
 
-vi.mock('../../../src/operations/stacks/balanced-rollout.ts', () => ({ rollOut: vi.fn(), restoreMembers: vi.fn() }));
+vi.mock('../../../src/operations/load-balancers/balanced-rollout.ts', () => ({
+  rollOut: vi.fn(),
+  restoreMembers: vi.fn(),
+}));
 vi.mock('../../../src/workspace/swarm-session.ts', () => ({ withSwarm: (ws, _cluster, act) => act(ws.swarm) }));
 
 test.each([null, 'node1 stayed unhealthy'])(

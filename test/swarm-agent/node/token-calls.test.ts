@@ -10,7 +10,7 @@ import { readCatalog, updateCatalog } from '../../../src/swarm/images/catalog.ts
 import { removeTokenImages } from '../../../src/swarm/images/token-images.ts';
 import { acquireLease } from '../../../src/swarm/records/lease.ts';
 import { Harness } from './harness.ts';
-import { whyNoDelegate } from '../../../src/operations/stacks/delegate.ts';
+import { whyNoDelegate } from '../../../src/operations/controller/delegate.ts';
 import { readScaling, scalingRecord } from '../../../src/swarm/autoscaling/record.ts';
 import { NO_SCALING } from '../../../src/planning/autoscaling/state.ts';
 import { collectorRecord, NEVER_COLLECTED } from '../../../src/operations/logs/records.ts';

@@ -2,7 +2,7 @@
 import { PROXY_PORTS } from '../../planning/domains/label.ts';
 import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
 import { applyNetwork } from '../network/apply-network.ts';
-import { openAssignment, closedPorts } from './closed-ports.ts';
+import { openAssignment, closedPorts } from '../stacks/closed-ports.ts';
 import { clusterNamedIn } from '../../config/cluster-file.ts';
 import { configData } from '../../config/config-file.ts';
 import { configureCluster } from '../declaration/configure-cluster.ts';

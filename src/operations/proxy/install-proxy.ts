@@ -10,7 +10,7 @@ import type { ProxyPlan } from '../domains/plan-proxy.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import type { ComposeRequest } from './read-compose.ts';
+import { deployBuiltIn } from '../stacks/deploy-stack.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
 import { filtered } from '../../planning/docker/objects.ts';
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
@@ -26,7 +26,7 @@ import { unappliedProxySettings, storeProxySettings } from '../domains/proxy-set
 import { syncProxies } from '../domains/sync-proxies.ts';
 import { templateFolder } from '../../files/template.ts';
 import { updateController } from '../controller/install-controller.ts';
-import { withRoomForMesh } from './network-mtu.ts';
+import { withRoomForMesh } from '../stacks/network-mtu.ts';
 import { openProxyPorts, closedProxyPorts } from './proxy-ports.ts';
 
 export interface ProxyInstallation extends ProxyPlan {
@@ -36,9 +36,6 @@ export interface ProxyInstallation extends ProxyPlan {
   readonly closed: readonly string[];
   readonly steps: readonly Step[];
 }
-
-/** Deploys one of belt's own projects. A deployment installs the proxy, so the caller supplies this. */
-export type DeployBuiltIn = (ws: Workspace, compose: ComposeRequest) => Promise<unknown>;
 
 const DOMAIN_PURPOSE = 'update routes and request certificates';
 
@@ -82,7 +79,6 @@ export async function installProxy(
   ws: Workspace,
   swarm: Swarm,
   { settings, closed, variables }: ProxyInstallation,
-  deploy: DeployBuiltIn,
 ): Promise<void> {
   const isFirst = (await proxyRecord.value(swarm)).deployed === null;
   // A controller of an earlier release lacks the duties.
@@ -99,7 +95,7 @@ export async function installProxy(
 
   const inherited = Object.entries(ws.ports.env).filter(([name]) => !/^(TRAEFIK|COMPOSE)_/.test(name));
   const env = { ...Object.fromEntries(inherited), ...variables };
-  await deploy(new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents), {
+  await deployBuiltIn(new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents), {
     name: PROXY,
     files: [path.join(templateFolder(), 'proxy', 'compose.yaml')],
     envFiles: [],

@@ -1,9 +1,9 @@
 /** The time limit of a deployment. */
-import { BeltError } from '../../errors.ts';
-import { spanOf } from '../../range/counted.ts';
-import type { Peer } from '../../swarm/client/agent-client.ts';
-import { IdleConnections } from '../../swarm/client/idle-connections.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
+import { BeltError } from '../errors.ts';
+import { spanOf } from '../range/counted.ts';
+import type { Peer } from '../swarm/client/agent-client.ts';
+import { IdleConnections } from '../swarm/client/idle-connections.ts';
+import type { Workspace } from './workspace.ts';
 
 const DEFAULT_MS = 600_000;
 /** The longest delay that a timer accepts. */

@@ -5,7 +5,7 @@ import { TOKEN_LEASE } from '../../planning/tokens/lease.ts';
 import { readControllerStatus } from '../../swarm/controller/status.ts';
 import { type RecordClient, CONFLICTS } from '../../swarm/records/cluster-record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import type { Deadline } from './deadline.ts';
+import type { Deadline } from '../../workspace/deadline.ts';
 import { activityRecord } from '../../swarm/controller/record.ts';
 import { rolloutRecord } from '../../swarm/records/tokens.ts';
 

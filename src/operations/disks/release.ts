@@ -1,8 +1,7 @@
 /** The cloud disks of a release. They are in place before any service changes. */
 import { randomBytes } from 'node:crypto';
 import { isBeltError, failureIn, cmd, BeltError } from '../../errors.ts';
-import type { PlannedRelease } from './plan-release.ts';
-import type { Step } from '../../planning/steps/step.ts';
+import { type KindRelease, type ReleaseInput, ReleasePause } from '../declaration/release-kind.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { currentDisk, type WantedDisk } from '../../planning/disks/record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -15,55 +14,31 @@ import { isPinned } from '../../planning/volumes/locate.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { requiresPin } from '../../planning/volumes/pin-label.ts';
 import { stepOn } from '../../workspace/propose.ts';
-import { whyNoDelegate } from './delegate.ts';
+import { whyNoDelegate } from '../controller/delegate.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
 
-const provider = () => import('../disks/provide-disks.ts');
-
-/** A deploy token gives up the lease, so that the controller can provide the disks. */
-export class DisksRequested extends Error {
-  readonly id: string;
-  readonly release: string | null;
-
-  constructor(id: string, release: string | null) {
-    super('waiting for disks');
-    this.id = id;
-    this.release = release;
-  }
-}
-
-export interface ReleaseDisks {
-  readonly wanted: WantedDisk[];
-  readonly steps: readonly Step[];
-}
+const provider = () => import('./provide-disks.ts');
 
 /** Null if every disk is in place. Throws `refused` or `forbidden` before anything is created. */
-export async function planReleaseDisks(
-  ws: Workspace,
-  swarm: Swarm,
-  planned: PlannedRelease,
-): Promise<ReleaseDisks | null> {
-  const { plan, data } = planned;
-  if (data.disks.size === 0) return null;
+export async function planDiskRelease(input: ReleaseInput): Promise<KindRelease | null> {
+  const { ws, swarm, stack, file, pins, disks: sizes, unattached } = input;
+  if (sizes.size === 0) return null;
 
   const [disks, { nodes }] = await Promise.all([readDisks(swarm), swarm.cluster('cluster.nodes', {})]);
-  const wanted = [...data.disks].flatMap(([volume, sizeGb]): WantedDisk[] => {
+  const wanted = [...sizes].flatMap(([volume, sizeGb]): WantedDisk[] => {
     const disk = currentDisk(volume, { disks });
-    const pin = plan.pins.find((one) => one.volume === volume);
+    const pin = pins.find((one) => one.volume === volume);
     const node = pin?.node ?? nodes.find((row) => isPinned(row, volume))?.name;
-    if (
-      node === undefined ||
-      dataUses(data.file).some((use) => use.names.includes(volume) && !requiresPin(use, volume))
-    )
+    if (node === undefined || dataUses(file).some((use) => use.names.includes(volume) && !requiresPin(use, volume)))
       throw diskRefusal([`The services of volume ${volume} cannot share one node, and a disk attaches to only one.`]);
 
-    const isInPlace =
-      pin === undefined && disk?.node === node && disk.sizeGb >= sizeGb && !data.unattached.includes(volume);
-    return isInPlace ? [] : [{ volume, stack: plan.stack, sizeGb, node }];
+    const isInPlace = pin === undefined && disk?.node === node && disk.sizeGb >= sizeGb && !unattached.includes(volume);
+    return isInPlace ? [] : [{ volume, stack, sizeGb, node }];
   });
   if (wanted.length === 0) return null;
 
+  const prepare = (): Promise<'changed'> => provide(input, wanted);
   const { grant } = ws.choice;
   const whyNot = await whyNoDelegate(swarm);
   if (grant === undefined) {
@@ -74,7 +49,7 @@ export async function planReleaseDisks(
         'stack_warning',
         'Disks fail over only while a controller heals. To install one, run belt controller install.',
       );
-    return { wanted, steps };
+    return { prepare, steps };
   }
 
   const denials = diskDenials(grant, wanted, { disks });
@@ -83,19 +58,15 @@ export async function planReleaseDisks(
       hint: cmd`belt stack token --help`,
     });
   if (whyNot !== null) throw diskRefusal([`The cloud has to change, and ${whyNot}.`]);
-  return { wanted, steps: wanted.flatMap((one) => stepOn('setup', [one.node], describeDiskChange(one, { disks }))) };
+  return { prepare, steps: wanted.flatMap((one) => stepOn('setup', [one.node], describeDiskChange(one, { disks }))) };
 }
 
-/** Throws {@link DisksRequested} for a deploy token. `resumed` is the release that the command has begun. */
-export async function applyReleaseDisks(
-  ws: Workspace,
-  swarm: Swarm,
-  { wanted }: ReleaseDisks,
-  resumed: string | null,
-): Promise<void> {
+/** A move onto a disk restarts services. A deploy token gives up the lease, so that the controller can provide the disks. */
+async function provide({ ws, swarm, resumed, deadline }: ReleaseInput, wanted: WantedDisk[]): Promise<'changed'> {
   if (ws.choice.grant === undefined) {
     const { provideDisks } = await provider();
-    return withVolumeAccess(ws, (access) => provideDisks(ws, access, wanted), swarm);
+    await withVolumeAccess(ws, (access) => provideDisks(ws, access, wanted), swarm);
+    return 'changed';
   }
 
   const id = randomBytes(16).toString('hex');
@@ -106,14 +77,16 @@ export async function applyReleaseDisks(
     wanted,
     result: null,
   }));
-  throw new DisksRequested(id, resumed);
+  throw new ReleasePause('waiting for disks', resumed, (unleased) =>
+    deadline.excluding(() => awaitDisks(unleased, id)),
+  );
 }
 
 /** Moving data onto a disk can take long. */
 const REQUEST = { forMs: 3_600_000, everyMs: 1_000 } as const;
 
 /** Waits for the controller. If another token has replaced the request, the next pass repeats it. */
-export async function awaitDisks(ws: Workspace, { id }: DisksRequested): Promise<void> {
+async function awaitDisks(ws: Workspace, id: string): Promise<void> {
   const wait = (swarm: Swarm): Promise<{ readonly failure: string } | null> => {
     const check = async (): Promise<{ readonly failure: string } | null> => {
       const request = await diskRequestRecord.value(swarm).catch(failureIn);

@@ -24,11 +24,11 @@ import { diagnose } from '../../swarm/stacks/diagnose.ts';
 import { observeStack, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { BalancerSet, describeBalancer, type FoundBalancer } from '../load-balancers/balancer-set.ts';
-import { readStored } from '../load-balancers/declared.ts';
+import { BalancerSet, describeBalancer, type FoundBalancer } from './balancer-set.ts';
+import { readStored } from './declared.ts';
 import { tryUndo } from '../volumes/volume-access.ts';
-import type { Deadline } from './deadline.ts';
-import { whyNoDelegate, delegateRollout } from './delegate.ts';
+import type { RolloutLimits, RolloutPlan, Rollouts } from '../declaration/release-kind.ts';
+import { whyNoDelegate, delegateRollout } from '../controller/delegate.ts';
 
 const POLL_MS = 250;
 /** How long Docker may take to create the new tasks, and to act on an update of a node. */
@@ -36,13 +36,6 @@ const REACTION_MS = 3_000;
 /** The limit for each wait for a balancer's health check. */
 const MEMBER_MS = 300_000;
 const FAILURES_MAX = 2;
-
-export interface RolloutPlan {
-  /** Whether {@link rollOut} replaces the tasks. Otherwise Docker does. */
-  readonly isHeld: boolean;
-  /** For the plan. */
-  readonly note: string;
-}
 
 /** The declared balancers that connect to a host port of the service. */
 function balancersOf({ stored }: BalancerSet, spec: LiveSpec): string[] {
@@ -52,7 +45,7 @@ function balancersOf({ stored }: BalancerSet, spec: LiveSpec): string[] {
 }
 
 /** How each of the `updates` that is behind a balancer gets its new tasks, by short name. */
-export async function planRollouts(
+async function planRollouts(
   ws: Workspace,
   swarm: Swarm,
   updates: readonly (readonly [live: LiveService, wanted: LiveSpec])[],
@@ -109,13 +102,6 @@ export async function planRollouts(
 const serving = ({ members }: FoundBalancer): string[] =>
   [...members.keys()].filter((id) => notServing(members, [id]).length === 0);
 
-export interface RolloutLimits {
-  readonly deadline: Deadline;
-  readonly by: 'verdictBy' | 'endBy';
-  /** A rollback continues without the balancer rather than leave the new code running. */
-  readonly isUndo?: boolean;
-}
-
 /**
  * Finishes the update of a service that is held back (planning/stacks/rollout.ts). Throws `failed` with the cause, and
  * then leaves the remaining nodes on their old tasks. Call {@link restoreMembers} once such a failure is handled.
@@ -142,6 +128,8 @@ export async function restoreMembers(ws: Workspace): Promise<void> {
   if (!isRestored)
     ws.tell('load_balancer_problem', 'Failed to check that every node is back in its load balancer. Run: belt apply');
 }
+
+export const BALANCED_ROLLOUTS: Rollouts = { plan: planRollouts, run: rollOut, repair: restoreMembers };
 
 class Rollout {
   readonly #ws: Workspace;

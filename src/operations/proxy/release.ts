@@ -2,11 +2,15 @@
 import type { ProxyInstallation } from './install-proxy.ts';
 import { isBeltError, failureIn, cmd, BeltError } from '../../errors.ts';
 import { domainsIn, ROUTES_MAX, PROXY_PORTS, PROXY, DOMAIN_LABEL } from '../../planning/domains/label.ts';
-import type { Deadline } from './deadline.ts';
+import type { Deadline } from '../../workspace/deadline.ts';
 import type { DomainHealth } from '../../planning/domains/health.ts';
-import type { LiveSpec } from '../../planning/stacks/live.ts';
+import { type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { proxyRecord, type StoredProxy, NO_PROXY } from '../../swarm/domains/records.ts';
-import type { PlannedRelease } from './plan-release.ts';
+import type { KindRelease, ReleaseInput } from '../declaration/release-kind.ts';
+import { movingDomains, urlExposure, withHeldDomains, withoutDomains } from '../../planning/stacks/handover.ts';
+import { LiveNetwork } from '../../planning/stacks/immutable.ts';
+import { isRouted, routingGap } from '../../planning/stacks/routed.ts';
+import { updateService } from '../../swarm/services/service-update.ts';
 import type { StackFile } from '../../planning/stacks/compose.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -15,7 +19,7 @@ import { newClashes, hasClaims } from '../../planning/domains/claims.ts';
 import { isPin } from '../../planning/volumes/pin-label.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
-import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
+import { readList, readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { routedHosts } from '../../planning/domains/routes.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 
@@ -26,7 +30,7 @@ const CERTIFICATE_MS = 60_000;
 const checks = () => import('../domains/check-domains.ts');
 const installer = () => import('./install-proxy.ts');
 
-export const hasDomains = ({ services }: StackFile): boolean =>
+const hasDomains = ({ services }: StackFile): boolean =>
   Object.values(services).some(({ deploy }) => DOMAIN_LABEL in deploy.labels);
 
 async function refuseClashes(ws: Workspace, swarm: Swarm, wanted: readonly LiveSpec[]): Promise<void> {
@@ -96,15 +100,10 @@ const readProxy = (swarm: Swarm): Promise<StoredProxy> =>
     .catch((error: unknown) => (isBeltError(error, 'forbidden') ? NO_PROXY : Promise.reject(error)));
 
 /** Returns the installation of the proxy, if the release requires one. Throws `refused` and `forbidden`. */
-export async function planDomains(
-  ws: Workspace,
-  swarm: Swarm,
-  { request, rendered }: PlannedRelease,
-): Promise<ProxyInstallation | null> {
-  if (request.stack === PROXY) return null;
-  await refuseProxyPorts(swarm, request.file);
-  await refuseClashes(ws, swarm, [...rendered.services.values()].map(({ spec }) => spec).filter(hasClaims));
-  if (!hasDomains(request.file)) return null;
+async function planProxyFor({ ws, swarm, file, wanted }: ReleaseInput): Promise<ProxyInstallation | null> {
+  await refuseProxyPorts(swarm, file);
+  await refuseClashes(ws, swarm, [...wanted.values()].filter(hasClaims));
+  if (!hasDomains(file)) return null;
 
   const { deployed } = await readProxy(swarm);
   if (ws.choice.grant !== undefined) {
@@ -120,7 +119,7 @@ export async function planDomains(
 }
 
 /** Saves the wait for the controller, which does this for a token, and repeats it after a failure. */
-export async function publishRoutes(ws: Workspace, swarm: Swarm): Promise<void> {
+async function publishRoutes(ws: Workspace, swarm: Swarm): Promise<void> {
   if (ws.choice.grant !== undefined || ws.signal.aborted) return;
   const { syncProxies } = await import('../domains/sync-proxies.ts');
   await syncProxies(ws, swarm, { isQuick: true }).catch(failureIn);
@@ -146,13 +145,7 @@ async function pollDomains(
 }
 
 /** Waits until the proxy reaches the routed services. */
-export async function awaitRoutes(
-  ws: Workspace,
-  swarm: Swarm,
-  { request }: PlannedRelease,
-  deadline: Deadline,
-): Promise<DomainHealth[]> {
-  const { stack, file } = request;
+async function awaitRoutes({ ws, swarm, stack, file, deadline }: ReleaseInput): Promise<DomainHealth[]> {
   if (!hasDomains(file)) return [];
 
   const stays = ({ service }: DomainHealth): boolean => Object.hasOwn(file.services, service.slice(stack.length + 1));
@@ -168,7 +161,7 @@ export async function awaitRoutes(
  * Waits, without the lease, for the records and certificates that the controller is about to get, and warns of what
  * remains. Throws `partly` if no proxy serves a route, which is no reason to roll the stack back.
  */
-export async function finishDomains(
+async function finishDomains(
   ws: Workspace,
   stack: string,
   found: readonly DomainHealth[],
@@ -196,4 +189,56 @@ export async function finishDomains(
     });
   for (const domain of domains) if (domain.problem !== null) ws.tell('domain_problem', describeDomainProblem(domain));
   return domains;
+}
+
+/** Takes the moving names from their former services. */
+async function handOver({ ws, swarm, file }: ReleaseInput, services: readonly LiveService[]): Promise<void> {
+  const proxy = (await readList(swarm, '/networks', LiveNetwork)).find(({ Name }) => Name === PROXY);
+  for (const { ID, Spec } of services) {
+    const moved = movingDomains(Spec, file);
+    if (moved.length > 0)
+      await updateService(swarm, ID, (spec) => withoutDomains(spec as LiveSpec, moved, proxy?.Id ?? null));
+  }
+  await publishRoutes(ws, swarm);
+}
+
+/** Throws `refused` and `forbidden`. */
+export async function planDomainRelease(input: ReleaseInput): Promise<KindRelease | null> {
+  const { ws, swarm, stack, file, live, wanted, restarting, removed, deadline } = input;
+  if (stack === PROXY) return null;
+  const installation = await planProxyFor(input);
+  if (!hasDomains(file) && !live.some(({ Spec }) => isRouted(Spec))) return null;
+
+  const notes = new Map<string, string>();
+  for (const { Spec } of live) {
+    const name = shortName(Spec);
+    const next = wanted.get(name);
+    const gap =
+      next &&
+      routingGap(Spec, withHeldDomains(next, movingDomains(Spec, file)), { restarts: restarting.includes(name) });
+    if (gap) notes.set(name, gap);
+  }
+
+  let domains: DomainHealth[] = [];
+  return {
+    steps: installation?.steps ?? [],
+    exposure: urlExposure(live, file, removed),
+    notes,
+    prepare: async () => {
+      if (installation !== null) await (await installer()).installProxy(ws, swarm, installation);
+      return 'unchanged';
+    },
+    interim: (spec) => {
+      const deployed = live.find(({ Spec }) => Spec.Name === spec.Name)?.Spec;
+      return withHeldDomains(spec, deployed === undefined ? [] : movingDomains(deployed, file));
+    },
+    handsOver: live.filter(({ Spec }) => movingDomains(Spec, file).length > 0).map(({ Spec }) => shortName(Spec)),
+    handOver: (services) => handOver(input, services),
+    verify: async () => {
+      domains = await awaitRoutes(input);
+      return domains.filter(({ status }) => status === 'unreachable').map(describeDomainProblem);
+    },
+    settle: () => publishRoutes(ws, swarm),
+    finish: async (unleased) => ({ domains: await finishDomains(unleased, stack, domains, deadline) }),
+  };
 }

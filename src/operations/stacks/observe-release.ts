@@ -1,0 +1,92 @@
+/** Reads what the plan of a release depends on. Changes nothing. */
+import { BeltError, cmd } from '../../errors.ts';
+import { filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
+import type { TakeoverPlan } from '../../planning/servers/takeover.ts';
+import type { Difference } from '../../planning/stacks/diff.ts';
+import { LiveNetwork } from '../../planning/stacks/immutable.ts';
+import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { refuseModeChange } from '../../planning/stacks/release-changes.ts';
+import type { StackObservation } from '../../planning/stacks/verdict.ts';
+import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { observeStack, readList } from '../../swarm/stacks/read-stack.ts';
+import { readReleases } from '../../swarm/stacks/releases.ts';
+import { isSourceLost } from '../../swarm/volumes/volume-services.ts';
+import type { Release } from '../../swarm-agent/protocol/releases.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { compareWithLive } from './existing-stack.ts';
+import { findTakeover } from './plan-takeover.ts';
+import type { ReleaseRequest } from './release-request.ts';
+import { checkRestores } from './restore-guard.ts';
+
+export interface ObservedRelease {
+  readonly before: StackObservation;
+  /** When `before` was requested, by `performance.now()`. */
+  readonly observedAt: number;
+  readonly networks: readonly LiveNetwork[];
+  readonly releases: readonly Release[];
+  /** The data whose unfinished restore this release ends. */
+  readonly abandoned: readonly string[];
+  /** The services that stay although the file lacks them. */
+  readonly kept: readonly string[];
+  /** What differs in the services that belt did not deploy. */
+  readonly compared: ReadonlyMap<string, readonly Difference[]>;
+  /** The Compose project that the stack replaces. */
+  readonly project: TakeoverPlan | null;
+}
+
+/** `resumed` is the ID of the release that this command has begun. Throws `locked` and `refused`. */
+export async function observeRelease(
+  ws: Workspace,
+  swarm: Swarm,
+  request: ReleaseRequest,
+  resumed: string | null,
+): Promise<ObservedRelease> {
+  const { stack, file } = request;
+  const observedAt = performance.now();
+  const [before, releases, networks, abandoned] = await Promise.all([
+    observeStack(swarm, stack, new Set()),
+    readReleases(swarm, stack),
+    readList(swarm, filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] }), LiveNetwork),
+    checkRestores(ws, swarm, file),
+  ]);
+  const live = before.services;
+
+  if (resumed !== null && releases.at(-1)?.id !== resumed) {
+    const message = `Another command changed stack ${stack} while this one waited for a job or for machines`;
+    throw new BeltError('locked', message, { hint: cmd`belt stack history ${stack}` });
+  }
+  for (const { Spec } of live) await refuseStopped(ws, swarm, Spec);
+  refuseModeChange(file, live);
+
+  const absent = live.map(({ Spec }) => shortName(Spec)).filter((name) => !Object.hasOwn(file.services, name));
+  const kept = absent.length === 0 ? [] : ((await request.keep?.(absent)) ?? []);
+  const compared = await compareWithLive(ws, swarm, request, before);
+
+  const isFirst = !releases.some(({ status }) => status === 'deployed');
+  const project = isFirst ? await findTakeover(ws, swarm, request, { hasServices: live.length > 0 }) : null;
+  return { before, observedAt, networks, releases, abandoned, kept, compared, project };
+}
+
+/** A deployment would start a service that is waiting for its data. */
+async function refuseStopped(ws: Workspace, swarm: Swarm, { Name, Labels, TaskTemplate }: LiveSpec): Promise<void> {
+  const stopped = stoppedIn(Labels);
+  // A move within one node is an earlier deployment's move onto a disk, which this one finishes.
+  if (stopped === null || (stopped.from === stopped.move?.to && stopped.awaits.length === 0)) return;
+  if (ws.choice.allowDataLoss === true && stopped.from === null) {
+    for (const { volume, node } of stopped.awaits)
+      ws.tell('stack_warning', `Service ${Name} starts although ${volume} was not restored on ${node}.`);
+    return;
+  }
+
+  // A move can be neither finished nor cancelled once its source has left the swarm. The data rules decide then.
+  const volumes = (TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Source }) => Source ?? []);
+  if (stopped.from !== null && (await isSourceLost({ swarm, signal: ws.signal }, stopped.from, volumes))) return;
+
+  throw new BeltError('refused', `Service ${Name} is ${describeStopped(stopped)}`, {
+    hint: {
+      commands: [cmd`belt volume ls`],
+      text: stopped.from === null ? 'To deploy without that data, pass --allow-data-loss.' : undefined,
+    },
+  });
+}

@@ -1,0 +1,33 @@
+/** Stops services whose data or ports another service is about to use. */
+import { pollUntil } from '../../concurrency/poll.ts';
+import { BeltError } from '../../errors.ts';
+import { hasEnded } from '../../planning/docker/health.ts';
+import type { LiveService, LiveSpec } from '../../planning/stacks/live.ts';
+import { stoppedSpec } from '../../planning/stacks/replacement.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { updateService } from '../../swarm/services/service-update.ts';
+import { readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+
+/** Throws `timeout` if a task still runs at `deadline`, in ms of `performance.now()`. */
+export async function stopServices(
+  ws: Workspace,
+  swarm: Swarm,
+  services: readonly LiveService[],
+  deadline: number,
+): Promise<void> {
+  const names = services.map(({ Spec }) => Spec.Name).join(', ');
+  const { down } = await readNodeNames(swarm);
+  const areStopped = async (): Promise<boolean> =>
+    (await readLiveTasks(swarm, services)).every(
+      (task) => hasEnded(task) || task.NodeID === '' || down.has(task.NodeID),
+    );
+
+  await ws.during('stop', `stopping ${names}`, null, async () => {
+    for (const { ID } of services) await updateService(swarm, ID, (spec) => stoppedSpec(spec as LiveSpec));
+
+    const looks = { forMs: deadline - performance.now(), everyMs: 250 };
+    if (!(await pollUntil(areStopped, Boolean, looks, ws.signal)))
+      throw new BeltError('timeout', `Timed out waiting for the tasks of ${names} to stop`);
+  });
+}

@@ -1,0 +1,38 @@
+/** A service that is renamed must stop before its successor starts on the same data or port, and the reverse. Pure. */
+import * as v from 'valibot';
+
+import { cleanPath, isSystemPath } from '../volumes/storage-kinds.ts';
+import { mountsOf } from './anonymous.ts';
+import type { LiveSpec } from './live.ts';
+import { withConstraints } from './specification.ts';
+
+const Published = v.object({
+  Ports: v.array(v.object({ PublishedPort: v.nullish(v.number()), Protocol: v.nullish(v.string()) })),
+});
+
+/** The published ports of a specification, as `80/tcp`. */
+function portsOf(spec: LiveSpec): string[] {
+  const endpoint = v.safeParse(Published, spec['EndpointSpec']);
+  const ports = endpoint.success ? endpoint.output.Ports : [];
+  return ports.flatMap(({ PublishedPort, Protocol }) => (PublishedPort ? `${PublishedPort}/${Protocol || 'tcp'}` : []));
+}
+
+/** The volumes and host paths that a service writes to. */
+export const writtenBy = (spec: LiveSpec): string[] =>
+  mountsOf(spec)
+    .filter(({ Source, ReadOnly }) => Source !== '' && !ReadOnly && !isSystemPath(Source))
+    .map(({ Source }) => cleanPath(Source));
+
+/** Whether `next` has data or a port that `earlier` requires, and that it did not have in its own `before`. */
+export function takesFrom(next: LiveSpec, before: LiveSpec | null, earlier: LiveSpec): boolean {
+  const resourcesOf = (spec: LiveSpec): string[] => [...portsOf(spec), ...writtenBy(spec)];
+  const had = before === null ? [] : resourcesOf(before);
+  return resourcesOf(next).some((one) => !had.includes(one) && resourcesOf(earlier).includes(one));
+}
+
+/** The service without tasks and ports. It keeps its labels, so that its routes and DNS records stay. */
+export function stoppedSpec(spec: LiveSpec): LiveSpec {
+  const released = { ...spec, EndpointSpec: { ...(spec['EndpointSpec'] as object), Ports: [] } };
+  if (spec.Mode.Replicated !== undefined) return { ...released, Mode: { Replicated: { Replicas: 0 } } };
+  return withConstraints(released, ['node.id==none']);
+}
