@@ -18,7 +18,14 @@ import { parseTopology } from './planning/topology/parse.ts';
 
 export { BeltError, type ErrorCode, type ExitCode, type Outcome } from './errors.ts';
 export type { Machine, MachineStatus } from './machines/machine.ts';
-export type { Listener, Question, LongTask, LongTask as Task, WorkspaceEvent } from './workspace/listener.ts';
+export type {
+  Listener,
+  Preference,
+  Question,
+  LongTask,
+  LongTask as Task,
+  WorkspaceEvent,
+} from './workspace/listener.ts';
 export type { Names, Workplace } from './library/workplace.ts';
 export type { Act, Quorum, Step } from './planning/steps/step.ts';
 export type { ServiceHealth, UnhealthyService } from './planning/tasks/service-health.ts';

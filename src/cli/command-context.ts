@@ -73,6 +73,7 @@ function terminalListener(ui: Ui, { debug, progress }: GlobalFlags): Listener {
       await ui.confirm(message, instead === undefined ? undefined : [{ shell: instead }]);
       return true;
     },
+    choose: ({ message, default: fallback }) => ui.choose(message, fallback),
     during: ({ code, title, total }, action) => {
       if ((total ?? 0) >= MANY_MACHINES) keepHeapSmall();
       tasks += 1;

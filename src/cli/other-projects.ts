@@ -6,7 +6,14 @@ import { BeltError, cmd, isBeltError } from '../errors.ts';
 import { DESTRUCTIVE } from '../hint.ts';
 import { clusterFiles } from '../state/cluster.ts';
 import { DEFAULT_CLUSTER, type Home } from '../state/home.ts';
-import { type KnownCluster, knownClusters } from '../state/known-projects.ts';
+import { findComposeFolder, listClusters } from '../state/find-home.ts';
+import {
+  clusterAt,
+  deploymentTarget,
+  type KnownCluster,
+  knownClusters,
+  rememberTarget,
+} from '../state/known-projects.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 
 const LISTED_MAX = 10;
@@ -31,12 +38,11 @@ export async function findInOtherProjects(
   ws: Workspace,
 ): Promise<{ readonly home: Home; readonly cluster: string } | null> {
   const requested = requestedCluster(ws);
-  const isCreated = ws.command === 'create' && requested === DEFAULT_CLUSTER;
-  if (requested === '' || ws.choice.home !== undefined || isCreated || OWN_PROJECT.test(ws.command)) return null;
-  if (existsSync(path.join(ws.home.folder, requested))) return null;
+  const isCreated = ws.command === 'create' && [DEFAULT_CLUSTER, ''].includes(requested);
+  if (ws.choice.home !== undefined || isCreated || OWN_PROJECT.test(ws.command)) return null;
+  if (requested !== '' && existsSync(path.join(ws.home.folder, requested))) return null;
 
-  const asPath = requested.includes('/') ? path.resolve(ws.ports.cwd, requested) : null;
-  const found = knownClusters(ws.ports.env).filter(({ name, folder }) => name === requested || folder === asPath);
+  const found = candidatesFor(ws, requested);
   const chosen = found.length > 1 ? await withBestCredentials(found) : found[0];
   if (chosen === undefined) return null;
   if (found.some(({ id }) => id !== chosen.id))
@@ -46,6 +52,43 @@ export async function findInOtherProjects(
 
   reportProject(ws, chosen);
   return { home: chosen.home, cluster: chosen.name };
+}
+
+/** The Compose project around the working directory, if it has no cluster of its own. */
+const borrowingProject = (ws: Workspace): string | null =>
+  listClusters(ws.home).length === 0 ? findComposeFolder(ws.ports.cwd) : null;
+
+/** Throws `usage` for a path that is not a cluster's folder. */
+function candidatesFor(ws: Workspace, requested: string): KnownCluster[] {
+  const { cwd, env } = ws.ports;
+  if (requested === '') {
+    // A command that destroys machines or data must name the cluster of another project.
+    const isAllowed = !DESTRUCTIVE.has(ws.command) || ws.command.startsWith('stack ');
+    const project = isAllowed ? borrowingProject(ws) : null;
+    return [(project === null ? undefined : deploymentTarget(project, env)) ?? []].flat();
+  }
+  if (!requested.includes('/')) return knownClusters(env).filter(({ name }) => name === requested);
+
+  const folder = path.resolve(cwd, requested);
+  const cluster = clusterAt(folder);
+  if (cluster !== undefined) return [cluster];
+  throw new BeltError('usage', `Invalid cluster: ${folder} is not a cluster's folder`, {
+    hint: 'Specify a name, or a folder such as PROJECT/.belt/default.',
+  });
+}
+
+/** After a project's first deployment to the cluster of another project, its commands use that cluster by default. */
+export function rememberDeployment(
+  own: Workspace,
+  { home, cluster }: { readonly home: Home; readonly cluster: string },
+): void {
+  const project = /^(stack )?deploy$/.test(own.command) && !own.choice.dryRun ? borrowingProject(own) : null;
+  const link = project === null ? null : rememberTarget(project, clusterFiles(home, cluster).folder, own.ports.env);
+  if (link !== null)
+    own.tell(
+      'other_project',
+      `This project now uses cluster ${cluster} without --cluster. To undo that, delete ${link}`,
+    );
 }
 
 /** Folders of one cluster differ only in their credentials. One from before a CA rotation no longer works. */

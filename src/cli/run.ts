@@ -89,7 +89,7 @@ async function runParsed(command: Command, { flags, args }: ParsedLine, line: Li
   // The help does without these, which are half of what there is to load.
   const { Context } = await import('./command-context.ts');
   const { runOperation, usesToken } = await import('../operations/run/run-operation.ts');
-  const { findInOtherProjects, withOtherClusters } = await import('./other-projects.ts');
+  const { findInOtherProjects, rememberDeployment, withOtherClusters } = await import('./other-projects.ts');
 
   const own = new Context(ports, ui, flags, path, {
     allowDataLoss: Boolean(args['allow-data-loss']),
@@ -104,10 +104,12 @@ async function runParsed(command: Command, { flags, args }: ParsedLine, line: Li
 
   try {
     const status = await runOperation(context, (ws) => runCommand(command, context.for(ws), args));
+    if (other !== null) rememberDeployment(own, other);
     // The operation succeeded, but a hook after it did not.
     return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;
   } catch (error) {
-    throw withOtherClusters(context, error);
+    const { withProjectHint } = await import('./project-hints.ts');
+    throw withOtherClusters(context, withProjectHint(context, error, args));
   } finally {
     if (!own.choice.dryRun) (await import('../state/known-projects.ts')).rememberProject(ports.cwd, ports.env);
   }

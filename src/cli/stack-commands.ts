@@ -11,11 +11,13 @@ export const STACK_COMMANDS = commandGroup('Applications', {
   'deploy [STACK]  Deploy a Compose file (alias of stack deploy)': deploy('deploy'),
   'stack deploy [STACK]  Deploy a Compose file, verify it, and roll back on failure': deploy('deploy'),
   'stack config [STACK]  Print the stack file that would be deployed': deploy('config'),
+  'stack env [ACTION] [ARGUMENT…]  Manage the variables of a stack: ls, import, set or unset': () =>
+    import('./commands/stack-env.ts'),
   'stack ls  List stacks': stack('ls'),
   'stack ps [STACK]  List the tasks of a stack': stack('ps'),
   'stack history [STACK]  List the releases of a stack': stack('history'),
   'stack rollback [STACK] [RELEASE]  Deploy an earlier release again': deploy('rollback'),
-  'stack rm STACK  Remove a stack, but keep its volumes': stack('rm'),
+  'stack rm STACK  Remove a stack, but keep its volumes and variables': stack('rm'),
   'stack token [NAME]  Issue, list or revoke deploy tokens for CI': () => import('./commands/stack-token.ts'),
   'stack init TEMPLATE [DIR]  Start a project from a template, such as hello or traefik': () =>
     import('./commands/stack-init.ts'),

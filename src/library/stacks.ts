@@ -28,8 +28,10 @@ export interface DeployRequest extends ReleaseRequest {
   readonly files?: readonly string[];
   readonly envFiles?: readonly string[];
   readonly profiles?: readonly string[];
-  /** Build images even if they exist. */
+  /** Rebuild all images, or none. Default: those that belt has built. */
   readonly build?: boolean;
+  /** Whether to use `compose.override.yaml`. belt stores the choice with the stack. */
+  readonly override?: boolean;
   /** Follow tags that have moved. */
   readonly pull?: boolean;
   /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
@@ -88,7 +90,8 @@ const DEPLOY = {
   files: v.optional(v.array(BACKUP_FILE), []),
   envFiles: LIST,
   profiles: LIST,
-  build: FLAG,
+  build: v.optional(v.boolean()),
+  override: v.optional(v.boolean()),
   pull: FLAG,
   acceptChanges: FLAG,
   keepSecrets: FLAG,
@@ -119,12 +122,12 @@ function optionsOf({
 
 function runDeploy(ws: Workspace, request: DeployRequest): Promise<DeployResult> {
   const { stack: name, files, envFiles, profiles, ...rest } = readRequest(DEPLOY, request);
-  const { build, pull, acceptChanges, keepSecrets, rerunMigrations } = rest;
+  const { build, override, pull, acceptChanges, keepSecrets, rerunMigrations } = rest;
   const backUp = rest.backup ? backUpBeforeDeploy : undefined;
   return deploy(
     ws,
     { name, files, envFiles, profiles },
-    { ...optionsOf(rest), build, pull, acceptChanges, keepSecrets, rerunMigrations, backUp },
+    { ...optionsOf(rest), build, override, pull, acceptChanges, keepSecrets, rerunMigrations, backUp },
   );
 }
 

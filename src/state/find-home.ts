@@ -71,6 +71,16 @@ export function findHome(cwd: string): Home {
   }
 }
 
+/** The names that Compose looks for, in its order of preference. */
+export const COMPOSE_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+
+/** The nearest directory with a Compose file, or null. */
+export function findComposeFolder(cwd: string): string | null {
+  for (let folder = cwd; folder !== path.dirname(folder); folder = path.dirname(folder))
+    if (COMPOSE_FILES.some((name) => existsSync(path.join(folder, name)))) return folder;
+  return null;
+}
+
 function findProjectFile(from: string): string | null {
   for (let folder = from; ; folder = path.dirname(folder)) {
     const found = oneOf(folder, PROJECT_FILES);

@@ -32,6 +32,8 @@ function linksFolder(env: Environment): string | null {
   return state === null ? null : path.join(state, 'projects');
 }
 
+const linkName = (project: string): string => `${path.basename(project).slice(0, 40)}-${crc32(project).toString(16)}`;
+
 function linksIn(folder: string): string[] {
   requireOwnFolder(folder);
   return readdirSync(folder).map((name) => path.join(folder, name));
@@ -44,7 +46,7 @@ export function rememberProject(cwd: string, env: Environment): void {
     const home = findHome(cwd);
     if (links === null || listClusters(home).length === 0) return;
     const project = realpathSync(path.dirname(home.folder));
-    const link = path.join(links, `${path.basename(project).slice(0, 40)}-${crc32(project).toString(16)}`);
+    const link = path.join(links, linkName(project));
     if (existsSync(link)) return;
 
     needOwnHome(home);
@@ -56,8 +58,8 @@ export function rememberProject(cwd: string, env: Environment): void {
   }
 }
 
-function clustersAt(link: string): KnownCluster[] {
-  const home = findHome(path.dirname(readlinkSync(link)));
+function clustersIn(beltFolder: string): KnownCluster[] {
+  const home = findHome(path.dirname(beltFolder));
   needOwnHome(home);
   return listClusters(home).flatMap((name) =>
     orNone(() => [{ name, home, folder: clusterFolder(home, name), id: viewCluster(home, name).cluster.id }]),
@@ -71,6 +73,40 @@ export function knownClusters(env: Environment): KnownCluster[] {
 
   return orNone(() => linksIn(links))
     .filter(existsSync)
-    .flatMap((link) => orNone(() => clustersAt(link)))
+    .flatMap((link) => orNone(() => clustersIn(readlinkSync(link))))
     .sort((a, b) => a.folder.localeCompare(b.folder));
+}
+
+/** The cluster in `PROJECT/.belt/NAME`, whether or not belt remembers that project. */
+export const clusterAt = (folder: string): KnownCluster | undefined =>
+  clustersIn(path.dirname(folder)).find((cluster) => cluster.folder === folder);
+
+/** The link from a Compose project without a cluster to the one that it was first deployed to. */
+function targetLink(project: string, env: Environment): string | null {
+  const state = userFolder('state', env);
+  return state === null ? null : path.join(state, 'targets', linkName(realpathSync(project)));
+}
+
+export function deploymentTarget(project: string, env: Environment): KnownCluster | undefined {
+  const link = targetLink(project, env);
+  if (link === null || !existsSync(link)) return undefined;
+
+  requireOwnFolder(path.dirname(link));
+  return clusterAt(readlinkSync(link));
+}
+
+/** Returns the new link. Returns null if the project has one already, or if none can be stored. */
+export function rememberTarget(project: string, folder: string, env: Environment): string | null {
+  try {
+    const link = targetLink(project, env);
+    if (link === null || existsSync(link)) return null;
+
+    mkdirSync(path.dirname(link), { recursive: true, mode: 0o700 });
+    rmSync(link, { force: true });
+    symlinkSync(folder, link);
+    return link;
+  } catch {
+    // The home directory may be read-only.
+    return null;
+  }
 }

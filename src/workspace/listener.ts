@@ -185,10 +185,20 @@ export interface Question {
   readonly instead?: string;
 }
 
+/** A question whose two answers both continue the operation. belt stores the answer. */
+export interface Preference {
+  readonly code: 'override_file' | 'rebuild_image';
+  readonly message: string;
+  /** The recommended answer. */
+  readonly default: boolean;
+}
+
 export interface Listener {
   tell(event: WorkspaceEvent): void;
   /** Returns whether to continue. May throw `protected` with its own reason. */
   ask(question: Question): Promise<boolean>;
+  /** Returns null if nobody can answer. belt then warns, and stores nothing. */
+  choose?(preference: Preference): Promise<boolean | null>;
   /** Runs `action`, which reports its progress. Resolves and rejects as `action` does. */
   during<T>(task: LongTask, action: (report: Report) => Promise<T>): Promise<T>;
   /** Called when each step of a plan starts. The steps are the same as in a dry run. */
@@ -210,6 +220,7 @@ export function completeListener(given: Partial<Listener> = {}): Listener {
     tell: given.tell?.bind(given) ?? SILENT.tell,
     ask: given.ask?.bind(given) ?? SILENT.ask,
     during: given.during?.bind(given) ?? SILENT.during,
+    choose: async (preference) => (await given.choose?.(preference)) ?? null,
     step: (step) => given.step?.(step),
     stepDone: (step) => given.stepDone?.(step),
   };

@@ -68,6 +68,7 @@ export const ROWS = {
   'stack config': NO_CLUSTER,
   'stack ls': run('', ENGINE),
   'stack ps': run('shop', ENGINE),
+  'stack env': run('ls --stack shop', ENGINE),
   'stack history': run('shop', ENGINE),
   'stack rollback': plan('shop 1', ENGINE),
   'stack rm': plan('shop', ENGINE),

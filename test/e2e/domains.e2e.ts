@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startDomainRig } from './domain-rig.ts';
 import { HandMadeSwarm } from './hand-made-swarm.ts';
 import { asOneSession } from './one-session.ts';
+import { underLoad } from './site-server.ts';
 import { writeWebContext } from './stack-images.ts';
 import { BELT } from '../program.ts';
 import { skipReason, until } from './stage.ts';
@@ -133,6 +134,27 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
       Array(3).fill('healthy'),
     );
     expect(await hosts.on('vps', 'grep -rl "PRIVATE KEY" /var/lib/belt/proxy /var/lib/belt/raft || true')).toBe('');
+  });
+
+  test('a name answers throughout its move to a new service that starts late', async () => {
+    const front = `  front:
+    image: belt-test-site
+    init: true
+    command: [sh, -c, 'printf front >/www/index.html; exec httpd -f -p 8080 -h /www']
+    depends_on: { web: { condition: service_healthy } }
+`;
+    const healthcheck = "    healthcheck: { test: [CMD, 'true'], interval: 3s }\n";
+    const file = path.join(user.folder, 'site/compose.yaml');
+    writeFileSync(file, COMPOSE.replace('    labels:', `${healthcheck}${front}    labels:`));
+
+    const move = async () => {
+      const { stdout } = await deployed('shop', 'shop.example.test:8080');
+      expect(stdout).toContain('https://shop.example.test moves to front:8080');
+    };
+    const results = await underLoad([rig.tls('shop', address)], move, { clients: 1, pauseMs: 100 });
+    const reads = results.filter(({ method }) => method === 'GET');
+    expect(reads.filter(({ status }) => status !== 200)).toEqual([]);
+    expect(await rig.fetch('shop', address)).toBe('front');
   });
 
   test('a plan reports a setting that it removes, and an empty value resets it', async () => {

@@ -35,7 +35,7 @@ export function composeFile(edits, { name: stack = STACK, keepsVolumes = false }
     const placement = { constraints: [`node.role==${edit.role ?? 'worker'}`, ...(constraint ? [constraint] : [])] };
     const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }), ...(after && { AFTER: after }) };
     return [
-      name,
+      edit.isRenamed ? `${name}-renamed` : name,
       {
         image,
         environment,
@@ -53,7 +53,9 @@ export function composeFile(edits, { name: stack = STACK, keepsVolumes = false }
     ];
   });
   const mounts = services
-    .flatMap(([name, { volumes }]) => volumes.map((mount) => ({ ...mount, disk: edits[name].disk })))
+    .flatMap(([name, { volumes }]) =>
+      volumes.map((mount) => ({ ...mount, disk: edits[name.replace(/-renamed$/, '')].disk })),
+    )
     .filter(({ type, source }) => type === 'volume' && source);
   return {
     name: stack,

@@ -97,7 +97,7 @@ export class Ledger {
   }
 
   datasetOf(machine, { service }, { Destination }) {
-    return this.#dataset(machine, `${shortName(service)}:${Destination}`);
+    return this.#dataset(machine, `${shortName(service).replace(/-renamed$/, '')}:${Destination}`);
   }
 
   /** Rule 1: no service starts on an empty or superseded copy while its data exists elsewhere or in a backup. */

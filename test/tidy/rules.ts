@@ -36,6 +36,7 @@ const LOW = [
   'src/planning/problems/',
   'src/planning/servers/',
   'src/planning/stacks/',
+  'src/planning/variables/',
   'src/input/',
   'src/machines/',
   'src/net/',
@@ -219,6 +220,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ['src/planning/images/', ['src/input/secret-kinds.ts', 'src/net/']],
   ['src/planning/load-balancers/', ['src/net/', 'src/range/']],
   ['src/planning/metrics/', ['src/planning/topology/']],
+  ['src/planning/variables/', ['src/planning/stacks/']],
   [
     'src/planning/stacks/',
     [

@@ -30,6 +30,7 @@ const COMMON: Readonly<Record<string, readonly string[]>> = {
 const GROUPS: readonly HelpRow[] = [
   ['stack', 'Deploy, inspect and roll back applications'],
   ['service', 'List services, read their logs and run commands in them'],
+  ['domain', 'Check the HTTPS names that services get from a label, such as belt.domain=shop.example.com:3000'],
   ['image', 'Upload and prune images without a registry'],
   ['swarm', 'Manage nodes, quorum and upgrades'],
   ['backup', 'Back up and restore the cluster and its data'],
@@ -107,7 +108,7 @@ export function mainHelp(groups: readonly CommandGroup[], columns: number | null
   return [
     'Usage: belt [OPTIONS] COMMAND',
     '',
-    'Create and operate Docker Swarm clusters',
+    'Deploy Compose projects to your own servers, with HTTPS, rollbacks and backups',
     ...common,
     ...section('Command groups', GROUPS, columns),
     ...section('All commands by task', byTask, columns),

@@ -55,7 +55,10 @@ const ALIASES: Readonly<Record<string, string | null>> = {
   url: 'env',
   upgrade: 'swarm upgrade',
   'regenerate-certs': 'certs renew',
-  up: 'plan',
+  up: 'deploy',
+  adopt: 'swarm adopt',
+  setup: 'swarm adopt',
+  secrets: 'stack env',
   scale: 'group scale',
   resume: 'unpause',
   cordon: 'swarm availability pause',
@@ -66,7 +69,8 @@ const ALIASES: Readonly<Record<string, string | null>> = {
   destroy: null,
   remove: null,
   terminate: null,
-  down: null,
+  // Only the help of a destructive command is suggested.
+  down: 'stack rm --help',
   leave: null,
   ...Object.fromEntries(
     'container images volume secret compose build pull push events system'

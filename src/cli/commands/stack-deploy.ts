@@ -1,7 +1,7 @@
 /** `belt stack deploy`, `config` and `rollback`. */
 import { BeltError } from '../../errors.ts';
 import { type DeployOptions, deployStack, rollBackStack } from '../../operations/stacks/deploy-stack.ts';
-import type { ComposeRequest } from '../../operations/stacks/read-compose.ts';
+import type { ComposeRequest } from '../../operations/stacks/run-compose.ts';
 import { stackConfig } from '../../operations/stacks/stack-file.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
@@ -12,11 +12,15 @@ import { projectStack } from '../../operations/stacks/project.ts';
 
 const COMPOSE = {
   'compose-file': {
-    ...text('Compose file, or - for stdin (repeatable; default: compose.yaml)'),
+    ...text('Compose file, or - for stdin (repeatable; default: compose.yaml and its override)'),
     alias: ['c', 'f'],
     array: true,
   },
-  'env-file': { ...text('File with variables (repeatable; default: .env)'), array: true },
+  'env-file': { ...text('File with variables (repeatable; default: stored variables, or .env)'), array: true },
+  override: {
+    type: 'boolean',
+    describe: 'Use compose.override.yaml, or not with --no-override (deploy stores the choice)',
+  },
   profile: { ...text('Enable the services of a profile (repeatable)'), array: true },
 } as const;
 
@@ -65,7 +69,10 @@ export const deploy = defineCommand({
   positionals: { name: 'optional' },
   options: {
     ...COMPOSE,
-    build: flag('Build images even if they exist'),
+    build: {
+      type: 'boolean',
+      describe: 'Rebuild all images, or none with --no-build (default: those that belt built)',
+    },
     pull: flag('Update services whose image tag has moved'),
     backup: flag("Take a backup first, and stop unless it has the stack's data"),
     'keep-secrets': flag('Keep the deployed values of secrets instead of reading them'),
@@ -73,13 +80,14 @@ export const deploy = defineCommand({
     'accept-changes': flag("Use Compose's values where docker stack deploy read the file differently"),
     ...RELEASE,
   },
-  examples: ['belt deploy', 'belt deploy --build', 'belt stack deploy -c compose.yaml -c compose.prod.yaml shop'],
+  examples: ['belt deploy', 'belt deploy --no-override', 'belt stack deploy -c compose.yaml -c compose.prod.yaml shop'],
   async run(ctx, args) {
     showDeployment(
       ctx,
       await deployStack(ctx, composeRequest(args), {
         ...deployOptions(ctx, args),
         build: args.build,
+        override: args.override,
         pull: args.pull,
         backUp: args.backup
           ? (await import('../../operations/backup/create/before-deploy.ts')).backUpBeforeDeploy
@@ -97,7 +105,7 @@ export const config = defineCommand({
   options: { ...COMPOSE, trust: flag('Approve the commands of secrets, instead of printing the file') },
   examples: ['belt stack config', 'belt stack config -c compose.yaml --json'],
   async run(ctx, args) {
-    const { file, warnings } = await stackConfig(ctx, composeRequest(args), args.trust);
+    const { file, warnings } = await stackConfig(ctx, composeRequest(args), args);
     if (args.trust)
       return ctx.ui.report({ trusted: true }, (ui) => ui.line('The commands of the secrets are approved'));
     for (const warning of warnings) ctx.ui.warn(warning, 'stack_warning');

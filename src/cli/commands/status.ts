@@ -7,6 +7,7 @@ import { noCluster } from '../../workspace/no-cluster.ts';
 import { defineCommand } from '../command.ts';
 import { text, textOr } from '../options.ts';
 import { withOtherClusters } from '../other-projects.ts';
+import { isInComposeProject } from '../project-hints.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },
@@ -35,6 +36,8 @@ export const command = defineCommand({
       }),
     );
     if (!ctx.cluster().exists) ctx.ui.note(withOtherClusters(ctx, noCluster(ctx.cluster())).message);
+    else if (wait === undefined && isInComposeProject(ctx))
+      ctx.ui.note('These are machines. For the application, run: belt stack ps');
     if (!arrived)
       throw new BeltError('timeout', `Timed out after ${timeout} waiting for ${wait}`, {
         hint: { commands: [cmd`belt ls`], text: 'Rerun the command to keep waiting.' },

@@ -90,6 +90,8 @@ export interface Ui {
   confirm(question: string, instead?: HintInput): Promise<void>;
   /** Asks for a word on a terminal; an empty answer, `--yes` and a pipe give `fallback`. */
   prompt(question: string, fallback: string): Promise<string>;
+  /** Asks for yes or no on a terminal. An empty answer gives `fallback`. `--yes` and a pipe give null. */
+  choose(question: string, fallback: boolean): Promise<boolean | null>;
 }
 
 export function createUi(options: UiOptions): Ui {
@@ -178,7 +180,7 @@ function passOn(output: Output, bytes: Uint8Array | string, signal?: AbortSignal
 }
 
 /** Questions on the terminal. `options.stdin` is looked at only where there is one to ask. */
-function questions(options: UiOptions): Pick<Ui, 'confirm' | 'prompt'> {
+function questions(options: UiOptions): Pick<Ui, 'confirm' | 'prompt' | 'choose'> {
   const { stderr, signal } = options;
   const write = (text: string): void => void stderr.write(text);
   const terminal = () => (stderr.isTTY === true && options.stdin?.isTTY === true ? options.stdin : null);
@@ -199,6 +201,17 @@ function questions(options: UiOptions): Pick<Ui, 'confirm' | 'prompt'> {
       if (input === null) return fallback;
       const answer = await askLine(input, write, `${question} [${fallback}] `, signal);
       return answer?.trim() || fallback;
+    },
+    choose: async (question, fallback) => {
+      const input = options.yes || options.json ? null : terminal();
+      if (input === null) return null;
+
+      const text = `${foldText(printable(question), widthOf(stderr))} [${fallback ? 'Y/n' : 'y/N'}] `;
+      for (;;) {
+        const answer = (await askLine(input, write, text, signal))?.trim().toLowerCase();
+        if (answer === undefined) throw new BeltError('protected', 'Cancelled. Nothing was changed.');
+        if (/^(y|yes|n|no|)$/.test(answer)) return answer === '' ? fallback : answer.startsWith('y');
+      }
     },
   };
 }

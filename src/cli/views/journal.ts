@@ -7,7 +7,8 @@ const STATES: Readonly<Record<JournalEntry['state'], string>> = { intended: 'beg
 
 const COLUMNS: Columns<JournalEntry> = {
   STARTED: ({ intendedAt }) => intendedAt.replace('T', ' ').replace(/\.\d+Z$/, 'Z'),
-  ACTION: ({ action }) => action,
+  // Programs read the stored name, which is that of the superseded command.
+  ACTION: ({ action }) => (action === 'keep --install' ? 'controller install' : action),
   TARGET: ({ subject }) => subject,
   STATE: ({ state }) => STATES[state],
   BY: ({ by }) => by?.replace(/^operator /, ''),

@@ -43,7 +43,7 @@ function summaryOf({ stack, release, isNew, changes, unbuilt }: Deployment): str
   if (isNew || changes.some(({ change }) => change !== 'unchanged'))
     return `Deployed release ${release} of stack ${stack}`;
   if (unbuilt.length === 0) return `Stack ${stack} is up to date (release ${release})`;
-  return `Stack ${stack} is unchanged (release ${release}), but ${unbuilt.join(', ')} was not rebuilt`;
+  return `Stack ${stack} is unchanged (release ${release}), but ${unbuilt.join(', ')} ${unbuilt.length > 1 ? 'were' : 'was'} not rebuilt`;
 }
 
 export function showDeployment(ctx: Context, deployment: Deployment): void {

@@ -45,7 +45,12 @@ export function withBackupRun<T>(
   act: (run: BackupRun) => Promise<T>,
 ): Promise<T> {
   return ws.during('backup', title, null, async (progress) => {
-    const report = (note: string): void => progress({ note });
+    // Each renewal of the claim shows the phase to an operator who waits for a scheduled backup.
+    let phase: string | undefined;
+    const report = (note: string): void => {
+      phase = note.slice(0, 200);
+      progress({ note });
+    };
     const token = randomBytes(8).toString('hex');
     const lost = new AbortController();
     const own = new Workspace(
@@ -66,7 +71,7 @@ export function withBackupRun<T>(
     const confirm = async (): Promise<void> => {
       const { run } = await withSwarm(own, own.cluster(), (swarm) =>
         updateBackupState(swarm, ({ run: held }, now) =>
-          held?.token === token ? { run: { ...held, until: now + CLAIM_MS.valid } } : {},
+          held?.token === token ? { run: { ...held, until: now + CLAIM_MS.valid, phase } } : {},
         ),
       );
       if (run?.token !== token)

@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 
+import type { Report } from '../../machines/progress.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
@@ -143,8 +144,9 @@ export const entryFor = (entry: BackupEntry, { to, access }: WriterTarget): Back
 });
 
 function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string | null> {
-  const check = async (swarm: Swarm): Promise<string | null> => {
-    const { problem, last, dueAt } = await readBackupState(swarm);
+  const check = async (swarm: Swarm, report: Report): Promise<string | null> => {
+    const { problem, last, dueAt, run } = await readBackupState(swarm);
+    report({ note: run === null ? 'the controller has not started it yet' : (run.phase ?? 'starting') });
     const id = dueAt !== since && last !== null && last.takenAt >= since ? last.id : null;
     if (problem === null) return id;
     throw new BeltError(
@@ -155,8 +157,8 @@ function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string
       },
     );
   };
-  return ws.during('backup', 'Waiting for the first backup', null, () =>
-    withSwarm(ws, ws.cluster(), (swarm) => lookFor(() => check(swarm), { forMs, everyMs: 500 }, ws.signal)),
+  return ws.during('backup', 'Waiting for the first backup', null, (report) =>
+    withSwarm(ws, ws.cluster(), (swarm) => lookFor(() => check(swarm, report), { forMs, everyMs: 500 }, ws.signal)),
   );
 }
 

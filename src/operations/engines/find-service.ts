@@ -111,6 +111,6 @@ export async function requireRunning(swarm: Swarm, target: string): Promise<Serv
   const container = runningContainer(containers);
   if (container !== undefined) return container;
   throw new BeltError('failed', `Service ${target} has no running task`, {
-    hint: cmd`belt docker service ps --no-trunc ${service.Spec.Name}`,
+    hint: { commands: [cmd`belt service logs ${service.Spec.Name}`, cmd`belt service ps --all ${service.Spec.Name}`] },
   });
 }

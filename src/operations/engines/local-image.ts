@@ -17,6 +17,9 @@ export const ImageVolumes = v.pipe(
   v.transform(({ Volumes }) => Object.keys(Volumes ?? {})),
 );
 
+/** Marks an image that belt has built. Its value is the image's name, because other images inherit labels. */
+export const BUILT_LABEL = 'belt.built';
+
 const Inspected = v.pipe(
   v.string(),
   v.parseJson(),
@@ -27,9 +30,20 @@ const Inspected = v.pipe(
     Architecture: v.optional(v.string(), ''),
     /** Only in the containerd image store, where one image can have several platforms. */
     Descriptor: v.optional(v.unknown()),
-    Config: ImageVolumes,
+    Config: v.nullish(
+      v.looseObject({
+        Labels: v.nullish(v.record(v.string(), v.string())),
+        ExposedPorts: v.nullish(v.record(v.string(), v.unknown())),
+      }),
+    ),
   }),
-  v.transform(({ Os, Architecture, ...image }) => ({ ...image, platform: `${Os || 'linux'}/${Architecture}` })),
+  v.transform(({ Os, Architecture, Config, ...image }) => ({
+    ...image,
+    Config: v.parse(ImageVolumes, Config),
+    platform: `${Os || 'linux'}/${Architecture}`,
+    exposed: Object.keys(Config?.ExposedPorts ?? {}),
+    builtAs: Config?.Labels?.[BUILT_LABEL],
+  })),
 );
 
 /** One platform of an image. With `isSelected`, it is not the one that Docker uses by default. */

@@ -1,6 +1,6 @@
 /** Checks this computer's images for cluster keys before an upload. */
 import { BeltError, cmd } from '../../errors.ts';
-import { type FileFacts, findKeyFiles, listPaths } from '../../planning/images/key-files.ts';
+import { type FileFacts, findKeyFiles, isEnvFile, listPaths } from '../../planning/images/key-files.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type Blob, type LocalImage, saveLocalImage } from '../engines/local-image.ts';
 import { readOwnKeys } from './own-keys.ts';
@@ -40,6 +40,13 @@ export async function refuseImageWithKeys(ws: WorkspaceView, name: string, blobs
     ws.tell(
       'keys_at_risk',
       `Image ${name} contains age-encrypted files: ${listPaths(encrypted)}. Add any cluster export or backup to .dockerignore.`,
+    );
+
+  const envFiles = facts.filter(({ path }) => isEnvFile(path));
+  if (envFiles.length > 0)
+    ws.tell(
+      'stack_warning',
+      `Image ${name} contains this computer's env files: ${listPaths(envFiles)}. If they have secrets or development values, add .env* to .dockerignore.`,
     );
 }
 

@@ -2,7 +2,7 @@
 import { pipeline, Readable } from 'node:stream';
 import zlib from 'node:zlib';
 
-import { type FileFacts, kindOfName } from '../../planning/images/key-files.ts';
+import { type FileFacts, isEnvFile, kindOfName } from '../../planning/images/key-files.ts';
 import { KEY_BYTES_MAX, keyDigests } from './key-digests.ts';
 
 const LIMITS = { unpackedBytes: 200 * 1024 ** 3, files: 50_000, keysInFile: 50_000, pathLength: 1024 } as const;
@@ -24,7 +24,7 @@ async function scanFile(path: string, content: Chunks): Promise<FileFacts[]> {
   }
 
   const isEncrypted = start === AGE_HEADER;
-  if (keys.size === 0 && !isEncrypted && kindOfName(path) === null) return [];
+  if (keys.size === 0 && !isEncrypted && kindOfName(path) === null && !isEnvFile(path)) return [];
   return [{ path: path.slice(-LIMITS.pathLength), keys: [...keys], isEncrypted }];
 }
 

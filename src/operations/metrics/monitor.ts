@@ -60,7 +60,7 @@ export function deployMonitor(
       const deployment = await deployStack(
         new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents),
         { name: MONITOR_STACK, files: files.length > 0 ? files : [builtIn], envFiles: [], profiles: [] },
-        { ...options, build: false, rollback: true },
+        { ...options, build: false, isBuiltIn: true, rollback: true },
       );
       if (secrets.some(({ facts }) => facts[NO_RECEIVER] !== undefined))
         ws.tell(

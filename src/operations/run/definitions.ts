@@ -74,6 +74,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'ssh-config': OWN_REFRESH,
   'stack config': OFFLINE,
   'stack deploy': TOKEN,
+  'stack env': TOKEN,
   'stack history': TOKEN,
   'stack init': OFFLINE,
   'stack ls': TOKEN,

@@ -2,19 +2,21 @@
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
-import { extensionOf, type StackFile } from '../../planning/stacks/compose.ts';
+import { extensionOf, imageOf, pick, type StackFile } from '../../planning/stacks/compose.ts';
 import { eligiblePlatforms, isRunnable, platformOf, platformsOf } from '../../planning/stacks/platforms.ts';
 import type { DockerNode } from '../../planning/tasks/workload.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { runDocker } from '../engines/run-docker.ts';
 import {
+  BUILT_LABEL,
   findVariants,
   inspectLocalImage,
   type LocalImage,
   variantRepository,
   variantTag,
 } from '../engines/local-image.ts';
-import { type LoadedProject, messagesIn, runCompose, withOverride } from './read-compose.ts';
+import { type LoadedProject, withOverride } from './read-compose.ts';
+import { type ComposeRequest, folderFlags, messagesIn, runCompose } from './run-compose.ts';
 import { trustedKeys } from './signed-images.ts';
 
 export interface StackImage {
@@ -29,14 +31,47 @@ export interface StackImage {
   readonly keys: readonly string[];
 }
 
-/** Builds the images that are missing or for another CPU, or `all`. A dry run only drops their local copies. Throws `failed`. */
+export interface BuildChoice {
+  /** `--build` or `--no-build`. */
+  readonly build: boolean | undefined;
+  /** The stored answer to whether belt rebuilds an image that something else has built. */
+  readonly rebuild: boolean | undefined;
+  readonly dryRun: boolean;
+}
+
+export interface PreparedImages {
+  readonly images: readonly StackImage[];
+  /** The images that have a build, and are used as they are. */
+  readonly unbuilt: readonly string[];
+  /** The answer to store. */
+  readonly rebuild: boolean | undefined;
+}
+
+const isOwn = ({ name, local }: StackImage): boolean => local.some(({ builtAs }) => builtAs === name);
+
+/** Without an answer, the images are used as they are, because scripts rely on that. */
+async function askRebuild(ws: Workspace, foreign: readonly StackImage[]): Promise<boolean | undefined> {
+  const names = foreign.map(({ name }) => name).join(', ');
+  const fact = `belt did not build ${names}, so the code may be outdated or built for development.`;
+  const message = `${fact} Rebuild such images in every deployment? (Recommended: yes)`;
+  const answer = await ws.listener.choose?.({ code: 'rebuild_image', message, default: true });
+  if (answer != null) return answer;
+
+  ws.tell('stack_warning', `${fact} To rebuild, pass --build. To confirm the existing build, pass --no-build.`);
+  return undefined;
+}
+
+/**
+ * Builds the images that are missing, for another CPU, or belt's own. A dry run builds only the last kind, to find out
+ * whether the code has changed. Throws `failed`.
+ */
 export async function prepareImages(
   ws: Workspace,
   loaded: LoadedProject,
   file: StackFile,
   nodes: readonly DockerNode[],
-  { all, dryRun }: { readonly all: boolean; readonly dryRun: boolean },
-): Promise<StackImage[]> {
+  { build: flag, rebuild: stored, dryRun }: BuildChoice,
+): Promise<PreparedImages> {
   const { services } = loaded.project;
   const keysOf = await trustedKeys(ws);
   const inspect = async (name: string): Promise<StackImage> => {
@@ -68,9 +103,8 @@ export async function prepareImages(
   };
   const images = await inspectAll();
   const buildable = images.filter(({ builtBy }) => builtBy.length > 0);
-  const due = buildable.filter(
+  const required = buildable.filter(
     ({ builtBy, local, users }) =>
-      all ||
       local.length === 0 ||
       builtBy.some((service) => services[service]?.['pull_policy'] === 'build') ||
       [...users.values()].some(
@@ -81,12 +115,62 @@ export async function prepareImages(
           ),
       ),
   );
-  const reused = buildable.filter((image) => !due.includes(image)).map(({ name }) => name);
-  if (reused.length > 0)
-    ws.tell('stack_note', `Image ${reused.join(', ')} was not rebuilt. To deploy changed sources, pass --build.`);
-  if (dryRun || due.length === 0) return images.map((image) => (due.includes(image) ? { ...image, local: [] } : image));
-  await buildAll(ws, loaded, due);
-  return inspectAll();
+
+  const foreign = buildable.filter((image) => !required.includes(image) && !isOwn(image));
+  const answer = foreign.length > 0 && (flag ?? stored) === undefined ? await askRebuild(ws, foreign) : undefined;
+  const isDue = (image: StackImage): boolean =>
+    required.includes(image) || (flag ?? (isOwn(image) || (answer ?? stored ?? false)));
+  const due = buildable.filter(isDue);
+  const unbuilt = buildable.filter((image) => !isDue(image)).map(({ name }) => name);
+  if (unbuilt.length > 0 && flag === undefined && (answer ?? stored) === false)
+    ws.tell('stack_note', `Not rebuilt: ${unbuilt.join(', ')}. To deploy changed code, pass --build.`);
+
+  const built = dryRun ? due.filter((image) => isOwn(image) && !required.includes(image)) : due;
+  const postponed = due.filter((image) => !built.includes(image)).map(({ name }) => name);
+  if (built.length > 0) await buildAll(ws, loaded, built);
+  const current = built.length > 0 ? await inspectAll() : images;
+  return {
+    images: current.map((image) => (postponed.includes(image.name) ? { ...image, local: [] } : image)),
+    unbuilt,
+    // `--build` revokes an earlier "no".
+    rebuild: flag === true && stored === false ? true : answer,
+  };
+}
+
+/**
+ * The project as Compose has resolved it, with only what a build requires, and with belt's label. Compose exports its
+ * variables to the builder, so of the stored ones it gets only those of the build's secrets.
+ */
+function buildRequest({ project, request, variables }: LoadedProject): ComposeRequest {
+  const services = Object.entries(project.services).flatMap(([name, service]) => {
+    if (service['build'] == null) return [];
+    const build: Record<string, unknown> = Object(service['build']);
+    const labels = { ...Object(build['labels']), [BUILT_LABEL]: imageOf(project, name) };
+    return [[name, { ...pick(service, ['image', 'platform']), build: { ...build, labels } }] as const];
+  });
+
+  const used = services.flatMap(([, { build }]) => (Object(build).secrets ?? []) as { readonly source: string }[]);
+  const secrets = used.map(
+    ({ source }) => [source, pick(project.secrets[source] ?? {}, ['file', 'environment'])] as const,
+  );
+  const names = used.flatMap(({ source }) => project.secrets[source]?.environment ?? []);
+  const values = new Map(names.flatMap((name) => (variables[name] === undefined ? [] : [[name, variables[name]]])));
+
+  const stdin = JSON.stringify({ services: Object.fromEntries(services), secrets: Object.fromEntries(secrets) });
+  const stored = request.stored && { ...request.stored, values };
+  return { name: project.name, files: ['-'], envFiles: request.envFiles, profiles: [], stdin, stored };
+}
+
+/**
+ * Services with one context are built one after another, and the later ones come from the cache. The containerd image
+ * store can fail to unpack two images with the same layers at once.
+ */
+function inBatches({ project }: LoadedProject, images: readonly StackImage[]): string[][] {
+  const services = images.flatMap(({ builtBy }) => builtBy);
+  const batches: string[][] = [];
+  for (const group of Map.groupBy(services, (name) => Object(project.services[name]?.['build']).context).values())
+    for (const [at, name] of group.entries()) batches[at] = [...(batches[at] ?? []), name];
+  return batches;
 }
 
 /** An image's first platform gets its name. The others get tags of their own, because a classic engine stores only one. */
@@ -100,13 +184,8 @@ async function buildAll(ws: Workspace, loaded: LoadedProject, images: readonly S
   const plain = images.filter(
     (image) => (platformsFor(image)[0] ?? native) === native && !image.builtBy.some(listsPlatforms),
   );
-  if (plain.length > 0)
-    await build(
-      ws,
-      loaded,
-      plain.flatMap(({ builtBy }) => builtBy),
-      null,
-    );
+  for (const batch of inBatches(loaded, plain)) await build(ws, loaded, batch, null);
+
   for (const image of images) {
     const { name, builtBy } = image;
     const [first = native, ...others] = platformsFor(image);
@@ -138,15 +217,25 @@ async function build(
     const platform = JSON.stringify(platformOf(own) === target?.platform ? own : target?.platform);
     return `  ${JSON.stringify(name)}: { image: ${JSON.stringify(target?.image)}, platform: ${platform}, build: { platforms: !override [${platform}] } }\n`;
   });
-  const request =
-    target === null ? loaded.request : await withOverride(ws, loaded.request, `services:\n${overrides.join('')}`);
-  // Compose rejects a default platform that differs from the override.
-  const env = { ...ws.ports.env, ...(target !== null && { DOCKER_DEFAULT_PLATFORM: '' }) };
+  const plain = buildRequest(loaded);
+  const request = target === null ? plain : await withOverride(ws, plain, `services:\n${overrides.join('')}`);
+  const env = {
+    // An attestation has a timestamp, which would give an unchanged image a new ID.
+    BUILDX_NO_DEFAULT_ATTESTATIONS: '1',
+    ...ws.ports.env,
+    // Compose rejects a default platform that differs from the override.
+    ...(target !== null && { DOCKER_DEFAULT_PLATFORM: '' }),
+  };
   const subject = services.join(', ') + (target === null ? '' : ` for ${target.platform}`);
   const { code, stdout, stderr } = await ws.during('copy', `building ${subject}`, null, (report) =>
-    runCompose({ ports: { ...ws.ports, env } }, request, ['build', '--', ...services], {
-      onText: (text) => report({ note: text.trim().split('\n').at(-1)?.slice(0, 80) ?? '' }),
-    }),
+    runCompose(
+      { ports: { ...ws.ports, env } },
+      request,
+      [...folderFlags(request, loaded.folder), 'build', '--', ...services],
+      {
+        onText: (text) => report({ note: text.trim().split('\n').at(-1)?.slice(0, 80) ?? '' }),
+      },
+    ),
   );
   if (code === 0) return;
   const lines = [...messagesIn(stdout).slice(-10), ...messagesIn(stderr).slice(-10)].map((line) => `\n  | ${line}`);

@@ -23,10 +23,7 @@ export async function refuseRelease(
   // Only an operator can confirm what exceeds the token that wrote the release.
   for (const grant of ws.choice.grant === undefined ? [] : [ws.choice.grant, planned.request.grant])
     if (grant !== undefined) await (await tokenChecks()).checkRelease(ws, swarm, planned, grant);
-  if (!isFirstPass) return;
-
-  planned.request.check?.(planned);
-  await checkServers(ws, swarm, planned, { allowConflicts });
+  if (isFirstPass) await checkServers(ws, swarm, planned, { allowConflicts });
 }
 
 /** A dry run warns instead. */

@@ -8,6 +8,7 @@ import {
   mapValues,
   type StackFile,
 } from '../../planning/stacks/compose.ts';
+import { defaultPortWarning } from '../../planning/stacks/routed.ts';
 import { readCatalog } from '../../swarm/images/catalog.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
 import { readReleases } from '../../swarm/stacks/releases.ts';
@@ -16,14 +17,12 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { requireEngines } from '../engines/require-engines.ts';
 import { closedPortWarnings } from './closed-ports.ts';
-import {
-  type LoadedProject,
-  type ComposeRequest,
-  checkStackName,
-  composeFiles,
-  readCompose,
-  allServices,
-} from './read-compose.ts';
+import { checkVariables, originOf, settleStore } from './check-variables.ts';
+import { loadProject } from './load-project.ts';
+import { type LoadedProject, checkStackName, composeFiles, allServices } from './read-compose.ts';
+import type { ComposeRequest } from './run-compose.ts';
+import { openStore, readStoreIndex } from '../../swarm/stacks/variables.ts';
+import type { StackStore } from '../../planning/variables/store.ts';
 import { type Deployment, type ReleaseOptions, runRelease } from './run-release.ts';
 import { buildStack } from './stack-file.ts';
 import { resolveImages } from './stack-images.ts';
@@ -42,8 +41,7 @@ import { warnOfStoredKeys } from '../keys/stored-images.ts';
 import { deployedSecrets, withKeptSecrets } from '../../planning/stacks/secrets.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { keepServerPaths } from './server-paths.ts';
-import { projectCommit } from './project.ts';
-import { PROXY } from '../../planning/domains/label.ts';
+import { projectCommit } from './project-commit.ts';
 
 export interface DeployOptions extends Pick<ReleaseOptions, 'healthyMs' | 'rollback' | 'allowConflicts' | 'onPlan'> {
   /** The limit for the whole command, including a build and a rollback. Waits for load balancers extend the default. */
@@ -51,7 +49,12 @@ export interface DeployOptions extends Pick<ReleaseOptions, 'healthyMs' | 'rollb
 }
 
 export interface ProjectOptions {
-  readonly build: boolean;
+  /** Rebuild all images, or none. By default, belt rebuilds those that it has built. */
+  readonly build: boolean | undefined;
+  /** Whether to read an override file that the request does not name. */
+  readonly override?: boolean | undefined;
+  /** The project is one of belt's own, and not a checkout of the operator. */
+  readonly isBuiltIn?: boolean;
   readonly pull?: boolean;
   /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
   readonly acceptChanges?: boolean;
@@ -78,18 +81,30 @@ export function deployStack(
 ): Promise<Deployment> {
   requireEngines(whole);
   const { dryRun = false } = whole.choice;
-  const { build, backUp, pull = false, acceptChanges = false } = choice;
+  const { build, override, backUp, isBuiltIn = false, pull = false, acceptChanges = false } = choice;
   if (backUp !== undefined && whole.choice.grant !== undefined)
     throw new BeltError('forbidden', 'A deploy token cannot take a backup', {
       hint: 'Deploy without --backup. A schedule keeps its last backup before each migration.',
     });
 
   return withinTimeout(whole, choice, async (unleased, deadline) => {
-    const [local, nodes] = await Promise.all([
-      readCompose(unleased, compose),
-      withSwarm(unleased, unleased.cluster(), readDockerNodes).catch(failureIn),
+    const cluster = withSwarm(unleased, unleased.cluster(), (swarm) =>
+      Promise.all([readDockerNodes(swarm), readStoreIndex(swarm)]),
+    ).catch(failureIn);
+    const storeOf = async (stack: string): Promise<StackStore | null> => {
+      requireGranted(whole, stack);
+      const found = await cluster;
+      if (isBeltError(found)) return null;
+      return openStore(found[1], stack, () =>
+        withSwarm(unleased, unleased.cluster(), (swarm) => secretNamingKey(swarm, false)),
+      );
+    };
+    const [source, found] = await Promise.all([
+      loadProject(unleased, compose, { storeOf, override, asks: true }),
+      cluster,
     ]);
-    requireGranted(whole, local.project.name);
+    const nodes = isBeltError(found) ? found : found[0];
+    const local = source.loaded;
     const written = isBeltError(nodes) ? local : await keepServerPaths(unleased, local);
     const keepingSecrets = async (swarm: Swarm, loaded: LoadedProject): Promise<LoadedProject> => {
       return { ...loaded, project: withKeptSecrets(loaded.project, await readDeployedSecrets(swarm, written.project)) };
@@ -114,17 +129,26 @@ export function deployStack(
       const loaded = { ...project, outputs: await runSecretCommands(unleased, project) };
       if (loaded.outputs.size > 0)
         refuseStackWithKeys(unleased.home, project.project, (await buildStack(unleased, loaded, null)).objects);
-      const commit = stack === PROXY ? undefined : await projectCommit(unleased, project.folder);
+      const commit = isBuiltIn ? undefined : await projectCommit(unleased, project.folder);
       if (!dryRun) protectBuilds(unleased, project.project);
-      const images = await prepareImages(unleased, loaded, checked.file, nodes, { all: build, dryRun });
+      const building = { build, rebuild: source.store.answers.rebuild, dryRun };
+      const { images, unbuilt, rebuild } = await prepareImages(unleased, loaded, checked.file, nodes, building);
       const locals = images.flatMap(({ name, users, local: [image] }) =>
         image === undefined ? [] : [...users.keys()].map((service) => ({ service, name, image })),
       );
 
+      for (const { service, image } of locals) {
+        const warning = defaultPortWarning(service, project.project.services[service], image.exposed);
+        if (warning !== null) unleased.tell('stack_warning', warning);
+      }
+
       if (backUp !== undefined && dryRun) unleased.tell('backup_note', 'A backup is taken before the first step');
       else if (backUp !== undefined) await deadline.excluding(() => backUp(unleased, stack, checked.file));
 
-      return runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
+      const check: ReleaseOptions['check'] = (planned) =>
+        isBuiltIn ? undefined : checkVariables(unleased, source, planned);
+      return runRelease(unleased, { ...choice, deadline, check }, async (ws, swarm) => {
+        if (!dryRun) await settleStore(ws, swarm, source, { ...source.answers, rebuild });
         const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull });
         const hasSecrets = Object.values(secrets).some(({ external }) => !external);
         // A colleague may have changed a secret during the build.
@@ -136,7 +160,12 @@ export function deployStack(
           stack,
           file: withResolved(file),
           objects,
-          commit,
+          commit: unbuilt.length === 0 ? commit : undefined,
+          unbuilt,
+          ...(!isBuiltIn && {
+            sources: source.sources,
+            origin: originOf(ws, source),
+          }),
           rerunsMigrations: choice.rerunMigrations,
           isNameImplied: compose.name === undefined,
           imageVolumes: new Map(locals.map(({ service, image }) => [service, image.Config])),
@@ -167,6 +196,7 @@ export function deployStack(
 export const deployBuiltIn = (ws: Workspace, compose: ComposeRequest): Promise<Deployment> =>
   deployStack(ws, compose, {
     build: false,
+    isBuiltIn: true,
     rollback: true,
     healthyMs: 2_000,
     timeoutMs: undefined,

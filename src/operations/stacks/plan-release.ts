@@ -13,6 +13,7 @@ import {
   planReleaseWaves,
   type ReleaseFacts,
   type ReleaseWave,
+  refuseMistypedLabels,
   releaseNotes,
   withRepairs,
 } from '../../planning/stacks/release-changes.ts';
@@ -72,6 +73,7 @@ export async function planRelease(
   const { before, releases, networks, project } = observed;
   const live = before.services;
   const facts = { file, live, releases, isRollback };
+  refuseMistypedLabels(facts);
   const rerunsMigrations = request.rerunsMigrations === true && pass.resumed === null;
   const diff = decideChanges({ ...observed, ...facts, rerunsMigrations, settingsDigest });
   const written = named(diff, 'create', 'update');

@@ -1,8 +1,4 @@
 /** What commands take from the Compose project in the working directory. */
-import { existsSync } from 'node:fs';
-import path from 'node:path';
-
-import { tryProgram } from '../../concurrency/subprocess.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -13,13 +9,12 @@ import { requireGranted } from './require-granted.ts';
 /** The stack that `belt deploy` would deploy here. Throws `usage`, which names the `missing` argument, if there is none. */
 export async function projectStack(ws: WorkspaceView, missing = 'STACK'): Promise<string> {
   requireEngines(ws);
-  const { readCompose } = await import('./read-compose.ts');
-  const loaded = await readCompose(ws, { name: undefined, files: [], envFiles: [], profiles: [] }).catch(failureIn);
-  if (!isBeltError(loaded)) return loaded.project.name;
+  const loaded = await (await import('./load-project.ts')).projectName(ws).catch(failureIn);
+  if (!isBeltError(loaded)) return loaded;
 
   throw new BeltError('usage', `Missing ${missing}, which is optional only in a Compose project. ${loaded.message}`, {
     cause: loaded,
-    hint: cmd`belt ${missing.toLowerCase()} ls`,
+    hint: cmd`belt ${missing === 'SERVICE' ? 'service' : 'stack'} ls`,
   });
 }
 
@@ -45,19 +40,4 @@ export async function onService<T>(ws: WorkspaceView, target: string, act: (targ
     ws.tell('not_needed', `Using ${stack}_${target} of this project`);
     return act(`${stack}_${target}`);
   }
-}
-
-const isInRepository = (folder: string): boolean =>
-  existsSync(path.join(folder, '.git')) || (folder !== path.dirname(folder) && isInRepository(path.dirname(folder)));
-
-/** The commit that is checked out. belt does not look for edits, because `git status` can run a repository's programs. */
-export async function projectCommit({ ports, signal }: WorkspaceView, folder: string): Promise<string | undefined> {
-  if (!isInRepository(folder)) return undefined;
-  const { stdout } = await tryProgram('git', ['rev-parse', 'HEAD'], {
-    cwd: folder,
-    env: ports.env,
-    signal,
-    timeoutMs: 5_000,
-  });
-  return /^[0-9a-f]{40,64}$/.exec(stdout.trim())?.[0];
 }

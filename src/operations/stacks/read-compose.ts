@@ -1,11 +1,9 @@
 /** Reads a Compose project with Docker Compose itself. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import * as v from 'valibot';
 
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { ComposeProject, unescaped } from '../../planning/stacks/compose.ts';
+import { type ComposeProject, unescaped } from '../../planning/stacks/compose.ts';
 import {
   boundDevice,
   CONTENT_BYTES_MAX,
@@ -13,21 +11,20 @@ import {
   type LocalFile,
   type LocalFiles,
 } from '../../planning/stacks/convert.ts';
+import { formatEnvFile } from '../../planning/variables/env-file.ts';
+import { COMPOSE_FILES } from '../../state/find-home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type DockerRun, type DockerRunOptions, OUTPUT_MAX, runDocker } from '../engines/run-docker.ts';
+import type { DockerRun } from '../engines/run-docker.ts';
 import { screenLocalFiles } from '../keys/stack-files.ts';
-
-export interface ComposeRequest {
-  /** The stack's name. Defaults to Compose's project name. */
-  readonly name: string | undefined;
-  readonly files: readonly string[];
-  readonly envFiles: readonly string[];
-  readonly profiles: readonly string[];
-  /** The content of the file `-`. Every call of Compose needs it again. */
-  readonly stdin?: string;
-  /** belt's own additions, which follow the project's files (`base`). */
-  readonly overrides?: { readonly base: readonly string[]; readonly texts: readonly string[] };
-}
+import { readVariables } from './compose-probe.ts';
+import {
+  type ComposeRequest,
+  composeError,
+  messagesIn,
+  parseProject,
+  projectFolder,
+  runCompose,
+} from './run-compose.ts';
 
 export interface LoadedProject extends Pick<ConvertOptions, 'read' | 'isLocal' | 'variables' | 'outputs'> {
   readonly folder: string;
@@ -41,7 +38,13 @@ export interface LoadedProject extends Pick<ConvertOptions, 'read' | 'isLocal' |
 const STACK_NAME = /^[a-z0-9]([a-z0-9_-]{0,38}[a-z0-9])?$/;
 const FOLDER_FILES_MAX = 32;
 const STDIN_BYTES_MAX = 16 * 1024 * 1024;
-const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+/** In Compose's order of preference. */
+const OVERRIDE_FILES = [
+  'compose.override.yml',
+  'compose.override.yaml',
+  'docker-compose.override.yml',
+  'docker-compose.override.yaml',
+];
 /** The usual names for `docker stack deploy`, which has no default. */
 const STACK_FILES = ['docker-stack.yml', 'docker-stack.yaml', 'stack.yml', 'stack.yaml'];
 
@@ -52,43 +55,32 @@ export function checkStackName(name: string): string {
   });
 }
 
-/** Runs `docker compose` on the project. */
-export async function runCompose(
-  { ports }: Pick<WorkspaceView, 'ports'>,
-  { name, files, envFiles, profiles, stdin = '', overrides }: ComposeRequest,
-  args: readonly string[],
-  options?: DockerRunOptions,
-): Promise<DockerRun> {
-  const flags = (flag: string, values: readonly string[]): string[] => values.map((value) => `--${flag}=${value}`);
-  const project = [
-    ...flags('project-name', name === undefined ? [] : [name]),
-    ...flags('file', overrides?.base ?? files),
-    ...flags('env-file', envFiles),
-    ...flags('profile', profiles),
-  ];
-  const run = (more: readonly string[]): Promise<DockerRun> =>
-    runDocker(ports, ['compose', ...project, ...flags('file', more), ...args], { input: stdin, ...options });
-  if (overrides === undefined) return run([]);
-  const folder = mkdtempSync(path.join(tmpdir(), 'belt-'));
-  try {
-    for (const [at, text] of overrides.texts.entries()) writeFileSync(path.join(folder, `${at}.yaml`), text);
-    return await run(overrides.texts.map((_text, at) => path.join(folder, `${at}.yaml`)));
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+export interface ProjectFiles {
+  readonly files: readonly string[];
+  /** The file among them that Compose adds only because of its name. */
+  readonly override: string | null;
 }
 
 /** The files that Compose reads for the request. */
-export async function composeFiles(ws: WorkspaceView, request: ComposeRequest): Promise<readonly string[]> {
-  if (request.files.length > 0) return request.files;
-  const variables = await readVariables(ws, request, ['COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR']);
-  if (variables['COMPOSE_FILE'])
-    return variables['COMPOSE_FILE'].split(variables['COMPOSE_PATH_SEPARATOR'] || path.delimiter);
+export async function findComposeFiles(ws: WorkspaceView, request: ComposeRequest): Promise<ProjectFiles> {
+  if (request.files.length > 0) return { files: request.files, override: null };
+  const { COMPOSE_FILE: listed, COMPOSE_PATH_SEPARATOR: separator } = await readVariables(ws, request, [
+    'COMPOSE_FILE',
+    'COMPOSE_PATH_SEPARATOR',
+  ]);
+  if (listed) return { files: listed.split(separator || path.delimiter), override: null };
+
   const folder = projectFolder(ws.ports.cwd, []);
-  return [DEFAULT_FILES, DEFAULT_FILES.map((name) => name.replace('.', '.override.'))].flatMap(
-    (names) => names.map((name) => path.join(folder, name)).find((file) => existsSync(file)) ?? [],
-  );
+  const find = (names: readonly string[]): string | undefined =>
+    names.map((name) => path.join(folder, name)).find((file) => existsSync(file));
+  const main = find(COMPOSE_FILES);
+  const override = find(OVERRIDE_FILES);
+  if (main === undefined) return { files: [], override: null };
+  return override === undefined ? { files: [main], override: null } : { files: [main, override], override };
 }
+
+export const composeFiles = async (ws: WorkspaceView, request: ComposeRequest): Promise<readonly string[]> =>
+  (await findComposeFiles(ws, request)).files;
 
 /** Adds a last Compose file with this text. */
 export async function withOverride(ws: WorkspaceView, request: ComposeRequest, text: string): Promise<ComposeRequest> {
@@ -96,25 +88,10 @@ export async function withOverride(ws: WorkspaceView, request: ComposeRequest, t
   return { ...request, overrides: { base, texts: [...texts, text] } };
 }
 
-/** Has Compose look up variables for a made-up service. `config --environment` is newer, and ambiguous for several lines. */
-async function readVariables(
-  ws: WorkspaceView,
-  { files, envFiles }: ComposeRequest,
-  names: readonly string[],
-): Promise<LoadedProject['variables']> {
-  if (names.length === 0) return {};
-  const stdin = JSON.stringify({ services: { probe: { image: 'probe', environment: [...new Set(names)] } } });
-  const args = [`--project-directory=${projectFolder(ws.ports.cwd, files)}`, 'config', '--format=json'];
-  const run = await runCompose(ws, { name: 'probe', files: ['-'], envFiles, profiles: [], stdin }, args);
-  if (run.code !== 0) throw await composeError(ws, run);
-  const { environment = {} } = parseProject(run.stdout).services['probe'] ?? {};
-  return Object.fromEntries(
-    Object.entries(environment).flatMap(([name, value]) => (value === null ? [] : [[name, unescaped(value)]])),
-  );
-}
-
-async function completeRequest({ ports }: WorkspaceView, request: ComposeRequest): Promise<ComposeRequest> {
-  if (!request.files.includes('-')) return request;
+/** Checks the name, and reads the file `-` once. */
+export async function completeRequest({ ports }: WorkspaceView, request: ComposeRequest): Promise<ComposeRequest> {
+  if (request.name !== undefined) checkStackName(request.name);
+  if (!request.files.includes('-') || request.stdin !== undefined) return request;
   const stdin = await ports.readStdin?.(STDIN_BYTES_MAX).catch((cause: unknown) => {
     if (!isBeltError(cause, 'usage')) throw cause;
     throw new BeltError('usage', `-c - requires a piped Compose file of at most ${STDIN_BYTES_MAX >> 20} MB`, {
@@ -156,7 +133,6 @@ async function repaired(
 
 /** Throws `config` if Compose is missing or rejects the files. */
 export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Promise<LoadedProject> {
-  if (given.name !== undefined) checkStackName(given.name);
   let request = await completeRequest(ws, given);
   const config = (...args: string[]): Promise<DockerRun> =>
     runCompose(ws, request, ['config', '--format=json', ...args]);
@@ -187,10 +163,16 @@ export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Pro
     project,
     folder,
     warnings,
-    read: (root) => screenLocalFiles(ws.home, root, readLocalFiles(root)),
+    read: (root) => storedDotEnv(request, root) ?? screenLocalFiles(ws.home, root, readLocalFiles(root)),
     isLocal: (source) => !absolute.has(source) || (folder !== '/' && `${source}/`.startsWith(`${folder}/`)),
     variables,
   };
+}
+
+/** A mount, config or secret with the project's `.env` gets the stored variables too. */
+function storedDotEnv({ stored }: ComposeRequest, file: string): LocalFiles | null {
+  if (stored === undefined || file !== path.join(stored.folder, '.env')) return null;
+  return [{ path: '', content: Buffer.from(formatEnvFile(stored.values)), executable: false, private: true }];
 }
 
 /** An unset "variable" that no Compose file mentions may be the rest of a password, so its name is not repeated. */
@@ -218,56 +200,12 @@ export async function allServices(ws: WorkspaceView, request: ComposeRequest): P
   return run.stdout.split('\n');
 }
 
-function parseProject(text: string): ComposeProject {
-  if (text.length >= OUTPUT_MAX)
-    throw new BeltError('config', `The Compose project is larger than ${OUTPUT_MAX >> 20} MB with its variables`, {
-      hint: 'Put large content into the image.',
-    });
-  const project = v.safeParse(v.pipe(v.string(), v.parseJson(), ComposeProject), text);
-  if (project.success) return project.output;
-  const [issue] = project.issues;
-  throw new BeltError('config', `Unexpected output of docker compose config at ${v.getDotPath(issue) ?? 'its start'}`, {
-    hint: cmd`docker compose version`,
-  });
-}
-
 const bindSources = ({ services, volumes }: ComposeProject): string[] => [
   ...Object.values(services).flatMap((service) =>
     service.volumes.filter(({ type }) => type === 'bind').map(({ source = '' }) => unescaped(source)),
   ),
   ...Object.values(volumes).flatMap((volume) => boundDevice(volume) ?? []),
 ];
-
-/** The folder of the first file, or the nearest one with a default file, as Compose finds it. */
-function projectFolder(cwd: string, [first]: readonly string[]): string {
-  if (first !== undefined) return path.dirname(path.resolve(cwd, first));
-  for (let folder = cwd; folder !== path.dirname(folder); folder = path.dirname(folder))
-    if (DEFAULT_FILES.some((name) => existsSync(path.join(folder, name)))) return folder;
-  return cwd;
-}
-
-/** The lines that Compose printed, without its log prefixes. */
-export function messagesIn(stderr: string): string[] {
-  const lines = stderr
-    .split('\n')
-    .map((line) => /\bmsg="(.*)"$/.exec(line)?.[1]?.replaceAll('\\"', '"') ?? line.trim());
-  return [...new Set(lines)].filter((line) => line !== '');
-}
-
-async function composeError(ws: WorkspaceView, { stderr }: DockerRun): Promise<BeltError> {
-  if ((await runDocker(ws.ports, ['compose', 'version'])).code !== 0)
-    return new BeltError('config', 'This command requires Docker Compose 2 or newer, which is not installed', {
-      hint: 'Install the docker-compose package (Debian 13), docker-compose-v2 (Ubuntu), or see https://docs.docker.com/compose/install/linux/',
-    });
-  const lines = messagesIn(stderr).slice(-10);
-  if (/no configuration file provided/.test(stderr))
-    return new BeltError('config', 'No compose.yaml found in this or a parent directory', {
-      hint: { commands: [cmd`belt stack init hello`], text: 'Specify a file with -c, or start from a template.' },
-    });
-  return new BeltError('config', `Docker Compose rejected the project: ${lines.join('\n  ')}`, {
-    hint: cmd`belt stack config --help`,
-  });
-}
 
 /** Reads a file, or the files of a small directory. */
 function readLocalFiles(root: string): LocalFiles {

@@ -2,8 +2,7 @@
 import type { StackFile } from '../../planning/stacks/compose.ts';
 import type { StackObject } from '../../planning/stacks/convert.ts';
 import type { RenderedStack } from './render-stack.ts';
-import type { ReleaseContent } from '../../swarm-agent/protocol/releases.ts';
-import type { PlannedRelease } from './plan-release.ts';
+import type { Origin } from '../../swarm-agent/protocol/releases.ts';
 import type { Grant } from '../../planning/tokens/grant.ts';
 
 export interface ReleaseRequest {
@@ -26,12 +25,10 @@ export interface ReleaseRequest {
   /** The release that a rollback returns to. */
   readonly rollbackTo?: number;
   /** Where the release's variables come from. */
-  readonly origin?: ReleaseContent['origin'];
+  readonly origin?: Origin | undefined;
   /** For the plan: the files that were read, and the images that were not built. */
   readonly sources?: readonly string[];
   readonly unbuilt?: readonly string[];
-  /** Throws to refuse the planned release. */
-  readonly check?: (planned: PlannedRelease) => void;
   /** For the history. By default, the changes are listed. */
   readonly description?: string;
   /** The project's git commit. */

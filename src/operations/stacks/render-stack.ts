@@ -18,7 +18,7 @@ import { EXTENSION, mapValues, type StackFile } from '../../planning/stacks/comp
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { runDockerAt } from '../engines/docker-stack.ts';
-import { messagesIn } from './read-compose.ts';
+import { messagesIn } from './run-compose.ts';
 
 export interface RenderedService {
   /** Networks, configs and secrets are referred to by name. */

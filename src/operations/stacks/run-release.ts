@@ -53,6 +53,8 @@ export interface ReleaseOptions {
   /** Deploy although another program or container has a port, or the server has a route to a subnet. */
   readonly allowConflicts?: boolean | undefined;
   readonly deadline: Deadline;
+  /** Throws to refuse the planned release. */
+  readonly check?: (planned: PlannedRelease) => void;
   /** Called with the plan before anything is changed. */
   readonly onPlan: (plan: StackPlan) => void;
 }
@@ -94,6 +96,7 @@ export async function runRelease(
   const plan = async (ws: Workspace, swarm: Swarm, pass: Pass): Promise<[PlannedRelease, StackPlan]> => {
     request ??= await describe(ws, swarm);
     const planned = await planRelease(ws, swarm, request, pass);
+    if (shown === undefined) options.check?.(planned);
     await refuseRelease(ws, swarm, planned, { ...options, isFirstPass: shown === undefined });
     if (shown !== undefined) return [planned, shown];
 

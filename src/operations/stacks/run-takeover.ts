@@ -17,7 +17,7 @@ import { runDockerOn } from '../engines/docker-stack.ts';
 import { startProject, stopProject } from '../servers/compose-containers.ts';
 import { nodeEngine } from '../servers/node-engine.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
-import { messagesIn } from './read-compose.ts';
+import { messagesIn } from './run-compose.ts';
 import { removeStackNetworks } from './remove-networks.ts';
 import type { RenderedStack } from './render-stack.ts';
 

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { BeltError, cmd } from '../../errors.ts';
 import { digestOf, matchesImage, repositoryOf, storedDigest } from '../../planning/images/reference.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { messagesIn } from './read-compose.ts';
+import { messagesIn } from './run-compose.ts';
 import { tryProgram } from '../../concurrency/subprocess.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { KEY_FILE } from '../../planning/facts/fact.ts';

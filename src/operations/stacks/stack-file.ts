@@ -8,9 +8,14 @@ import { convertProject, type StackObject } from '../../planning/stacks/convert.
 import { definitionOf } from '../../planning/stacks/diff.ts';
 import { canonical, DEFINITION_LABEL } from '../../planning/stacks/live.ts';
 import { pinServices } from '../../planning/stacks/pins.ts';
+import type { StackStore } from '../../planning/variables/store.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type ComposeRequest, type LoadedProject, readCompose } from './read-compose.ts';
+import { loadProject } from './load-project.ts';
+import type { LoadedProject } from './read-compose.ts';
+import type { ComposeRequest } from './run-compose.ts';
+import { readStore } from '../../swarm/stacks/variables.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
 import { SCHEDULE_LABEL } from '../../planning/docker/jobs.ts';
 import { engineFindings } from '../../planning/stacks/immutable.ts';
 import type { DockerNode } from '../../planning/tasks/workload.ts';
@@ -68,9 +73,18 @@ export async function buildStack(
 export async function stackConfig(
   ws: WorkspaceView,
   request: ComposeRequest,
-  trust = false,
+  { trust = false, override }: { readonly trust?: boolean; readonly override?: boolean | undefined } = {},
 ): Promise<Pick<BuiltStack, 'file' | 'warnings'>> {
-  const loaded = await readCompose(ws, request);
+  const storeOf = async (stack: string): Promise<StackStore | null> => {
+    if (!ws.cluster().exists) return null;
+    const found = await withSwarm(ws, ws.cluster(), (swarm) => readStore(swarm, stack)).catch(failureIn);
+    if (!isBeltError(found)) return found.store;
+
+    if (found.code === 'state_newer') throw found;
+    ws.tell('stack_warning', `Using the local .env, because any stored variables cannot be read: ${found.message}`);
+    return null;
+  };
+  const { loaded } = await loadProject(ws, request, { storeOf, override, asks: false });
   const claims = secretCommands(loaded).map(({ claim }) => claim);
   if (trust) await approve(ws, claims);
 

@@ -121,6 +121,7 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     'belt.run': 'The service that a one-off or scheduled run copies',
     'belt.run.due': 'The due time of a scheduled run',
   }),
+  ...internal('belt', ['config'], { 'belt.variables': 'The stack whose stored variables the config has' }),
   ...internal('belt', ['secret'], {
     'belt.monitor': "The secret's role in the monitoring stack",
     'belt.no-receiver': 'Marks the default Alertmanager configuration',
@@ -146,6 +147,16 @@ export const beltLabel = (key: string): BeltLabel | undefined =>
   );
 
 const USER_KEYS = BELT_LABELS.flatMap(({ key, setBy }) => (setBy === 'user' ? key : []));
+
+/** An unknown `belt.` label that is new in `after`, and a working label that `after` no longer has. */
+export function replacedLabel(
+  before: readonly string[],
+  after: readonly string[],
+): { readonly unknown: string; readonly known: string } | null {
+  const unknown = after.find((key) => /^belt[._-]/i.test(key) && beltLabel(key) === undefined && !before.includes(key));
+  const known = before.find((key) => beltLabel(key)?.setBy === 'user' && !after.includes(key));
+  return unknown === undefined || known === undefined ? null : { unknown: unknown.slice(0, 80), known };
+}
 
 /** Why a label that a user wrote does not work as intended. Null if it does, or if it is not belt's. */
 export function labelProblem(place: LabelPlace, key: string, value: string): string | null {

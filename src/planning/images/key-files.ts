@@ -34,6 +34,13 @@ export function kindOfName(file: string): KeyKind | null {
   return KINDS.find(([, { files }]) => files?.test(name))?.[0] ?? null;
 }
 
+/** Whether the file is named like an env file of the application itself, and not like a template for one. */
+export const isEnvFile = (file: string): boolean =>
+  /\/(\.env(\.[\w.-]+)?|\w[\w.-]*\.env)$/.test(file) &&
+  !/(example|sample|template|dist|defaults?)(\.env)?$|\/(node_modules|site-packages|vendor|gems)\/|^\/(etc|lib|usr\/(lib|share|local))\//.test(
+    file,
+  );
+
 /** The files that contain one of `own`, and the private files of any cluster folder, even a renamed one. */
 export function findKeyFiles(files: readonly FileFacts[], own: OwnKeys): KeyFile[] {
   const paths = new Set(files.map(({ path }) => path));

@@ -1,5 +1,6 @@
 /** Decides what a release changes in each service, and in which order. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
+import { replacedLabel } from '../docker/belt-labels.ts';
 import { isCronjob, isIdle, runsOnce } from '../docker/jobs.ts';
 import { isJob, modeOf } from '../docker/objects.ts';
 import { storedDigest } from '../images/reference.ts';
@@ -47,6 +48,24 @@ export function refuseModeChange(file: StackFile, live: readonly LiveService[]):
   throw new BeltError('refused', `Docker cannot change the mode of service ${other.Name}, which is ${modeOf(other)}`, {
     hint: { commands: [cmd`belt docker service rm ${other.Name}`], text: 'Remove the service, then deploy again.' },
   });
+}
+
+/** A typo in a label would silently remove a route, a schedule or a backup's dump. */
+export function refuseMistypedLabels({ file, live, isRollback }: ReleaseFacts): void {
+  const reasons = live.flatMap(({ Spec }) => {
+    const service = file.services[shortName(Spec)];
+    if (service === undefined || isRollback) return [];
+
+    const before = Object.keys({ ...Spec.Labels, ...Object(Spec.TaskTemplate.ContainerSpec['Labels']) });
+    const found = replacedLabel(before, Object.keys({ ...service.labels, ...service.deploy.labels }));
+    return found === null
+      ? []
+      : `Service ${shortName(Spec)} would lose ${found.known}, and get the unknown label ${found.unknown}.`;
+  });
+  if (reasons.length > 0)
+    throw new BeltError('config', `${reasons.join('\n')} Nothing was changed.`, {
+      hint: 'Correct or remove the unknown label.',
+    });
 }
 
 interface ChangeRequest extends ReleaseFacts {

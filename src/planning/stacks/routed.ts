@@ -27,6 +27,21 @@ function defaultPort(service: ComposeService | undefined): number {
   return other === undefined ? only : 80;
 }
 
+/** A warning if the service gets port 80 only by default, although its image exposes others, such as `3000/tcp`. */
+export function defaultPortWarning(
+  name: string,
+  service: ComposeService | undefined,
+  exposed: readonly string[],
+): string | null {
+  const label = service?.deploy.labels[DOMAIN_LABEL] ?? service?.labels[DOMAIN_LABEL] ?? '';
+  const [domain] = parseDomains(label, 0).domains;
+  const ports = exposed.filter((port) => !port.endsWith('/udp')).map((port) => Number.parseInt(port, 10));
+  if (domain?.port !== 0 || defaultPort(service) !== 80 || ports.length === 0 || ports.includes(80)) return null;
+
+  const suggestion = formatDomains([{ ...domain, port: ports[0] ?? 80 }]);
+  return `Service ${name} gets requests on port 80, but its image exposes ${ports.join(', ')}. To change the port, write ${DOMAIN_LABEL}: ${suggestion}`;
+}
+
 function obstacles(service: StackService): string[] {
   const found = {
     'a job serves no requests': service.deploy.mode?.endsWith('-job'),

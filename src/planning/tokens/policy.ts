@@ -1,5 +1,6 @@
 /** Judges what a deploy token wants to create or change, by the objects that its references resolve to. Pure. */
 import * as v from 'valibot';
+import { guardName } from './variable-configs.ts';
 import { ApiService, STACK_LABEL, ApiSpec } from '../docker/objects.ts';
 import type { DataScan } from '../volumes/model.ts';
 import {
@@ -306,6 +307,8 @@ export function objectDenials(
 
   if (kind !== 'config' || !isReleaseName(Name, stackOfLabels(Labels)))
     return reserved(...reservedLabels(kind, Labels, [current?.labels]));
+  if (Name === guardName(stackOfLabels(Labels) ?? ''))
+    return [{ what: `config ${Name} belongs to the stack's variables` }];
   // Without its label, the config would invisibly take the name of an operator's next release.
   if (Labels?.['belt.release.stack'] === undefined) return [{ what: `the name ${Name} is reserved for a release` }];
   return reserved(...reservedLabels('release', Labels, [current?.labels]));

@@ -18,6 +18,7 @@ import {
 } from '../../planning/tokens/policy.ts';
 import { matchRoute, type TokenRoute, type ObjectType } from '../../planning/tokens/routes.ts';
 import { TokenService } from '../../planning/tokens/schemas.ts';
+import { guardName, storeRevision } from '../../planning/tokens/variable-configs.ts';
 import { listReleases, listObjects, listServices, readPolicyView } from '../protocol/token-view.ts';
 import { askEngine, type EngineApiError } from './call.ts';
 import { isRemovedByDeployment } from './protected-objects.ts';
@@ -118,6 +119,8 @@ class Exchange {
   }
 
   async #refuseProtected(type: ObjectType, object: SwarmObject): Promise<void> {
+    if (type === 'config' && object.name === guardName(stackOfLabels(object.labels) ?? ''))
+      throw forbidden(`removing config ${object.name}, which belongs to the stack's variables`);
     if (!this.#options.isProtected()) return;
     if (isRemovedByDeployment(type, object, await listReleases(this.#get, stackOfLabels(object.labels)))) return;
     throw forbidden(`removing ${type} ${object.name}, because the cluster is protected`);
@@ -131,7 +134,8 @@ class Exchange {
     const { grant } = this.#options;
     const isShared =
       (type === 'config' && name === NAMING_KEY) || (type === 'network' && (name === 'ingress' || name === PROXY));
-    return isShared || owns(grant, labels) || allows(grant, `${type}=${name}`);
+    const isVariables = type === 'config' && grant.stacks.some((stack) => storeRevision(stack, name, labels) !== null);
+    return isShared || isVariables || owns(grant, labels) || allows(grant, `${type}=${name}`);
   }
 
   async #write({ type, url }: TokenRoute, current: SwarmObject | undefined): Promise<void> {

@@ -1,10 +1,11 @@
 /** The format of a stack's releases. The CLI writes them, and the managers judge a deploy token's deletions by them. */
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import * as v from 'valibot';
 
 import { StackFile } from '../../planning/stacks/compose.ts';
 import { type ApiService, ContainerServiceSpec } from '../../planning/docker/objects.ts';
 import { isReleaseName, type Grant, TOKEN_LABEL, decodeGrant } from '../../planning/tokens/grant.ts';
+import { guardName } from '../../planning/tokens/variable-configs.ts';
 
 export const LABEL = {
   stack: 'belt.release.stack',
@@ -13,6 +14,18 @@ export const LABEL = {
 } as const;
 const KEPT = { deployed: 10, others: 5 } as const;
 const CONTENT_BYTES_MAX = 32 * 1024 * 1024;
+
+/** Where a release's variables come from. */
+const Origin = v.object({
+  /** A digest of the computer and the directory. */
+  checkout: v.string(),
+  /** The revision of the stack's variables, and the names of those that a shell or `--env-file` has added. */
+  stored: v.optional(v.object({ revision: v.number(), unstored: v.array(v.string()) })),
+});
+export type Origin = v.InferOutput<typeof Origin>;
+
+/** The content of the record that keeps an older belt from deploying a stack with variables. */
+export const GUARD_CONTENT = gzipSync(JSON.stringify({ version: 2 }));
 
 const Content = v.object({
   version: v.literal(1),
@@ -23,8 +36,7 @@ const Content = v.object({
   commit: v.optional(v.string()),
   /** The release that a rollback returns to. */
   rollbackTo: v.optional(v.number()),
-  /** A digest of the computer and directory, and whether the stack's stored variables replaced that directory's `.env`. */
-  origin: v.optional(v.object({ checkout: v.string(), hasStoredVariables: v.boolean() })),
+  origin: v.optional(Origin),
   file: StackFile,
   /** What a failure restores: the earlier specification of each changed service, or null for a new one. */
   undo: v.record(v.string(), v.nullable(ContainerServiceSpec)),
@@ -65,6 +77,7 @@ type StoredConfig = v.InferOutput<typeof StoredConfig>;
 export function parseReleases(configs: readonly StoredConfig[]): Release[] {
   return configs
     .filter(({ Spec }) => isReleaseName(Spec.Name, Spec.Labels[LABEL.stack]))
+    .filter(({ Spec }) => Spec.Name !== guardName(Spec.Labels[LABEL.stack] ?? ''))
     .map(parseRelease)
     .sort((a, b) => a.number - b.number);
 }

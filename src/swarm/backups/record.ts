@@ -49,7 +49,7 @@ const BackupState = v.object({
     }),
   ),
   lastComplete: v.nullable(Taken),
-  run: v.nullable(v.object({ token: v.string(), since: Time, until: Time })),
+  run: v.nullable(v.object({ token: v.string(), since: Time, until: Time, phase: v.optional(v.string()) })),
 });
 export type BackupState = v.InferOutput<typeof BackupState>;
 

@@ -236,5 +236,8 @@ function ownLeaseRecord({ who, folder, command, now }: LeaseOptions): LeaseRecor
   };
 }
 
-const inUse = ({ who, command, hostname: host, since }: LeaseRecord): string =>
-  `${who} is changing the cluster${command === '' ? '' : ` from ${host} ('belt ${command}', started ${since})`}`;
+function inUse({ who, command, hostname: host, since }: LeaseRecord): string {
+  // The controller runs under the name `keep`, which its users never typed.
+  const what = command === 'keep' ? "the controller's checks or a scheduled backup" : `'belt ${command}'`;
+  return `${who} is changing the cluster${command === '' ? '' : ` from ${host} (${what}, started ${since})`}`;
+}

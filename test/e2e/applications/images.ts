@@ -41,9 +41,8 @@ export function images(cluster) {
       withLeasedSwarm(whole, async (ws, swarm) => {
         const nodes = (await readDockerNodes(swarm)).flatMap((node) => [node, { ...node, arch: 'aarch64' }]);
         const loaded = await readCompose(ws, { files: ['img/compose.yaml'], envFiles: [], profiles: [] });
-        const [image] = await prepareImages(ws, loaded, (await buildStack(ws, loaded, null)).file, nodes, {
-          all: true,
-        });
+        const { file } = await buildStack(ws, loaded, null);
+        const [image] = (await prepareImages(ws, loaded, file, nodes, { build: true })).images;
         return (await uploadImages(ws, swarm, new Map([[CPU, image.local]])))[0].reference;
       }),
     );
@@ -138,7 +137,7 @@ export function images(cluster) {
     // Builds on an Arm laptop default to this.
     cluster.env.DOCKER_DEFAULT_PLATFORM = 'linux/arm64';
     await cluster.belt(DEPLOY).finally(() => delete cluster.env.DOCKER_DEFAULT_PLATFORM);
-    expect(await exits(cluster, 0, DEPLOY)).toMatch(/up to date.*was not rebuilt/s);
+    expect(await exits(cluster, 0, `${DEPLOY} --no-build`)).toMatch(/is unchanged.*was not rebuilt/s);
   });
 
   test('platforms: a mixed cluster gets an index, from which each engine pulls its own image', async () => {

@@ -7,6 +7,7 @@ import { drillStories } from '../drills.ts';
 import { TAKEOVER_STORIES } from '../takeovers.ts';
 import { BACKUP_STORIES } from './backups.ts';
 import { MORE_DISK_STORIES } from './disks.ts';
+import { RELEASE_STORIES } from './releases.ts';
 import { REPORT_STORIES } from './reports.ts';
 import { QUORUM_STORIES, RESTORE_STORIES, SERVER_STORIES } from './restores.ts';
 import { HEALTHY } from './steps.ts';
@@ -22,7 +23,7 @@ export const stories = () =>
   [
     ...historiesOf(REPORT_STORIES, { ending: [HEALTHY] }),
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
-    ...historiesOf(TAKEOVER_STORIES),
+    ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES }),
     ...historiesOf(QUORUM_STORIES, { managers: 3 }),
     ...historiesOf(SERVER_STORIES, { driver: 'generic' }),
     ...drillStories(),

@@ -1,0 +1,41 @@
+/** Finds the git commit that a project's files come from. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+
+import { tryProgram } from '../../concurrency/subprocess.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+
+/** belt edits these files itself. */
+const EXCLUDED = [':(exclude,glob)**/*.dockerignore', ':(exclude,glob)**/.gitignore'];
+
+const isInRepository = (folder: string): boolean =>
+  existsSync(path.join(folder, '.git')) || (folder !== path.dirname(folder) && isInRepository(path.dirname(folder)));
+
+/** `git status` would run the programs that a repository configures, so this environment disables them. */
+function withoutPrograms(filterKeys: readonly string[]): Record<string, string> {
+  const settings = ['core.fsmonitor', ...filterKeys].flatMap((key, at) => [
+    [`GIT_CONFIG_KEY_${at}`, key],
+    [`GIT_CONFIG_VALUE_${at}`, ''],
+  ]);
+  const count = String(filterKeys.length + 1);
+  return { ...Object.fromEntries(settings), GIT_CONFIG_COUNT: count, GIT_OPTIONAL_LOCKS: '0', GIT_NO_LAZY_FETCH: '1' };
+}
+
+/** The commit that is checked out, unless a tracked file of the project differs from it. */
+export async function projectCommit({ ports, signal }: WorkspaceView, folder: string): Promise<string | undefined> {
+  if (!isInRepository(folder)) return undefined;
+  const git = (args: readonly string[], env = {}): ReturnType<typeof tryProgram> =>
+    tryProgram('git', args, { cwd: folder, env: { ...ports.env, ...env }, signal, timeoutMs: 5_000 });
+
+  const [head, filters] = await Promise.all([
+    git(['rev-parse', 'HEAD']),
+    git(['config', '--null', '--name-only', '--get-regexp', '^filter\\.']),
+  ]);
+  const commit = /^[0-9a-f]{40,64}$/.exec(head.stdout.trim())?.[0];
+  if (commit === undefined) return undefined;
+
+  const env = withoutPrograms(filters.stdout.split('\0').filter((key) => key !== ''));
+  const flags = ['--porcelain', '--untracked-files=no', '--ignore-submodules=dirty', '--no-renames'];
+  const status = await git(['status', ...flags, '--', '.', ...EXCLUDED], env);
+  return status.code === 0 && status.stdout === '' ? commit : undefined;
+}
