@@ -11,7 +11,7 @@ import { UNIT } from '../disk.ts';
 import { CONSOLE_ADDRESS } from './network.ts';
 
 const BOOT = readFileSync(new URL('boot', import.meta.url), 'utf8');
-const XSTATE = readFileSync(new URL('xstate.c', import.meta.url), 'utf8');
+const PRELOAD = readFileSync(new URL('preload.c', import.meta.url), 'utf8');
 const PREAMBLE = `set -e
 export DEBIAN_FRONTEND=noninteractive
 printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d`;
@@ -22,8 +22,8 @@ mkdir -p /kernel/lib64 /kernel/lib/x86_64-linux-gnu /kernel/dev /kernel/proc /ke
 mv uml/usr/bin/linux.uml /kernel/
 cp /usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2 /kernel/lib64/
 cp /usr/lib/x86_64-linux-gnu/libc.so.6 /kernel/lib/x86_64-linux-gnu/
-printf '%s' "$XSTATE" | gcc -O2 -shared -fPIC -x c -o /kernel/xstate.so -
-echo /xstate.so >/kernel/etc/ld.so.preload
+printf '%s' "$PRELOAD" | gcc -O2 -shared -fPIC -x c -o /kernel/preload.so -
+echo /preload.so >/kernel/etc/ld.so.preload
 apt-get purge -q -y --autoremove gcc libc6-dev`;
 
 /**
@@ -99,7 +99,7 @@ export interface StockDisk {
 
 /** Returns the server's disk, and builds it if it is missing. */
 export async function ensureStockDisk(): Promise<StockDisk> {
-  const env = [`BOOT=${BOOT}`, `UNIT=${UNIT}`, `XSTATE=${XSTATE}`];
+  const env = [`BOOT=${BOOT}`, `UNIT=${UNIT}`, `PRELOAD=${PRELOAD}`];
   const folder = await ensureBuilt({ image: await baseImage(), install: SERVER, env, extract: EXTRACT_SERVER });
   return { disk: path.join(folder, 'disk'), kernel: path.join(folder, 'kernel') };
 }

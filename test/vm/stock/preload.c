@@ -41,3 +41,6 @@ long ptrace(int request, int pid, void *address, void *data) {
   errno = 0;
   return word;
 }
+
+/* The kernel reboots by executing itself. It would inherit its open tap device, and then fail to open that again. */
+__attribute__((constructor)) static void close_inherited_files(void) { syscall(SYS_close_range, 3, ~0U, 0); }
