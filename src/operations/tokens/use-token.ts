@@ -71,11 +71,11 @@ function forTokenHolder(error: unknown): unknown {
 async function findNodes(ws: Workspace, swarm: Swarm, managers: readonly string[]): Promise<NodePlace[]> {
   // The survey alone would not tell a rejected token from managers that are down.
   const answers = await swarm.healths(managers, FIRST_CONTACT_MS);
-  if (answers.every(({ health }) => health === null) || !(await swarm.formed()))
-    throw (
-      answers.find(({ wrong }) => wrong)?.wrong ??
-      new BeltError('no_quorum', `No manager of the token is reachable (${managers.join(', ')})`)
-    );
+  if (answers.every(({ health }) => health === null) || !(await swarm.formed())) {
+    const causes = answers.flatMap(({ failure }) => failure?.message ?? []);
+    const message = [`No manager of the token is reachable (${managers.join(', ')})`, ...causes].join('. ');
+    throw answers.find(({ wrong }) => wrong)?.wrong ?? new BeltError('no_quorum', message);
+  }
 
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   // A tunnel that ends on a node continues in that node's network. The mesh carries only Docker's own ports.

@@ -148,7 +148,7 @@ export function rebuildWarnings(rebuilt: Pick<Rebuilt, 'reformed' | 'missing' | 
   const { reformed, missing, absent, warnings } = rebuilt;
   const gone = `Lost managers were not replaced: ${compressNames(missing)}. Run belt swarm rebuild --create to recreate them, or belt swarm add for your own servers.`;
   const range = quoted(compressNames(absent));
-  const late = `${compressNames(absent)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so power them on or run belt start ${range}. If they are permanently lost, run belt rm ${range}, and then belt swarm rebuild --create.`;
+  const late = `${compressNames(absent)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so power them on or run belt start ${range}. If they are permanently lost, run belt rm ${range}, and then belt swarm rebuild --create, or belt swarm add for your own servers.`;
   return [...warnings, ...(missing.length > 0 ? [gone] : []), ...(reformed && absent.length > 0 ? [late] : [])];
 }
 
