@@ -7,11 +7,12 @@ import * as v from 'valibot';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { hasEnded } from '../../planning/docker/health.ts';
 import { NO_RETRY, RUN_LABEL } from '../../planning/docker/jobs.ts';
-import { STACK_LABEL } from '../../planning/docker/objects.ts';
+import { isJob, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { mountsOf } from '../../planning/stacks/anonymous.ts';
 import { pick } from '../../planning/stacks/compose.ts';
 import type { LiveService, LiveSpec, LiveTask } from '../../planning/stacks/live.ts';
 import { withConstraints, withContainer } from '../../planning/stacks/specification.ts';
+import { dependsOnService, withOriginalMounts } from '../../planning/volumes/copied-mounts.ts';
 import type { TerminalStreams } from '../../ssh/terminal.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { demultiplex, engineFailure, openEngineStream } from '../../swarm/services/engine-stream.ts';
@@ -104,13 +105,28 @@ export function runTask(ws: Workspace, request: ExecRequest, streams: TerminalSt
   });
 }
 
+/** Throws `refused` if a template in a volume's name would select other data in the copy. */
+function withMountsOf(ws: Workspace, { ID, Spec }: LiveService, target: string, task: LiveTask | undefined): LiveSpec {
+  // The slots of a job start at 0.
+  const [, typed = isJob(Spec) ? '0' : '1'] = /\.(\d+)/.exec(target) ?? [];
+  const slot = Spec.Mode.Global === undefined ? String(task?.Slot ?? typed) : '{{.Node.ID}}';
+  const spec = withOriginalMounts(Spec, { name: Spec.Name, id: ID, labels: Spec.Labels, slot, taskId: task?.ID });
+  const open = mountsOf(spec).find(({ Source }) => dependsOnService(Source));
+  if (open === undefined || ws.choice.allowDataLoss) return spec;
+
+  throw new BeltError('refused', `Cannot find out which data service ${Spec.Name} mounts as ${open.Source}`, {
+    hint: { commands: [cmd`belt service exec ${Spec.Name} -- sh`], text: 'To run without that data, pass --allow-data-loss.' },
+  });
+}
+
 /** The service's specification, placed with the volumes of its running task. */
 async function besideData(ws: Workspace, swarm: Swarm, target: string): Promise<LiveSpec> {
   const { service, containers } = await findContainers(swarm, target);
   const unpinned = await unpinnedData(swarm, service);
   const task = runningContainer(containers)?.task;
+  const spec = withMountsOf(ws, service, target, task);
   if (task === undefined) {
-    if (unpinned.length === 0 || ws.choice.allowDataLoss) return service.Spec;
+    if (unpinned.length === 0 || ws.choice.allowDataLoss) return spec;
     throw new BeltError(
       'refused',
       `Service ${target} has no running task, and is not pinned to the node with ${unpinned.join(', ')}`,
@@ -122,7 +138,7 @@ async function besideData(ws: Workspace, swarm: Swarm, target: string): Promise<
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const anonymous = await findAnonymous(swarm, service, { tasks: [task], nodes, sample: true });
   const Mounts = [
-    ...mountsOf(service.Spec).filter(({ Target }) => !anonymous.some(({ target: path }) => path === Target)),
+    ...mountsOf(spec).filter(({ Target }) => !anonymous.some(({ target: path }) => path === Target)),
     ...anonymous.map((one) => ({ Type: 'volume', Source: one.anonymous, Target: one.target })),
   ];
   const isPlaced = Mounts.some(({ Source }) => Source !== '') || target.includes('.');

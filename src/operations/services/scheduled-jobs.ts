@@ -19,6 +19,7 @@ import {
 import { ApiService, type ApiSpec, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { pick } from '../../planning/stacks/compose.ts';
 import { canonical } from '../../planning/stacks/live.ts';
+import { withOriginalMounts } from '../../planning/volumes/copied-mounts.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { createService, updateService } from '../../swarm/services/service-update.ts';
 import { removeUnlessInUse } from '../../swarm/stacks/objects.ts';
@@ -110,7 +111,7 @@ export class ScheduledJob {
     if (spec === null) return;
     const kept = pick(spec.Labels, [STACK_LABEL, 'belt.data']) as Record<string, string>;
     await createService(this.#swarm, {
-      ...oneRun(spec),
+      ...withOriginalMounts(oneRun(spec), { name: spec.Name, id: this.#job.ID, labels: spec.Labels }),
       Name: `${spec.Name.slice(0, 40)}-run-${this.#job.ID.slice(0, 4)}${state.after / 1000}`,
       Labels: { ...kept, [RUN_LABEL]: spec.Name, [DUE_LABEL]: String(state.after) },
       EndpointSpec: { Mode: 'dnsrr' },

@@ -8,6 +8,7 @@ import { STACK_LABEL } from '../docker/objects.ts';
 import { unescaped, type StackFile } from './compose.ts';
 import { isSystemPath, cleanPath } from '../volumes/storage-kinds.ts';
 import { compressNames } from '../../range/compress.ts';
+import { dependsOnService } from '../volumes/copied-mounts.ts';
 import { describeData } from '../volumes/copies.ts';
 import { isPin } from '../volumes/pin-label.ts';
 import { listSome } from '../volumes/messages.ts';
@@ -60,7 +61,9 @@ export function mountChanges(file: StackFile, specs: readonly LiveSpec[]): Mount
       return !Object.hasOwn(file.services, service) && !staysInUse;
     };
     const before = deployed.filter((one) => one.target === mount.target && isPredecessor(one));
-    return before.some(({ name }) => name === mount.name) ? [] : before.map(({ name }) => ({ ...mount, former: name }));
+    const isSame = ({ service, name }: WritableMount): boolean =>
+      name === mount.name && (service === mount.service || !dependsOnService(name));
+    return before.some(isSame) ? [] : before.map(({ name }) => ({ ...mount, former: name }));
   });
   return { added: wanted.filter(({ name }) => !deployed.some((one) => one.name === name)), switched };
 }
@@ -101,6 +104,11 @@ function switchAway(
   { service, name, target, former }: MountChanges['switched'][number],
   view: VolumeView,
 ): DataProblem[] {
+  if (former === name) {
+    const message = `Service ${service} would start ${target} empty, because the name of ${describeData(name)} depends on the service that it replaces. To keep the data, spell that name out.`;
+    return [{ kind: 'misplaced', volume: former, message, next: cmd`belt volume ls` }];
+  }
+
   const nodes = nodesWith(former, view);
   if (nodes.length === 0 && currentDisk(former, view) === undefined) {
     // The data may be in a backup, on a machine that has left the swarm, or newer than an unreachable node's report.

@@ -1,5 +1,6 @@
 /** Resolves the templates in the source of a service's mount, such as `data-{{.Task.Slot}}`, as Swarm does. Pure. */
 import type { DockerNode, DockerTask, Service, Workload } from '../tasks/workload.ts';
+import { labelIn } from './copied-mounts.ts';
 import { indexed } from './indexed.ts';
 import { stoppedIn } from './stopped.ts';
 
@@ -31,8 +32,7 @@ function slotTest(service: Service, { nodes, tasks }: Workload): Test {
 /** Accepts the values that a template has in this swarm. Null if belt cannot evaluate the template. */
 function valueTest(template: string, service: Service, workload: Workload): Test | null {
   const tasks = tasksOf(workload.tasks, service.id).filter(({ state }) => state !== 'ended');
-  const [, field, key = field] =
-    /^(?:\.Service\.Labels\.(\w+)|index \.Service\.Labels "([^"]*)")$/.exec(template) ?? [];
+  const key = labelIn(template);
   if (key !== undefined) return (value) => value === (service.labels[key] ?? '');
   if (/^\.Node\.[\w.]+$/.test(template)) return (value) => nodesWith(workload.nodes, `${template} ${value}`).length > 0;
 
