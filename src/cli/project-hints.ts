@@ -24,12 +24,12 @@ function withServiceCommand(ws: Workspace, error: BeltError, { ranges }: Argumen
 
 /** A cluster file without its cluster is usually a colleague's checkout. */
 function withServerAdvice(ws: Workspace, error: BeltError): BeltError {
-  const adopt = cmd`belt swarm adopt <user@server>`;
+  const adopt = cmd`belt swarm adopt root@SERVER`;
   const hint =
     clusterFileIn(path.dirname(ws.home.folder)) === null
       ? { commands: [adopt], text: 'Adopt a server first. To use an existing cluster, see belt cluster import --help.' }
       : {
-          commands: [cmd`belt cluster import <file>`, cmd`belt plan`],
+          commands: [cmd`belt cluster import EXPORT_FILE`, cmd`belt plan`],
           text: 'If the cluster exists, ask its operator for an export. Otherwise, create it from the cluster file.',
         };
   return new BeltError(error.code, error.message, { cause: error, hint });

@@ -83,7 +83,22 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
     expect(environmentOf(project, 'worker')).toEqual({ PASSWORD: 'live' });
     expect(read.worker.build.context).toBe(path.join(folder, 'parts'));
     expect(String(project.loaded.read(read.web.volumes[0].source)[0].content)).toBe('PASSWORD=live\n');
-    expect(project.sources).toEqual(['compose.yaml', "the stack's stored variables"]);
+    expect(project.sources).toEqual([
+      'compose.yaml',
+      'parts/worker.yaml',
+      "the stack's stored variables",
+      '../shared.env',
+    ]);
+  });
+
+  test('replaces a .env above the Compose file, and warns of one that it cannot replace', async () => {
+    write('.env', 'PASSWORD=dev');
+    write('api/.env', 'API=dev');
+    write('deploy/live.yaml', { services: { web: { ...WEB, env_file: ['../.env', '../api/.env'] } } });
+
+    const project = await load({ PASSWORD: 'live' }, { request: { files: ['deploy/live.yaml'] } });
+    expect(environmentOf(project)).toEqual({ PASSWORD: 'live', API: 'dev' });
+    expect(warnings).toEqual([expect.stringContaining("this computer's api/.env")]);
   });
 
   test('finds its name without a .env, and lets --env-file and the shell win', async () => {
@@ -181,6 +196,9 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
 
     write('.dockerignore', '.belt');
     expect(await commit()).toBe(git('rev-parse', 'HEAD').trim());
+    write('new.js', '1');
+    expect(await commit()).toBeUndefined();
+    rmSync(path.join(folder, 'new.js'));
     write('server.js', '2');
     expect(await commit()).toBeUndefined();
     expect(existsSync(`${root}/ran`)).toBe(false);

@@ -96,7 +96,7 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
 
     expect(code).toBe(0);
     expect(stderr).toMatch(/includes compose\.override\.yaml.*did not build shop-db/s);
-    expect(stdout).toMatch(/Read: compose\.yaml, compose\.override\.yaml, \.env.*Port 5432\/tcp becomes public/s);
+    expect(stdout).toMatch(/shop, from compose\.yaml, compose\.override\.yaml, \.env.*Port 5432\/tcp becomes public/s);
   });
 
   test("deploys with production's variables, after two answers", async () => {
@@ -137,7 +137,8 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
 
   test("gives the same result from a colleague's checkout, and with a token", async () => {
     await site.run(`git clone -q . ${colleague}`);
-    const token = `BELT_TOKEN=${(await site.run('belt stack token ci --stack shop')).trim()}`;
+    const issued = (await site.run('belt stack token ci --stack shop')).trim();
+    const token = `BELT_SSH_PROXY=admin@${site.servers.addressOf(0)} BELT_TOKEN=${issued}`;
     await commit('third', colleague);
     await site.run(`${token} ${DEPLOY}`, colleague);
     await expectProduction('third');

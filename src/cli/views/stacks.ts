@@ -22,9 +22,9 @@ function describeExposure({ address, change, target }: Exposure): string {
   return `${port} ${verb} ${target}`;
 }
 
-export function showStackPlan(ui: Ui, { sources, changes, exposure, pins, steps }: StackPlan): void {
+export function showStackPlan(ui: Ui, { stack, sources, changes, exposure, pins, steps }: StackPlan): void {
   if (ui.json) return;
-  if (sources.length > 0) ui.line(`Read: ${sources.join(', ')}`);
+  if (sources.length > 0) ui.line(`Stack ${stack}, from ${sources.join(', ')}`);
   ui.table(changes, {
     SERVICE: ({ service }) => service,
     CHANGE: ({ change }) => change,

@@ -115,7 +115,10 @@ function withMountsOf(ws: Workspace, { ID, Spec }: LiveService, target: string, 
   if (open === undefined || ws.choice.allowDataLoss) return spec;
 
   throw new BeltError('refused', `Cannot find out which data service ${Spec.Name} mounts as ${open.Source}`, {
-    hint: { commands: [cmd`belt service exec ${Spec.Name} -- sh`], text: 'To run without that data, pass --allow-data-loss.' },
+    hint: {
+      commands: [cmd`belt service exec ${Spec.Name} -- sh`],
+      text: 'To run without that data, pass --allow-data-loss.',
+    },
   });
 }
 

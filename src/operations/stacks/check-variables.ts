@@ -1,6 +1,5 @@
 /** Checks the variables of a planned release against those that the stack runs with. */
 import { hostname } from 'node:os';
-import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { currentRelease, named } from '../../planning/stacks/release-changes.ts';
@@ -30,7 +29,7 @@ export function checkVariables(ws: WorkspaceView, project: StackProject, planned
   const { loaded, store, usage, given } = project;
   const { stack, file, origin } = planned.request;
   const current = currentRelease(planned.releases);
-  const change = { file, live: planned.before.services, usage, dotEnv: path.join(loaded.folder, '.env') };
+  const change = { file, live: planned.before.services, usage, folder: loaded.folder };
   if (named(planned.changes, 'create', 'update').length === 0) return;
 
   if (!hasValues(store)) {
@@ -55,7 +54,7 @@ export function checkVariables(ws: WorkspaceView, project: StackProject, planned
       {
         hint: {
           commands: [
-            cmd`belt stack env import --stack ${stack} <file>`,
+            cmd`belt stack env import --stack ${stack} ENV_FILE`,
             cmd`belt stack env unset --stack ${stack} ${lost}`,
           ],
           text: 'Import the env file that the stack runs with, or unset the variables to deploy without them.',

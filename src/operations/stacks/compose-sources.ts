@@ -36,6 +36,8 @@ export interface ComposeSources {
   /** The project's `name`, before interpolation. */
   readonly name: string | undefined;
   readonly unparsed: readonly string[];
+  /** The paths of the included and extended files. */
+  readonly linked: readonly string[];
 }
 
 /** `files` are absolute paths, or `-` for `stdin`. Their relative paths start at `folder`. */
@@ -63,5 +65,10 @@ export async function readComposeSources(
   }
 
   const name = given.map(({ data }) => Object(data).name).findLast((one) => typeof one === 'string');
-  return { sources: [...linked, ...given], name, unparsed };
+  return {
+    sources: [...linked, ...given],
+    name,
+    unparsed,
+    linked: [...pending].filter((file) => !files.includes(file)),
+  };
 }

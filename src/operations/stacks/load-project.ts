@@ -11,7 +11,7 @@ import {
   type Values,
   valuesOf,
 } from '../../planning/variables/store.ts';
-import { readersOf, usageOf, type VariableUsage } from '../../planning/variables/usage.ts';
+import { isDotEnv, readersOf, usageOf, type VariableUsage } from '../../planning/variables/usage.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { probeName, readEnvFiles } from './compose-probe.ts';
 import { readComposeSources } from './compose-sources.ts';
@@ -132,10 +132,15 @@ export async function loadProject(
   const written = await readComposeSources(absolute(ws, files), folder, request.stdin);
   const usage = usageOf(written.sources);
   const chosen = { ...base, name: stack, files, stored: base.stored && { ...base.stored, folder } };
-  const sources = [...files.map((file) => shown(ws, file)), ...variableSources(ws, chosen, folder)];
+  const envFiles = localEnvFiles(usage, chosen);
+  const read = [...files, ...written.linked].map((file) => shown(ws, file));
+  const sources = [
+    ...new Set([...read, ...variableSources(ws, chosen, folder), ...envFiles.map((file) => shown(ws, file))]),
+  ];
   const facts = { store, answers: { override: answer }, usage, given, sources };
 
   if (chosen.stored !== undefined) {
+    warnOfLocalEnvFiles(ws, envFiles);
     await refuseUnsafeValues(ws, chosen, { ...facts, folder, unparsed: written.unparsed });
     const loaded = await readCompose(ws, chosen).catch((error: unknown) =>
       Promise.reject(withStoredHint(stack, error)),
@@ -168,6 +173,24 @@ function variableSources(ws: WorkspaceView, { stored, envFiles }: ComposeRequest
   return files.length === 0 && existsSync(dotEnv) ? [shown(ws, dotEnv)] : files;
 }
 
+/** The files in `env_file` that come from this computer. */
+function localEnvFiles({ services }: VariableUsage, { stored }: ComposeRequest): string[] {
+  const files = new Set([...services.values()].flatMap(({ envFiles }) => envFiles.map(({ file }) => file)));
+  return [...files].filter((file) => existsSync(file) && (stored === undefined || !isDotEnv(file, stored.folder)));
+}
+
+/** A file such as `backend/.env` or `.env.local` usually differs between checkouts. */
+function warnOfLocalEnvFiles(ws: WorkspaceView, files: readonly string[]): void {
+  const names = files
+    .filter((file) => /^\.env(\..*local|\.dev.*)?$/.test(path.basename(file)))
+    .map((file) => shown(ws, file));
+  if (names.length > 0)
+    ws.tell(
+      'stack_warning',
+      `The stored variables replace only the project's .env, so services still get this computer's ${names.join(', ')}`,
+    );
+}
+
 /** `--env-file` replaces `.env` only for interpolation. */
 function warnOfSharedDotEnv(
   ws: WorkspaceView,
@@ -175,10 +198,9 @@ function warnOfSharedDotEnv(
   usage: VariableUsage,
   folder: string,
 ): void {
-  const dotEnv = path.join(folder, '.env');
-  const readers = readersOf(usage, dotEnv);
-  if (envFiles.length === 0 || absolute(ws, envFiles).includes(dotEnv) || readers.length === 0 || !existsSync(dotEnv))
-    return;
+  const readers = readersOf(usage, folder);
+  const isNamed = absolute(ws, envFiles).some((file) => isDotEnv(file, folder));
+  if (envFiles.length === 0 || isNamed || readers.length === 0) return;
 
   ws.tell(
     'stack_warning',

@@ -10,7 +10,7 @@ import {
 } from '../../planning/variables/store.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { checkStoreSize, readStore, writeStore } from '../../swarm/stacks/variables.ts';
-import { withLeasedSwarm } from '../../workspace/with-lease.ts';
+import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../engines/require-engines.ts';
 import { readEnvFiles } from './compose-probe.ts';
@@ -23,6 +23,9 @@ export interface VariableChanges {
   readonly changed: readonly string[];
   readonly removed: readonly string[];
 }
+
+/** A deployment may have the lease. */
+const LEASE_MS = 300_000;
 
 /** Linux refuses to start a process with a longer variable. */
 export const VALUE_BYTES_MAX = 127 * 1024;
@@ -77,12 +80,12 @@ export function editVariables(
       stack,
       added: edited.filter((name) => !had.has(name) && has.has(name)),
       changed: edited.filter((name) => had.has(name) && has.has(name)),
-      removed: edited.filter((name) => had.has(name) && !has.has(name)),
+      removed: edited.filter((name) => !has.has(name)),
     };
   };
   return whole.choice.dryRun === true
     ? withEngines(whole, (swarm) => edit(whole, swarm))
-    : withLeasedSwarm(whole, edit);
+    : withLease(whole, (ws) => withEngines(ws, (swarm) => edit(ws, swarm)), { waitMs: LEASE_MS });
 }
 
 /** Adds the variables of env files, and keeps the others. */

@@ -137,7 +137,7 @@ function warnOfOutdatedCopies(ws: Workspace, facts: ReleaseFacts, written: reado
     if (release !== null)
       ws.tell(
         'stack_warning',
-        `Service ${shortName(Spec)} returns to the image of release ${release}. If this computer's image is outdated, deploy with --build.`,
+        `Service ${shortName(Spec)} returns to the image of release ${release}. Check that this checkout and its images are current.`,
       );
   }
 }

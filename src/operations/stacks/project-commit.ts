@@ -5,8 +5,10 @@ import path from 'node:path';
 import { tryProgram } from '../../concurrency/subprocess.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
-/** belt edits these files itself. */
-const EXCLUDED = [':(exclude,glob)**/*.dockerignore', ':(exclude,glob)**/.gitignore'];
+/** belt writes some of these files itself, and none of them is code. */
+const EXCLUDED = ['*.dockerignore', '.gitignore', 'belt.cluster.y*ml', '.belt.y*ml', '.env*', '*.env'].map(
+  (name) => `:(exclude,glob)**/${name}`,
+);
 
 const isInRepository = (folder: string): boolean =>
   existsSync(path.join(folder, '.git')) || (folder !== path.dirname(folder) && isInRepository(path.dirname(folder)));
@@ -21,7 +23,7 @@ function withoutPrograms(filterKeys: readonly string[]): Record<string, string> 
   return { ...Object.fromEntries(settings), GIT_CONFIG_COUNT: count, GIT_OPTIONAL_LOCKS: '0', GIT_NO_LAZY_FETCH: '1' };
 }
 
-/** The commit that is checked out, unless a tracked file of the project differs from it. */
+/** The commit that is checked out, unless the project has an edited or untracked file. */
 export async function projectCommit({ ports, signal }: WorkspaceView, folder: string): Promise<string | undefined> {
   if (!isInRepository(folder)) return undefined;
   const git = (args: readonly string[], env = {}): ReturnType<typeof tryProgram> =>
@@ -35,7 +37,7 @@ export async function projectCommit({ ports, signal }: WorkspaceView, folder: st
   if (commit === undefined) return undefined;
 
   const env = withoutPrograms(filters.stdout.split('\0').filter((key) => key !== ''));
-  const flags = ['--porcelain', '--untracked-files=no', '--ignore-submodules=dirty', '--no-renames'];
+  const flags = ['--porcelain', '--untracked-files=all', '--ignore-submodules=dirty', '--no-renames'];
   const status = await git(['status', ...flags, '--', '.', ...EXCLUDED], env);
   return status.code === 0 && status.stdout === '' ? commit : undefined;
 }

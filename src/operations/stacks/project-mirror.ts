@@ -1,6 +1,7 @@
 /**
  * Replaces a project's `.env` for Compose, which has no option for that in `env_file`. Compose gets a temporary project
- * directory, in which `.env` has the stored variables and every other entry is a link to the real one.
+ * directory, in which `.env` has the stored variables and every other entry is a link to the real one. The same
+ * applies to the directories above it.
  */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -30,18 +31,21 @@ export function mirrorProject(folder: string, values: Values): ProjectMirror {
   const temporary = mkdtempSync(path.join(tmpdir(), 'belt-'));
   const remove = (): void => rmSync(temporary, { recursive: true, force: true });
   const root = path.join(temporary, 'root');
-  const link = (parent: string, names: readonly string[], except: string): void => {
-    for (const name of names) if (name !== except) symlinkSync(path.join(parent, name), path.join(root, parent, name));
+  const mirror = (parent: string, names: readonly string[]): void => {
+    const linked = names.filter((name) => name !== '.env');
+    for (const name of linked) symlinkSync(path.join(parent, name), path.join(root, parent, name));
+    writeFileSync(path.join(root, parent, '.env'), formatEnvFile(values), { mode: 0o600 });
   };
 
   try {
     mkdirSync(path.join(root, folder), { recursive: true });
-    link(folder, entriesOf(folder), '.env');
-    for (let inner = folder; inner !== path.dirname(inner); inner = path.dirname(inner))
-      link(path.dirname(inner), entriesOf(path.dirname(inner)).slice(0, PARENT_ENTRIES_MAX), path.basename(inner));
+    mirror(folder, entriesOf(folder));
+    for (let inner = folder; inner !== path.dirname(inner); inner = path.dirname(inner)) {
+      const siblings = entriesOf(path.dirname(inner)).filter((name) => name !== path.basename(inner));
+      mirror(path.dirname(inner), siblings.slice(0, PARENT_ENTRIES_MAX));
+    }
 
     const interpolated = path.join(temporary, 'variables');
-    writeFileSync(path.join(root, folder, '.env'), formatEnvFile(values), { mode: 0o600 });
     writeFileSync(interpolated, formatEnvFile(forInterpolation(values)), { mode: 0o600 });
     const flags = [`--project-directory=${path.join(root, folder)}`, `--env-file=${interpolated}`];
     return { root, flags, [Symbol.dispose]: remove };

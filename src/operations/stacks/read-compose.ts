@@ -12,6 +12,7 @@ import {
   type LocalFiles,
 } from '../../planning/stacks/convert.ts';
 import { formatEnvFile } from '../../planning/variables/env-file.ts';
+import { isDotEnv } from '../../planning/variables/usage.ts';
 import { COMPOSE_FILES } from '../../state/find-home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { DockerRun } from '../engines/run-docker.ts';
@@ -171,7 +172,7 @@ export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Pro
 
 /** A mount, config or secret with the project's `.env` gets the stored variables too. */
 function storedDotEnv({ stored }: ComposeRequest, file: string): LocalFiles | null {
-  if (stored === undefined || file !== path.join(stored.folder, '.env')) return null;
+  if (stored === undefined || !isDotEnv(file, stored.folder)) return null;
   return [{ path: '', content: Buffer.from(formatEnvFile(stored.values)), executable: false, private: true }];
 }
 

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { BeltError, cmd } from '../../errors.ts';
 import { isPlainValue } from '../../planning/variables/env-file.ts';
 import { type StackStore, type Values, valuesOf } from '../../planning/variables/store.ts';
-import { selectedPaths, type VariableUsage, variablesIn } from '../../planning/variables/usage.ts';
+import { isDotEnv, selectedPaths, type VariableUsage, variablesIn } from '../../planning/variables/usage.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { interpolate } from './compose-probe.ts';
 import type { ComposeRequest } from './run-compose.ts';
@@ -60,7 +60,7 @@ export async function refuseUnsafeValues(ws: WorkspaceView, request: ComposeRequ
 
   const quoted = [...values].filter(([, value]) => !isPlainValue(value)).map(([name]) => name);
   for (const [service, { envFiles }] of usage.services)
-    if (quoted.length > 0 && envFiles.some(({ file, isRaw }) => isRaw && file === path.join(folder, '.env')))
+    if (quoted.length > 0 && envFiles.some(({ file, isRaw }) => isRaw && isDotEnv(file, folder)))
       reasons.push(`Service ${service} reads .env with format: raw, which would add quotes to ${quoted.join(', ')}`);
 
   if (reasons.length > 0)

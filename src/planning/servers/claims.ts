@@ -6,7 +6,7 @@ import * as v from 'valibot';
 
 import { mountsOf } from '../stacks/anonymous.ts';
 import type { LiveSpec } from '../stacks/live.ts';
-import { boundPath, cleanPath, isSystemPath, volumeKind } from '../volumes/storage-kinds.ts';
+import { boundPath, cleanPath, isSystemPath, volumeAt, volumeKind } from '../volumes/storage-kinds.ts';
 import type { Claim } from './conflicts.ts';
 
 export interface OwnedClaim extends Claim {
@@ -56,6 +56,8 @@ function dataClaims(spec: LiveSpec): OwnedClaim[] {
     const path = Type === 'bind' ? Source : boundPath(Options);
 
     if (path !== undefined && !isSystemPath(path)) names.push(cleanPath(path));
+    const reached = volumeAt(path ?? '');
+    if (reached !== undefined) names.push(reached);
     if (path === undefined && Type === 'volume' && volumeKind(driver, Options) === 'local') names.push(Source);
   }
   return names.map((name) => ({ kind: 'data', name, owner: spec.Name, constraints: constraintsOf(spec) }));

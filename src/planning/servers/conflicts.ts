@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { contains, overlaps, parseCidr } from '../../net/cidr.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
 import { isDisposable } from '../volumes/model.ts';
-import { boundPath, cleanPath, isSystemPath, isWithin, volumeKind } from '../volumes/storage-kinds.ts';
+import { boundPath, cleanPath, isSystemPath, isWithin, volumeAt, volumeKind } from '../volumes/storage-kinds.ts';
 import { isActive, isTask, type LocalContainer, type LocalNetwork, type LocalVolume, projectOf } from './engine.ts';
 
 export const CLAIMS_MAX = 5_000;
@@ -99,7 +99,7 @@ function dataHolders(name: string, { containers, volumes, realPaths }: ServerUsa
   const claimed = name.startsWith('/') ? name : boundPath(own?.Options);
   const isShared = ({ Type, Name, Source, RW }: LocalContainer['Mounts'][number]): boolean => {
     if (!RW) return false;
-    if (Type === 'volume' && Name === name) return true;
+    if ((Type === 'volume' ? Name : volumeAt(Source)) === name) return true;
 
     const path = Type === 'bind' ? Source : boundPath(volumeNamed(Name)?.Options);
     if (path === undefined || claimed === undefined || isSystemPath(path)) return false;

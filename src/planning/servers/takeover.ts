@@ -173,7 +173,9 @@ function warningsOf({ file }: TakeoverRequest, containers: readonly LocalContain
     if (changed.length > 0)
       warnings.push(`Service ${service} gets other values than container ${container.Name} has: ${listSome(changed)}`);
     if (container.State.Running && !Object.hasOwn(file.services, service))
-      warnings.push(`Container ${container.Name} stops, and the file has no service ${service} to replace it`);
+      warnings.push(
+        `Container ${container.Name} stops, and the stack has no service ${service} to replace it. If that service has a profile, pass --profile.`,
+      );
   }
   return warnings;
 }

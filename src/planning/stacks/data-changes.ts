@@ -158,6 +158,7 @@ export function newVolumes(
     const unused = view.hosts
       .flatMap((host) => protectedItems(host, view.workload))
       .filter((item) => (item.stack === undefined ? item.name.endsWith(suffix) : item.name === item.stack + suffix))
+      .filter(({ users }) => users.every(({ kind }) => kind !== 'container'))
       .flatMap((item) => (servicesUsing(item.name, view.workload).length === 0 ? item.name : []));
     return { name, key, unused: [...new Set(unused)] };
   });

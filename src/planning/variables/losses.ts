@@ -7,8 +7,8 @@ export interface VariableChange {
   readonly file: StackFile;
   readonly live: readonly LiveService[];
   readonly usage: VariableUsage;
-  /** The path of the project's `.env`. */
-  readonly dotEnv: string;
+  /** The project's directory. */
+  readonly folder: string;
 }
 
 interface ChangedValue {
@@ -18,8 +18,8 @@ interface ChangedValue {
 }
 
 /** The live values that the release changes or drops, except those that the Compose files spell out. */
-export function changedValues({ file, live, usage, dotEnv }: VariableChange): ChangedValue[] {
-  const readers = readersOf(usage, dotEnv);
+export function changedValues({ file, live, usage, folder }: VariableChange): ChangedValue[] {
+  const readers = readersOf(usage, folder);
   return live.flatMap(({ Spec }) => {
     const name = shortName(Spec);
     const wanted = file.services[name]?.['environment'] as Readonly<Record<string, string | null>> | undefined;

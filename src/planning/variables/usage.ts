@@ -148,9 +148,13 @@ const mergeUsage = (first: ServiceUsage | undefined, second: ServiceUsage | unde
   envFiles: [...(first?.envFiles ?? []), ...(second?.envFiles ?? [])],
 });
 
-/** The services that have `file` in their `env_file`. */
-export const readersOf = ({ services }: VariableUsage, file: string): string[] =>
-  [...services].filter(([, { envFiles }]) => envFiles.some((one) => one.file === file)).map(([name]) => name);
+/** Whether `file` is the `.env` in the project's `folder`, or above it, as for `-c deploy/compose.yaml`. */
+export const isDotEnv = (file: string, folder: string): boolean =>
+  path.basename(file) === '.env' && path.join(folder, path.sep).startsWith(path.join(path.dirname(file), path.sep));
+
+/** The services that have the project's `.env` in their `env_file`. */
+export const readersOf = ({ services }: VariableUsage, folder: string): string[] =>
+  [...services].filter(([, { envFiles }]) => envFiles.some(({ file }) => isDotEnv(file, folder))).map(([name]) => name);
 
 /** The paths on the operator's computer that a reference selects, once its template has become `value`. */
 export function selectedPaths({ kind, folder, key }: LocalReference, value: string): string[] {

@@ -16,7 +16,8 @@ export interface Original {
 
 /** The label that a template such as `.Service.Labels.tier` reads. */
 export function labelIn(template: string): string | undefined {
-  const [, field, key = field] = /^(?:\.Service\.Labels\.(\w+)|index \.Service\.Labels "([^"]*)")$/.exec(template) ?? [];
+  const [, field, key = field] =
+    /^(?:\.Service\.Labels\.(\w+)|index \.Service\.Labels "([^"]*)")$/.exec(template) ?? [];
   return key;
 }
 
@@ -43,6 +44,8 @@ export function withOriginalMounts<Spec extends ApiSpec>(spec: Spec, original: O
 
   const resolve = (source: string): string =>
     source.replaceAll(/\{\{(.*?)\}\}/g, (whole, template: string) => valueFor(template.trim(), original) ?? whole);
-  const Mounts = ContainerSpec.Mounts.map((mount) => (mount.Source ? { ...mount, Source: resolve(mount.Source) } : mount));
+  const Mounts = ContainerSpec.Mounts.map((mount) =>
+    mount.Source ? { ...mount, Source: resolve(mount.Source) } : mount,
+  );
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...ContainerSpec, Mounts } } };
 }

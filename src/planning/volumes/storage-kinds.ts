@@ -45,6 +45,10 @@ export function isSystemPath(path: string): boolean {
   return SYSTEM_PATHS.includes(clean) || clean.endsWith('.sock') || SYSTEM_TREES.some((tree) => isWithin(clean, tree));
 }
 
+/** The volume whose files a host path in Docker's own directory leads to. */
+export const volumeAt = (path: string): string | undefined =>
+  /\/volumes\/([^/]+)\/_data(\/|$)/.exec(cleanPath(path))?.[1];
+
 const NETWORK_FILE_SYSTEMS = /nfs|cifs|smb|ceph|gluster|lustre|sshfs|davfs|juicefs|seaweed|moosefs/i;
 const NETWORK_PLUGINS = /rbd|s3|\befs\b|rclone|netshare|rexray|cloudstor|\bcsi\b/i;
 

@@ -16,7 +16,7 @@ export function project(site) {
     expect(await user.tried('deploy')).toMatchObject({ code: 2, stderr: expect.stringContaining('--keep-secrets') });
     expect((await site.json('deploy --keep-secrets --dry-run')).changes).toMatchObject([{ change: 'unchanged' }]);
 
-    await user.shell('git init -q && git -c user.name=a -c user.email=a@b.invalid commit -qm first --allow-empty');
+    await user.shell('git init -q && git add . && git -c user.name=a -c user.email=a@b.invalid commit -qm first');
     const token = `BELT_TOKEN=$("${BELT}" stack token ci --stack site)`;
     const deployed = await user.shell(`${token} EDITION=2 "${BELT}" deploy --keep-secrets --healthy-for 1s`);
     expect(deployed.code, deployed.stderr).toBe(0);

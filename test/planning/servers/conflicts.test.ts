@@ -85,6 +85,7 @@ describe('the holder of data', () => {
 
   test.each([
     ['the same volume', 'data', mounting(volume('data')), true],
+    ["a path in Docker's directory", 'data', mounting(bind('/var/lib/docker/volumes/data/_data/pg')), true],
     ['a read-only mount', 'data', mounting({ ...volume('data'), RW: false }), false],
     ['a stopped container', 'data', mounting(volume('data'), { isRunning: false }), false],
     ['a network volume', 'data', { ...mounting(volume('data')), volumes: [shared] }, false],

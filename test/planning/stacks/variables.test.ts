@@ -17,12 +17,13 @@ function change(written, live, wanted) {
     file: { services: { web: { environment: wanted } } },
     live: [{ Spec }],
     usage: usageOf([{ folder: '/shop', data: { services: { base: { env_file: './.env' }, web: written } } }]),
-    dotEnv: '/shop/.env',
+    folder: '/shop',
   };
 }
 
 test.each([
   ['a key of .env', { env_file: '.env' }, ['A=1'], {}, ['A']],
+  ['a key of a .env above the project', { env_file: '../.env' }, ['A=1'], {}, ['A']],
   ['a key of an inherited .env', { extends: 'base' }, ['A=1'], {}, ['A']],
   ['a key without a value', { environment: ['A'] }, ['A=1'], {}, ['A']],
   ['a value that falls back to its default', { environment: { A: '${B:-dev}' } }, ['A=1'], { A: 'dev' }, ['B']],
