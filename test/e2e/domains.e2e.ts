@@ -119,6 +119,12 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
     expect((await deployed('staging', 'staging.example.test:8080', asToken)).stdout).toMatch(
       /^https:\/\/staging\.example\.test$/m,
     );
+
+    await user.belt('stack env set --stack staging DOMAIN=stored.example.test');
+    const config = `${asToken.before} "${BELT}" stack config -c ${user.folder}/site/compose.yaml staging`;
+    expect((await user.shell(config)).stdout).toContain('stored.example.test');
+    for (const command of ['set --stack staging A=1', 'ls --stack shop'])
+      expect((await user.shell(`${asToken.before} "${BELT}" stack env ${command}`)).stderr).toContain('deploy token');
     rmSync(folder, { recursive: true });
   });
 

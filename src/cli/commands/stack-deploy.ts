@@ -1,8 +1,9 @@
 /** `belt stack deploy`, `config` and `rollback`. */
-import { BeltError } from '../../errors.ts';
+import { BeltError, failureIn } from '../../errors.ts';
 import { type DeployOptions, deployStack, rollBackStack } from '../../operations/stacks/deploy-stack.ts';
 import type { ComposeRequest } from '../../operations/stacks/run-compose.ts';
 import { stackConfig } from '../../operations/stacks/stack-file.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { DATA_LOSS, flag, text } from '../options.ts';
@@ -100,12 +101,30 @@ export const deploy = defineCommand({
   },
 });
 
+/** `belt stack config` reads the stored variables with a deploy token too, but also works where no manager answers. */
+async function withOptionalToken<T>(ctx: Context, act: (ws: Workspace) => Promise<T>): Promise<T> {
+  if (!ctx.ports.env['BELT_TOKEN']) return act(ctx);
+
+  const { withToken } = await import('../../operations/tokens/use-token.ts');
+  let isConnected = false;
+  try {
+    return await withToken(ctx, ({ env }, choice) => {
+      isConnected = true;
+      return act(ctx.with(choice, { env }));
+    });
+  } catch (error) {
+    if (isConnected) throw error;
+    ctx.tell('stack_warning', `Using the local .env, because BELT_TOKEN does not work: ${failureIn(error).message}`);
+    return act(ctx);
+  }
+}
+
 export const config = defineCommand({
   positionals: { name: 'optional' },
   options: { ...COMPOSE, trust: flag('Approve the commands of secrets, instead of printing the file') },
   examples: ['belt stack config', 'belt stack config -c compose.yaml --json'],
   async run(ctx, args) {
-    const { file, warnings } = await stackConfig(ctx, composeRequest(args), args);
+    const { file, warnings } = await withOptionalToken(ctx, (ws) => stackConfig(ws, composeRequest(args), args));
     if (args.trust)
       return ctx.ui.report({ trusted: true }, (ui) => ui.line('The commands of the secrets are approved'));
     for (const warning of warnings) ctx.ui.warn(warning, 'stack_warning');
