@@ -1,5 +1,5 @@
 /** A project that is set up for `docker compose up`, from its first deployment to a restore on another stock server. */
-import { appendFileSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -136,7 +136,7 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
   });
 
   test("gives the same result from a colleague's checkout, and with a token", async () => {
-    await site.run(`git clone -q . ${colleague}`);
+    await site.run(`git clone -q . ${colleague}; ssh-keyscan -t ed25519 ${site.servers.addressOf(0)} >~/.ssh/known_hosts`);
     const issued = (await site.run('belt stack token ci --stack shop')).trim();
     const token = `BELT_SSH_PROXY=admin@${site.servers.addressOf(0)} BELT_TOKEN=${issued}`;
     await commit('third', colleague);
@@ -160,8 +160,7 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
     await expectProduction('third');
   });
 
-  test('refuses to lose a variable that only a shell had, and refuses belt 0.5.0', async () => {
-    appendFileSync(path.join(site.folder, 'compose.yaml'), 'x-unused: ${REGION:-}\n');
+  test('refuses to lose a variable that only an env file had', async () => {
     write('once.env', 'REGION=eu');
     await site.run(`${DEPLOY} --env-file once.env`);
 
@@ -169,15 +168,12 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
     expect(lost).toMatchObject({ code: 5, stderr: expect.stringMatching(/never stored: REGION.*env import/s) });
     await site.run('belt stack env unset REGION');
     expect((await site.tried(DEPLOY)).stderr).toMatch(/Variables changed since release \d+: REGION/);
-
-    const released = await releasedProgram(site.operator.home, '73b2d3bc');
-    expect((await site.tried(`${released} deploy --yes`)).stderr).toContain('newer version of belt');
     await expectProduction('second');
   });
 
   test('has its variables and answers after a restore on a new server', async () => {
     const backups = path.join(site.operator.home, 'backups');
-    await site.run(`belt backup create --to ${backups}`);
+    await site.run(`belt backup create --to ${backups} --yes`);
     await site.servers.destroy(0);
     at = 1;
     await site.servers.start(1);
@@ -190,6 +186,15 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
 
     await commit('fifth', colleague);
     await site.run(DEPLOY, colleague);
+    await expectProduction('fifth');
+  });
+
+  test("belt 0.5.0 refuses to deploy the stack from a checkout's .env", async () => {
+    // That release logs in too often for `limit ssh`.
+    await site.servers.run(1, `ufw prepend allow from ${site.servers.network.operator}`);
+    const released = await releasedProgram(site.operator.home, '73b2d3bc');
+
+    expect((await site.tried(`${released} deploy --yes`, colleague)).stderr).toContain('belt-release-shop-0');
     await expectProduction('fifth');
   });
 });
