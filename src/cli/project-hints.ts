@@ -17,8 +17,9 @@ function withServiceCommand(ws: Workspace, error: BeltError, { ranges }: Argumen
   if (!['restart', 'exec'].includes(ws.command) || other !== undefined || !/^[\w.-]+$/.test(name)) return error;
 
   const typed = ws.choice.typed ?? [];
-  const rest = typed.includes('--') ? typed.slice(typed.indexOf('--')) : [];
-  const commands = [cmd`belt service ${ws.command} ${name} ${rest}`, ...(error.hint?.commands ?? [])];
+  const rest = typed.includes('--') ? typed.slice(typed.indexOf('--') + 1) : [];
+  const own = ws.command === 'exec' ? cmd`belt service exec ${name} -- ${rest}` : cmd`belt service restart ${name}`;
+  const commands = [own, ...(error.hint?.commands ?? [])];
   return new BeltError(error.code, error.message, { cause: error, hint: { commands } });
 }
 

@@ -2,6 +2,8 @@
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
+import { formatCommand } from '../../src/hint.ts';
+import { quorumError } from '../../src/planning/swarm/survey.ts';
 import { AgentCache } from '../../src/swarm/client/agent-cache.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import { ec2Fixture } from './cloud-fixture.ts';
@@ -25,22 +27,29 @@ test('status suggests starting the managers first, and doctor reports the proble
   expect([doctor.exit, doctor.stdout]).toEqual([1, expect.stringContaining('default: belt swarm status')]);
 });
 
-test('with a cloud firewall, suggests that the operator’s own address may be blocked', async () => {
+test('with a cloud firewall, suggests that the operator’s own address may be blocked', () => {
+  const survey = { voters: [{ name: 'mg0', id: '0' }], reachable: [], left: [], wrong: [] };
+  const { hint } = quorumError(survey, { driverOf: () => 'ec2', isThere: () => true });
+
+  expect(hint.text).toContain('your own IP address');
+  expect(hint.commands.map(formatCommand)).toEqual([
+    'belt start mg0',
+    'belt cluster update allow_from=me && belt network apply',
+    'belt backup restore latest --create --dry-run',
+  ]);
+});
+
+test('a refused connection has passed the cloud firewall, so the advice is about the agent', async () => {
   const fake = await startEc2({ publicAddress: () => '127.9.0.2' });
   using cli = ec2Fixture(fake, ['us-east-1']);
   try {
     expect((await cli.belt('create', '512mb', 'mg0')).exit).toBe(0);
     const cache = new AgentCache(path.join(cli.folder, '.belt/default/agents.json'));
     cache.learnManagers([{ name: 'mg0', id: '0', address: '127.9.0.2:2378' }], 'mg0');
-    expectError(
-      (await cli.belt('swarm', 'status')).stderr,
-      '0 of 1 managers reachable, 1 needed … your own IP address',
-      [
-        'belt start mg0',
-        'belt cluster update allow_from=me && belt network apply',
-        'belt backup restore latest --create --dry-run',
-      ],
-    );
+    expectError((await cli.belt('swarm', 'status')).stderr, '0 of 1 managers reachable … refused the connection', [
+      'belt exec mg0 -- systemctl status belt-agent',
+      'belt bootstrap mg0',
+    ]);
   } finally {
     await fake.close();
   }

@@ -136,7 +136,9 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
   });
 
   test("gives the same result from a colleague's checkout, and with a token", async () => {
-    await site.run(`git clone -q . ${colleague}; ssh-keyscan -t ed25519 ${site.servers.addressOf(0)} >~/.ssh/known_hosts`);
+    await site.run(
+      `git clone -q . ${colleague}; ssh-keyscan -t ed25519 ${site.servers.addressOf(0)} >~/.ssh/known_hosts`,
+    );
     const issued = (await site.run('belt stack token ci --stack shop')).trim();
     const token = `BELT_SSH_PROXY=admin@${site.servers.addressOf(0)} BELT_TOKEN=${issued}`;
     await commit('third', colleague);

@@ -71,3 +71,15 @@ test('the backup commands accept the ID of a file', LIMIT, async () => {
   await site.done(`backup rm ${id} --yes --allow-data-loss`);
   expect(await site.done('backup ls')).not.toContain(id);
 });
+
+test('a newer file in a default destination outside the folder counts too', LIMIT, async () => {
+  for (const command of ['backup create --to safe', 'swarm backup safe', 'rm mg0 --force --yes'])
+    await site.done(command);
+
+  const refused = await site.quick('backup restore latest --create --dry-run');
+  expect(refused).toMatchObject({ code: 5, stderr: expect.stringMatching(/safe\/\S+Z\.age has newer/) });
+  expect(await site.quick(suggested(refused))).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('Using safe/'),
+  });
+});

@@ -38,7 +38,7 @@ test.each([
   [9.4, 'Match !localnetwork 127.0.0.0/8;ProxyJump gw', { jumps: [] }],
   [9.4, 'Match localnetwork 192.0.2.0/31,127.0.0.0/8;Port 2', APPLIES],
   [9.4, 'Match localnetwork 127.0.0.1;Port 2', APPLIES],
-  [9.4, 'Match !localnetwork 192.0.2.254/31,2001:db8::/32;Port 2', APPLIES],
+  [9.4, 'Match !localnetwork 192.0.2.254/31,2001:db8:ffff::/48;Port 2', APPLIES],
   [9.4, 'Host b;Tag work;Match tagged wo*;Port 2', APPLIES],
   [9.4, 'Host b;Tag work;Match !tagged work;Port 2', SKIPPED],
   [9.4, 'Tag work;Match tagged Work;Port 2', SKIPPED],

@@ -1,4 +1,5 @@
 /** The one list of backups in all formats, and the backup that a command takes from it. */
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 
 import { assert, BeltError, failureIn, isBeltError } from '../../errors.ts';
@@ -60,12 +61,21 @@ const isFile = (location: string | undefined): boolean => location?.endsWith('.a
 
 type Catalogs = Pick<BackupList<FullEntry>, 'catalogs' | 'notFound'>;
 
+/** A typo or an unmounted disk is not an empty destination. */
+function missingDirectory(ws: WorkspaceView, { location }: DestinationChoice): BeltError | null {
+  if (location === undefined || isStoreUrl(location) || existsSync(path.resolve(ws.ports.cwd, location))) return null;
+  return new BeltError('failed', `No backup found in ${location}: the directory does not exist`, {
+    reason: 'not_found',
+    hint: 'Check --from, and that the disk is mounted.',
+  });
+}
+
 /** The destination in `location`, or the default one. */
 async function listDestination(ws: WorkspaceView, search: Search): Promise<Catalogs> {
   const destination = await openDestination(ws, search).catch(failureIn);
   if (isBeltError(destination)) {
     if (!isNotFound(destination)) throw destination;
-    return { catalogs: [], notFound: destination };
+    return { catalogs: [], notFound: missingDirectory(ws, search) ?? destination };
   }
 
   const followsMoves = search.id === 'latest' && search.purpose !== 'data';

@@ -161,7 +161,7 @@ export async function saveLocalImage(ports: Ports, name: string, variants: reado
       cause: error,
       hint: {
         commands: [cmd`df -h ${tmpdir()}`],
-        text: 'belt unpacks the whole image there. Free some space, or set TMPDIR to a larger directory.',
+        text: 'The whole image is unpacked there. Free some space, or set TMPDIR to a larger directory.',
         verbatim: true,
       },
     });

@@ -273,7 +273,7 @@ async function membersOf(archive: Uint8Array, file: string): Promise<Map<string,
 const untrusted = (file: string, why: string, cause?: unknown): BeltError =>
   new BeltError('refused', `Backup ${file} is not trusted: ${why}`, {
     cause,
-    hint: 'Use another backup, or pass --force to accept this one (for example after a CA rotation).',
+    hint: 'If the CA was rotated after this folder was copied, restore in an empty directory with --from and --identity. Otherwise use another backup, or pass --force to accept this one.',
   });
 
 /** The allowed clock difference between the computer that names a file and the one that takes the backup. */

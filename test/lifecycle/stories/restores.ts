@@ -222,6 +222,15 @@ export const RESTORE_STORIES = {
     ok('backup restore @stateFile --create', 'shop_data on node1: restored', '/srv/files on node2: restored'),
     HEALTHY,
   ],
+  'the command that resumes a restore takes the same newer archive': [
+    start('db'),
+    setUp(CREATE, WRITE, 'volume backup --to @bucket'),
+    lose({ keepsFolder: true }),
+    { ...run('backup restore latest --create', 'killed'), during: { change: 6, step: { do: 'kill' } }, isSetup: true },
+    { belt: 'backup ls', prints: ['Run: belt backup restore latest --create'] },
+    ok('backup restore latest --create', 'shop_data on node1: restored'),
+    HEALTHY,
+  ],
   'a damaged state file does not hide the catalog': [
     start('db'),
     setUp(CREATE, WRITE, 'volume backup --to @bucket', 'swarm backup'),

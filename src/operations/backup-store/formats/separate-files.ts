@@ -7,10 +7,11 @@ import { isFileId, type ListEntry } from '../../../planning/backups/choose.ts';
 import type { Archive } from '../../../planning/backups/choose-data.ts';
 import { timeOfStamp } from '../../../planning/volumes/backups.ts';
 import { clusterExists } from '../../../state/cluster.ts';
+import { isFolder } from '../../../state/find-home.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { findBackupFile, type OpenBackup, type OpenOptions, readBackup } from '../backup-files.ts';
 import { stampIn } from '../backup-locations.ts';
-import type { DestinationChoice } from '../destination.ts';
+import { cachedDestination, type DestinationChoice, ownDirectory } from '../destination.ts';
 import { knownDestinations, resolveLocation } from '../volume-storage.ts';
 import { listArchives } from './volume-archives.ts';
 
@@ -23,11 +24,26 @@ export interface FileEntry extends ListEntry {
   readonly open: OpenBackup | null;
 }
 
-/** The files with the cluster's state in `location`, or in all known locations. An error says why they are unknown. */
-export async function listStateFiles(ws: WorkspaceView, choice: DestinationChoice): Promise<string[] | BeltError> {
-  const newest = await findBackupFile(ws, choice.location ?? 'latest', choice).catch(failureIn);
+/** The default destination of `belt backup`, if it is a directory outside the cluster's folder. It may have files too. */
+function destinationFolder(ws: WorkspaceView): string | null {
+  const { location } = clusterExists(ws.home, ws.clusterName) ? cachedDestination(ws) : {};
+  return location !== undefined && location !== ownDirectory(ws) && isFolder(location) ? location : null;
+}
+
+async function filesIn(ws: WorkspaceView, location: string, choice: DestinationChoice): Promise<string[] | BeltError> {
+  const newest = await findBackupFile(ws, location, choice).catch(failureIn);
   if (isBeltError(newest)) return isNotFound(newest) ? [] : newest;
   return [newest, ...(newest.older ?? [])].map(({ file }) => file);
+}
+
+/** The files with the cluster's state in `location`, or in all known locations. An error says why they are unknown. */
+export async function listStateFiles(ws: WorkspaceView, choice: DestinationChoice): Promise<string[] | BeltError> {
+  const files = await filesIn(ws, choice.location ?? 'latest', choice);
+  const folder = choice.location === undefined ? destinationFolder(ws) : null;
+  if (folder === null || isBeltError(files)) return files;
+
+  const more = await filesIn(ws, folder, choice);
+  return isBeltError(more) ? more : [...files, ...more];
 }
 
 /** The archives in `location`, or in all known locations. */
@@ -76,10 +92,12 @@ export function fileEntries(stateFiles: readonly string[], archives: readonly Ar
 export async function openNewestFile(
   ws: WorkspaceView,
   entries: readonly FileEntry[],
-  { location = 'latest', ...options }: DestinationChoice & OpenOptions,
+  { location, ...options }: DestinationChoice & OpenOptions,
 ): Promise<FileEntry[]> {
-  const open = await readBackup(ws, location, options).catch(failureIn);
   const withState = entries.filter(({ state }) => state !== 'none');
+  const folder = path.dirname(path.resolve(ws.ports.cwd, withState[0]?.location ?? ''));
+  const searched = location ?? (folder === destinationFolder(ws) ? folder : 'latest');
+  const open = await readBackup(ws, searched, options).catch(failureIn);
   if (isBeltError(open)) return withState.slice(0, 1).map((entry) => ({ ...entry, error: open }));
 
   return withState

@@ -1,6 +1,6 @@
 /** Reads what the plan of a cluster restore depends on: the clouds, the machines and the witnesses. It changes nothing. */
 import { monotonicMs } from '../../../concurrency/clock.ts';
-import { failureIn, isBeltError } from '../../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../../errors.ts';
 import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
 import { type ObservedMachines, placeOf, planMachines } from '../../../planning/recovery/restore-machines.ts';
 import type { ObservedRestore } from '../../../planning/recovery/restore-plan.ts';
@@ -58,7 +58,8 @@ export async function observeRestore(
 
   const observed = await withSwarmAccess(ws, async ({ swarm }, { store, files }) => {
     const { machines: records, cluster } = store.state;
-    const managers = recreation ?? (await requireMachines(ws, ws.cluster(store), named)).map(placeOf);
+    const managers =
+      recreation ?? (await requireMachines(ws, ws.cluster(store), named).catch(adviceOnLost)).map(placeOf);
     const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
       const early = await probing;
       return early !== null && isStillValid(early, records, monotonicMs()) ? early : probeMachines(swarm, records);
@@ -95,6 +96,18 @@ export async function observeRestore(
 
   const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
   return { ...observed, ...surroundings, recreation, order };
+}
+
+/** After a total loss, the former managers are no longer machines. */
+function adviceOnLost(error: unknown): never {
+  if (!isBeltError(error, 'unknown_machine')) throw error;
+  throw new BeltError(error.code, error.message, {
+    cause: error,
+    hint: {
+      commands: [cmd`belt ls`],
+      text: 'Pass --create to recreate lost machines, or --onto for your own servers.',
+    },
+  });
 }
 
 /** If the managers are those of another unfinished restore, the operator must continue that one instead of rebuilding. */

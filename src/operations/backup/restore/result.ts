@@ -79,7 +79,7 @@ function fullFailure(
       ' To use another backup of one volume, add --volume. To start without it, run belt deploy --allow-data-loss.';
   if (lockedOut === null)
     return new BeltError('partly', problems.join('\n'), {
-      hint: { commands: [cmd`belt ${source.record.resume}`], text },
+      hint: { commands: [cmd`belt ${source.record.resume}`], text, verbatim: true },
     });
 
   const hint: Hint = { commands: lockedOut.hint?.commands ?? [], text: `${lockedOut.hint?.text} ${text}` };

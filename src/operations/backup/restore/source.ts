@@ -113,16 +113,23 @@ function olderThanMigrations({ entry, wanted }: RestoreInputs): string[] {
     .map(({ name }) => `The ${describeData(name)} is from before a migration of the restored release.`);
 }
 
-async function fullRecord(ws: WorkspaceView, inputs: RestoreInputs, request: RestoreRequest): Promise<ClusterRestore> {
+async function fullRecord(
+  ws: WorkspaceView,
+  inputs: RestoreInputs,
+  request: RestoreRequest,
+  copies: readonly SavedCopy[],
+): Promise<ClusterRestore> {
   const { destination, entry, wanted } = inputs;
   const { id } = entry.manifest;
   // The ID alone would not select data that `latest` has taken from other backups.
   const isMixed = request.id === 'latest' && wanted.some(({ version }) => version?.id !== id);
-  const selection = ['backup', 'restore', isMixed ? 'latest' : id, '--from', destination.to];
+  // Only a plain `latest` selects the newer archives of `belt volume backup` again.
+  const hasArchives = copies.some(({ backup }) => backup !== null && 'archive' in backup);
+  const selection = hasArchives ? ['latest'] : [isMixed ? 'latest' : id, '--from', destination.to];
 
   // The time is also the generation with which the restored cluster takes over the destination.
   const startedAt = Math.max(ws.ports.now(), ((await readOwner(destination.store))?.generation ?? 0) + 1);
-  const resume = [...selection, ...machineOptions(request), ...commonOptions(request)];
+  const resume = ['backup', 'restore', ...selection, ...machineOptions(request), ...commonOptions(request)];
   return { version: 1, backup: `backup ${id}`, startedAt, resume };
 }
 
@@ -139,9 +146,10 @@ export async function fullSource(
   const credentials = await restoredCredentials(ws, inputs);
   if (credentials.length > 0) notes.push(`These go onto the managers: ${credentials.join('; ')}.`);
 
+  const copies = await copiesInFull(ws, inputs, request);
   return {
     backup,
-    copies: await copiesInFull(ws, inputs, request),
+    copies,
     hasImages: setup.images.length > 0 || backup.images != null,
     lacksImages: false,
     setup: {
@@ -153,7 +161,7 @@ export async function fullSource(
     },
     label: `backup ${entry.manifest.id} in ${destination.to}`,
     digest,
-    record: await fullRecord(ws, inputs, request),
+    record: await fullRecord(ws, inputs, request, copies),
     full: inputs,
     catalog: inputs,
     disks: await readDisks(savedRecords(setup.records)),
