@@ -120,6 +120,8 @@ export const CONNECT_FAILURE = {
   refused: 'ECONNREFUSED',
   /** The machine accepted the connection, but did not finish the TLS handshake in time. */
   slow: 'handshake timeout',
+  /** The SSH server at the end of the tunnel is running, but does not allow forwarding. */
+  notForwarded: 'forwarding prohibited',
 } as const;
 
 /** Whether the machine accepted the connection, and then did not respond in time. */

@@ -1,7 +1,7 @@
 /** Forwards connections over one bastion login with the user's keys. The bastion itself is not trusted. */
 import type { Duplex } from 'node:stream';
 
-import { BeltError, isBeltError, SILENT_BASTION } from '../errors.ts';
+import { BeltError, CONNECT_FAILURE, isBeltError, SILENT_BASTION } from '../errors.ts';
 import { joinHostPort } from '../net/addresses.ts';
 import { type ExecResult, runCommand } from './channel.ts';
 import type { DialOptions } from './dial.ts';
@@ -161,11 +161,18 @@ async function rememberingFailures(key: string, open: () => Promise<Login>): Pro
   }
 }
 
+/** Reads a channel's open failure (RFC 4254, 5.1). Only its description tells a closed port from a missing route. */
+function reasonOf({ reason, message }: Error & { readonly reason?: unknown }): string | undefined {
+  if (reason === 1) return CONNECT_FAILURE.notForwarded;
+  return reason === 2 && /refused/i.test(message) ? CONNECT_FAILURE.refused : undefined;
+}
+
 /** Opens a forwarded connection, and releases `login` when that closes or fails. */
 async function channelThrough(login: SharedLogin, { host: by }: Hop, host: string, port: number): Promise<Duplex> {
   const failure = (why: string, cause?: Error): BeltError =>
     new BeltError('unreachable', `Bastion ${by} cannot reach ${joinHostPort(host, port)}: ${why}`, {
       cause,
+      reason: cause && reasonOf(cause),
       hint: 'Check that the machine is running and that the bastion allows forwarding (AllowTcpForwarding yes).',
     });
   const opening = forwardThrough(login.client, host, port, (cause) => failure(cause.message, cause));

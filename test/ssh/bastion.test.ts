@@ -9,6 +9,7 @@ import type { Duplex } from 'node:stream';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import { CONNECT_FAILURE } from '../../src/errors.ts';
 import { extractPublicKey } from '../../src/ssh/agent-keys.ts';
 import { Bastion, type Hop } from '../../src/ssh/bastion.ts';
 import { bridgeOnce, openBridge } from '../../src/ssh/bridge.ts';
@@ -118,6 +119,18 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
       expect(String(await once(socket, 'data'))).toBe('hello');
     }
     server.close();
+  });
+
+  test('tells a closed port from a server that forwards nothing', async () => {
+    const server = createServer().listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    await once(server.close(), 'close');
+    await using strict = await startSshd({ authorizedKeys: [key.publicKey], extra: ['AllowTcpForwarding no'] });
+
+    const forward = (sshd) => new Bastion([hop(sshd)]).forward('127.0.0.1', port);
+    await expect(forward(jumpHost)).rejects.toMatchObject({ reason: CONNECT_FAILURE.refused });
+    await expect(forward(strict)).rejects.toMatchObject({ reason: CONNECT_FAILURE.notForwarded });
   });
 
   test('closes a channel with unread data, so that the SSH session can end', async () => {

@@ -33,7 +33,11 @@ export function probePort(
 export function hopsToHost(ws: WorkspaceView, target: string): Hop[] {
   const { env } = ws.ports;
   const login = loginOf(target, env['HOME'] || homedir(), env);
-  if (login === null) throw new BeltError('usage', `Invalid host '${target}': expected [USER@]HOST[:PORT]`);
+  if (login === null)
+    throw new BeltError(
+      'usage',
+      `Invalid host '${target}': expected [USER@]HOST[:PORT], with an IPv6 address in brackets`,
+    );
   if (login.command === null) return hopsTo(ws, target);
   throw new BeltError(
     'config',

@@ -57,7 +57,7 @@ function forTokenHolder(error: unknown): unknown {
   if (!isBeltError(error)) return error;
   const text = {
     certificate: 'If the token was revoked or the CA was rotated, ask an operator for a new token.',
-    no_quorum: `Check that allow_from and the hosts' firewalls admit this computer to ports ${ENGINE_PORT} and ${AGENT_PORT}. If every manager has a new address, ask an operator for a new token.`,
+    no_quorum: `Check that allow_from and the hosts' firewalls admit this computer to ports ${ENGINE_PORT} and ${AGENT_PORT}. If they admit only SSH, set BELT_SSH_PROXY. If every manager has a new address, ask an operator for a new token.`,
   }[error.code as string];
   return text === undefined
     ? error

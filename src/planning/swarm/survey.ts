@@ -242,6 +242,12 @@ export function quorumError(
   const slow = silent.filter((name) => isSlowResponse(failures?.get(name)));
   if (completesQuorum(slow.length)) return slowManagers(slow, causes);
 
+  const unasked = silent.filter((name) => failures?.get(name)?.reason === CONNECT_FAILURE.notForwarded);
+  if (completesQuorum(slow.length + unasked.length))
+    return new BeltError('no_quorum', ['The SSH server in ssh_proxy does not allow the tunnel', ...causes].join('. '), {
+      hint: "Set AllowTcpForwarding yes in its sshd_config, and check the key's restrictions in authorized_keys.",
+    });
+
   const counts = `No quorum: ${noQuorum(reachable.length, voters.length)}`;
   const message = [counts, ...causes].join('. ');
   // A stopped machine of the `local` driver also refuses connections.
