@@ -18,7 +18,7 @@ const FORWARD_MS = 3_000;
  * The steps of a command each ask again. For this long they get the last failure, ms. Another attempt would wait again,
  * or count against the server's rate limit.
  */
-const MEMORY_MS = { timeout: 3_000, hostKey: 30_000 } as const;
+const MEMORY_MS = { timeout: 8_000, hostKey: 30_000 } as const;
 
 /** By route and expected host keys. */
 const recentFailures = new Map<string, BeltError>();
@@ -149,7 +149,10 @@ async function rememberingFailures(key: string, open: () => Promise<Login>): Pro
   if (recent !== undefined) throw recent;
 
   try {
-    return await open();
+    // A short loss of packets must not count as a server that is off.
+    return await open().catch((error: unknown) =>
+      isBeltError(error) && error.reason === SILENT_BASTION ? open() : Promise.reject(error),
+    );
   } catch (error) {
     if (!isBeltError(error)) throw error;
     const isTimeout = error.reason === SILENT_BASTION || error.reason === 'ETIMEDOUT';

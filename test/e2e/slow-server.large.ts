@@ -63,6 +63,15 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     await expectNoLostQuorum();
   });
 
+  test('keeps its quorum through 8 s of packet loss', async () => {
+    const { namespace } = site.servers.network;
+    await run(namespace, 'iptables -I FORWARD -j DROP');
+    const outage = run(namespace, 'sleep 8; iptables -D FORWARD -j DROP');
+
+    const [{ stderr }] = await Promise.all([site.tried('belt stack ls'), outage]);
+    expect(stderr).not.toMatch(/quorum|restore/i);
+  });
+
   test('is reported within 20 s when it is off, with its address and a restore that fits', async () => {
     // A cloud drops the packets for such a server silently. The router would report that there is no route.
     await run(site.servers.network.namespace, 'iptables -I OUTPUT -p icmp -j DROP');
