@@ -192,7 +192,8 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
   });
 
   test("belt 0.5.0 refuses to deploy the stack from a checkout's .env", async () => {
-    // That release logs in too often for `limit ssh`.
+    // That release requires the server in known_hosts, and logs in too often for `limit ssh`.
+    await site.run(`ssh-keyscan -t ed25519 ${site.servers.addressOf(1)} >>~/.ssh/known_hosts`);
     await site.servers.run(1, `ufw prepend allow from ${site.servers.network.operator}`);
     const released = await releasedProgram(site.operator.home, '73b2d3bc');
 
