@@ -56,7 +56,7 @@ export async function expectKeysStayLocal(swarm) {
       next: 'belt ssh-key rotate',
     }),
   );
-  for (const command of [DEPLOY, 'stack rollback site 2 --healthy-for 1s'])
+  for (const command of [`${DEPLOY} --no-build`, 'stack rollback site 2 --healthy-for 1s'])
     expect(await user.tried(command)).toMatchObject({ code: 0, stderr: expect.stringContaining('/www/later') });
 
   await user.belt('stack rm site --yes');
