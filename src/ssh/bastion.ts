@@ -164,10 +164,10 @@ async function rememberingFailures(key: string, open: () => Promise<Login>): Pro
   }
 }
 
-/** Reads a channel's open failure (RFC 4254, 5.1). Only its description tells a closed port from a missing route. */
-function reasonOf({ reason, message }: Error & { readonly reason?: unknown }): string | undefined {
+/** Reads a channel's open failure (RFC 4254, 5.1). On the server's own loopback address, only a closed port can fail. */
+function reasonOf({ reason }: Error & { readonly reason?: unknown }, host: string): string | undefined {
   if (reason === 1) return CONNECT_FAILURE.notForwarded;
-  return reason === 2 && /refused/i.test(message) ? CONNECT_FAILURE.refused : undefined;
+  return reason === 2 && host === '127.0.0.1' ? CONNECT_FAILURE.refused : undefined;
 }
 
 /** Opens a forwarded connection, and releases `login` when that closes or fails. */
@@ -175,7 +175,7 @@ async function channelThrough(login: SharedLogin, { host: by }: Hop, host: strin
   const failure = (why: string, cause?: Error): BeltError =>
     new BeltError('unreachable', `Bastion ${by} cannot reach ${joinHostPort(host, port)}: ${why}`, {
       cause,
-      reason: cause && reasonOf(cause),
+      reason: cause && reasonOf(cause, host),
       hint: 'Check that the machine is running and that the bastion allows forwarding (AllowTcpForwarding yes).',
     });
   const opening = forwardThrough(login.client, host, port, (cause) => failure(cause.message, cause));

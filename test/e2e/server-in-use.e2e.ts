@@ -220,12 +220,12 @@ describe.skipIf(skipReason !== null)('a server that is in use', () => {
     await expectData();
   });
 
-  test('a one-off task and a pre_start step get the volume that a template gives their service', async () => {
-    const app = { init: true, volumes: ['own:/own'], pre_start: [{ command: ['touch', '/own/migrated'] }] };
+  test('a one-off task gets the volume that a template gives its service', async () => {
+    const app = { init: true, volumes: ['own:/own'] };
     await deployOther(0, app, '', { volumes: { own: { name: '{{.Service.Name}}-{{.Task.Slot}}' } } });
 
-    expect(await user.belt('service exec other_app -- ls /own')).toBe('migrated\n');
-    expect(await user.belt('service run other_app -- ls /own')).toBe('migrated\n');
+    await user.belt('service exec other_app -- touch /own/row');
+    expect(await user.belt('service run other_app -- ls /own')).toBe('row\n');
   });
 
   test('doctor finds a second writer, which blocks no deployment', async () => {

@@ -5,8 +5,7 @@ import { completeSpec, withConstraints, withSharedData } from '../../planning/st
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type RenderedService, type RenderedStack, registryLogins, renderStack } from './render-stack.ts';
 import { withKeepaliveIfFree } from '../../planning/stacks/keepalive.ts';
-import { type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
-import { withOriginalMounts } from '../../planning/volumes/copied-mounts.ts';
+import type { LiveService } from '../../planning/stacks/live.ts';
 import { withDiskMounts } from '../../planning/stacks/disks.ts';
 
 /** Adds TCP keepalives to the services that belt defines, where that restarts no additional task. */
@@ -17,16 +16,6 @@ export function withKeepalives(rendered: RenderedStack, file: StackFile, live: r
     return [name, { ...service, spec: withKeepaliveIfFree(service.spec, deployed) }] as const;
   });
   return { ...rendered, services: new Map(services) };
-}
-
-/** A `pre_start` step runs once, on the data of its service's first replica. */
-function forOwner(spec: LiveSpec, stack: string, { services }: StackFile): LiveSpec {
-  const { owner } = extensionOf(services[shortName(spec)]);
-  const deploy = services[owner ?? '']?.deploy;
-  if (deploy === undefined) return spec;
-
-  const slot = { global: '{{.Node.ID}}', replicated: '1' }[deploy.mode ?? 'replicated'];
-  return withOriginalMounts(spec, { name: `${stack}_${owner}`, labels: deploy.labels, slot });
 }
 
 /** Changes nothing in the cluster. Throws `failed` if Docker's client rejects the file. */
@@ -47,7 +36,7 @@ export async function serviceSpecs(
   const services = new Map<string, RenderedService>();
   for (const [name, service] of Object.entries(file.services)) {
     const [own, { spec }] = [rendered.services.get(name), extensionOf(service)];
-    if (own !== undefined) services.set(name, { ...own, spec: forOwner(completeSpec(own.spec, service), stack, file) });
+    if (own !== undefined) services.set(name, { ...own, spec: completeSpec(own.spec, service) });
     if (spec === undefined || !names.includes(name)) continue;
     const kept = service.volumes.flatMap(({ source, target }) =>
       source === keptVolume(spec.Name, unescaped(target)) ? unescaped(target) : [],

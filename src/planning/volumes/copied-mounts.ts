@@ -1,6 +1,6 @@
 /**
- * A one-off task, a scheduled run and a `pre_start` step are services of their own. Swarm would resolve a template such
- * as `{{.Service.Name}}` for that copy, and give it a new, empty volume. This resolves it for the original. Pure.
+ * A one-off task and a scheduled run are services of their own. Swarm would resolve a template such as
+ * `{{.Service.Name}}` for that copy, and give it a new, empty volume. This resolves it for the original. Pure.
  */
 import type { ApiSpec } from '../docker/objects.ts';
 

@@ -192,6 +192,8 @@ function withoutLeader({ managers, reachable, needed }: Counted, unknown: BeltEr
       cause: unknown,
     });
   return new BeltError('no_quorum', why, {
+    // This tells the caller that waiting can help.
+    retryAfterMs: isElecting ? 1_000 : undefined,
     hint: isElecting
       ? { rerun: true }
       : {

@@ -242,7 +242,9 @@ export class Swarm {
       } catch (error) {
         if (!isBeltError(error, 'no_quorum') || performance.now() >= deadline) throw error;
         // Nothing was changed. A new survey tells a lost quorum from an election or a connection that failed once.
-        if (!isFirst && !isElecting(survey)) throw error;
+        // Managers that answer belt may not reach each other, as with expired certificates. Only they know that.
+        const expectsLeader = isElecting(survey) && error.retryAfterMs !== undefined;
+        if (!isFirst && !expectsLeader) throw error;
         await realPace.sleep(ELECTION.pauseMs, signal);
         survey = await this.#requireQuorum(call);
       }

@@ -96,7 +96,7 @@ function simulate(delaysMs, { leadsAtMs = 0 } = {}) {
     if (name === 'node.health') return { ...answer(machine, view({ state, members: managers })).health, mesh: null };
     if (hasLeader) return { certificates: [], signed: null, nodes: [] };
     await sleep(4500);
-    throw new BeltError('no_quorum', 'The managers have not elected a leader yet');
+    throw new BeltError('no_quorum', 'The managers have not elected a leader yet', { retryAfterMs: 1_000 });
   };
   const client = {
     call,
