@@ -221,11 +221,11 @@ describe.skipIf(skipReason !== null)('a server that is in use', () => {
   });
 
   test('a one-off task gets the volume that a template gives its service', async () => {
-    const app = { init: true, volumes: ['own:/own'] };
+    const app = { init: true, volumes: ['own:/own'], deploy: { ...QUICK, replicas: 2 } };
     await deployOther(0, app, '', { volumes: { own: { name: '{{.Service.Name}}-{{.Task.Slot}}' } } });
 
-    await user.belt('service exec other_app -- touch /own/row');
-    expect(await user.belt('service run other_app -- ls /own')).toBe('row\n');
+    await user.belt('service exec other_app.2 -- touch /own/row');
+    expect(await user.belt('service run other_app.2 -- ls /own')).toBe('row\n');
   });
 
   test('doctor finds a second writer, which blocks no deployment', async () => {
