@@ -62,9 +62,9 @@ export function restrictCommands(
 ): string[] {
   const admissions = sources.flatMap((source) => admitCommands(firewall, source, ports));
   // ufw skips a rule that exists, which would then stay behind the new ones that deny.
-  const anew = (command: string): string[] =>
+  const recreate = (command: string): string[] =>
     firewall === 'ufw' ? [command.replace('prepend', 'delete'), command] : [command];
-  return [...closeCommands(firewall, ports), ...admissions.flatMap(anew)];
+  return [...closeCommands(firewall, ports), ...admissions.flatMap(recreate)];
 }
 
 function closeCommands(firewall: HostFirewall, ports: readonly string[]): string[] {

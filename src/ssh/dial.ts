@@ -89,7 +89,7 @@ async function connectOnce(host: string, port: number, signal: AbortSignal | und
   const limit = signal === undefined ? AbortSignal.timeout(CONNECT_MS) : within(CONNECT_MS, signal);
   try {
     await once(socket, 'connect', { signal: limit });
-    // Whoever takes the socket hears of a failure through `close`.
+    // The caller detects a later failure through the `close` event.
     return socket.on('error', () => {});
   } catch (error) {
     socket.on('error', () => {}).destroy();

@@ -11,20 +11,13 @@ import { systemReason } from './connect-error.ts';
 import { type DialOptions, dialSsh } from './dial.ts';
 import { type HostKey, HostKeyCheck, type HostKeyPolicy, hostKeyAlgorithms, isPinned } from './host-key.ts';
 import type { Login } from './logins.ts';
-import type { OpenSshLogin } from './openssh-route.ts';
 import { LOGIN_MS } from './shared-connection.ts';
+import type { UserLogin } from './user-config.ts';
 
 /** One SSH login on the route to a machine. */
-export interface Hop extends KeySources {
-  readonly host: string;
-  readonly port: number;
-  readonly user: string;
+export interface Hop extends KeySources, Pick<UserLogin, 'host' | 'port' | 'user' | 'revokedKeys' | 'openssh'> {
   /** OpenSSH lines. If empty, a cluster machine is trusted on first use, and any other hop is refused with a hint. */
   readonly hostKeys: readonly string[];
-  /** Keys that are refused even if they are among `hostKeys`. */
-  readonly revokedKeys?: readonly string[];
-  /** Set where the login may involve certificates. */
-  readonly openssh?: OpenSshLogin;
   /** The cluster's key, for a bastion that is one of its machines. It is offered first. */
   readonly ownKey: SshPrivateKey | null;
   /** Set for the destination of a login, which is trusted on first use like any machine. Receives its host key. */

@@ -17,6 +17,9 @@ import { agentCache, hasSwarm, withSwarm } from './swarm-session.ts';
 import type { Workspace, WorkspaceView } from './workspace.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 
+/** How long a command for a stack waits for the lease, which another deployment may have, ms. */
+export const DEPLOYMENT_WAIT_MS = 300_000;
+
 /** The default time to wait for another operator to finish, ms. */
 const WAIT_MS = 10_000;
 /** How long calls to the managers may continue after Ctrl-C, ms. */

@@ -10,7 +10,7 @@ import {
 } from '../../planning/variables/store.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { checkStoreSize, readStore, writeStore } from '../../swarm/stacks/variables.ts';
-import { withLease } from '../../workspace/with-lease.ts';
+import { DEPLOYMENT_WAIT_MS, withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../engines/require-engines.ts';
 import { readEnvFiles } from './compose-probe.ts';
@@ -23,9 +23,6 @@ export interface VariableChanges {
   readonly changed: readonly string[];
   readonly removed: readonly string[];
 }
-
-/** A deployment may have the lease. */
-const LEASE_MS = 300_000;
 
 /** Linux refuses to start a process with a longer variable. */
 export const VALUE_BYTES_MAX = 127 * 1024;
@@ -85,7 +82,7 @@ export function editVariables(
   };
   return whole.choice.dryRun === true
     ? withEngines(whole, (swarm) => edit(whole, swarm))
-    : withLease(whole, (ws) => withEngines(ws, (swarm) => edit(ws, swarm)), { waitMs: LEASE_MS });
+    : withLease(whole, (ws) => withEngines(ws, (swarm) => edit(ws, swarm)), { waitMs: DEPLOYMENT_WAIT_MS });
 }
 
 /** Adds the variables of env files, and keeps the others. */

@@ -19,7 +19,7 @@ import type { Deadline } from '../../workspace/deadline.ts';
 import { completeListener } from '../../workspace/listener.ts';
 import { runPlan, stepsOf } from '../../workspace/run-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { withLease } from '../../workspace/with-lease.ts';
+import { DEPLOYMENT_WAIT_MS, withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { loadRollouts } from '../declaration/kind-hooks.ts';
 import { ReleasePause, type ReleaseReport } from '../declaration/release-kind.ts';
@@ -68,9 +68,6 @@ export interface Deployment extends StackPlan, ReleaseReport {
 }
 
 type Outcome = Pick<Deployment, 'release' | 'isNew' | 'ports'>;
-
-/** How long a deployment waits for the lease, which another stack's deployment may have, unless its time runs out first. */
-const LEASE_MS = 300_000;
 
 function planOf(planned: PlannedRelease): StackPlan {
   const { request, changes, exposure, data, kinds } = planned;
@@ -124,7 +121,7 @@ export async function runRelease(
   for (let pause: ReleasePause | undefined; ; await pause.wait(unleased)) {
     const pass = { deadline, resumed: pause?.release ?? null };
     const leftMs = deadline.verdictBy - performance.now();
-    const waitMs = pause === undefined ? Math.min(LEASE_MS, leftMs / 2) : leftMs;
+    const waitMs = pause === undefined ? Math.min(DEPLOYMENT_WAIT_MS, leftMs / 2) : leftMs;
     try {
       const { kinds, deployment } = await withLease(unleased, (ws) => runPass(ws, pass), { waitMs });
       for (const kind of kinds) Object.assign(deployment, await kind.finish?.(unleased));

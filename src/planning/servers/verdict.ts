@@ -32,7 +32,7 @@ export function reservedHolder({ kind, name }: OwnedClaim, sshPort: number | und
   return owner === undefined ? null : { kind: owner, name: '' };
 }
 
-/** Whether a conflict stands in the way of a new claim of `stack`. `published` has the ports of its deployed services. */
+/** Whether a conflict blocks a new claim of `stack`. `published` has the ports of its deployed services. */
 export function isObstacle({ claim, holder }: NodeConflict, stack: string, published: readonly string[]): boolean {
   // Swarm itself keeps the published ports of services apart.
   if (holder.kind === 'task' || holder.stack === stack) return false;

@@ -50,8 +50,8 @@ export interface Beginning {
 }
 
 /**
- * Makes this machine the first manager, of a new cluster or of one that is restored. Every part is there before the
- * next leans on it, so a repeat after a crash goes on where it stopped. `deadline` is the caller's, on the monotonic clock.
+ * Makes this machine the first manager, of a new cluster or of one that is restored. Each step finishes before the
+ * next begins, so a rerun after a crash resumes where it stopped. `deadline` is the caller's, on the monotonic clock.
  */
 export async function initCluster(
   agent: AgentHandle,
