@@ -36,6 +36,7 @@ const ROOT = [
   'test/security/node-lookup',
   'test/cli/full-disk',
   'test/swarm/backups/disks',
+  'test/swarm/volumes/mount-disk',
   'test/operations/backup/local-data',
 ];
 

@@ -24,7 +24,7 @@ import { requireApiReachable } from '../../src/provision/api-reachability.ts';
 import { AzureApi, type AzurePorts, CONCURRENCY } from './api.ts';
 import { powerMachines, resizeMachines } from './changes.ts';
 import { listClusterMachines } from './clusters.ts';
-import { regionsLacking, usableImage } from './image.ts';
+import { cannotBoot, isManagedImage, regionsLacking, usableImage } from './image.ts';
 import { givenUp, jobsOf, type Job, setName } from './jobs.ts';
 import { machineOf, placeOf } from './machine.ts';
 import { scaleSetBody, withSecurityType } from './machine-body.ts';
@@ -103,6 +103,13 @@ class AzureDriver implements Driver {
 
   async *create(asked: CreateOrder, signal: AbortSignal): AsyncIterable<Created> {
     const api = await this.#api();
+    const listed = isManagedImage(asked.image) ? await this.types(signal) : [];
+    const canBoot = (type: string): boolean => !listed.find(({ name }) => name === type)?.rejectsSnapshots;
+    if (!canBoot(asked.type)) {
+      for (const { name } of asked.machines) yield unmade(name, cannotBoot(asked.type));
+      return;
+    }
+
     const order = { ...asked, image: await usableImage(api, asked.image, signal) };
     const sets = await this.#setsOf(api, order, signal);
     const promised = new Set(sets.flatMap((set) => namesOf(set)));
@@ -112,7 +119,7 @@ class AzureDriver implements Driver {
     let missing = order.machines.filter((machine) => !known.has(machine.name) && !promised.has(machine.name));
     const types = [
       order.type,
-      ...this.#options.fallback_types.filter((one) => isArmType(one) === isArmType(order.type)),
+      ...this.#options.fallback_types.filter((one) => isArmType(one) === isArmType(order.type) && canBoot(one)),
     ];
     // What there is no room for is tried in the next type, as far as the configuration names one.
     for (const [at, type] of types.entries()) {

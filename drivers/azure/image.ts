@@ -3,7 +3,7 @@
  * subscription by its id.
  */
 import type { ImageReference, VirtualMachine } from '@azure/arm-compute';
-import { failureIn } from '../../src/errors.ts';
+import { BeltError, cmd, failureIn } from '../../src/errors.ts';
 import type { AzureApi } from './api.ts';
 import { isArmType } from './types.ts';
 
@@ -63,6 +63,14 @@ export async function regionsLacking(
   for (const region of regions) if (await lacks(region)) lacking.push(region);
   return lacking;
 }
+
+/** Whether machines boot from a managed image: the given one, or the one that belt creates for a snapshot. */
+export const isManagedImage = (image: string | null): boolean => OWN.test(image ?? '');
+
+export const cannotBoot = (type: string): BeltError =>
+  new BeltError('driver', `Size ${type} has only NVMe disks, so it cannot boot from a snapshot or a managed image`, {
+    hint: { commands: [cmd`belt sizes`], text: 'Use a size up to v5, or a marketplace or gallery image.' },
+  });
 
 /** The image of a machine, as it is shown. */
 export function imageOf(vm: VirtualMachine): string | null {

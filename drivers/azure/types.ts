@@ -59,6 +59,8 @@ export async function listTypes(api: AzureApi, location: string, signal: AbortSi
       isSpecial: !PLAIN.test(sku.name),
       ...(capability('CpuArchitectureType') === 'Arm64' ? { isArm: true } : {}),
       ...(capability('LowPriorityCapable') === 'False' ? { isOnDemandOnly: true } : {}),
+      // A managed image cannot declare that it supports NVMe.
+      ...(/scsi/i.test(capability('DiskControllerTypes') ?? 'SCSI') ? {} : { rejectsSnapshots: true }),
       ...(closed.has(sku.family?.toLowerCase() ?? '') ? { isClosed: true } : {}),
     });
   }

@@ -16,8 +16,8 @@ import type { DigitalOceanOptions } from './options.ts';
 import { check, Droplet, Volume } from './responses.ts';
 import { clusterTag } from './tags.ts';
 
-/** The API has no prices for volumes. The limit per droplet is the one that DigitalOcean's CSI driver assumes. */
-const OFFER = { minGb: 1, maxGb: 16_384, perMachine: 7, pricePerGbMonth: 0.1 } as const;
+/** The API has no prices for volumes. */
+const OFFER = { minGb: 1, maxGb: 16_384, perMachine: 15, pricePerGbMonth: 0.1 } as const;
 const NAME = /^belt-([0-9a-f-]{36})$/;
 /** How long a new volume may be missing from the list, ms. */
 const LAG_MS = 30_000;

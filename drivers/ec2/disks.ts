@@ -2,7 +2,7 @@
 import type * as Sdk from '@aws-sdk/client-ec2';
 
 import { type Pace, realPace } from '../../src/concurrency/clock.ts';
-import { BeltError } from '../../src/errors.ts';
+import { BeltError, isBeltError } from '../../src/errors.ts';
 import { withinRegion } from '../../src/machines/regional-id.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import type { DiskOffer, DiskRef, MachinePower } from '../../src/planning/disks/cloud.ts';
@@ -34,6 +34,8 @@ const PRICES: Readonly<Record<string, number>> = {
 };
 /** How long EC2 may deny that a new instance exists, ms. */
 const LAG_MS = 300_000;
+/** How many failed volumes one disk can have within the lifetime of a request token. */
+const TOKENS_MAX = 100;
 
 interface EbsDisk extends SeenDisk {
   readonly device: string | undefined;
@@ -53,6 +55,7 @@ function diskOf(volume: Sdk.Volume, region: string): EbsDisk {
     pricePerMonth: price === undefined ? null : price * sizeGb,
     pending: ['attached', 'available', 'error'].includes(state) ? null : state,
     failure: volume.State === 'error' ? 'error' : undefined,
+    isAttaching: state === 'attaching',
     device: attachment?.Device,
   };
 }
@@ -100,6 +103,9 @@ export async function diskDevicesOf(
 }
 
 class EbsVolumes implements DiskCalls<EbsDisk> {
+  readonly vanishedHint =
+    "EC2 does that if it may not use the account's default KMS key for EBS. Allow kms:Decrypt, kms:CreateGrant and " +
+    'kms:GenerateDataKeyWithoutPlaintext on that key, and rerun the command.';
   readonly #regions: Regions;
   readonly #pace: Pace;
 
@@ -152,17 +158,26 @@ class EbsVolumes implements DiskCalls<EbsDisk> {
       { Key: DISK_KEY_TAG, Value: order.key },
       { Key: 'Name', Value: `${cluster.cluster} ${order.volume}`.slice(0, 255) },
     ];
-    const command = new region.sdk.CreateVolumeCommand({
-      ClientToken: order.key,
+    const input: Sdk.CreateVolumeCommandInput = {
       AvailabilityZone: zoneOf(near),
       Size: order.sizeGb,
       VolumeType: 'gp3',
       Encrypted: true,
       TagSpecifications: [{ ResourceType: 'volume', Tags }],
-    });
-    const { VolumeId: id } = await region.call<Sdk.CreateVolumeCommandOutput>('mutate', command, signal);
-    if (id === undefined) throw new BeltError('driver_unavailable', "EC2's response contains no volume");
-    return { id, region: region.name };
+    };
+
+    // A volume that has failed leaves its token unusable for about 12 hours. Every run tries the same sequence.
+    for (let failed = 0; ; failed += 1) {
+      const ClientToken = failed === 0 ? order.key : `${order.key}-${failed}`;
+      const command = new region.sdk.CreateVolumeCommand({ ...input, ClientToken });
+      try {
+        const { VolumeId: id } = await region.call<Sdk.CreateVolumeCommandOutput>('mutate', command, signal);
+        if (id === undefined) throw new BeltError('driver_unavailable', "EC2's response contains no volume");
+        return { id, region: region.name };
+      } catch (error) {
+        if (!isBeltError(error) || error.reason !== 'IdempotentParameterMismatch' || failed >= TOKENS_MAX) throw error;
+      }
+    }
   }
 
   async attach(disk: EbsDisk, machine: Machine, signal: AbortSignal): Promise<unknown> {

@@ -5,7 +5,7 @@
 import type * as Sdk from '@aws-sdk/client-ec2';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
 import { eachOf, fanOut } from '../../src/concurrency/fan-out.ts';
-import type { Outcome } from '../../src/errors.ts';
+import { BeltError, cmd, type Outcome } from '../../src/errors.ts';
 import type { ClusterName, ClusterTag, Machine, MachineStatus } from '../../src/machines/machine.ts';
 import { done } from '../../src/machines/outcome.ts';
 import {
@@ -17,6 +17,7 @@ import {
   type CloudRequest,
 } from '../../src/provision/change.ts';
 import {
+  CANNOT_STOP,
   type Created,
   type CreateOrder,
   type Driver,
@@ -44,6 +45,13 @@ const SETTLE_MS = 300_000;
 const POLL_MS = 5_000;
 /** New instances may be unknown to other calls for a moment: found late is not lost. */
 const LAG_MS = 4_000;
+
+/** belt's spot requests are one-time, so that EC2 never starts a machine that belt has replaced. */
+const spotCannotStop = (): BeltError =>
+  new BeltError('driver', 'EC2 cannot stop a one-time spot instance', {
+    reason: CANNOT_STOP,
+    hint: { commands: [cmd`belt rm --help`], text: 'Restart the machine, or remove it.' },
+  });
 
 /** Makes the driver; the SDK is loaded when the first method needs it. */
 export function createDriver(options: Ec2Options, ports: Ec2Ports = {}): Driver {
@@ -179,6 +187,7 @@ class Ec2Driver implements Driver {
 
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
     if (action === 'pause' || action === 'unpause') return cannotPause(ids, 'EC2 does not support pausing an instance');
+    const before = new Map<string | undefined, Sdk.Instance>();
     const request = this.#request((region, InstanceIds) => {
       const { sdk } = region;
       const count = InstanceIds.length;
@@ -188,13 +197,13 @@ class Ec2Driver implements Driver {
           bucket: 'runInstances',
           count,
         });
+      if (InstanceIds.some((id) => before.get(id)?.InstanceLifecycle === 'spot')) throw spotCannotStop();
       // Force alone still tries a clean shutdown first.
       const cut = action === 'kill' ? { Force: true, SkipOsShutdown: true } : { Force: false };
       const stop = new sdk.StopInstancesCommand({ InstanceIds, ...cut });
       return region.call('mutate', stop, signal, { bucket: 'stopInstances', count });
     });
     const goal = powerGoal(action, ({ instance }: Found) => this.#status(instance));
-    const before = new Map<string | undefined, Sdk.Instance>();
     const change = {
       ...goal,
       ...request,

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { withRetry } from '../../src/concurrency/retry.ts';
-import { BeltError } from '../../src/errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../src/errors.ts';
 import { withinRegion } from '../../src/machines/regional-id.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import type { DiskOffer, DiskRef, MachinePower } from '../../src/planning/disks/cloud.ts';
@@ -40,6 +40,7 @@ const Volume = v.object({
 });
 type Volume = v.InferOutput<typeof Volume>;
 const OneVolume = v.object({ volume: Volume });
+const Messages = v.object({ messages: v.array(v.object({ user_message: v.string(), created_at: v.string() })) });
 const Zones = v.object({ availabilityZoneInfo: v.array(v.object({ zoneName: v.string() })) });
 
 /** A proxy's 404 says nothing about the resource, so only the service's own counts. */
@@ -175,6 +176,16 @@ class CinderVolumes implements DiskCalls {
   grow({ id, region }: SeenDisk, sizeGb: number, signal: AbortSignal): Promise<unknown> {
     const request = { body: { 'os-extend': { new_size: sizeGb } }, version: 'volume 3.42' };
     return this.#cloud.region(region).once('cinder', 'POST', `/volumes/${id}/action`, request, signal);
+  }
+
+  /** Cinder reports a failure of its scheduler or back end only as a message. Clouds may deny access to those. */
+  async explain({ id, region }: SeenDisk, signal: AbortSignal): Promise<string | undefined> {
+    const request = { query: { resource_uuid: id }, version: 'volume 3.5' };
+    const reply = await this.#cloud.region(region).once('cinder', 'GET', '/messages', request, signal).catch(failureIn);
+    if (isBeltError(reply) || !v.is(Messages, reply)) return undefined;
+
+    const newest = reply.messages.toSorted((a, b) => a.created_at.localeCompare(b.created_at)).at(-1);
+    return newest && `Cinder reported: ${JSON.stringify(newest.user_message.slice(0, 300))}`;
   }
 
   remove({ id, region }: SeenDisk, signal: AbortSignal): Promise<unknown> {

@@ -63,6 +63,8 @@ export interface MachineType {
   readonly isClosed?: boolean | undefined;
   /** The cloud has no spot machines of this type. */
   readonly isOnDemandOnly?: boolean | undefined;
+  /** A machine of this type cannot boot from a snapshot, and so not from a prepared image either. */
+  readonly rejectsSnapshots?: boolean | undefined;
 }
 
 /** The tags every machine of a cluster carries, whatever characters the cloud allows for them. */

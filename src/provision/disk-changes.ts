@@ -16,6 +16,8 @@ export interface SeenDisk extends CloudDisk {
   readonly failure?: string | undefined;
   /** Why the last request failed after the cloud had accepted it. */
   readonly lastError?: string | undefined;
+  /** The pending change is an attachment that a detach request cancels. */
+  readonly isAttaching?: boolean | undefined;
 }
 
 /** A method that changes a disk may return as soon as the cloud has accepted the request. */
@@ -33,10 +35,16 @@ export interface DiskCalls<Seen extends SeenDisk = SeenDisk> extends Pick<Disks,
   remove(disk: Seen, signal: AbortSignal): Promise<unknown>;
   /** Whether an error that is normally permanent only means that the disk or the machine is busy. */
   isBusy?(error: BeltError): boolean;
+  /** The cause of the last failure, for a cloud that does not report it with the disk. */
+  explain?(disk: Seen, signal: AbortSignal): Promise<string | undefined>;
+  /** What to check if the cloud accepts an order, and then deletes the new disk. */
+  readonly vanishedHint?: string;
 }
 
 /** An accepted request that has had no visible effect for this long is sent again, ms. */
 const RESEND_MS = 30_000;
+/** An attachment that is still pending after this long does not complete, ms. */
+const STUCK_MS = 90_000;
 /** A failover waits for two changes, so the interval does not grow. */
 const POLL_MS = 1000;
 
@@ -56,6 +64,8 @@ interface Change<Seen> {
   /** Throws if the change must not be made. */
   isDone(disk: Seen | null): boolean;
   request?(disk: Seen): Promise<unknown>;
+  /** Runs if an attachment hangs. */
+  whenStuck?(disk: Seen, machineId: string): Promise<unknown>;
 }
 
 function toCloudDisk({ id, region, key, sizeGb, machineId, pricePerMonth }: SeenDisk): CloudDisk {
@@ -95,12 +105,32 @@ class AwaitedDisks<Seen extends SeenDisk> implements Disks {
 
   async create(cluster: ClusterTag, order: DiskOrder, near: Machine, signal: AbortSignal): Promise<CloudDisk> {
     const ref = await this.#calls.create(cluster, order, near, signal);
+    let seenAt = this.#pace.now();
+    let isNew = false;
     const created = await this.#change(cluster, ref, signal, {
       goal: 'created',
-      // A new disk can be unknown to the cloud's reads for a moment.
-      isDone: (disk) => disk !== null && usable(disk, ref).pending === null,
+      isDone: (disk) => {
+        // A new disk can be unknown to the cloud's reads for a while.
+        if (disk === null) return this.#pace.now() - seenAt >= STUCK_MS;
+        seenAt = this.#pace.now();
+        isNew ||= disk.pending === 'creating';
+        return disk.pending === null || disk.failure !== undefined;
+      },
     });
+
+    if (created === null)
+      throw new BeltError('driver', `The cloud accepted the order of disk ${ref.id}, and then deleted the disk`, {
+        hint: { rerun: true, text: this.#calls.vanishedHint ?? "Check the cloud's event log, and rerun the command." },
+      });
+    if (created.failure !== undefined && isNew) throw await this.#discard(cluster, created, signal);
     return toCloudDisk(usable(created, ref));
+  }
+
+  /** Deletes a disk that failed during its creation. It has no data, and a rerun would find it by its key. */
+  async #discard(cluster: ClusterTag, disk: Seen, signal: AbortSignal): Promise<BeltError> {
+    const cause = (await this.#calls.explain?.(disk, signal)) ?? disk.lastError ?? `status ${disk.failure}`;
+    await this.remove(cluster, disk, signal);
+    return new BeltError('driver', `Failed to create disk ${disk.id}: ${cause}`, { hint: { rerun: true } });
   }
 
   async attach(cluster: ClusterTag, ref: DiskRef, machine: Machine, signal: AbortSignal): Promise<string[]> {
@@ -115,6 +145,15 @@ class AwaitedDisks<Seen extends SeenDisk> implements Disks {
         return disk.machineId !== null && disk.pending === null;
       },
       request: (disk) => this.#calls.attach(disk, machine, signal),
+      whenStuck: async (disk) => {
+        await this.#calls.detach(disk, machine.id, signal);
+        await this.detach(cluster, ref, machine.id, signal);
+        const message = `The attachment of disk ${ref.id} to ${machine.name} hung for ${STUCK_MS / 1000}s, so belt canceled it`;
+        throw new BeltError('timeout', message, {
+          machine: machine.name,
+          hint: { rerun: true, text: 'If it hangs again, restart the machine or use another node.' },
+        });
+      },
     });
     return this.#calls.paths(usable(attached, ref), machine, signal);
   }
@@ -125,14 +164,24 @@ class AwaitedDisks<Seen extends SeenDisk> implements Disks {
       // A pending change without a machine can be an attachment that the cloud does not show yet.
       isDone: (disk) => (disk?.machineId === null ? disk.pending === null : disk?.machineId !== machineId),
       request: (disk) => this.#calls.detach(disk, machineId, signal),
+      whenStuck: (disk, holder) => this.#calls.detach(disk, holder, signal),
     });
   }
 
   async grow(cluster: ClusterTag, ref: DiskRef, sizeGb: number, signal: AbortSignal): Promise<void> {
+    let wasAccepted = false;
     await this.#change(cluster, ref, signal, {
       goal: `enlarged to ${sizeGb} GB`,
       isDone: (disk) => usable(disk, ref).sizeGb >= sizeGb && disk?.pending === null,
-      request: (disk) => this.#calls.grow(disk, sizeGb, signal),
+      request: async (disk) => {
+        const cause = wasAccepted ? await this.#calls.explain?.(disk, signal) : undefined;
+        if (cause !== undefined)
+          throw new BeltError('driver', `Failed to enlarge disk ${ref.id} to ${sizeGb} GB: ${cause}`, {
+            hint: `The disk keeps its data and its ${disk.sizeGb} GB. Some storage back ends cannot enlarge an attached disk.`,
+          });
+        await this.#calls.grow(disk, sizeGb, signal);
+        wasAccepted = true;
+      },
     });
   }
 
@@ -153,7 +202,8 @@ class AwaitedDisks<Seen extends SeenDisk> implements Disks {
     const read = (): Promise<Seen | null> => this.#calls.read(cluster, ref, signal);
     let acceptedAt = Number.NEGATIVE_INFINITY;
     let lastError: string | undefined;
-    let pending: string | null = null;
+    let last: Seen | null = null;
+    let stuckAt = Number.POSITIVE_INFINITY;
 
     const request = async (disk: Seen): Promise<Seen | null> => {
       try {
@@ -177,7 +227,14 @@ class AwaitedDisks<Seen extends SeenDisk> implements Disks {
       let disk = await read();
       const isDue = pace.now() - acceptedAt >= RESEND_MS;
       if (!change.isDone(disk) && disk?.pending === null && isDue) disk = await request(disk);
-      pending = disk?.pending ?? null;
+
+      stuckAt = disk?.isAttaching ? Math.min(stuckAt, pace.now() + STUCK_MS) : Number.POSITIVE_INFINITY;
+      if (disk?.machineId && pace.now() >= stuckAt) {
+        stuckAt = Number.POSITIVE_INFINITY;
+        await change.whenStuck?.(disk, disk.machineId);
+      }
+
+      last = disk;
       lastError = disk?.lastError ?? lastError;
       return change.isDone(disk) ? { disk } : null;
     };
@@ -185,7 +242,9 @@ class AwaitedDisks<Seen extends SeenDisk> implements Disks {
     const result = await lookFor(look, { forMs: DISK_CHANGE_MS, everyMs: POLL_MS, pace }, signal);
     if (result !== null) return result.disk;
 
-    const status = pending === null ? '' : ` (status ${pending})`;
+    const disk = last as Seen | null;
+    if (disk !== null) lastError ??= await this.#calls.explain?.(disk, signal);
+    const status = disk?.pending ? ` (status ${disk.pending})` : '';
     const cause = lastError === undefined ? '' : `: ${lastError}`;
     throw new BeltError(
       'timeout',

@@ -170,3 +170,6 @@ export interface OptionContext {
   /** The regions of this driver's unfinished orders. */
   readonly orderedRegions: () => readonly string[];
 }
+
+/** The `reason` of a failed `stop` or `kill` of a machine that only its destruction can power off. */
+export const CANNOT_STOP = 'CannotStop';

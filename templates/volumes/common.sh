@@ -14,9 +14,19 @@ disk_of() { [ -f "$root/volumes/$1/opts.json" ] && grep -oE '[0-9a-f-]{13}-8d15-
 has_disk() { [ -f "$root/volumes/$1/opts.json" ] && [ -b "/dev/disk/by-uuid/$(disk_of "$1")" ]; }
 # mount_disk KEY: Docker mounts a disk only while a task runs, so belt has a mount of its own. One kernel can share it.
 disks=/run/belt-disks
+# Without -w, mount falls back to read-only while udev has such a mount, and that would block Docker's mount for good.
 mount_disk() {
-  mountpoint -q "$disks/$1" && return
-  mkdir -p "$disks/$1" && chmod 700 "$disks" && mount -t ext4 "/dev/disk/by-uuid/$1" "$disks/$1" && return
+  if mountpoint -q "$disks/$1"; then
+    [ -w "$disks/$1" ] && return
+    umount "$disks/$1" || return 1
+  fi
+  mkdir -p "$disks/$1" && chmod 700 "$disks" || return 1
+  for _ in $(seq 50); do
+    refusal=$(mount -w -t ext4 "/dev/disk/by-uuid/$1" "$disks/$1" 2>&1) && return
+    [ -b "/dev/disk/by-uuid/$1" ] || break
+    sleep 0.2
+  done
+  printf '%s\n' "$refusal" >&2
   rmdir "$disks/$1"
   return 1
 }

@@ -20,6 +20,8 @@ open_disk() {
   fi
 
   find_device "/dev/disk/by-uuid/$1"
+  # A udev rule on DigitalOcean's images mounts each new device for a moment.
+  udevadm settle --timeout=10 2>/dev/null
   [ "$(field_of UUID "$device")" = "$1" ] || fail "$device has another file system" 77
   ready
   [ "$(field_of LABEL "$device")" != "$complete" ] || echo complete

@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { createDisks } from '../../drivers/plugin/disks.ts';
 import { PluginOptions } from '../../drivers/plugin/options.ts';
+import { powerOff } from '../../src/operations/disks/power-off.ts';
 import { KEY } from '../drivers/hetzner/fixture.ts';
 import { CLUSTER, never, order } from '../drivers/order.ts';
 import { PluginCloud } from '../fakes/plugin/cloud.ts';
@@ -156,6 +157,94 @@ test('ec2: an image omits the disk, a busy disk is not forced off, and a new ins
   expect(region.volumes.get(disk.id).change).toBeUndefined();
   region.volumes.get(disk.id).isMounted = true;
   await expect(cloud.on('detach', disk, cloud.machines[0].id)).rejects.toThrow(/Timed out .*status busy/);
+});
+
+test('ec2: a volume that vanishes names the KMS key, and a rerun creates it once that is allowed', async () => {
+  const { fake, on, machines, count } = await cloudWith('ec2');
+  const { options } = fake.region('eu-west-1');
+  const wanted = newOrder();
+
+  options.deniesKey = true;
+  for (let run = 0; run < 2; run += 1) {
+    const error = await on('create', wanted, machines[0]).catch((thrown) => thrown);
+    expect(error.message).toContain('then deleted');
+    expect(JSON.stringify(error.hint)).toContain('kms:CreateGrant');
+  }
+
+  options.deniesKey = false;
+  const disk = await on('create', wanted, machines[0]);
+  expect([await on('create', wanted, machines[0]), count()]).toEqual([disk, 1]);
+});
+
+test('ec2: an attachment that hangs is canceled, also after a crash, and a rerun attaches the disk', async () => {
+  const { fake, on, machines } = await cloudWith('ec2');
+  const [machine] = machines;
+  const region = fake.region('eu-west-1');
+  const disk = await on('create', newOrder(), machine);
+
+  region.options.hangsAttachments = true;
+  await expect(on('attach', disk, machine)).rejects.toThrow(/hung for 90s, so belt canceled it/);
+  expect(await on('get', disk)).toMatchObject({ machineId: null });
+
+  Object.assign(region.volumes.get(disk.id), { instance: machine.id.split('/')[1], change: 'attaching' });
+  await on('detach', disk, machine.id);
+
+  region.options.hangsAttachments = false;
+  await on('attach', disk, machine);
+  expect(await on('get', disk)).toMatchObject({ machineId: machine.id });
+});
+
+test('ec2: a spot machine cannot be stopped, so a failover destroys it unless it has local volumes', async () => {
+  const { fake, driver, machines, attached, powerOf, on } = await cloudWith('ec2', [0, 0]);
+  const [spot, other] = machines;
+  const disk = await attached();
+  fake.region('eu-west-1').instances.get(spot.id.split('/')[1]).spot = true;
+  expect(await driver.power([spot.id, other.id], 'stop', never)).toMatchObject([
+    { ok: false, error: { message: expect.stringContaining('spot') } },
+    { ok: true },
+  ]);
+
+  const node = { name: 'n0', machineId: spot.id, labels: { 'belt.volume.db': 'true', 'belt.volume.files': 'true' } };
+  await expect(powerOff(driver, { ...node, onDisks: ['db'] }, never)).rejects.toThrow(/would delete volume files/);
+  expect(await powerOf()).toBe('running');
+
+  await powerOff(driver, { ...node, onDisks: ['db', 'files'] }, never);
+  await on('detach', disk, spot.id);
+  await on('attach', disk, other);
+  expect(await powerOf()).toBe('deleted');
+});
+
+test("openstack: reports the back end's failures, and a rerun succeeds without them", async () => {
+  const { fake, on, machines, count } = await cloudWith('openstack');
+  const { dataVolumes } = fake.region('RegionOne');
+  const wanted = newOrder();
+
+  dataVolumes.backEndFault = 'No back end has enough space';
+  await expect(on('create', wanted, machines[0])).rejects.toThrow(/Failed to create .*enough space/);
+  expect(count()).toBe(0);
+  dataVolumes.backEndFault = null;
+  const disk = await on('create', wanted, machines[0]);
+  await on('attach', disk, machines[0]);
+
+  dataVolumes.backEndFault = 'The back end cannot extend an attached volume';
+  await expect(on('grow', disk, 20)).rejects.toThrow(/Failed to enlarge .*attached volume/);
+  dataVolumes.backEndFault = null;
+  await on('grow', disk, 20);
+  expect(await on('get', disk)).toMatchObject({ sizeGb: 20 });
+});
+
+test('azure: a size with only NVMe disks is refused for a snapshot, and boots from the base image', async () => {
+  const cloud = await cloudWith('azure');
+  await snapshotOf(cloud);
+  const [{ id: image }] = await (await cloud.load('snapshots', 'createSnapshots')).list(CLUSTER, never);
+  const size = { name: 'Standard_D2als_v6', memoryMb: 4096, vcpus: 2, family: 'standardDalv6Family', isNvmeOnly: true };
+  cloud.fake.subscription.sizes = [...cloud.fake.subscription.sizes, size];
+  const driver = await cloud.load('driver', 'createDriver');
+  const machines = [{ name: 'new', region: cloud.machines[0].region, zone: null }];
+  const create = (more) => order(driver, '', size.name, 0, { machines, sshPublicKeys: [KEY], ...more });
+
+  expect((await create({ image })).errors.map(String)).toEqual([expect.stringContaining('only NVMe')]);
+  expect((await create({})).errors).toEqual([]);
 });
 
 test('azure: a new machine with the same name is another machine, and attaches the surviving disk', async () => {

@@ -2,17 +2,29 @@
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { readTemplate } from '../../files/template.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { findUpward, onDeclared, readDeclared } from '../declaration/declared.ts';
+import { type Declared, findUpward, onDeclared, readDeclared } from '../declaration/declared.ts';
 import { inForce, type Settings } from '../../config/settings.ts';
 
 const CLOUDS = ['digitalocean', 'ec2', 'azure', 'openstack', 'hetzner'];
+const ROUTE_53 = {
+  Sid: 'MaintainRecords',
+  Effect: 'Allow',
+  Action: ['ChangeResourceRecordSets', 'GetChange', 'ListHostedZonesByName', 'ListResourceRecordSets'].map(
+    (action) => `route53:${action}`,
+  ),
+  Resource: '*',
+};
 
 /** The policy in the cloud's own JSON format, or null if the driver has no cloud. */
 export function controllerPolicy(driver: string): string | null {
   return CLOUDS.includes(driver) ? readTemplate(`keeper/policy-${driver}.json`) : null;
 }
 
-function configuredPolicy(settings: Settings, driver: string): string | null {
+function configuredPolicy(
+  settings: Settings,
+  driver: string,
+  { usesRoute53 }: { usesRoute53: boolean },
+): string | null {
   const policy = controllerPolicy(driver);
   const keys = driver === 'ec2' ? ['instance_profile', 'manager_instance_profile'] : [];
   const profiles = keys.flatMap((key) => inForce(settings, driver, key)?.value ?? []).map(String);
@@ -20,15 +32,19 @@ function configuredPolicy(settings: Settings, driver: string): string | null {
 
   // The IAM console gives a profile the name of its role.
   const roles = profiles.map((profile) => `arn:*:iam::*:role/${profile.replace(/^.*:instance-profile\//, '')}`);
-  return policy.replace('"arn:*:iam::*:role/belt-*"', JSON.stringify(roles.length === 1 ? roles[0] : roles));
+  const named = policy.replace('"arn:*:iam::*:role/belt-*"', JSON.stringify(roles.length === 1 ? roles[0] : roles));
+  if (!usesRoute53 || inForce(settings, driver, 'manager_instance_profile') === undefined) return named;
+
+  // With a role of their own, the managers also use it for the DNS records.
+  const parsed = JSON.parse(named) as { Statement: object[] };
+  return JSON.stringify({ ...parsed, Statement: [...parsed.Statement, ROUTE_53] }, null, 2);
 }
 
-/** The workspace of the cluster file's groups. Null if there is no file, or it is unfinished or for another cluster. */
-async function groupsWorkspace(ws: Workspace): Promise<Workspace | null> {
+/** The cluster file. Null if there is no file, or it is unfinished or for another cluster. */
+async function clusterFile(ws: Workspace): Promise<Declared | null> {
   if (findUpward(ws.ports.cwd) === null) return null;
-  return readDeclared(ws, undefined).then(
-    (declared) => declared.ws,
-    (error: unknown) => (isBeltError(error, 'config') || isBeltError(error, 'usage') ? null : Promise.reject(error)),
+  return readDeclared(ws, undefined).catch((error: unknown) =>
+    isBeltError(error, 'config') || isBeltError(error, 'usage') ? null : Promise.reject(error),
   );
 }
 
@@ -37,12 +53,16 @@ async function groupsWorkspace(ws: Workspace): Promise<Workspace | null> {
  * `--driver` selects one. Throws `failed` if the cluster has no cloud.
  */
 export async function policyInUse(ws: Workspace): Promise<string> {
-  const declared = (await groupsWorkspace(ws)) ?? onDeclared(ws, true);
+  const file = await clusterFile(ws);
+  const declared = file?.ws ?? onDeclared(ws, true);
+  const dns = file?.sections.dns;
+  const usesRoute53 = typeof dns === 'object' && dns.provider === 'route53';
+
   const settings = await declared.settings();
   const { driver } = settings;
   const drivers = ws.choice.driver === undefined ? (declared.choice.drivers ?? [driver]) : [driver];
   const policies = drivers.flatMap((name) => {
-    const policy = configuredPolicy(settings, name);
+    const policy = configuredPolicy(settings, name, { usesRoute53 });
     return policy === null ? [] : [{ name, policy }];
   });
   if (policies.length > 1)

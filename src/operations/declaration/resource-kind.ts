@@ -55,6 +55,7 @@ interface GroupOrder {
   readonly ask: CreateAsk;
   readonly options: Readonly<Record<string, unknown>>;
   readonly isArm?: boolean | undefined;
+  readonly rejectsSnapshots?: boolean | undefined;
 }
 
 export interface KindInput {

@@ -1,7 +1,7 @@
 /** The controller's failover: power off the unreachable machine, wait for the cloud to confirm it, and move the disk. */
 import { isBeltError, failureIn, BeltError } from '../../errors.ts';
 import type { CloudDisks } from '../volumes/cloud-disks.ts';
-import type { DiskEntry } from '../../planning/disks/record.ts';
+import { currentDisks, type DiskEntry } from '../../planning/disks/record.ts';
 import { whyNoPowerOff, type Failover, FAILOVER_DEFAULT } from '../../planning/recovery/disk-failover.ts';
 import { GroupState } from '../declaration/group-state.ts';
 import type { NodeRow } from '../../schemas/shapes.ts';
@@ -15,7 +15,7 @@ import { journalDecision } from '../../swarm/records/journal.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { runFailover, readFailovers } from '../volumes/attach-disks.ts';
 import { spanOf } from '../../range/counted.ts';
-import { throwFailure } from '../../machines/outcome-error.ts';
+import { powerOff } from './power-off.ts';
 import { withCount, toGroup } from '../../planning/groups/group.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 
@@ -93,7 +93,8 @@ async function fence(
   const why = `unreachable for ${spanOf(node.silentMs ?? 0)} with the disk of volume ${disk.volume}`;
   await journalDecision(swarm, { action: 'kill', on: [node.name], why });
   ws.tell('work_moves', `Powering off ${node.name}, which was ${why}.`);
-  throwFailure(await (await ws.driver(disk.driver)).power([holder.id], 'kill', ws.signal));
+  const onDisks = currentDisks(await diskRecord.value(swarm)).map(({ volume }) => volume);
+  await powerOff(await ws.driver(disk.driver), { ...node, machineId: holder.id, onDisks }, ws.signal);
 
   const isOff = async (): Promise<true | null> => !(await cloud.isRunning(disk, holder.id)) || null;
   if ((await lookFor(isOff, POWER_OFF, ws.signal)) === null)

@@ -40,6 +40,7 @@ export interface ResolvedRequest {
   readonly vcpus: number | null;
   /** Undefined for an unknown type. */
   readonly isArm?: boolean | undefined;
+  readonly rejectsSnapshots?: boolean | undefined;
   readonly ask: CreateAsk;
   /** Use a prepared image in place of `ask.image` where there is one. Such a request is never rolled back. */
   readonly usesPrepared?: boolean | undefined;
@@ -150,6 +151,7 @@ export async function resolveCreateRequests(
       size,
       vcpus: type?.vcpus ?? null,
       isArm: type && type.isArm === true,
+      rejectsSnapshots: type?.rejectsSnapshots,
       minMemoryMb: memoryOfSize(wanted),
       withdrawn: withdrawn.concat(noSize ?? []).join('; ') || undefined,
     };

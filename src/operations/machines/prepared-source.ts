@@ -17,7 +17,7 @@ import { valueDigest } from '../../planning/facts/fact.ts';
 /** New machines wait no longer than this for the list of images, ms. */
 const LIST_MS = 10_000;
 
-export type ImageSource = Pick<ResolvedRequest, 'ask' | 'options' | 'isArm'>;
+export type ImageSource = Pick<ResolvedRequest, 'ask' | 'options' | 'isArm' | 'rejectsSnapshots'>;
 
 function baseImageOf({ ask, options }: ImageSource): string | null {
   return ask.image ?? (options['image'] === undefined ? null : String(options['image']));
@@ -50,6 +50,8 @@ async function chooseImages(
   orders: readonly OrderRecord[],
 ): Promise<Map<string | null, OrderedMachine[]>> {
   const { driver, type, machines, tags } = request.ask;
+  if (request.rejectsSnapshots) return new Map([[null, [...machines]]]);
+
   const key = await imageKeyOf(ws, request);
   const images = await listPreparedImages(ws, driver, within(LIST_MS, ws.signal)).catch((error: unknown) => {
     ws.signal.throwIfAborted();

@@ -196,7 +196,7 @@ export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise
   const options = await ws.driverOptions(name, settings);
   const types = await driver.types(ws.signal);
   const size = resolveSize(types, sizeName, [...new Set(machines.map(({ region }) => region))]);
-  const { vcpus = null, isArm } = types.find((type) => type.name === size.type) ?? {};
+  const { vcpus = null, isArm, rejectsSnapshots } = types.find((type) => type.name === size.type) ?? {};
   // The image of a machine without a record is unknown, so use the configured one.
   const chosen = image ?? (await imageOf(ws, name, topInForce(settings, name, 'image') ?? null, machines));
   const tags = batch.isManager && hasManagerIdentity(options) ? MANAGER_TAGS : undefined;
@@ -210,6 +210,7 @@ export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise
     size,
     vcpus,
     isArm,
+    rejectsSnapshots,
     ask,
   };
 }

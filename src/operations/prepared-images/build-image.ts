@@ -54,7 +54,8 @@ export interface ImageBuild extends ImageNeed {
 /** One need for each region of the request. Empty if the driver cannot create such machines from a snapshot. */
 export async function imageNeeds(ws: WorkspaceView, source: ImageSource): Promise<ImageBuild[]> {
   const { driver, machines, memoryMb } = source.ask;
-  if ((await ws.beside(driver, 'snapshots')) === null || (source.isArm && SNAPSHOT_TERMS[driver]?.lacksArm)) return [];
+  const cannotBoot = source.rejectsSnapshots || (source.isArm && SNAPSHOT_TERMS[driver]?.lacksArm);
+  if (cannotBoot || (await ws.beside(driver, 'snapshots')) === null) return [];
 
   const key = await imageKeyOf(ws, source);
   return machines.map(({ region }) => ({ key, region, memoryMb: memoryMb ?? Number.MAX_SAFE_INTEGER, source }));

@@ -82,8 +82,10 @@ function source(sub: Subscription, id: string | undefined, type: string, locatio
 }
 
 /** An image must be there; one that is named by its id, in the machine's own place. Throws {@link ArmError}. */
-export function checkImage(sub: Subscription, storageProfile: unknown, location: unknown): void {
+export function checkImage(sub: Subscription, storageProfile: unknown, location: unknown, size: unknown): void {
   const image = (storageProfile as { imageReference?: Record<string, string> } | undefined)?.imageReference;
+  if (image?.['id'] !== undefined && sub.sizes.some(({ name, isNvmeOnly }) => name === size && isNvmeOnly))
+    throw new ArmError(400, 'InvalidParameter', `The VM size '${size}' cannot boot with this OS image or disk.`);
   if (image?.['id'] !== undefined) source(sub, image['id'], IMAGE, location);
   else if (image !== undefined) checkPlatformImage(image);
 }

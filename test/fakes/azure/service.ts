@@ -380,6 +380,7 @@ class AzureService implements FakeService {
         { name: 'MaxDataDiskCount', value: String(maxDataDisks(s)) },
         { name: 'vCPUs', value: String(s.vcpus) },
         { name: 'CpuArchitectureType', value: s.family === 'standardBpsv2Family' ? 'Arm64' : 'x64' },
+        ...(s.isNvmeOnly ? [{ name: 'DiskControllerTypes', value: 'NVMe' }] : []),
         { name: 'LowPriorityCapable', value: s.family === 'standardBSFamily' ? 'False' : 'True' },
       ],
     }));
@@ -513,14 +514,15 @@ class AzureService implements FakeService {
   #checkSet(body: Body, isNew: boolean): void {
     const profile = (body['properties'] as Body)['virtualMachineProfile'] as Body;
     const { name, capacity } = body['sku'] as { name: string; capacity: number };
-    checkImage(this.sub, profile['storageProfile'], body['location']);
+    checkImage(this.sub, profile['storageProfile'], body['location'], name);
     settleProfile(this.sub, profile);
     if (isNew) checkQuota(this.sub, this.#sizeNamed(name), capacity, body['location']);
   }
 
   #checkMachine(body: Body): void {
     settleProfile(this.sub, body['properties'] as Body);
-    checkImage(this.sub, (body['properties'] as Body)['storageProfile'], body['location']);
+    const { storageProfile, hardwareProfile } = body['properties'] as Body;
+    checkImage(this.sub, storageProfile, body['location'], (hardwareProfile as Body | undefined)?.['vmSize']);
     const properties = body['properties'] as {
       networkProfile?: { networkInterfaces?: { id: string }[] };
       osProfile?: { adminUsername?: string; customData?: string };

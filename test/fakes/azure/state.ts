@@ -78,6 +78,7 @@ export interface Size {
   readonly vcpus: number;
   /** The name of its quota. */
   readonly family: string;
+  readonly isNvmeOnly?: boolean;
 }
 
 export const SIZES: readonly Size[] = [

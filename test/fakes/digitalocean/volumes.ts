@@ -59,7 +59,7 @@ export class Volumes {
     if (type === 'attach') {
       if (volume.droplet_ids.length > 0) throw refusal('This volume is already attached');
       if (droplet.region !== volume.region) throw refusal('The volume and the Droplet are in different regions');
-      if ([...this.all.values()].filter((one) => one.droplet_ids.includes(id)).length >= 7)
+      if ([...this.all.values()].filter((one) => one.droplet_ids.includes(id)).length >= 15)
         throw refusal('cannot attach more volumes to the Droplet');
     }
 

@@ -337,6 +337,9 @@ const power =
     region.spend(bucket);
     const instances = instancesById(region, p);
     mustBe(region, instances, from);
+    const spot = instances.find((i) => target === 'stopped' && i.spot);
+    if (spot !== undefined)
+      throw new Ec2Error('UnsupportedOperation', `${spot.id} has a one-time Spot request, and cannot be stopped.`);
     const held = instances.find((i) => target === 'terminated' && i.isProtected);
     if (held !== undefined)
       throw new Ec2Error(

@@ -25,6 +25,10 @@ export interface RegionOptions {
   hasSpotRole: boolean;
   /** A start is accepted, and the instance then stops again for lack of capacity. */
   failsStarts: boolean;
+  /** The caller may not use the default KMS key, so a new volume vanishes. */
+  deniesKey?: boolean;
+  /** A new attachment stays in the state `attaching` until it is canceled. */
+  hangsAttachments?: boolean;
   /** Instances left of a type in a zone; a type that is not named has no end. */
   readonly capacity: Map<string, number>;
   /** Instances the account may have, in all regions. */
@@ -172,6 +176,7 @@ export class Region {
     string,
     { name: string; id: string; text: string; tags: Map<string, string>; madeMs: number }
   >();
+  readonly volumeTokens = new Set();
   readonly volumes = new Map();
   readonly images = new Map<string, OwnImage>();
   readonly snapshots = new Map<string, DiskSnapshot>();

@@ -9,7 +9,8 @@ function current(region: Region) {
   for (const volume of region.volumes.values()) {
     const instance = region.instances.get(volume.instance);
     if (instance !== undefined && region.state(instance) === 'terminated') volume.instance = undefined;
-    if (volume.doneMs > region.now()) continue;
+    if (volume.doneMs > region.now() || (volume.change === 'attaching' && volume.hangs)) continue;
+    if (volume.isDoomed) region.volumes.delete(volume.id);
     if (volume.change === 'deleting') region.volumes.delete(volume.id);
     if (volume.change === 'detaching' && volume.isMounted) continue;
     if (volume.change === 'detaching') volume.instance = undefined;
@@ -26,10 +27,11 @@ function find(region: Region, id: string | undefined) {
   return volume;
 }
 
-function idle(region: Region, p: Params) {
+function idle(region: Region, p: Params, canceled?: string) {
   region.spend('mutate');
   const volume = find(region, textOf(p, 'VolumeId'));
-  if (volume.change !== undefined) throw new Ec2Error('IncorrectState', `${volume.id} is ${volume.change}`);
+  if (volume.change !== undefined && volume.change !== canceled)
+    throw new Ec2Error('IncorrectState', `${volume.id} is ${volume.change}`);
   return volume;
 }
 
@@ -66,12 +68,15 @@ export const VOLUME_ACTIONS: Readonly<Record<string, Action>> = {
     const token = textOf(p, 'ClientToken');
     const earlier = current(region).find((one) => one.token === token);
     if (earlier !== undefined) return render(earlier);
+    if (region.volumeTokens.has(token))
+      throw new Ec2Error('IdempotentParameterMismatch', 'The client token belongs to a volume that no longer exists');
 
     const zone = textOf(p, 'AvailabilityZone');
     if (!region.zones.includes(zone)) throw new Ec2Error('InvalidZone.NotFound', `The zone '${zone}' does not exist.`);
     const volume = { id: region.newId('vol'), token, zone, tags: tagsOf(p, 'volume'), madeMs: region.now() };
     region.volumes.set(volume.id, volume);
-    return begin(region, volume, 'creating', { size: Number(textOf(p, 'Size')) });
+    region.volumeTokens.add(token);
+    return begin(region, volume, 'creating', { size: Number(textOf(p, 'Size')), isDoomed: region.options.deniesKey });
   },
   AttachVolume: (region, p) => {
     const volume = idle(region, p);
@@ -86,10 +91,14 @@ export const VOLUME_ACTIONS: Readonly<Record<string, Action>> = {
     if (others.length >= 26) throw new Ec2Error('AttachmentLimitExceeded', 'The instance has no free slot');
     if (others.some((one) => one.device === device))
       throw new Ec2Error('InvalidParameterValue', `Attachment point ${device} is already in use`);
-    return begin(region, volume, 'attaching', { instance: instance.id, device });
+    return begin(region, volume, 'attaching', {
+      instance: instance.id,
+      device,
+      hangs: region.options.hangsAttachments,
+    });
   },
   DetachVolume: (region, p) => {
-    const volume = idle(region, p);
+    const volume = idle(region, p, 'attaching');
     if (volume.instance !== textOf(p, 'InstanceId'))
       throw new Ec2Error('InvalidAttachment.NotFound', 'The volume is not attached to the instance');
     return begin(region, volume, 'detaching', textOf(p, 'Force') === 'true' ? { isMounted: false } : {});

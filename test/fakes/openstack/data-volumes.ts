@@ -12,6 +12,9 @@ export class DataVolumes {
   readonly all = new Map();
   /** With a single zone, servers of every zone can attach a volume. */
   zones = ['az1', 'az2', 'az3'];
+  /** Why the back end fails each creation and extension that the API has accepted. */
+  backEndFault: string | null = null;
+  readonly #messages = [];
   readonly #region: FakeRegion;
   readonly #pager = new Pager();
   readonly #changes = new Set<{ atMs: number; apply: () => unknown }>();
@@ -25,6 +28,10 @@ export class DataVolumes {
     this.#advance();
     if (kind === 'os-availability-zone')
       return { status: 200, body: { availabilityZoneInfo: this.zones.map((zoneName) => ({ zoneName })) } };
+    if (kind === 'messages' && headers['openstack-api-version'] === 'volume 3.5') {
+      const messages = this.#messages.filter(({ resource_uuid }) => resource_uuid === query.get('resource_uuid'));
+      return { status: 200, body: { messages } };
+    }
     if (kind !== 'volumes' || this.#region.cinder.volumes.has(id)) return undefined;
     if (id === undefined) return this.#create(body.volume, settings.volumes);
     if (id === 'detail') {
@@ -36,12 +43,15 @@ export class DataVolumes {
     const { status } = volume;
     if (method === 'GET') return { status: 200, body: { volume } };
     const isOnline = method === 'POST' && status === 'in-use' && headers['openstack-api-version'] === 'volume 3.42';
+    if (method === 'DELETE' && status === 'error') return this.#begin(volume, 'deleting', () => this.all.delete(id));
     if (status !== 'available' && !isOnline) throw invalid('status must be available');
     if (method === 'DELETE') return this.#begin(volume, 'deleting', () => this.all.delete(id));
 
     const size = body['os-extend'].new_size;
     if (size <= volume.size) throw invalid('the new size must be greater than the current size');
-    return this.#begin(volume, 'extending', () => Object.assign(volume, { status, size }));
+    return this.#begin(volume, 'extending', () =>
+      Object.assign(volume, this.#fails(volume) ? { status } : { status, size }),
+    );
   }
 
   attach(server: FakeServer, { volumeId }) {
@@ -70,8 +80,17 @@ export class DataVolumes {
     const created_at = new Date(this.#region.clock()).toISOString();
     const volume = { ...fields, id: randomUUID(), availability_zone, created_at, attachments: [] };
     this.all.set(volume.id, volume);
-    this.#begin(volume, 'creating', () => Object.assign(volume, { status: 'available' }));
+    this.#begin(volume, 'creating', () =>
+      Object.assign(volume, { status: this.#fails(volume) ? 'error' : 'available' }),
+    );
     return { status: 202, body: { volume } };
+  }
+
+  #fails({ id }): boolean {
+    const created_at = new Date(this.#region.clock()).toISOString();
+    if (this.backEndFault !== null)
+      this.#messages.push({ resource_uuid: id, user_message: this.backEndFault, created_at });
+    return this.backEndFault !== null;
   }
 
   #find(id: string) {

@@ -170,6 +170,12 @@ test('a machine is up to date for as long as its size is listed', async () => {
   expect(await isCurrent('[small]')).toBe(false);
 });
 
+test("the policy includes Route 53 if the managers' role writes the records", async () => {
+  const policy = (ec2) => policyInUse(project().declare(WEB, `ec2: ${ec2}\ndns: { provider: route53, zone: a.test }`));
+  expect(await policy('{ manager_instance_profile: belt }')).toContain('route53:ChangeResourceRecordSets');
+  expect(await policy('{ instance_profile: belt }')).not.toContain('route53');
+});
+
 test('the controller gets a policy and credentials for each cloud, and no instance profile off EC2', async () => {
   const fixture = project().declare('driver: generic, count: 1', `${HOSTS}\nec2: { instance_profile: belt }`);
   expect(Object.keys(JSON.parse(await policyInUse(fixture)))).toEqual(['hetzner', 'ec2']);
