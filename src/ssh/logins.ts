@@ -49,11 +49,15 @@ interface Entry extends Pick<LoginRequest, 'route' | 'endpoint'> {
 const IDLE_MS = { held: 600_000, unheld: 300 } as const;
 /** A command on thousands of hosts must not run out of file descriptors. */
 const OPEN_MAX = 100;
-/** How long the server of an open login may be silent after a request before belt logs in again, ms. */
-const RESPONSE_MS = 10_000;
+/**
+ * How long the server of an open login may be silent after a request before belt logs in again, ms. A small server can
+ * stall for many seconds during an installation, and would not accept a new login any sooner.
+ */
+const RESPONSE_MS = 30_000;
 
 const entries = new Set<Entry>();
-const opening = new Map<string, Promise<unknown>>();
+/** The logins that are being opened, by route. */
+const opening = new Map<string, Promise<'opened' | 'failed'>>();
 let holders = 0;
 
 /** Keeps unused logins open until the result is disposed. */
@@ -69,21 +73,31 @@ export function holdLogins(): Disposable {
 
 /** Returns an open login, or opens one. Throws what `open` throws. */
 export async function acquireLogin(request: LoginRequest): Promise<SharedLogin> {
-  const { route, endpoint, accepts, open, isUnchecked = false } = request;
-  const pending = opening.get(route);
-  if (pending !== undefined) await pending;
+  const { route, accepts, isUnchecked = false } = request;
+  for (;;) {
+    const outcome = await opening.get(route);
+    const found = [...entries].find((entry) => entry.route === route && accepts(entry.login));
+    if (found === undefined) {
+      // After a failure, the callers do not queue up to wait for one timeout each.
+      if (outcome === 'failed' || !opening.has(route)) return openShared(request);
+      continue;
+    }
 
-  const found = [...entries].find((entry) => entry.route === route && accepts(entry.login));
-  if (found !== undefined) {
     const shared = share(found);
     // The server may have rebooted or lost power since the last use.
     if (isUnchecked || (await shared.verify())) return shared;
     shared.release();
   }
+}
 
+async function openShared({ route, endpoint, open }: LoginRequest): Promise<SharedLogin> {
   const attempt = open();
-  const settled = attempt.catch(() => undefined);
+  const settled = attempt.then(
+    () => 'opened' as const,
+    () => 'failed' as const,
+  );
   opening.set(route, settled);
+
   try {
     const entry = { route, endpoint, login: await attempt, users: 0 };
     entries.add(entry);

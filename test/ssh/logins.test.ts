@@ -92,6 +92,27 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
     expect(sockets).toHaveLength(3);
   });
 
+  test('replaces a lost login only once for all callers that notice it', async () => {
+    const { sockets, open } = await begin();
+    await (await open()).close();
+    sockets[0].resetAndDestroy();
+
+    const connections = await Promise.all([open(), open(), open()]);
+    expect(sockets).toHaveLength(2);
+    await Promise.all(connections.map((connection) => connection.close()));
+  });
+
+  test('keeps its login while the server stalls for 11 s', async () => {
+    const { sockets, open } = await begin();
+    await (await open()).close();
+    sockets[0].cork();
+    setTimeout(() => sockets[0].uncork(), 11_000);
+
+    await using connection = await open();
+    expect((await connection.exec('true')).code).toBe(0);
+    expect(sockets).toHaveLength(1);
+  });
+
   test('does not reuse a login for another key or another pinned host key', async () => {
     const { open } = await begin();
     await using _connection = await open();
