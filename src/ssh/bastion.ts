@@ -6,7 +6,7 @@ import { joinHostPort } from '../net/addresses.ts';
 import { type ExecResult, runCommand } from './channel.ts';
 import type { DialOptions } from './dial.ts';
 import { forwardThrough } from './forward.ts';
-import { dialHop, fitsHop, type Hop, logInToHop, policyOf } from './hop.ts';
+import { describeHop, dialHop, fitsHop, type Hop, logInToHop, policyOf } from './hop.ts';
 import { acquireLogin, type Login, type SharedLogin } from './logins.ts';
 import { OpenSshWay } from './openssh-route.ts';
 
@@ -171,12 +171,12 @@ function reasonOf({ reason }: Error & { readonly reason?: unknown }, host: strin
 }
 
 /** Opens a forwarded connection, and releases `login` when that closes or fails. */
-async function channelThrough(login: SharedLogin, { host: by }: Hop, host: string, port: number): Promise<Duplex> {
+async function channelThrough(login: SharedLogin, by: Hop, host: string, port: number): Promise<Duplex> {
   const failure = (why: string, cause?: Error): BeltError =>
-    new BeltError('unreachable', `Bastion ${by} cannot reach ${joinHostPort(host, port)}: ${why}`, {
+    new BeltError('unreachable', `${describeHop(by)} cannot reach ${joinHostPort(host, port)}: ${why}`, {
       cause,
       reason: cause && reasonOf(cause, host),
-      hint: 'Check that the machine is running and that the bastion allows forwarding (AllowTcpForwarding yes).',
+      hint: 'Check that the machine is running and that the SSH server allows forwarding (AllowTcpForwarding yes).',
     });
   const opening = forwardThrough(login.client, host, port, (cause) => failure(cause.message, cause));
 
@@ -186,7 +186,7 @@ async function channelThrough(login: SharedLogin, { host: by }: Hop, host: strin
   const late = Promise.withResolvers<never>();
   const giveUp = async (): Promise<void> => {
     const responds = await login.verify();
-    late.reject(failure(responds ? 'timed out' : 'the bastion stopped responding'));
+    late.reject(failure(responds ? 'timed out' : 'the SSH server stopped responding'));
   };
   const timer = setTimeout(() => void giveUp(), waitMs);
 

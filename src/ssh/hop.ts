@@ -20,6 +20,8 @@ export interface Hop extends KeySources, Pick<UserLogin, 'host' | 'port' | 'user
   readonly hostKeys: readonly string[];
   /** The cluster's key, for a bastion that is one of its machines. It is offered first. */
   readonly ownKey: SshPrivateKey | null;
+  /** The name of the cluster's machine that this hop is, for messages. */
+  readonly machine?: string | undefined;
   /** Set for the destination of a login, which is trusted on first use like any machine. Receives its host key. */
   readonly onHostKey?: (key: HostKey) => void;
 }
@@ -27,8 +29,11 @@ export interface Hop extends KeySources, Pick<UserLogin, 'host' | 'port' | 'user
 const userKeys = ({ agent, identityFiles, identitiesOnly }: KeySources): string =>
   JSON.stringify([agent, identityFiles, identitiesOnly]);
 
-const describe = ({ host, port, onHostKey }: Hop): string =>
-  `${onHostKey === undefined ? 'Bastion' : 'Host'} ${joinHostPort(host, port)}`;
+export function describeHop({ host, port, machine, onHostKey }: Hop): string {
+  const endpoint = joinHostPort(host, port);
+  if (machine !== undefined) return `${machine} (${endpoint})`;
+  return `${onHostKey === undefined ? 'Bastion' : 'Host'} ${endpoint}`;
+}
 
 /** Whether an open login is one that this hop could have made. */
 export function fitsHop(hop: Hop, { credential, hostKey }: Login): boolean {
@@ -45,11 +50,11 @@ export function policyOf(hop: Hop): HostKeyPolicy {
   if (openssh?.isRequired === true)
     throw new BeltError(
       'host_key_changed',
-      `${describe(hop)} has no known host key, and checking its certificate requires ssh`,
+      `${describeHop(hop)} has no known host key, and checking its certificate requires ssh`,
       { hint: { rerun: true, text: 'Install the OpenSSH client, then rerun the command.' } },
     );
   if (onHostKey !== undefined) return 'first-sight';
-  throw new BeltError('host_key_changed', `${describe(hop)} is not in your known_hosts`, {
+  throw new BeltError('host_key_changed', `${describeHop(hop)} is not in your known_hosts`, {
     hint: {
       commands: [cmd`ssh -p ${port} ${user}@${host} true`],
       text: 'Connect once with ssh to verify and save its host key.',
@@ -72,7 +77,7 @@ export async function dialHop(hop: Hop, options: DialOptions): Promise<Duplex> {
 export async function logInToHop(hop: Hop, policy: HostKeyPolicy, socket: Duplex): Promise<Login> {
   const client = new ssh2.Client();
   const signal = AbortSignal.timeout(LOGIN_MS);
-  const hostKey = new HostKeyCheck(policy, describe(hop), hop.revokedKeys);
+  const hostKey = new HostKeyCheck(policy, describeHop(hop), hop.revokedKeys);
   client.on('error', () => {});
   const ready = once(client, 'ready', { signal });
   const closed = new Promise<never>((_, reject) => client.once('close', () => reject(new Error('connection closed'))));
@@ -110,13 +115,16 @@ export async function logInToHop(hop: Hop, policy: HostKeyPolicy, socket: Duplex
 const tryByHand = ({ host, port, user }: Hop) => cmd`ssh -p ${port} ${user}@${host} true`;
 
 function unreachable(hop: Hop, why: string, details: { cause?: unknown; reason?: string | undefined }): BeltError {
-  return new BeltError('unreachable', `${describe(hop)} is unreachable: ${why}`, { ...details, hint: tryByHand(hop) });
+  return new BeltError('unreachable', `${describeHop(hop)} is unreachable: ${why}`, {
+    ...details,
+    hint: tryByHand(hop),
+  });
 }
 
 function loginError(error: unknown, hop: Hop): BeltError {
   if ((error as { level?: unknown }).level !== 'client-authentication')
     return unreachable(hop, systemReason(error), { cause: error });
-  return new BeltError('ssh_auth', `${describe(hop)} rejected all your SSH keys for user ${hop.user}`, {
+  return new BeltError('ssh_auth', `${describeHop(hop)} rejected all your SSH keys for user ${hop.user}`, {
     cause: error,
     hint: tryByHand(hop),
   });

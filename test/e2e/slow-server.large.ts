@@ -1,4 +1,4 @@
-/** Daily commands on a stock server that is overloaded, and on one that is off. */
+/** Daily commands on a stock server that has no running Docker, is overloaded, or is off. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 
 import { run } from '../lab/namespaces.ts';
 import { StockSite } from '../vm/stock/site.ts';
-import { skipReason } from './stage.ts';
+import { skipReason, until } from './stage.ts';
 
 const DAILY = ['swarm status', 'stack ls', 'service logs app_web', 'deploy --yes --healthy-for 1s'];
 const VERDICT_MS = 20_000;
@@ -28,7 +28,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     for (const command of DAILY) {
       const { code, stderr } = await site.tried(`belt ${command}`);
       expect.soft(stderr, command).not.toMatch(/quorum|restore|rebuild/i);
-      // `swarm status` exits with 3 if it has warnings.
+      // Exit code 3 is a partial result.
       expect.soft([0, 3], command).toContain(code);
     }
   }
@@ -43,6 +43,26 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     await site.run('belt deploy --yes --healthy-for 1s');
   });
   afterAll(() => site.close());
+
+  test('reports a stopped Docker, with a command that starts it', async () => {
+    await onServer('systemctl stop docker.socket docker');
+    const status = await site.tried('belt swarm status');
+    expect(status.code).toBe(3);
+    for (const { stdout, stderr } of [status, await site.tried('belt doctor'), await site.tried('belt stack ls')])
+      expect.soft(stdout + stderr).toMatch(/Docker is not running on vps0.*belt bootstrap vps0/s);
+
+    await site.run('belt bootstrap vps0');
+    await until('the service is back', 120_000, async () => /1 of 1 healthy/.test(await site.run('belt swarm status')));
+  });
+
+  test('doctor reports ports that were opened after the adoption', async () => {
+    expect((await site.tried('belt doctor')).stderr).not.toContain('may be open');
+    await onServer('ufw allow 7946');
+
+    const { code, stderr } = await site.tried('belt doctor');
+    expect(code).toBe(0);
+    expect(stderr).toContain('7946/tcp, 7946/udp on vps0 may be open');
+  });
 
   test('keeps its quorum while its CPU and disk are saturated', async () => {
     const write = 'while :; do dd if=/dev/zero of=/var/tmp/load bs=1M count=100 conv=fsync; done';
@@ -83,7 +103,8 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
 
       expect.soft(performance.now() - startedAt, command).toBeLessThan(VERDICT_MS);
       expect.soft(code, command).toBe(5);
-      expect.soft(stderr, command).toContain(`${site.servers.addressOf(0)}:22`);
+      expect.soft(stderr, command).toContain(`vps0 (${site.servers.addressOf(0)}:22)`);
+      expect.soft(stderr, command).not.toMatch(/Bastion|belt exec/);
       expect.soft(stderr, command).toContain('--onto');
     }
   });

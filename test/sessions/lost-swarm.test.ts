@@ -44,4 +44,8 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
     code: 5,
     stderr: expect.stringContaining('still has managers (a3)') as string,
   });
+
+  // Without machines, nothing can be reset.
+  await site.done('rm --yes --force a[1:3]');
+  expect((await site.belt(['swarm', 'status'])).stderr).toMatch(/removed\nnext: belt backup restore .*\n$/);
 });

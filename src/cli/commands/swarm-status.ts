@@ -1,5 +1,5 @@
 /** `belt swarm status`: who leads, what Raft knows, what may be lost. */
-import { cmd } from '../../errors.ts';
+import { cmd, EXIT } from '../../errors.ts';
 import { bytesText, msText, statusLines } from '../../operations/status/status-lines.ts';
 import { reportSwarm, type SwarmReport, watchSwarm } from '../../operations/status/swarm-report.ts';
 import { volumeBackupDocument, volumeBackupLines } from '../../operations/backup-schedules/superseded/volume-status.ts';
@@ -47,12 +47,13 @@ export const command = defineCommand({
     ctx.ui.report(document, (ui) => show(ui, seen, ctx.ports.now(), output === 'wide'));
     const time = (): string => new Date(ctx.ports.now()).toISOString().slice(11, 19);
     if (watch) await watchSwarm(ctx, seen, (now) => ctx.ui.line(`${time()}  ${now}`));
+    return seen.isEngineStopped ? EXIT.partly : EXIT.done;
   },
 });
 
 function show(
   ui: Ui,
-  { status, problems, storage, services, volumeBackups, backups, controller }: SwarmReport,
+  { status, problems, storage, services, volumeBackups, backups, controller, isEngineStopped }: SwarmReport,
   now: number,
   isWide: boolean,
 ): void {
@@ -77,19 +78,21 @@ function show(
     'DISK LEFT': { figure: ({ name }) => bytesText(storage[name]?.free) },
     ...(isWide ? raft : {}),
   });
-  showProblems(ui, { status, problems });
+  showProblems(ui, { status, problems, isEngineStopped });
 }
 
 /** Services are listed above the table, and the leader's warnings name the unreachable managers. */
-function showProblems(ui: Ui, { status, problems }: Pick<SwarmReport, 'status' | 'problems'>): void {
+function showProblems(ui: Ui, report: Pick<SwarmReport, 'status' | 'problems' | 'isEngineStopped'>): void {
+  const { status, problems, isEngineStopped } = report;
   for (const warning of status.warnings) ui.warn(warning);
 
   const down = problems.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
   const workers = down.filter((name) => !status.managers.some((manager) => manager.name === name));
   if (workers.length > 0) ui.warn(`Unreachable workers: ${compressNames(workers)}. Run: belt doctor`);
 
-  for (const problem of problems)
-    if (!isInScope(problem.id, ['swarm', 'node', 'service', 'docker'])) ui.warn(problemLine(problem));
+  const shown = ['swarm', 'node', 'service'];
+  if (!isEngineStopped) shown.push('docker');
+  for (const problem of problems) if (!isInScope(problem.id, shown)) ui.warn(problemLine(problem));
 }
 
 function raftLine({ term, raft }: SwarmReport['status']): string {

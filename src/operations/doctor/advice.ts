@@ -1,14 +1,18 @@
 /** The cluster's problems as rows of `belt doctor`. */
 import { cmd, failureIn, isBeltError } from '../../errors.ts';
+import { ApiNode } from '../../planning/docker/objects.ts';
 import { firstCommand, isInScope, type Problem } from '../../planning/problems/problem.ts';
 import { describeService, type UnhealthyService } from '../../planning/tasks/service-health.ts';
 import { compressNames } from '../../range/compress.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
+import { readList } from '../../swarm/stacks/read-stack.ts';
+import { workloadOf } from '../../swarm/tasks/read-workload.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readServices } from '../engines/problems.ts';
+import { exposureWarnings } from '../hosts/exposed-ports.ts';
 import { readEngineHealths } from '../images/problems.ts';
 import { findProblems } from '../status/find-problems.ts';
 
@@ -73,6 +77,19 @@ async function warnOfUnboundedLogs({ ws, read }: CheckContext): Promise<void> {
   );
 }
 
+/** Not a problem either, because a provider's firewall may block the ports, and belt cannot see that. */
+async function warnOfExposedPorts({ ws, swarm, status }: CheckContext): Promise<void> {
+  const hasOwnServers = Object.values(ws.cluster().state.machines).some(({ driver }) => driver === 'generic');
+  if (!hasOwnServers || status.engines === null) return;
+
+  // Rules that omit a node would cut it off, so none are printed without Docker's list.
+  const nodes = await readList(swarm, '/nodes', ApiNode).catch(failureIn);
+  if (isBeltError(nodes)) return;
+
+  const peers = workloadOf(nodes, []).nodes.map(({ address }) => address);
+  for (const warning of await exposureWarnings(ws, peers)) ws.tell('ports_exposed', warning);
+}
+
 export interface Diagnosis {
   readonly advice: readonly Advice[];
   /** The problems of severity `notice`, which are no findings. */
@@ -96,7 +113,9 @@ export async function diagnose(ws: WorkspaceView, examined: readonly (string | n
     });
     await warnOfUnboundedLogs(context);
 
-    const { unhealthy } = serviceHealthOf((await context.read(readServices)) ?? []);
+    const { unhealthy, error } = serviceHealthOf((await context.read(readServices)) ?? []);
+    if (error === null) await warnOfExposedPorts(context);
+
     return {
       advice: problems.filter(({ severity }) => severity !== 'notice').map((one) => adviceOf(one, unhealthy)),
       notices: problems.filter(({ severity }) => severity === 'notice'),

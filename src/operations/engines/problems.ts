@@ -3,6 +3,7 @@ import { cmd } from '../../hint.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import { type BeltError, isBeltError } from '../../errors.ts';
+import { ENGINE_STOPPED } from '../../swarm/client/engine-call.ts';
 import { type ServiceState, tryReadingServices } from '../../swarm/services/read-health.ts';
 import { type NodeEngine, swarmEngineBugs } from '../../bootstrap/engine-issues.ts';
 import { isEngineVersion, readNodeEngines } from '../../swarm/upgrade/node-engines.ts';
@@ -24,6 +25,10 @@ export async function readServices({
   return nodes.some(({ engine }) => engine === 'docker') ? tryReadingServices(swarm, ws.signal) : null;
 }
 
+/** Whether {@link readServices} found Docker stopped. It tries every reachable manager before it fails. */
+export const isEngineStopped = (services: unknown): boolean =>
+  isBeltError(services) && services.reason === ENGINE_STOPPED;
+
 const dockerCheck: ProblemCheck = {
   scopes: [ENGINE_PROBLEM],
   async run({ files, read, isThorough }) {
@@ -33,7 +38,8 @@ const dockerCheck: ProblemCheck = {
     if (!isThorough && ownCertificate(files).role === 'reader') return { problems: [], unknown: [ENGINE_PROBLEM] };
 
     const message = `Failed to check the services: ${services.message}`;
-    return { problems: [{ ...warning(ENGINE_PROBLEM, message, cmd`belt docker service ls`), severity: 'critical' }] };
+    const commands = isEngineStopped(services) ? (services.hint?.commands ?? []) : [cmd`belt docker service ls`];
+    return { problems: [{ id: ENGINE_PROBLEM, severity: 'critical', subject: null, message, commands }] };
   },
 };
 

@@ -13,9 +13,10 @@ export async function planReset(
   isRequested: boolean,
 ): Promise<readonly string[] | null> {
   if (isRequested) return lostSwarmMachines(swarm);
-  if (await isSwarmLost(swarm))
-    throw lostSwarm(await swarm.census(), swarm.driver, typed === undefined ? undefined : cmd`belt ${typed} --reset`);
-  return null;
+  if (!(await isSwarmLost(swarm))) return null;
+
+  const reset = typed === undefined ? swarm.resetCommand : cmd`belt ${typed} --reset`;
+  throw lostSwarm(await swarm.census(), swarm.driver, reset);
 }
 
 export function confirmReset(ws: WorkspaceView): Promise<void> {

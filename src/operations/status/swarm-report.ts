@@ -13,7 +13,7 @@ import type { ControllerStatus } from '../../swarm/controller/status.ts';
 import type { BackupState } from '../../swarm/backups/record.ts';
 import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
-import { readServices } from '../engines/problems.ts';
+import { isEngineStopped, readServices } from '../engines/problems.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { findProblems } from './find-problems.ts';
 import { problemsOfAgents, readManagerHealths } from './problems.ts';
@@ -33,6 +33,8 @@ export interface SwarmReport {
   readonly storage: Readonly<Record<string, Storage>>;
   /** Null if no node has an engine. */
   readonly services: ServiceHealth | null;
+  /** Docker is stopped on the managers, so the swarm cannot run or change services. */
+  readonly isEngineStopped: boolean;
   /** Null if the record cannot be read, as with a read-only certificate. */
   readonly volumeBackups: VolumeBackups | null;
   /** Null unless `belt backup` is in use. */
@@ -72,6 +74,7 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
     );
     return {
       ...(await readSummary(context)),
+      isEngineStopped: isEngineStopped(await read(readServices)),
       problems,
       warnings: [...status.warnings, ...problems.filter(({ id }) => !isInScope(id, NOT_WARNINGS)).map(problemLine)],
       volumeBackups: await read(readVolumeBackups).catch(() => null),

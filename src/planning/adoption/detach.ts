@@ -94,6 +94,6 @@ export function detachWarnings({ services, hasAutolock }: DetachView): string[] 
           'Autolock is enabled, and only you can unlock a restarted manager. Save the output of docker swarm unlock-key.',
         ]
       : []),
-    'Healing and the release history end with belt.',
+    "Healing and rollbacks require belt. The release history stays in Docker's configs.",
   ];
 }

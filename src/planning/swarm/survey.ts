@@ -6,7 +6,7 @@
 import { compareNames } from '../../range/compare-names.ts';
 import { startHint } from '../../machines/start-hint.ts';
 import { noQuorum, quorumOf } from '../topology/quorum.ts';
-import { BeltError, cmd, CONNECT_FAILURE, isSlowResponse, NO_SWARM } from '../../errors.ts';
+import { BeltError, cmd, CONNECT_FAILURE, isSlowResponse, NO_SWARM, SILENT_BASTION } from '../../errors.ts';
 import type { Command, Hint } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Health, RaftView } from '../../schemas/shapes.ts';
@@ -293,11 +293,15 @@ function stoppedAgentsHint(names: readonly string[]): Hint {
 function silentHint(survey: Survey, silent: readonly string[], machines: Machines): Hint {
   const { driverOf } = machines;
   const commands = [...(startHint(silent, driverOf).commands ?? [])];
-  const ownServers = compressNames(silent.filter((name) => driverOf(name) === 'generic'));
+  const ownServers = silent.filter((name) => driverOf(name) === 'generic');
   let text = 'Start the unreachable managers.';
-  if (ownServers !== '') {
-    commands.push(cmd`belt exec ${ownServers} -- systemctl status belt-agent`);
-    text = `Check the power, the network and the firewall of ${ownServers}.`;
+  if (ownServers.length > 0) {
+    // `belt exec` cannot work on a server whose SSH port has just timed out.
+    const withSsh = ownServers.filter((name) => survey.failures?.get(name)?.reason !== SILENT_BASTION);
+    const checkAgents = cmd`belt exec ${compressNames(withSsh)} -- systemctl status belt-agent`;
+    commands.push(withSsh.length > 0 ? checkAgents : cmd`belt swarm status`);
+    const where = withSsh.length > 0 ? '' : " in your provider's console";
+    text = `Check the power, the network and the firewall of ${compressNames(ownServers)}${where}.`;
   }
   if (silent.length === survey.voters.length && silent.every((name) => GUARDED.has(driverOf(name)))) {
     commands.push(cmd`belt cluster update allow_from=me && belt network apply`);
@@ -317,21 +321,16 @@ export function isLost({ voters, reachable }: Survey, isThere: Machines['isThere
   return voters.length > 0 && reachable.length === 0 && !voters.some(isThere);
 }
 
-/** No manager is left to ask, and no start brings one back. `driver` is the configured one. */
-export function lostSwarm(
-  { voters }: Survey,
-  driver: string | undefined,
-  reset: Command = cmd`belt swarm init --reset <name>`,
-): BeltError {
+/**
+ * No manager is left to ask, and no start brings one back. `driver` is the configured one. `reset` starts a new swarm,
+ * and is null if no machine is left for one.
+ */
+export function lostSwarm({ voters }: Survey, driver: string | undefined, reset: Command | null): BeltError {
   const names = compressNames(voters.map(({ name }) => name));
   return new BeltError(
     'no_quorum',
     `The swarm has no managers left: ${names} ${voters.length === 1 ? 'was' : 'were'} removed`,
-    {
-      hint: {
-        commands: [restoreHint([driver]), reset],
-      },
-    },
+    { hint: { commands: reset === null ? [restoreHint([driver])] : [restoreHint([driver]), reset] } },
   );
 }
 

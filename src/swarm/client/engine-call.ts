@@ -178,6 +178,11 @@ export const RATE_LIMITED = 'rate limited';
 /** An update would change the content of a config or secret. */
 export const IMMUTABLE = 'immutable';
 
+/** The agent cannot connect to the Docker socket of its machine. */
+export const ENGINE_STOPPED = 'engine stopped';
+/** How an agent of any release responds then. The response has no code. */
+const NO_SOCKET = /^Docker Engine is not responding on this machine: connect (ENOENT|ECONNREFUSED)/;
+
 /** Docker has no codes for these. */
 const REASONS = [
   [OUTDATED, /out of sequence/],
@@ -194,6 +199,13 @@ function read(text: string, status: number, machine: string, exact: boolean): un
     throw new BeltError('forbidden', quoteMachine(machine, String(message)), {
       machine,
       hint: cmd`belt stack token --help`,
+    });
+  if (status === 503 && NO_SOCKET.test(String(message)))
+    throw new BeltError('engine', `Docker is not running on ${machine}`, {
+      machine,
+      reason: ENGINE_STOPPED,
+      retryable: true,
+      hint: { commands: [cmd`belt bootstrap ${machine}`, cmd`belt logs --unit engine ${machine}`], text: 'Start it.' },
     });
   throw new BeltError('engine', `Docker on ${machine} reported: ${typeof message === 'string' ? message : status}`, {
     machine,

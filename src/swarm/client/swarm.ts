@@ -9,6 +9,8 @@ import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress, ownAddress } from '../../planning/network/reach.ts';
 import { factsOf, keyDigest } from '../../certs/identity.ts';
 import { BeltError, isBeltError, type ErrorCode, cmd } from '../../errors.ts';
+import type { Command } from '../../hint.ts';
+import { compareNames } from '../../range/compare-names.ts';
 import type { Peerings } from '../../planning/network/place.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
@@ -138,6 +140,12 @@ export class Swarm {
     return this.#options.driver;
   }
 
+  /** The command that replaces a lost swarm, or null if no machine is left to run one. */
+  get resetCommand(): Command | null {
+    const [name] = [...this.#options.machines.keys()].toSorted(compareNames);
+    return name === undefined ? null : cmd`belt swarm init --reset ${name}`;
+  }
+
   /** Whether a manager's machine is on the record, and no other that has its name since. */
   readonly isThere = ({ name, id }: Pick<KnownManager, 'name' | 'id'>): boolean =>
     (this.machine(name) !== undefined || this.#options.mayLackMachines === true) && !this.cache.isDestroyed(id);
@@ -254,7 +262,7 @@ export class Swarm {
   async #requireQuorum(call: ClusterCall): Promise<Survey> {
     const survey = await (SECRET_CALLS.has(call) ? this.census() : this.survey());
     if (survey.voters.length === 0) throw noSwarm();
-    if (isLost(survey, this.isThere)) throw lostSwarm(survey, this.driver);
+    if (isLost(survey, this.isThere)) throw lostSwarm(survey, this.driver, this.resetCommand);
     if (!hasQuorum(survey)) throw quorumError(survey, this);
     if (SECRET_CALLS.has(call) && !survey.agreed) throw notAgreed(survey);
     return survey;

@@ -52,6 +52,7 @@ function machineHop(ws: RouteContext, machine: Machine): Hop {
       hint: cmd`belt ip ${machine.name}`,
     });
   return {
+    machine: machine.name,
     host,
     port: machine.sshPort,
     user: machine.sshUser,
@@ -79,6 +80,7 @@ function withClusterKeys(ws: RouteContext, hop: Hop, machine: Machine): Hop {
   const hasKey = hop.user === machine.sshUser && existsSync(files.sshKey) && pinnedKeys(ws, machine).length > 0;
   return {
     ...hop,
+    machine: machine.name,
     get hostKeys() {
       return [...pinnedKeys(ws, machine), ...hop.hostKeys];
     },
@@ -92,6 +94,7 @@ async function withListedKey(ws: RouteContext, hop: Hop): Promise<Hop> {
   if (settings.blocks['generic']?.['hosts'] === undefined) return hop;
 
   const hosts = (await ws.driverOptions('generic', settings))['hosts'] as HostEntry[];
-  const key = hosts.find(({ address, port = SSH_PORT }) => address === hop.host && port === hop.port)?.host_key;
-  return key === undefined ? hop : { ...hop, hostKeys: [key, ...hop.hostKeys] };
+  const listed = hosts.find(({ address, port = SSH_PORT }) => address === hop.host && port === hop.port);
+  if (listed?.host_key === undefined) return hop;
+  return { ...hop, machine: listed.name, hostKeys: [listed.host_key, ...hop.hostKeys] };
 }

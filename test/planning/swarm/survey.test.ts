@@ -1,6 +1,7 @@
 /** Combines the managers' health responses into a survey. */
 import { describe, expect, test } from 'vitest';
 
+import { BeltError, SILENT_BASTION } from '../../../src/errors.ts';
 import { compareViews, hasQuorum, isAllOf, judgeSurvey, quorumError } from '../../../src/planning/swarm/survey.ts';
 import { answer, id, members, unreachable, view } from '../../swarm/client/manager-answers.ts';
 
@@ -35,6 +36,13 @@ describe('a survey', () => {
     const survey = judgeSurvey([answer('mg0', view()), ...['mg1', 'mg2', 'mg3', 'mg4'].map(unreachable)], []);
     expect(quorumError(survey, { driverOf: () => 'generic', isThere: () => true }).next).toMatch(
       /^belt exec 'mg\[1:4\]' -- systemctl status belt-agent; belt swarm rebuild --dry-run;/,
+    );
+  });
+  test('suggests no SSH command for a server whose SSH port has timed out', () => {
+    const failure = new BeltError('unreachable', 'timed out', { reason: SILENT_BASTION });
+    const survey = judgeSurvey([{ ...unreachable('mg0'), failure }], [{ name: 'mg0', id: id('mg0'), address: '' }]);
+    expect(quorumError(survey, { driverOf: () => 'generic', isThere: () => true }).next).toMatch(
+      /^belt swarm status; belt backup restore latest --onto .*provider's console/,
     );
   });
   test('does not wait for quorum if the other managers left while one was off', () => {

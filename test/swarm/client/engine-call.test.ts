@@ -2,7 +2,7 @@
 import { createServer } from 'node:https';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
-import { callEngine } from '../../../src/swarm/client/engine-call.ts';
+import { callEngine, ENGINE_STOPPED } from '../../../src/swarm/client/engine-call.ts';
 import { updateService } from '../../../src/swarm/services/service-update.ts';
 import { selfSigned } from '../../fakes/self-signed.ts';
 
@@ -39,4 +39,15 @@ test('a service update sends 64-bit numbers back unchanged', async () => {
   };
   await updateService({ engine }, 'web', (spec) => spec);
   expect(received.mock.calls).toEqual([['/services/web/update?version=7', SPEC]]);
+});
+
+test.each([
+  ['connect ENOENT /var/run/docker.sock', ENGINE_STOPPED],
+  ['connect ECONNREFUSED /var/run/docker.sock', ENGINE_STOPPED],
+  ['connect EMFILE /var/run/docker.sock', undefined],
+])('detects from %s whether Docker is stopped', async (cause, reason) => {
+  const message = `Docker Engine is not responding on this machine: ${cause}`;
+  onRequest = (_request, response) => response.writeHead(503).end(JSON.stringify({ message }));
+  const error = await engine({ method: 'GET', path: '/tasks' }).catch((thrown) => thrown);
+  expect([error.code, error.retryable, error.reason]).toEqual(['engine', true, reason]);
 });
