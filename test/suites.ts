@@ -50,13 +50,16 @@ const DEFERRED = [
   'test/clouds/parts.test.ts',
   'test/clouds/several-clouds.test.ts',
   'test/clouds/snapshots.test.ts',
-  // CI runs these commands on the fakes, and bootstraps real hosts in swarm.e2e.ts, hosts.e2e.ts and adoption.e2e.ts.
+  // CI runs these commands on the fakes, and bootstraps real hosts in swarm.e2e.ts and adoption.e2e.ts.
   'test/e2e/book.e2e.ts',
   'test/e2e/generic.e2e.ts',
   // The data guards on their own cluster. CI runs the long-lived cluster's data chapter, volumes.e2e.ts and the simulator.
   'test/e2e/data-safety.e2e.ts',
-  // A site on a server behind NAT and ufw.
-  'test/e2e/stock-server.e2e.ts',
+  // The edge cases of domains. CI runs a domain with Traefik and Pebble in stock-server.e2e.ts, and the plans in
+  // test/domains and the simulator.
+  'test/e2e/domains.e2e.ts',
+  // Unusual and broken hosts. CI runs their verdicts in test/bootstrap, and a sudo user in stock-server.e2e.ts.
+  'test/e2e/hosts.e2e.ts',
   // Each refusal waits for sessions to expire. CI runs the workers' own refusal, and these commands in the simulator.
   'test/sessions/witnesses.test.ts',
   // The mesh on real engines. CI runs its WireGuard interfaces, and its migration on real agents.

@@ -5,7 +5,6 @@
 import { connect } from '../../drivers/docker/driver.ts';
 import { ensureImage } from '../../drivers/docker/image.ts';
 import { prepareImage } from '../lab/lab.ts';
-import { LEFT_OUT } from '../suites.ts';
 import { ensureOperatorFiles, ensureStockDisk } from '../vm/stock/images.ts';
 import { healLeft } from './partition.ts';
 import { OPTIONS, skipReason } from './stage.ts';
@@ -27,8 +26,8 @@ export default async function setup(): Promise<void> {
 
 if (import.meta.main) {
   await setup();
-  if (skipReason === null) await prepareImage();
-  if (skipReason === null && !LEFT_OUT.includes('test/e2e/stock-server.e2e.ts')) {
+  if (skipReason === null) {
+    await prepareImage();
     await ensureStockDisk();
     await ensureOperatorFiles();
   }

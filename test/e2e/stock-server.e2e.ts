@@ -48,6 +48,8 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
       expect(await site.run('belt deploy --yes --healthy-for 1s --timeout 14m')).toContain('https://shop.example.test');
     expect(await site.loginsDuring(0, deploy)).toHaveLength(1);
 
+    // A deployment only warns if the certificate is late.
+    await until('the site answers', 300_000, async () => (await send(target('version'))).answer === '1\n');
     expect(await send(target('add?100'))).toEqual({ status: 200, answer: 'added\n' });
     expect(await send(target('rows'))).toEqual({ status: 200, answer: ROWS });
     const mode = await site.servers.run(0, 'docker service inspect --format {{.Spec.EndpointSpec.Mode}} shop_db');
@@ -68,10 +70,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
   });
 
   test('is back after a reboot', async () => {
-    const bootId = () => site.servers.run(0, 'cat /proc/sys/kernel/random/boot_id');
-    const before = await bootId();
-    await site.servers.run(0, 'systemd-run --quiet --on-active=1 --timer-property=AccuracySec=1 systemctl reboot');
-    await until('it has rebooted', 300_000, async () => (await bootId()) !== before);
+    await site.servers.reboot(0);
 
     await awaitRows();
     const status = () => site.tried('belt controller status --json');
@@ -79,6 +78,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
   });
 
   test('is lost, and another server serves every row at the same URL', async () => {
+    const orders = site.rig.pebble.orders();
     await site.servers.destroy(0);
     at = 1;
     await site.servers.start(1);
@@ -91,6 +91,6 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     await site.rig.knot.point('shop', address);
 
     await awaitRows();
-    expect(site.rig.pebble.orders()).toBe(1);
+    expect(site.rig.pebble.orders()).toBe(orders);
   });
 });

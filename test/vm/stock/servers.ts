@@ -18,6 +18,19 @@ const MEMORY_MB = 1024;
 /** Disks are stored in memory, so that other tests' writes do not delay a server's flushes. */
 const folderOf = (network: CloudNetwork): string => `/dev/shm/${network.name}`;
 
+/**
+ * The CPU for the server with this number. Each system call in a server switches between two of this host's processes,
+ * which is several times faster on one CPU than across two.
+ */
+function cpuOf(at: number): number {
+  const [, list] = /^Cpus_allowed_list:\s*(.+)$/m.exec(readFileSync('/proc/self/status', 'utf8'));
+  const cpus = list.split(',').flatMap((range) => {
+    const [first, last = first] = range.split('-').map(Number);
+    return Array.from({ length: last - first + 1 }, (_, step) => first + step);
+  });
+  return cpus[(process.pid + at) % cpus.length];
+}
+
 function isAbandoned(folder: string): boolean {
   const file = path.join(folder, 'owner');
   return existsSync(file) && !existsSync(`/proc/${readFileSync(file, 'utf8')}`);
@@ -92,7 +105,7 @@ export class StockServers implements Machines {
     const script = `cd ${this.#disk.kernel}
 rm -rf ${this.#folder}/vps${at}
 mount --rbind /dev dev; mount -t proc proc proc; mount --bind ${this.#folder} run
-HOME=/run TMPDIR=/dev/shm setsid --wait chroot . /linux.uml ${kernelArgs.join(' ')} || true`;
+HOME=/run TMPDIR=/dev/shm setsid --wait taskset -c ${cpuOf(at)} chroot . /linux.uml ${kernelArgs.join(' ')} || true`;
 
     // The kernel has many processes. Their PID namespace ends them all, also when this process is killed.
     const args = ['--pdeathsig', 'KILL', 'nsenter', `--net=${this.network.namespace}`];
@@ -108,6 +121,15 @@ HOME=/run TMPDIR=/dev/shm setsid --wait chroot . /linux.uml ${kernelArgs.join(' 
     await until(`vps${at} has booted`, 300_000, () => this.run(at, 'docker version')).catch((error) => {
       throw new Error(`${error.message}\n${this.console(at).slice(-3000)}`);
     });
+  }
+
+  /** Shuts the server down cleanly. Resolves when it has booted again. */
+  async reboot(at: number): Promise<void> {
+    const bootId = () => this.run(at, 'cat /proc/sys/kernel/random/boot_id', { timeoutMs: 30_000 });
+    const before = await bootId();
+    // The shutdown may cut the connection before ssh has the exit code. The boot ID shows whether it has happened.
+    await this.run(at, 'systemctl reboot', { timeoutMs: 30_000 }).catch(() => undefined);
+    await until(`vps${at} has rebooted`, 300_000, async () => (await bootId()) !== before);
   }
 
   /** Runs a script as root, without delay and unaffected by `limit ssh`. Returns stdout, and throws if it fails. */

@@ -87,7 +87,7 @@ export class StockSite {
   async tried(command, cwd = this.folder) {
     const startedAt = Date.now();
     const result = await this.operator.shell(command, { cwd });
-    const seconds = Math.round((Date.now() - startedAt) / 1000);
+    const seconds = ((Date.now() - startedAt) / 1000).toFixed(1);
     console.log(`$ ${command}   exit ${result.code} after ${seconds} s\n${result.stderr}${result.stdout}`);
     return result;
   }
