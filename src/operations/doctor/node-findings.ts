@@ -4,6 +4,7 @@ import { failureIn } from '../../errors.ts';
 import { hostOf } from '../../net/addresses.ts';
 import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
+import { ENGINE_STOPPED } from '../../swarm/client/engine-call.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { readFleet } from '../../swarm/nodes/read-fleet.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -63,8 +64,11 @@ export async function examineNodes(
   try {
     return await withSwarm(ws, seen, inspect, discovered);
   } catch (error) {
-    ws.tell('swarm_unknown', `Failed to check the swarm's nodes: ${failureIn(error).message}`);
-    const unreachable = { finding: 'silent swarm', name: cluster.name, id: null, next: 'belt swarm status' } as const;
+    const { message, reason, machine } = failureIn(error);
+    ws.tell('swarm_unknown', `Failed to check the swarm's nodes: ${message}`);
+
+    const next = reason === ENGINE_STOPPED ? `belt bootstrap ${machine} # starts Docker` : 'belt swarm status';
+    const unreachable = { finding: 'silent swarm', name: cluster.name, id: null, next } as const;
     return { mismatches: [unreachable], nodes: null };
   }
 }
