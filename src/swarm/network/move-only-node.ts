@@ -44,8 +44,9 @@ export async function moveOnlyNode(access: SwarmAccess, machine: Machine): Promi
     data_path: dataPath,
     readdress: readTemplate('engine/readdress.mjs'),
   };
+  const move = renderShell('engine/swarm-address.sh') + renderShell('engine/move-only-node.sh', variables);
   await runScript(access, machine, {
-    script: renderShell('engine/swarm-address.sh') + renderShell('engine/move-only-node.sh', variables),
+    script: move + renderShell('engine/restore-gossip.sh'),
     ms: MOVE_MS,
     action: "change Docker's address",
     hint: { rerun: true },

@@ -19,6 +19,7 @@ import type { Report } from '../../machines/progress.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { restoreGossip } from './restore-gossip.ts';
 import { recoverExpiredSwarm } from './swarm-folder.ts';
 import { confirmManagers } from '../nodes/docker-managers.ts';
 
@@ -121,17 +122,37 @@ export class RebuildWork {
     const engines = await enginesFollow(access, report);
     const confirmed = async (outcomes: Outcome<string>[]): Promise<Outcome<string>[]> =>
       engines.enginesBack ? confirmManagers({ ...access, report }, outcomes) : outcomes;
+    const rejoined = await confirmed(this.#rejoined);
+    const replaced = await confirmed(this.#replaced);
+
+    // This may restart Docker, so it waits until the other managers have joined.
+    const repairs = engines.enginesBack ? await this.#repairNetworks({ access, machines, report }) : [];
     return {
       survivor: survivor.machine,
       reformed: reform,
       epoch: this.#epoch,
-      rejoined: await confirmed(this.#rejoined),
-      replaced: await confirmed(this.#replaced),
+      rejoined,
+      replaced,
       removed: this.#removed,
       missing,
       absent,
-      ...engines,
+      warnings: [...engines.warnings, ...repairs],
+      enginesBack: engines.enginesBack,
     };
+  }
+
+  /** Any survivor's engine may have forced the new cluster, also in an interrupted run. Returns warnings. */
+  async #repairNetworks({ access, machines, report }: StepSight): Promise<string[]> {
+    const warnings: string[] = [];
+    for (const { machine: name } of this.#plan.survivors) {
+      const machine = machines.get(name);
+      if (machine === undefined || (await engineOf(access.swarm, name)) === null) continue;
+
+      report({ note: `checking the overlay networks on ${name}` });
+      const warning = await restoreGossip(access, machine);
+      if (warning !== null) warnings.push(warning);
+    }
+    return warnings;
   }
 }
 

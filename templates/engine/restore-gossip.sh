@@ -1,0 +1,22 @@
+# Restarts Docker if it is a manager without gossip, and then prints "belt: restarted".
+# A forced new cluster on a running engine races with the shutdown of the old cluster's networking. If it loses, port
+# 7946 stays closed, and the node rejects every task on an overlay network until Docker restarts.
+swarm_info() { timeout 30 docker info --format "$1" 2>/dev/null; }
+# await_gossip SECONDS. The kernel lists the port as 1F0A, and the state LISTEN as 0A.
+await_gossip() {
+  for _ in $(seq "$1"); do
+    grep -Eqs ':1F0A [0-9A-F]+:0000 0A ' /proc/net/tcp /proc/net/tcp6 && return
+    sleep 1
+  done
+  return 1
+}
+[ "$(swarm_info '{{.Swarm.ControlAvailable}}')" = true ] || exit 0
+await_gossip 5 && exit 0
+
+if [ "$(swarm_info '{{.Swarm.Cluster.Spec.EncryptionConfig.AutoLockManagers}}')" = true ]; then
+  echo 'Docker requires a restart, and then docker swarm unlock' >&2
+  exit 1
+fi
+systemctl restart docker || exit 1
+await_gossip 120 || { echo 'Docker does not listen on port 7946 after a restart' >&2; exit 1; }
+echo 'belt: restarted'
