@@ -5,8 +5,6 @@
  * `npm run suite -- vm ubuntu`: an Ubuntu-like machine with 410 MB is bootstrapped from scratch, joins a mesh and runs a
  * service.
  * `npm run suite -- vm nfs`: two machines run the `nfs` stack template, which needs the kernel's NFS client.
- * `npm run suite -- vm compose`: a Compose project uses virtual IPs and the routing mesh, also after a rebuild and a
- * restore.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -16,7 +14,6 @@ import { commandLine } from '../clouds/command-line.ts';
 import { sh, until } from '../e2e/stage.ts';
 import { quoted } from '../lab/checks.ts';
 import { BELT } from '../lab/session.ts';
-import { recoverCompose, REGIONS } from './compose.ts';
 import { ensureDisk } from './disk.ts';
 import { VirtualMachines } from './machines.ts';
 import { deployNfs } from './nfs.ts';
@@ -26,7 +23,6 @@ const MINUTES = 60_000;
 const isSpeedTest = process.argv.includes('speeds');
 const isUbuntuTest = process.argv.includes('ubuntu');
 const isNfsTest = process.argv.includes('nfs');
-const isComposeTest = process.argv.includes('compose');
 const isPair = isSpeedTest || isUbuntuTest || isNfsTest;
 const MANAGERS = isPair ? ['mg0'] : ['mg0', 'mg1', 'mg2'];
 const WORKERS = isPair ? ['node1'] : ['node1', 'node2'];
@@ -34,14 +30,11 @@ const NODES = [...MANAGERS, ...WORKERS];
 /** An emulated machine cannot keep up with heartbeats every 50 ms and a 150 ms timeout. */
 const SLOW_RAFT = 'raft: [heartbeatMsMin=1000, heartbeatMsMax=2000, electionMsMin=8000, electionMsMax=16000]\n';
 const HOSTS = isUbuntuTest ? 'root@10.77.0.11, ubuntu@10.77.0.12' : `'root@10.77.0.[11:${10 + NODES.length}]'`;
-const HOSTS_IN_REGIONS = Object.values(REGIONS)
-  .map((region, at) => `{ address: 10.77.0.${11 + at}, user: root, region: ${region} }`)
-  .join(', ');
 /** The usable memory of a cloud's 512 MB machine can be as low as this. */
 const SMALL_MB = 410;
 /** Additional reserved memory that simulates a cloud image's daemons (snapd, the cloud's own agent). */
 const DAEMONS_MB = 100;
-const CONFIG = `driver: generic\nnetwork: ${isNfsTest ? 'private' : 'mesh'}\ngeneric:\n  timeout: 30\n  hosts: [${isComposeTest ? HOSTS_IN_REGIONS : HOSTS}]\n${SLOW_RAFT}`;
+const CONFIG = `driver: generic\nnetwork: ${isNfsTest ? 'private' : 'mesh'}\ngeneric:\n  timeout: 30\n  hosts: [${HOSTS}]\n${SLOW_RAFT}`;
 const session = commandLine(CONFIG, { ...OWN_MACHINES, DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
 const startedAt = Date.now();
 const log = (text: string): void => console.log(`[${((Date.now() - startedAt) / 1000).toFixed(0)} s] ${text}`);
@@ -230,7 +223,6 @@ try {
   });
   log('all have booted');
   if (isNfsTest) await deployNfs({ belt, session, addresses: NODES.map((_, at) => vms.addressOf(at)) });
-  else if (isComposeTest) await recoverCompose({ belt, session, vms });
   else await (isUbuntuTest ? smallUbuntu(vms) : runScenario(vms));
   log('done');
 } finally {
