@@ -46,6 +46,11 @@ export async function* fanOut<I, O>(
   }
 }
 
+/** Acts on each item, `limit` at once. After a failure it starts no more, and throws when the others have ended. */
+export async function forEach<T>(items: Iterable<T>, limit: number, act: (item: T) => Promise<unknown>): Promise<void> {
+  for await (const _ of fanOut(items, limit, (item) => act(item).then(() => [])));
+}
+
 /** Acts on each item, a few at once, whatever becomes of the others, and throws the first failure at the end. */
 export async function eachOf<T>(items: readonly T[], act: (item: T) => Promise<unknown>, atOnce = 16): Promise<void> {
   const run = async (item: T): Promise<BeltError[]> => {

@@ -1,8 +1,7 @@
 /** The time limit of a deployment. */
 import { BeltError } from '../errors.ts';
 import { spanOf } from '../range/counted.ts';
-import type { Peer } from '../swarm/client/agent-client.ts';
-import { IdleConnections } from '../swarm/client/idle-connections.ts';
+import { CommandLink } from '../swarm/client/command-link.ts';
 import type { Workspace } from './workspace.ts';
 
 const DEFAULT_MS = 600_000;
@@ -82,9 +81,9 @@ export async function withinTimeout<T>(
       `--timeout ${spanOf(timeoutMs)} leaves no time for --healthy-for ${spanOf(healthyMs)} and a rollback`,
     );
   const ports = { ...ws.ports, signal: AbortSignal.any([ws.signal, signal]) };
-  using idle = new IdleConnections<Peer>();
+  using own = new CommandLink();
   try {
-    return await act(ws.with({ idle }, ports), deadline);
+    return await act(ws.with({ link: ws.choice.link ?? own }, ports), deadline);
   } catch (cause) {
     if (!signal.aborted || ws.signal.aborted || (cause instanceof BeltError && cause.code === 'failed')) throw cause;
     throw new BeltError('timeout', `Timed out after ${spanOf(timeoutMs)}`, {

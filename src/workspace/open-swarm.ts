@@ -60,7 +60,7 @@ export function openSwarm(
     signal: ctx.signal,
     agents: ctx.ports.agents,
     engines: ctx.ports.engines,
-    idle: ctx.choice.idle,
+    link: ctx.choice.link,
     // These directories cannot list the machines in the cloud.
     followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']),
     // The controller starts without machine records, and gets none while the managers or the clouds do not answer.

@@ -32,6 +32,8 @@ export interface LeaseOptions {
   readonly allowWithoutQuorum?: boolean;
   /** Share the new machines afterwards, even if the operation ran without the lease. */
   readonly restoresQuorum?: boolean;
+  /** Is called as soon as the lease is held, so that the operation's reads can travel with those of the inventory. */
+  readonly onAcquired?: (ws: Workspace) => Promise<void>;
 }
 
 /**
@@ -41,7 +43,7 @@ export interface LeaseOptions {
 export async function withLease<T>(
   ws: Workspace,
   action: (ws: Workspace) => Promise<T>,
-  { waitMs = WAIT_MS, allowWithoutQuorum = false, restoresQuorum = false }: LeaseOptions = {},
+  { waitMs = WAIT_MS, allowWithoutQuorum = false, restoresQuorum = false, onAcquired }: LeaseOptions = {},
 ): Promise<T> {
   if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName))
     return action(ws);
@@ -64,6 +66,7 @@ export async function withLease<T>(
         : action(leasedWorkspace(ws, ws.signal));
     const held = leasedWorkspace(ws, allowWithoutQuorum ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
+      await onAcquired?.(held);
       if (isToken) return await action(held);
       // The last holder may have been killed before it shared its machines, so only the clouds know them.
       await refreshInventory(held, lease.previousFolder === folderId(ws) ? 'shared' : 'verified', { swarm });
@@ -120,7 +123,10 @@ function acquire(ws: Workspace, graceful: Workspace, swarm: Swarm, waitMs: numbe
     signal: ws.signal,
     now: ws.ports.now,
     reconnect: (call) => withSwarm(graceful, ws.cluster(), call),
-    onWait: (message) => ws.tell('another_operator', message),
+    onWait: (message) => {
+      ws.choice.link?.reads.end();
+      ws.tell('another_operator', message);
+    },
   });
 }
 

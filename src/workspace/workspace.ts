@@ -131,8 +131,8 @@ export interface Choice {
   readonly sharedLock?: SharedLock | undefined;
   /** Shares {@link SwarmAccess.prepared} between the rounds of a command. */
   readonly prepared?: Map<string, boolean> | undefined;
-  /** Passes connections to managers between the steps of a command. */
-  readonly idle?: AgentClientOptions['idle'];
+  /** Shares connections to managers and their answers between the steps of a command. */
+  readonly link?: AgentClientOptions['link'];
   /** Shares the changes so far with other operators. Set while the lease is held. */
   readonly share?: ((only?: 'machines') => Promise<void>) | undefined;
   /** The words after `belt` as they were typed, for messages that put one right; none in a program. */

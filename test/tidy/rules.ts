@@ -452,6 +452,8 @@ export const BOUNDED: Readonly<Record<string, string>> = {
   'src/swarm-agent/recovery/rejoin.ts': 'the managers of a swarm',
   'src/swarm-agent/engine/change-nodes.ts': 'a slice of fixed size',
   'src/swarm-agent/node/server-usage.ts': 'a slice of fixed size',
+  'src/swarm-agent/node/observation.ts': 'a slice of fixed size',
+  'src/workspace/read-ahead.ts': 'the managers of a swarm, and fixed lists of reads',
 };
 
 /**

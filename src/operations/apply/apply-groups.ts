@@ -7,8 +7,7 @@ import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { declaredConfig, MACHINE_SETTINGS } from '../../config/cluster-file.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
 import { SharedLock } from '../../state/shared-lock.ts';
-import type { Peer } from '../../swarm/client/agent-client.ts';
-import { IdleConnections } from '../../swarm/client/idle-connections.ts';
+import { CommandLink } from '../../swarm/client/command-link.ts';
 import { quoteCommand } from '../../quote.ts';
 import { SETUP_KEYS } from '../../planning/groups/setup-specification.ts';
 import { requireApproval } from '../../workspace/consent.ts';
@@ -130,8 +129,8 @@ async function reconcile(
 ): Promise<void> {
   const deadline = performance.now() + request.timeoutMs;
   const { ports, listener, choice, command, consents, home } = context.ws;
-  using idle = new IdleConnections<Peer>();
-  const shared = { sharedLock: new SharedLock(), prepared: new Map<string, boolean>(), idle };
+  using link = new CommandLink();
+  const shared = { sharedLock: new SharedLock(), prepared: new Map<string, boolean>(), link };
   const ws = new Workspace(ports, listener, { ...choice, ...shared }, command, consents);
   const ctx = { ...context, ws };
   // Hooks run before each bootstrap and may run belt, which requires the lock that the pipeline holds.

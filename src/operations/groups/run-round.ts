@@ -98,11 +98,15 @@ export async function runRound(
   const { ws } = ctx;
   const { steps } = round;
   const has = (operation: Step['do']): boolean => steps.some((step) => step.do === operation);
-  if (has('init')) return form(ws, observed, { steps, besideJoins: options.besideJoins });
-  if (has('upgrade')) return upgradeEngines(ctx, steps, options, results);
+  const { link } = ws.choice;
+  link?.reads.end();
+  using _changing = has('init') || has('upgrade') || NODE_STEPS.some(has) ? link?.changingManagers() : undefined;
+
+  if (has('init')) return await form(ws, observed, { steps, besideJoins: options.besideJoins });
+  if (has('upgrade')) return await upgradeEngines(ctx, steps, options, results);
   if (NODE_STEPS.some(has)) {
     const failure = await replacementFailure(ctx, observed, steps, options);
-    if (failure === null) return change(ctx, observed, steps, options);
+    if (failure === null) return await change(ctx, observed, steps, options);
     results.rejectedSpecs[failure.group] = failure.why;
     return;
   }

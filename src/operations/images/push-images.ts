@@ -128,6 +128,9 @@ export async function storedPlatforms(ws: Workspace, swarm: Swarm, digest: strin
   return [];
 }
 
+const CHECKS_MAX = 32;
+const UPLOADS_MAX = 4;
+
 /** Uploads the blobs that the first store lacks. Resolves with the number of bytes sent. */
 export async function uploadBlobs(
   [store]: readonly ImageStore[],
@@ -137,14 +140,20 @@ export async function uploadBlobs(
 ): Promise<number> {
   if (store === undefined)
     throw new BeltError('no_quorum', 'No manager is reachable', { hint: cmd`belt swarm status` });
-  const upload = async ({ digest, size, open }: Blob): Promise<number> =>
-    (await store.has(digest)) ? 0 : store.upload(digest, size, open());
   const distinct = [...new Map(blobs.map((blob) => [blob.digest, blob])).values()];
-  const outcomes = await runAll(distinct, upload, {
-    limit: 4,
+  const nameOf = ({ digest }: Blob): string => digest;
+
+  const checks = await runAll(distinct, ({ digest }) => store.has(digest), { limit: CHECKS_MAX, signal, nameOf });
+  throwFailure(checks);
+  const stored = new Set(checks.flatMap((one) => (one.ok && one.value ? one.name : [])));
+  onDone(stored.size);
+
+  const missing = distinct.filter(({ digest }) => !stored.has(digest));
+  const outcomes = await runAll(missing, ({ digest, size, open }) => store.upload(digest, size, open()), {
+    limit: UPLOADS_MAX,
     signal,
-    nameOf: ({ digest }) => digest,
-    onDone: (_outcome, done) => onDone(done),
+    nameOf,
+    onDone: (_outcome, done) => onDone(stored.size + done),
   });
   throwFailure(outcomes);
   return outcomes.reduce((sum, one) => sum + (one.ok ? one.value : 0), 0);

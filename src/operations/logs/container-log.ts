@@ -9,6 +9,7 @@ import {
   frameSplitter,
   type OutputStream,
   openEngineStream,
+  relayEngineStream,
 } from '../../swarm/services/engine-stream.ts';
 import type { ServiceContainer } from '../engines/find-service.ts';
 import { EARLIEST, type LineBatches, lineSequence, type RawLine, secondsBefore } from './log-line.ts';
@@ -20,6 +21,8 @@ const STAMP_LENGTH = 31;
 /** Docker sends nothing while it scans a large log for the first line of a period. */
 const IDLE_MS = 30_000;
 const KEEP_ALIVE_MS = 10_000;
+/** A relayed response is held in memory, and an entry has up to 16 KiB. */
+const RELAYED_ENTRIES_MAX = 256;
 
 const stampOf = (raw: string): string => (STAMP.test(raw) ? raw.slice(0, STAMP_LENGTH) : '');
 
@@ -99,17 +102,24 @@ export interface ReadOptions {
 
 type Container = Pick<ServiceContainer, 'name' | 'node' | 'path'> & { readonly task: Pick<LiveTask, 'ID' | 'Spec'> };
 
+async function openLog(...args: Parameters<typeof openEngineStream>): Promise<Readable> {
+  const response = await openEngineStream(...args);
+  response.socket.setKeepAlive(true, KEEP_ALIVE_MS);
+  response.socket.setTimeout(0);
+  return response;
+}
+
 /** Throws `unreachable` and `engine`. */
 export async function* readContainerLog(
-  swarm: Pick<Swarm, 'connect'>,
+  swarm: Pick<Swarm, 'connect'> & Partial<Pick<Swarm, 'relay'>>,
   { name, node, path, task }: Container,
   { since = EARLIEST, tail, follow = false, wholeLines = false, signal }: ReadOptions,
 ): LineBatches {
   const range = `follow=${Number(follow)}&tail=${tail ?? 'all'}&since=${secondsBefore(since)}`;
   const url = `${path}/logs?stdout=1&stderr=1&timestamps=1&${range}`;
-  const response = await openEngineStream(swarm, node, url, { signal, idleMs: follow ? 0 : IDLE_MS });
-  response.socket.setKeepAlive(true, KEEP_ALIVE_MS);
-  response.socket.setTimeout(0);
+  const isShort = !follow && tail != null && tail <= RELAYED_ENTRIES_MAX;
+  const relayed = isShort ? await relayEngineStream(swarm, node, url, signal) : null;
+  const response = relayed ?? (await openLog(swarm, node, url, { signal, idleMs: follow ? 0 : IDLE_MS }));
 
   const splitFrames = frameSplitter(task.Spec.ContainerSpec['TTY'] === true);
   const splitter = new LineSplitter();

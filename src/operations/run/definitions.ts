@@ -1,5 +1,6 @@
 /** What `runOperation()` does around each operation. An operation has the name of its command. */
 import type { InventoryNeed } from '../../workspace/inventory/needs.ts';
+import type { FIRST_READS } from './first-reads.ts';
 
 export interface OperationDefinition {
   /** What belt asks about the cluster's machines first. */
@@ -10,6 +11,11 @@ export interface OperationDefinition {
   readonly movesContext?: true;
   /** It succeeds without a swarm, and would lead the user on to forming one. */
   readonly precedesSwarm?: true;
+  /**
+   * Its steps share their connections and their first reads, which are sent at once (`CommandLink`). Not for an
+   * operation that stops managers, because a step could then inherit a dead connection.
+   */
+  readonly readsFirst?: keyof typeof FIRST_READS;
 }
 
 /** Uses no machines of the current cluster. */
@@ -21,6 +27,7 @@ const DIAGNOSTIC = { inventory: 'quick' } as const;
 /** Runs before a swarm exists, and treats unrecorded machines in its own way. */
 const EARLY = { inventory: 'shared' } as const;
 const TOKEN = { takesToken: true } as const;
+const RELEASE = { ...TOKEN, readsFirst: 'release' } as const;
 const MOVES_CONTEXT = { movesContext: true } as const;
 
 /** The differences from the default. A first word, such as `swarm`, also applies to its subcommands. */
@@ -28,6 +35,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   active: DIAGNOSTIC,
   apply: { ...OWN_REFRESH, ...MOVES_CONTEXT },
   backup: EARLY,
+  'backup create': { readsFirst: 'backup' },
   'backup extract': OFFLINE,
   'backup restore': MOVES_CONTEXT,
   bootstrap: { ...EARLY, precedesSwarm: true },
@@ -44,14 +52,14 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'controller policy': OFFLINE,
   cp: DIAGNOSTIC,
   create: { ...EARLY, precedesSwarm: true },
-  deploy: TOKEN,
+  deploy: RELEASE,
   'disk ls': DIAGNOSTIC,
   doctor: { ...EARLY, precedesSwarm: true },
-  'domain ls': TOKEN,
+  'domain ls': { ...TOKEN, readsFirst: 'none' },
   driver: OFFLINE,
   exec: DIAGNOSTIC,
   group: OWN_REFRESH,
-  'image ls': TOKEN,
+  'image ls': { ...TOKEN, readsFirst: 'none' },
   'image push': TOKEN,
   init: EARLY,
   inventory: OWN_REFRESH,
@@ -64,23 +72,23 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   plan: { ...OWN_REFRESH, precedesSwarm: true },
   restart: MOVES_CONTEXT,
   rm: MOVES_CONTEXT,
-  'service logs': TOKEN,
-  'service ls': TOKEN,
-  'service ps': TOKEN,
+  'service logs': { ...TOKEN, readsFirst: 'logs' },
+  'service ls': { ...TOKEN, readsFirst: 'counts' },
+  'service ps': { ...TOKEN, readsFirst: 'tasks' },
   'service restart': TOKEN,
   sizes: OFFLINE,
   snapshot: EARLY,
   ssh: DIAGNOSTIC,
   'ssh-config': OWN_REFRESH,
   'stack config': OFFLINE,
-  'stack deploy': TOKEN,
+  'stack deploy': RELEASE,
   'stack env': TOKEN,
-  'stack history': TOKEN,
+  'stack history': { ...TOKEN, readsFirst: 'none' },
   'stack init': OFFLINE,
-  'stack ls': TOKEN,
-  'stack ps': TOKEN,
+  'stack ls': { ...TOKEN, readsFirst: 'counts' },
+  'stack ps': { ...TOKEN, readsFirst: 'nodes' },
   'stack rm': TOKEN,
-  'stack rollback': TOKEN,
+  'stack rollback': RELEASE,
   start: MOVES_CONTEXT,
   status: DIAGNOSTIC,
   stop: MOVES_CONTEXT,
@@ -89,10 +97,13 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'swarm drill': OFFLINE,
   'swarm form': EARLY,
   'swarm init': EARLY,
+  'swarm nodes': { readsFirst: 'nodes' },
   'swarm rebuild': OWN_REFRESH,
   'swarm restore': OWN_REFRESH,
+  'swarm status': { readsFirst: 'status' },
   topology: OFFLINE,
   use: OFFLINE,
+  'volume ls': { readsFirst: 'none' },
 };
 
 export function definitionOf(name: string): OperationDefinition {

@@ -7,6 +7,8 @@ import { forgetTunnelFailure, tunnelFailure } from '../../workspace/access/tunne
 import { withCommandJournal } from '../../workspace/command-journal.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { definitionOf } from './definitions.ts';
+import { FIRST_READS } from './first-reads.ts';
+import type { CommandLink } from '../../swarm/client/command-link.ts';
 import { formatCommand } from '../../hint.ts';
 import { clusterFiles } from '../../state/cluster.ts';
 import type { UnfinishedRestore } from '../../planning/recovery/unfinished.ts';
@@ -24,9 +26,19 @@ export async function runOperation<T>(ws: Workspace, act: (ws: Workspace) => Pro
 
   forgetTunnelFailure(ws);
   using _logins = holdLogins();
-  if (!usesToken(ws)) return await runOnCluster(ws, act);
+  using link = await linkFor(ws);
+  const linked = link === undefined ? ws : ws.with({ link });
+
+  if (!usesToken(ws)) return await runOnCluster(linked, act);
   const { withToken } = await import('../tokens/use-token.ts');
-  return await withToken(ws, ({ env }, choice) => runOnCluster(ws.with(choice, { env }), act));
+  return await withToken(linked, ({ env }, choice) => runOnCluster(linked.with(choice, { env }), act));
+}
+
+async function linkFor({ command }: Workspace): Promise<CommandLink | undefined> {
+  if (definitionOf(command).readsFirst === undefined) return undefined;
+  const link = new (await import('../../swarm/client/command-link.ts')).CommandLink();
+  link.reads.begin();
+  return link;
 }
 
 /** The command itself reports an unusable folder. */
@@ -50,7 +62,9 @@ async function noticeRestore(ws: Workspace): Promise<UnfinishedRestore | undefin
 }
 
 async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
-  const { inventory, precedesSwarm, movesContext } = definitionOf(ws.command);
+  const { inventory, precedesSwarm, movesContext, readsFirst } = definitionOf(ws.command);
+  if (readsFirst !== undefined)
+    await (await import('../../workspace/read-ahead.ts')).readAhead(ws, FIRST_READS[readsFirst]);
   if (inventory !== 'cached')
     await (await import('../../workspace/inventory/refresh.ts')).refreshBeforeCommand(ws, inventory);
   const restore = inventory === 'cached' ? undefined : await noticeRestore(ws);

@@ -1,9 +1,11 @@
 /** Creates and updates the services of a release. */
+import { forEach } from '../../concurrency/fan-out.ts';
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { withCompletions } from '../../planning/docker/jobs.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { extensionOf } from '../../planning/stacks/compose.ts';
-import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { serviceClaims } from '../../planning/servers/claims.ts';
+import { type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { heldBack, isHeldBack } from '../../planning/stacks/rollout.ts';
 import { asSingleRun, succeeding, withConstraints } from '../../planning/stacks/specification.ts';
 import { isPin } from '../../planning/volumes/pin-label.ts';
@@ -15,6 +17,14 @@ import { loadRollouts } from '../declaration/kind-hooks.ts';
 import type { Deadline } from '../../workspace/deadline.ts';
 import { withRoomForMesh } from './network-mtu.ts';
 import type { PlannedRelease } from './plan-release.ts';
+
+const CONCURRENCY = 16;
+
+const portsOf = (spec: LiveSpec): string =>
+  serviceClaims([spec])
+    .flatMap(({ kind, name }) => (kind === 'port' ? name : []))
+    .toSorted()
+    .join();
 
 export class ServiceWriter {
   readonly #ws: Workspace;
@@ -28,37 +38,55 @@ export class ServiceWriter {
 
   /** Does not wait for the tasks, except behind a load balancer. Throws `failed` with Docker's message. */
   async write(names: readonly string[], deadline: Deadline): Promise<void> {
-    const [ws, swarm, { before, data, rendered, rollouts }] = [this.#ws, this.#swarm, this.#planned];
     this.#specs ??= await this.#prepare();
-    for (const name of names) {
-      const live = before.services.find(({ Spec }) => shortName(Spec) === name);
-      const [wanted, login] = [this.#specs.get(name), rendered.services.get(name)?.login];
-      const isHeld =
-        rollouts.get(name)?.isHeld ?? (live !== undefined && wanted === undefined && isHeldBack(live.Spec));
-      try {
-        if (wanted !== undefined) {
-          const spec = isHeld ? heldBack(wanted) : wanted;
-          const exists =
-            live !== undefined &&
-            (await updateService(swarm, live.ID, (now) => succeeding(spec, now, ws.ports.now()), login));
-          if (!exists) await createService(swarm, succeeding(wanted, null, ws.ports.now()), login);
-        } else if (live !== undefined && data.repinned.includes(name)) {
-          const pins = data.file.services[name]?.deploy.placement?.constraints?.filter(isPin) ?? [];
-          await updateService(swarm, live.ID, (spec) => withConstraints(spec, pins));
-        }
-      } catch (error) {
-        if (!isBeltError(error, 'engine')) throw error;
-        // Docker quotes a variable that is not a valid template, with its value.
-        const cause = failureIn(error).message.replace(
-          /expanding env "([^=]*)=.*/s,
-          'the variable $1 has an invalid template',
-        );
-        throw new BeltError('failed', `Docker rejected service ${name}: ${cause}`);
+    // The update of a node releases all of its held tasks, and a port must be free before another service takes it.
+    const isOrdered = names.some((name) => this.#isHeld(name) || this.#changesPorts(name));
+    await forEach(names, isOrdered ? 1 : CONCURRENCY, (name) => this.#write(name, deadline));
+  }
+
+  #live(name: string): LiveService | undefined {
+    return this.#planned.before.services.find(({ Spec }) => shortName(Spec) === name);
+  }
+
+  #isHeld(name: string): boolean {
+    const live = this.#live(name);
+    const staysHeld = live !== undefined && this.#specs?.has(name) !== true && isHeldBack(live.Spec);
+    return this.#planned.rollouts.get(name)?.isHeld ?? staysHeld;
+  }
+
+  #changesPorts(name: string): boolean {
+    const live = this.#live(name);
+    const wanted = this.#specs?.get(name);
+    return live !== undefined && wanted !== undefined && portsOf(live.Spec) !== portsOf(wanted);
+  }
+
+  async #write(name: string, deadline: Deadline): Promise<void> {
+    const [ws, swarm, { data, rendered }] = [this.#ws, this.#swarm, this.#planned];
+    const live = this.#live(name);
+    const [wanted, login] = [this.#specs?.get(name), rendered.services.get(name)?.login];
+    const isHeld = this.#isHeld(name);
+    try {
+      if (wanted !== undefined) {
+        const spec = isHeld ? heldBack(wanted) : wanted;
+        const exists =
+          live !== undefined &&
+          (await updateService(swarm, live.ID, (now) => succeeding(spec, now, ws.ports.now()), login));
+        if (!exists) await createService(swarm, succeeding(wanted, null, ws.ports.now()), login);
+      } else if (live !== undefined && data.repinned.includes(name)) {
+        const pins = data.file.services[name]?.deploy.placement?.constraints?.filter(isPin) ?? [];
+        await updateService(swarm, live.ID, (spec) => withConstraints(spec, pins));
       }
-      // One service at a time, because the update of a node releases all of its held tasks.
-      if (live !== undefined && isHeld)
-        await (await loadRollouts()).run(ws, swarm, live.ID, { deadline, by: 'verdictBy' });
+    } catch (error) {
+      if (!isBeltError(error, 'engine')) throw error;
+      // Docker quotes a variable that is not a valid template, with its value.
+      const cause = failureIn(error).message.replace(
+        /expanding env "([^=]*)=.*/s,
+        'the variable $1 has an invalid template',
+      );
+      throw new BeltError('failed', `Docker rejected service ${name}: ${cause}`);
     }
+    if (live !== undefined && isHeld)
+      await (await loadRollouts()).run(ws, swarm, live.ID, { deadline, by: 'verdictBy' });
   }
 
   /** Creates the networks and looks up all configs and secrets, so that no later wave fails for lack of one. */
@@ -75,9 +103,12 @@ export class ServiceWriter {
     const targets = new Set(
       specs.flatMap(({ TaskTemplate }) => (TaskTemplate.Networks ?? []).map(({ Target = '' }) => Target)),
     );
-    for (const target of targets)
-      if (target !== 'host' && !rendered.networks.some(({ Name }) => Name === target))
-        await swarm.engine({ method: 'GET', path: `/networks/${encodeURIComponent(target)}` });
+    const external = [...targets].filter(
+      (one) => one !== 'host' && !rendered.networks.some(({ Name }) => Name === one),
+    );
+    await forEach(external, CONCURRENCY, (target) =>
+      swarm.engine({ method: 'GET', path: `/networks/${encodeURIComponent(target)}` }),
+    );
     for (const network of rendered.networks)
       if (!networks.some(({ Name }) => Name === network.Name))
         await swarm.engine({

@@ -8,7 +8,8 @@ import { type LiveService, shortName } from '../../planning/stacks/live.ts';
 import type { DeploymentWatch, ServiceProblem, StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
-import { observeStack, readNodeNames, type Scope } from '../../swarm/stacks/read-stack.ts';
+import { replayEngine } from '../../swarm/client/read-together.ts';
+import { type EngineApi, observeStack, readNodeNames, type Scope, stackSteps } from '../../swarm/stacks/read-stack.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { exitChecker } from './exited-tasks.ts';
 import type { Need } from '../../planning/stacks/compose.ts';
@@ -65,18 +66,23 @@ export function awaitStack(
       report({ failed, total: Math.max(failed, counts.total) });
     };
     let unreadable = '';
+    using feed = swarm.watch(stackSteps(stack));
     let pauseMs = POLL_MS;
     for (let isFirst = true; isFirst || performance.now() < deadline; isFirst = false) {
-      if (!isFirst) await sleep(pauseMs, undefined, { signal: ws.signal });
+      // The manager's observations set the pace, unless they fail.
+      if (!isFirst && (!feed.isLive || unreadable !== '')) await sleep(pauseMs, undefined, { signal: ws.signal });
       pauseMs = POLL_MS;
       try {
+        // The first observation travels with the list of nodes.
+        if (isFirst && known === undefined) feed.start();
         if (performance.now() > nodes.readAt + NODES_MS)
           nodes = { ...(await readNodeNames(swarm)), readAt: performance.now() };
         const signal = within(Math.max(2_000, Math.ceil(deadline - performance.now())), ws.signal);
         const isKnown = isFirst && known && nodes.down.size === 0 && performance.now() < known.observedAt + FRESH_MS;
+        const direct: EngineApi = { engine: (request) => swarm.engine(request, signal) };
         const observed = isKnown
           ? known.before
-          : await observeStack({ engine: (request) => swarm.engine(request, signal) }, stack, nodes.down);
+          : await observeStack(replayEngine(direct, await feed.next(signal)), stack, nodes.down);
         const verdict = watch.observe(await checkExits(observed, nodes.names), ws.ports.now(), needs);
         if (verdict.state === 'healthy') return { services: observed.services, problems: [] };
         last = { services: observed.services, problems: verdict.problems };

@@ -31,6 +31,8 @@ import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { prepareImages } from './build-images.ts';
 import { withinTimeout } from '../../workspace/deadline.ts';
+import { readAgain } from '../../workspace/read-ahead.ts';
+import { planningReads } from './release-reads.ts';
 import { renderFiles } from './render-stack.ts';
 import { requireGranted } from './require-granted.ts';
 import { runSecretCommands } from './secret-commands.ts';
@@ -126,13 +128,15 @@ export function deployStack(
     // Hooks run outside the lease, so that they can run belt themselves.
     return withHooks(unleased, { deploy: [stack] }, async () => {
       // A prompt or a build can take long, so they run before the lease is taken.
+      using building = unleased.choice.link?.connections.keepOpen();
       const loaded = { ...project, outputs: await runSecretCommands(unleased, project) };
       if (loaded.outputs.size > 0)
         refuseStackWithKeys(unleased.home, project.project, (await buildStack(unleased, loaded, null)).objects);
       const commit = isBuiltIn ? undefined : await projectCommit(unleased, project.folder);
       if (!dryRun) protectBuilds(unleased, project.project);
-      const building = { build, rebuild: source.store.answers.rebuild, dryRun };
-      const { images, unbuilt, rebuild } = await prepareImages(unleased, loaded, checked.file, nodes, building);
+      const choices = { build, rebuild: source.store.answers.rebuild, dryRun };
+      const { images, unbuilt, rebuild } = await prepareImages(unleased, loaded, checked.file, nodes, choices);
+      building?.[Symbol.dispose]();
       const locals = images.flatMap(({ name, users, local: [image] }) =>
         image === undefined ? [] : [...users.keys()].map((service) => ({ service, name, image })),
       );
@@ -147,9 +151,10 @@ export function deployStack(
 
       const check: ReleaseOptions['check'] = (planned) =>
         isBuiltIn ? undefined : checkVariables(unleased, source, planned);
-      return runRelease(unleased, { ...choice, deadline, check }, async (ws, swarm) => {
+      return runRelease(unleased, { ...choice, stack, deadline, check }, async (ws, swarm) => {
         if (!dryRun) await settleStore(ws, swarm, source, { ...source.answers, rebuild });
         const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull });
+        await readAgain(ws, planningReads(stack));
         const hasSecrets = Object.values(secrets).some(({ external }) => !external);
         // A colleague may have changed a secret during the build.
         const current = choice.keepSecrets ? await keepingSecrets(swarm, loaded) : loaded;
@@ -215,7 +220,7 @@ export function rollBackStack(
   requireGranted(whole, stack);
   return withinTimeout(whole, choice, (unleased, deadline) =>
     withHooks(unleased, { rollback: [stack] }, () =>
-      runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
+      runRelease(unleased, { ...choice, stack, deadline }, async (ws, swarm) => {
         const target = rollbackTarget(stack, await readReleases(swarm, stack), number);
         const { grant, commit } = target;
         if (grant !== undefined) (await import('./check-release.ts')).checkStoredFile(target);

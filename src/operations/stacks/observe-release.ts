@@ -9,7 +9,7 @@ import { refuseModeChange } from '../../planning/stacks/release-changes.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { observeStack, readList } from '../../swarm/stacks/read-stack.ts';
+import { type EngineApi, observeStack, readList } from '../../swarm/stacks/read-stack.ts';
 import { readReleases } from '../../swarm/stacks/releases.ts';
 import { isSourceLost } from '../../swarm/volumes/volume-services.ts';
 import type { Release } from '../../swarm-agent/protocol/releases.ts';
@@ -35,6 +35,9 @@ export interface ObservedRelease {
   readonly project: TakeoverPlan | null;
 }
 
+export const readLiveNetworks = (swarm: EngineApi, stack: string): Promise<LiveNetwork[]> =>
+  readList(swarm, filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] }), LiveNetwork);
+
 /** `resumed` is the ID of the release that this command has begun. Throws `locked` and `refused`. */
 export async function observeRelease(
   ws: Workspace,
@@ -47,7 +50,7 @@ export async function observeRelease(
   const [before, releases, networks, abandoned] = await Promise.all([
     observeStack(swarm, stack, new Set()),
     readReleases(swarm, stack),
-    readList(swarm, filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] }), LiveNetwork),
+    readLiveNetworks(swarm, stack),
     checkRestores(ws, swarm, file),
   ]);
   const live = before.services;

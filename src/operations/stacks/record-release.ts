@@ -10,9 +10,11 @@ import { pruneReleases } from '../../swarm/stacks/objects.ts';
 import { createRelease, finishRelease, readReleases } from '../../swarm/stacks/releases.ts';
 import type { DeployedServices, Release, ReleaseContent } from '../../swarm-agent/protocol/releases.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
+import { readAgain } from '../../workspace/read-ahead.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { pruneStoredImages } from '../images/prune-images.ts';
 import { type PlannedRelease, settingsDigest } from './plan-release.ts';
+import { FINAL_READS } from './release-reads.ts';
 import { withData } from './release-data.ts';
 
 export interface RecordedRelease {
@@ -125,6 +127,7 @@ export async function recordRelease(
 export async function removeOldReleases(ws: Workspace, swarm: Swarm, stack: string): Promise<void> {
   try {
     await pruneReleases(swarm, stack, await readReleases(swarm, stack));
+    await readAgain(ws, FINAL_READS);
     await pruneStoredImages(ws, swarm, { automatic: true, dryRun: false });
   } catch (error) {
     const cause = error instanceof Error ? error.message : error;

@@ -237,18 +237,25 @@ async function keepAnonymous(
     )
     .toSorted((a, b) => Number(a.role === 'manager') - Number(b.role === 'manager'))
     .map(({ name }) => name);
-  for (const name of new Set([...Object.keys(file.services), ...changing])) {
+  const services = [...new Set([...Object.keys(file.services), ...changing])].map((name) => {
     const [service, live] = [file.services[name], before.services.find(({ Spec }) => shortName(Spec) === name)];
-    const kept = keptTargets(live?.Spec);
-    if (!changing.has(name)) targets.set(name, kept);
     const isSkipped = service
       ? optsOut(service) || service.deploy.mode?.endsWith('-job')
       : live && !keepsData(live.Spec);
-    if (!changing.has(name) || isSkipped) continue;
+    const isChecked = changing.has(name) && !isSkipped;
     const sample = (live?.Spec.Mode.Replicated?.Replicas ?? 1) > 1;
-    const found = await (live
-      ? findAnonymous(swarm, live, { tasks: before.tasks, nodes, sample })
-      : Promise.resolve(takeover?.takeover.carries.filter((carry) => carry.service === name) ?? [])
+    // All containers are inspected at once. The loop reports the failures in order.
+    const inspection = live && isChecked ? findAnonymous(swarm, live, { tasks: before.tasks, nodes, sample }) : null;
+    inspection?.catch(() => undefined);
+    return { name, service, live, isChecked, sample, inspection };
+  });
+
+  for (const { name, service, live, isChecked, sample, inspection } of services) {
+    const kept = keptTargets(live?.Spec);
+    if (!changing.has(name)) targets.set(name, kept);
+    if (!isChecked) continue;
+    const found = await (
+      inspection ?? Promise.resolve(takeover?.takeover.carries.filter((carry) => carry.service === name) ?? [])
     ).catch((error: unknown) => {
       if (ws.choice.allowDataLoss && isBeltError(error, 'refused')) return [];
       throw error;

@@ -1,4 +1,5 @@
 /** What the phases of a release do, and the state that they share. `release-phases.ts` has their order. */
+import { eachOf } from '../../concurrency/fan-out.ts';
 import { failureIn } from '../../errors.ts';
 import { isCronjob, isIdle, withCompletions } from '../../planning/docker/jobs.ts';
 import { isJob } from '../../planning/docker/objects.ts';
@@ -175,8 +176,10 @@ export class ReleaseRun {
     const removed = named(this.#planned.changes, 'remove');
     await this.#beforeRemoval();
 
-    for (const { ID, Spec } of this.services)
-      if (removed.includes(shortName(Spec))) await this.#swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
+    await eachOf(
+      this.services.filter(({ Spec }) => removed.includes(shortName(Spec))),
+      ({ ID }) => this.#swarm.engine({ method: 'DELETE', path: `/services/${ID}` }),
+    );
     this.services = this.services.filter(({ Spec }) => !removed.includes(shortName(Spec)));
   }
 

@@ -17,6 +17,7 @@ import { type PublishedPort, publishedPorts } from '../../swarm/stacks/published
 import { finishRelease } from '../../swarm/stacks/releases.ts';
 import type { Deadline } from '../../workspace/deadline.ts';
 import { completeListener } from '../../workspace/listener.ts';
+import { readAgain, readAhead } from '../../workspace/read-ahead.ts';
 import { runPlan, stepsOf } from '../../workspace/run-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { DEPLOYMENT_WAIT_MS, withLease } from '../../workspace/with-lease.ts';
@@ -28,6 +29,7 @@ import { CapacityWaits } from './missing-capacity.ts';
 import { type Pass, type PlannedRelease, planRelease } from './plan-release.ts';
 import { deployedOf, type RecordedRelease, recordRelease, removeOldReleases } from './record-release.ts';
 import { releasePhases } from './release-phases.ts';
+import { cleanupReads, describingReads, LEASE_READS, planningReads } from './release-reads.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { ReleaseRun, Unhealthy } from './release-run.ts';
 import { finishTakeover, prepareTakeover } from './run-takeover.ts';
@@ -82,16 +84,18 @@ function planOf(planned: PlannedRelease): StackPlan {
  */
 export async function runRelease(
   unleased: Workspace,
-  options: ReleaseOptions,
+  options: ReleaseOptions & { readonly stack: string },
   describe: (ws: Workspace, swarm: Swarm) => Promise<ReleaseRequest>,
 ): Promise<Deployment> {
-  const { deadline } = options;
+  const { deadline, stack } = options;
+  const readAll = (ws: Workspace): Promise<void> => readAhead(ws, [...describingReads(stack), ...planningReads(stack)]);
   const capacity = new CapacityWaits(deadline, options.healthyMs);
   let request: ReleaseRequest | undefined;
   let shown: StackPlan | undefined;
 
   const plan = async (ws: Workspace, swarm: Swarm, pass: Pass): Promise<[PlannedRelease, StackPlan]> => {
     request ??= await describe(ws, swarm);
+    await readAgain(ws, planningReads(stack));
     const planned = await planRelease(ws, swarm, request, pass);
     if (shown === undefined) options.check?.(planned);
     await refuseRelease(ws, swarm, planned, { ...options, isFirstPass: shown === undefined });
@@ -104,6 +108,7 @@ export async function runRelease(
   };
 
   if (unleased.choice.dryRun === true) {
+    await readAll(unleased);
     const [, preview] = await withSwarm(unleased, unleased.cluster(), (swarm) =>
       plan(unleased, swarm, { deadline, resumed: null }),
     );
@@ -123,7 +128,9 @@ export async function runRelease(
     const leftMs = deadline.verdictBy - performance.now();
     const waitMs = pause === undefined ? Math.min(DEPLOYMENT_WAIT_MS, leftMs / 2) : leftMs;
     try {
-      const { kinds, deployment } = await withLease(unleased, (ws) => runPass(ws, pass), { waitMs });
+      await readAgain(unleased, LEASE_READS);
+      const lease = { waitMs, onAcquired: readAll };
+      const { kinds, deployment } = await withLease(unleased, (ws) => runPass(ws, pass), lease);
       for (const kind of kinds) Object.assign(deployment, await kind.finish?.(unleased));
       return deployment;
     } catch (error) {
@@ -142,6 +149,8 @@ async function prepare(
 ): Promise<PlannedRelease> {
   let isOutdated = false;
   for (const kind of first.kinds) {
+    // It may change machines and clouds without a call to an agent.
+    if (kind.prepare !== undefined) ws.choice.link?.reads.end();
     const result = kind.prepare && (await options.deadline.excluding(kind.prepare));
     isOutdated ||= result === 'changed';
   }
@@ -191,6 +200,7 @@ async function deploy(ws: Workspace, swarm: Swarm, planned: PlannedRelease, opti
   if (release !== null) {
     await finishRelease(swarm, release, 'deployed', deployedOf(run.services));
     if (takeover !== null) await finishTakeover(ws, swarm, takeover);
+    await readAhead(ws, cleanupReads(request.stack));
     await removeOldReleases(ws, swarm, request.stack);
   }
   const ports = await publishedPorts(swarm, run.services);

@@ -124,9 +124,14 @@ export async function watchSwarm(
   initial: SwarmReport,
   onChange: (now: string) => void,
 ): Promise<never> {
+  // Each poll connects again, and so notices at once that a manager is gone.
+  const unlinked = ws.with({ link: undefined });
   for (let last = summarizeSwarm(initial); ; ) {
     await sleep(POLL_MS, undefined, { signal: ws.signal });
-    const now = await withStatus(ws, readSummary).then(summarizeSwarm, (error: unknown) => failureIn(error).message);
+    const now = await withStatus(unlinked, readSummary).then(
+      summarizeSwarm,
+      (error: unknown) => failureIn(error).message,
+    );
     if (now !== last) onChange(now);
     last = now;
   }

@@ -16,6 +16,7 @@ import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 import { routesOf } from '../../workspace/access/routes.ts';
 import { tunnelFailure } from '../../workspace/access/tunnel-failure.ts';
 import { replaceOperator } from '../../workspace/cluster-credentials.ts';
+import { readAhead } from '../../workspace/read-ahead.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, Ports, Choice } from '../../workspace/workspace.ts';
 import { decodeToken } from './token-value.ts';
@@ -122,6 +123,7 @@ export async function withToken<T>(
     record(Object.entries(managers));
     const ws = outer.with(choice, { env });
     const names = Object.keys(managers);
+    await readAhead(ws, []);
     record(await withSwarm(ws, ws.cluster(), (swarm) => findNodes(ws, swarm, names), names));
     return await act(ws.ports, choice);
   } catch (error) {

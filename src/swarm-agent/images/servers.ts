@@ -1,7 +1,7 @@
 /** The two HTTP interfaces of the image store: a manager's API, and the registry that each node's engine pulls from. */
 import { createReadStream } from 'node:fs';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 
@@ -15,7 +15,7 @@ type Handler = (request: IncomingMessage, response: ServerResponse) => Promise<v
 const STATUS: Readonly<Record<string, number>> = { bad_request: 400, forbidden: 403, disk: 507 };
 
 /** Returns a function that serves HTTP on a connection. Errors use the format of Docker's registry API. */
-function serve(handle: Handler): (socket: Socket) => void {
+function serve(handle: Handler): (socket: Duplex) => void {
   const server = createServer({ requestTimeout: 0 }, (request, response) => {
     handle(request, response).catch((error: unknown) => {
       const { code, message } = asBeltError(error);
@@ -60,7 +60,7 @@ export function managerApi(
   replica: Pick<Replica, 'sync' | 'status'>,
   now: () => number,
   mayWrite: boolean,
-): (socket: Socket) => void {
+): (socket: Duplex) => void {
   return serve(async (request, response) => {
     // One request for each connection, so that a revoked certificate cannot keep using an open one.
     response.setHeader('connection', 'close');
@@ -77,8 +77,8 @@ export function managerApi(
       return sendJson(response, 201, {});
     }
     if (route === 'POST /sync' || route === 'POST /prune') {
-      // Copying from another manager sends no bytes on this connection.
-      request.socket.setTimeout(0);
+      // Copying from another manager sends no bytes on this connection. A relayed request has no socket timer.
+      request.socket.setTimeout?.(0);
       await replica.sync(route === 'POST /prune');
     } else if (route !== 'GET /status') throw new BeltError('bad_request', 'Unknown request');
     sendJson(response, 200, await replica.status());
@@ -115,7 +115,7 @@ async function sendManifest(source: AsyncIterable<Buffer>, digest: string, respo
 }
 
 /** The read-only part of Docker's registry API. Images are only served by digest. */
-export function localRegistry(store: BlobStore, fetchBlob: FetchBlob): (socket: Socket) => void {
+export function localRegistry(store: BlobStore, fetchBlob: FetchBlob): (socket: Duplex) => void {
   return serve(async (request, response) => {
     const {
       method,

@@ -110,7 +110,10 @@ export class Agent implements AgentHandle {
     this.#callers = new CallerConnections({
       ports,
       identity: this.identity,
-      handlerOf: callHandlers(this, this.#data, this.#metrics),
+      handlerOf: callHandlers(this, this.#data, this.#metrics, {
+        serveImages: (connection, caller) => this.#images.serveRelayed(connection, caller),
+        denied: (address, error) => this.#callers.refusals.add(address, error),
+      }),
       effective: (caller) => effectiveCaller(this, caller),
     });
     this.identity.onChange((what) => (what === 'revoked' ? this.#revocationsChanged() : this.#trustChanged(what)));

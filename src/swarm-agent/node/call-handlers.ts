@@ -9,6 +9,7 @@ import type { DataService } from './data-service.ts';
 import type { MetricsService } from './metrics-service.ts';
 import { nodeHandlers } from './node-calls.ts';
 import { dispatch, type CallContext, type HandlerOf, type Handlers } from '../rpc/dispatch.ts';
+import type { Relay, RelayOptions } from './relay.ts';
 import { proxyHandlers } from './proxy-calls.ts';
 
 /**
@@ -34,7 +35,19 @@ export function effectiveCaller(agent: AgentHandle, caller: CallerIdentity): Cal
 }
 
 /** Returns the handler lookup. The agent's own handlers come first, then the manager's if the agent is a manager. */
-export function callHandlers(agent: AgentHandle, data: DataService, metrics: MetricsService): HandlerOf {
+export function callHandlers(
+  agent: AgentHandle,
+  data: DataService,
+  metrics: MetricsService,
+  relayed: Pick<RelayOptions, 'serveImages' | 'denied'>,
+): HandlerOf {
+  const volumes: RelayOptions['volumes'] = () => data.volumeReports();
+  let relay: Promise<Relay> | undefined;
+  const loadRelay = (): Promise<Relay> => {
+    relay ??= import('./relay.ts').then(({ Relay }) => new Relay({ ...relayed, agent, volumes, handlerOf: guarded }));
+    return relay;
+  };
+
   const byManager: HandlerOf = (name) => {
     const handlers: Partial<Handlers> = requireManager(agent).handlers;
     const handler = handlers[name];
@@ -46,14 +59,17 @@ export function callHandlers(agent: AgentHandle, data: DataService, metrics: Met
     ...data.handlers,
     ...proxyHandlers(agent),
     ...metrics.handlers,
+    'node.request': async (params, context) => (await loadRelay()).request(params, context),
+    'node.observe': async (params, context) => (await loadRelay()).observe(params, context),
     forward: (params, context) => forwarded(agent, byManager, params, context),
   };
   const handlerOf: HandlerOf = (name) => own[name] ?? byManager(name);
-  const forTokens = { agent, handlerOf, volumes: () => data.volumeReports() };
-  return (name) => (params, context) =>
+  const forTokens = { agent, handlerOf, volumes };
+  const guarded: HandlerOf = (name) => (params, context) =>
     context.caller.role === 'deployer'
       ? import('./token-calls.ts').then(({ answerToken }) => answerToken(forTokens, name, params, context))
       : handlerOf(name)(params, context);
+  return guarded;
 }
 
 /** Authorizes the original caller again, because the forwarding manager may not know of that caller's demotion. */

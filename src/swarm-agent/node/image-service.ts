@@ -1,5 +1,6 @@
 /** Connects the image store to the agent. Its code is loaded on first use, so an idle worker pays only for a port. */
 import { createServer, type Server, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 
 import { pause } from '../../concurrency/clock.ts';
 import { REGISTRY_PORT } from '../../net/ports.ts';
@@ -17,6 +18,7 @@ import {
   TokenCatalogs,
 } from '../protocol/images.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
+import type { CallerIdentity } from '../rpc/authorize.ts';
 import { dialPeer } from '../transport/dial.ts';
 import { type PeerIdentity, grantOn } from '../transport/tls-identity.ts';
 import { readPagedRecord, readRecord, revisionOf } from '../store/operator-records.ts';
@@ -31,8 +33,8 @@ const CONNECTIONS_MAX = 256;
 interface Parts {
   readonly replica: Replica;
   /** The operator's API without pruning, and with the status of one catalog only. */
-  readonly serveToken: (socket: Socket, catalog: string) => void;
-  readonly serve: Readonly<Record<'engine' | 'node' | 'operator', (socket: Socket) => void>>;
+  readonly serveToken: (socket: Duplex, catalog: string) => void;
+  readonly serve: Readonly<Record<'engine' | 'node' | 'operator', (socket: Duplex) => void>>;
 }
 
 export class ImageService {
@@ -57,6 +59,13 @@ export class ImageService {
     if (nodes !== undefined && role === 'deployer') this.#acceptToken(socket).catch(() => socket.destroy());
     else if (nodes === undefined || (role !== 'operator' && !isNode)) socket.destroy();
     else this.#serve(socket, isNode ? 'node' : 'operator');
+  }
+
+  /** Serves a request that an operator or a token has sent as a call. */
+  async serveRelayed(connection: Duplex, { role, grant }: CallerIdentity): Promise<void> {
+    const { serve, serveToken } = await this.#load();
+    if (role === 'operator') serve.operator(connection);
+    else serveToken(connection, tokenCatalogName(decodeGrant(grant).stacks));
   }
 
   async #acceptToken(socket: TLSSocket): Promise<void> {
@@ -160,7 +169,7 @@ export class ImageService {
     const now = (): number => clock.now();
     const replica = new Replica({ store, fetchBlob, catalog, now, log });
     const [node, operator] = [managerApi(store, replica, now, false), managerApi(store, replica, now, true)];
-    const serveToken = (socket: Socket, record: string): void => {
+    const serveToken = (socket: Duplex, record: string): void => {
       const status: Replica['status'] = async () => {
         const [all, own] = [await replica.status(), imagesIn(record).map(({ digest }) => digest)];
         return { ...all, complete: all.complete.filter((digest) => own.includes(digest)) };

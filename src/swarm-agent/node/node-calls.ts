@@ -25,10 +25,19 @@ import { hasUnboundedLogs } from '../engine/log-limit.ts';
 import { requireLeaderLost } from '../recovery/running-leader.ts';
 import { agentProblem, agentProblems } from '../../schemas/agent-problem.ts';
 import type { PROXY_CALLS } from '../protocol/proxy-calls.ts';
+import type { RELAY_CALLS } from '../protocol/relay-calls.ts';
 
 /** The calls that no other manager answers, and `member.enter`, which tells of epochs before it is routed. */
 type NodeCall =
-  | Exclude<CallName, LeaderCall | keyof typeof DATA_CALLS | keyof typeof PROXY_CALLS | MetricsCall | 'forward'>
+  | Exclude<
+      CallName,
+      | LeaderCall
+      | keyof typeof DATA_CALLS
+      | keyof typeof PROXY_CALLS
+      | keyof typeof RELAY_CALLS
+      | MetricsCall
+      | 'forward'
+    >
   | 'member.enter';
 
 /** Handlers of the node plane, and of what members ask each other without a quorum. */

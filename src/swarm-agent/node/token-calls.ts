@@ -286,6 +286,9 @@ const GUARDS: Guards<TokenCall> = {
     const denials = domainDenials(grant, spec, await listServices(engineOf(agent)));
     return { denials: denials.slice(0, 20).map((one) => describeDenials([one])) };
   },
+  // The relay applies the token's limits to each request and read.
+  'node.request': (params, { call }) => call('node.request', params),
+  'node.observe': (params, { call }) => call('node.observe', params),
   'notes.read': readNote,
   'notes.write': (params, session) =>
     (WRITABLE.get(params.name) ?? deny(`writing the record ${params.name}`))(params, session),

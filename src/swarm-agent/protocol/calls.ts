@@ -35,6 +35,7 @@ import {
   TrustedRoots,
 } from '../../schemas/shapes.ts';
 import { PROXY_CALLS } from './proxy-calls.ts';
+import { RELAY_CALLS } from './relay-calls.ts';
 import { CONFLICT_CALLS } from './conflict-calls.ts';
 
 export { CALLERS, type Caller, type Plane } from './call-spec.ts';
@@ -155,6 +156,7 @@ export const CALLS = {
   ...PROXY_CALLS,
   ...CONFLICT_CALLS,
   ...METRICS_CALLS,
+  ...RELAY_CALLS,
   /**
    * For a node that was off while the CA was replaced: the roots, and the old one's signature over the new. Nothing
    * here is secret.

@@ -17,8 +17,9 @@ export const PATIENT = 'belt-patient';
 
 /**
  * Frame types. `goodbye` says why the agent is about to close the connection: a refused certificate, a limit, a stop.
+ * `chunk` has the number of a request in four bytes, and then a part of the body that precedes its answer.
  */
-export const FRAME_TYPES = { request: 1, answer: 2, event: 3, note: 4, goodbye: 5 } as const;
+export const FRAME_TYPES = { request: 1, answer: 2, event: 3, note: 4, goodbye: 5, chunk: 6 } as const;
 
 /** Bounds on one connection. */
 export const CALL_LIMITS = {
@@ -30,6 +31,7 @@ export const CALL_LIMITS = {
   joinTimeoutMs: 15_000,
 } as const;
 
+const ID_BYTES = 4;
 const number = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
 /** The oldest repeat that is asked about, and the longest pause that is asked for, ms: a year. */
 const SPAN_MS_MAX = 366 * 86_400_000;
@@ -80,6 +82,13 @@ export function encodeStream(type: 'event' | 'note', id: number, body: unknown):
   return encodeFrame(FRAME_TYPES[type], JSON.stringify({ id, body }));
 }
 
+export function encodeChunk(id: number, bytes: Buffer): Buffer {
+  const payload = Buffer.allocUnsafe(ID_BYTES + bytes.length);
+  payload.writeUInt32BE(id % 2 ** 32);
+  payload.set(bytes, ID_BYTES);
+  return encodeFrame(FRAME_TYPES.chunk, payload);
+}
+
 /** Decoders throw `BeltError('bad_request')` on what does not fit. */
 export function decodeRequest(frame: Frame): Request {
   return parse(Request, frame);
@@ -91,6 +100,10 @@ export function decodeAnswer(frame: Frame): { id: number; result?: unknown; erro
 export function decodeStream(frame: Frame): { id: number; body: unknown } {
   const { id, body } = parse(Event, frame);
   return { id, body };
+}
+export function decodeChunk({ payload }: Frame): { id: number; bytes: Buffer } {
+  if (payload.length < ID_BYTES) throw new BeltError('bad_request', 'Invalid chunk');
+  return { id: payload.readUInt32BE(), bytes: payload.subarray(ID_BYTES) };
 }
 export function decodeGoodbye(frame: Frame): BeltError {
   return toBeltError(parse(WireError, frame));

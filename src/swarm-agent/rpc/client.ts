@@ -17,6 +17,7 @@ import {
   PATIENT,
   checked,
   decodeAnswer,
+  decodeChunk,
   decodeGoodbye,
   decodeStream,
   encodeRequest,
@@ -59,6 +60,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Events that follow the answer (sessions). */
   readonly onEvent?: ((body: unknown) => void) | undefined;
+  /** Receives the body that precedes the answer. Events then end with the call, and `signal` cancels it on the agent. */
+  readonly onChunk?: ((bytes: Buffer) => void) | undefined;
 }
 
 interface Waiting {
@@ -109,6 +112,8 @@ export class CallClient {
   readonly #hear: (error: BeltError, isGoodbye: boolean) => BeltError;
   readonly #waiting = new Map<number, Waiting>();
   readonly #streams = new Map<number, (body: unknown) => void>();
+  readonly #bodies = new Map<number, (bytes: Buffer) => void>();
+  #heardAt = performance.now();
   #next = 1;
   #underWay = 0;
   readonly #queue: Array<() => void> = [];
@@ -121,6 +126,7 @@ export class CallClient {
     this.#hear = hear;
     const decoder = new FrameDecoder(FRAME_LIMITS.answer, (frame) => this.#take(frame));
     socket.on('data', (chunk: Buffer) => {
+      this.#heardAt = performance.now();
       try {
         decoder.push(chunk);
       } catch (error) {
@@ -140,6 +146,11 @@ export class CallClient {
 
   get open(): boolean {
     return this.#ended === null;
+  }
+
+  /** How long the agent has sent nothing, ms. */
+  get silentMs(): number {
+    return performance.now() - this.#heardAt;
   }
 
   get socket(): TLSSocket {
@@ -171,6 +182,7 @@ export class CallClient {
     const id = this.#next++;
     const timeoutMs = Math.min(options.timeoutMs ?? CALL_LIMITS.timeoutMs, CALL_LIMITS.timeoutMs);
     if (options.onEvent !== undefined) this.#streams.set(id, options.onEvent);
+    if (options.onChunk !== undefined) this.#bodies.set(id, options.onChunk);
     const { request, ageMs } = options;
     coalesceWrites(
       this.#socket,
@@ -188,9 +200,11 @@ export class CallClient {
       return checked(CALLS[name].result, result, `Invalid response from ${this.#machine} to ${name}`) as CallResult<N>;
     } catch (error) {
       this.#streams.delete(id);
+      if (options.onChunk !== undefined && options.signal?.aborted) this.note(id, null);
       throw error;
     } finally {
       this.#waiting.delete(id);
+      if (this.#bodies.delete(id)) this.#streams.delete(id);
     }
   }
 
@@ -246,6 +260,9 @@ export class CallClient {
     } else if (frame.type === FRAME_TYPES.event) {
       const { id, body } = decodeStream(frame);
       this.#streams.get(id)?.(body);
+    } else if (frame.type === FRAME_TYPES.chunk) {
+      const { id, bytes } = decodeChunk(frame);
+      this.#bodies.get(id)?.(bytes);
     } else if (frame.type === FRAME_TYPES.goodbye) this.#end(this.#hear(decodeGoodbye(frame), true));
   }
 

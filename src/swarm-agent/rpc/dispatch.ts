@@ -4,6 +4,14 @@ import { CALLS, type CallName, type CallResult, type CheckedParams } from '../pr
 import { checked } from '../protocol/wire.ts';
 import { authorize, type CallerIdentity } from './authorize.ts';
 
+/** The bytes that precede a call's answer. */
+export interface ResponseBody {
+  /** Aborts at the deadline, when the caller cancels the call, and when the connection closes. */
+  readonly signal: AbortSignal;
+  /** Waits while the caller reads too slowly. Rejects if `signal` aborts. */
+  write(bytes: Buffer): Promise<void>;
+}
+
 /** A session's own channel, after its call was answered. */
 export interface Stream {
   /** Returns false if the connection is closed, or exceeds its buffer limit, which closes it. */
@@ -12,6 +20,8 @@ export interface Stream {
   onClose(handler: () => void): void;
   /** Sends the error and closes the connection. */
   end(why: BeltError): void;
+  /** `deadline` is in monotonic ms. */
+  openBody(deadline: number): ResponseBody;
 }
 
 export interface CallContext {
@@ -62,7 +72,9 @@ function handle<N extends CallName>(
 
 /** The context of a call that an agent makes to its own handlers, at `from`; `deadline` in monotonic ms. */
 export function ownCall(call: CallName, node: string, from: string | null, deadline: number): CallContext {
-  const stream = { send: () => false, onNote: () => undefined, onClose: () => undefined, end: () => undefined };
+  const ignore = (): undefined => undefined;
+  const openBody = (): ResponseBody => ({ signal: AbortSignal.abort(), write: () => Promise.resolve() });
+  const stream = { send: () => false, onNote: ignore, onClose: ignore, end: ignore, openBody };
   const caller = { role: 'manager', name: node } as const;
   return { call, caller, serial: null, from, request: null, first: null, deadline, stream };
 }

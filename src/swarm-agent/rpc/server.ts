@@ -5,10 +5,10 @@
 import type { TLSSocket } from 'node:tls';
 
 import { BeltError, asBeltError, cmd } from '../../errors.ts';
-import type { Clock } from '../../concurrency/clock.ts';
+import { type Clock, untilAborted } from '../../concurrency/clock.ts';
 import { FRAME_LIMITS, type Frame } from '../protocol/frames.ts';
 import type { CallerIdentity } from './authorize.ts';
-import { dispatch, type HandlerOf, type Stream } from './dispatch.ts';
+import { dispatch, type HandlerOf, type ResponseBody, type Stream } from './dispatch.ts';
 import { rejectConnection } from '../transport/admission.ts';
 import { writeInChunks } from '../transport/write-in-chunks.ts';
 import { readFrames } from '../transport/frame-reader.ts';
@@ -18,6 +18,7 @@ import {
   FRAME_TYPES,
   decodeRequest,
   decodeStream,
+  encodeChunk,
   encodeFailure,
   encodeGoodbye,
   encodeResult,
@@ -56,6 +57,9 @@ const REQUEST_BYTES_MAX = {
   others: FRAME_LIMITS.small,
   strangers: FRAME_LIMITS.join,
 } as const;
+
+/** A body is sent in parts of this size, so that other answers do not wait for all of it, bytes. */
+const CHUNK_BYTES = 64 * 1024;
 
 /** A caller that owes a longer pause than this asks without end, and is sent away, ms. */
 const DEBT_MS_MAX = 10_000;
@@ -111,6 +115,9 @@ class Connection implements Served {
   readonly #requestBytesMax: number;
   readonly #notes = new Map<number, (body: unknown) => void>();
   readonly #onClose: Array<() => void> = [];
+  /** Ends the bodies that are being sent, by request. Null until the first, because most callers ask for none. */
+  #bodies: Map<number, () => void> | null = null;
+  #drained: Promise<void> | null = null;
   #underWay = 0;
   #underWayBytes = 0;
   #requests = 0;
@@ -146,6 +153,7 @@ class Connection implements Served {
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {
       this.#memory.responses.release(socket);
+      for (const end of this.#bodies?.values() ?? []) end();
       for (const handler of this.#onClose.splice(0)) handler();
     });
   }
@@ -184,6 +192,7 @@ class Connection implements Served {
     if (frame.type === FRAME_TYPES.note) {
       const { id, body } = decodeStream(frame);
       this.#notes.get(id)?.(body);
+      this.#bodies?.get(id)?.();
     } else if (frame.type === FRAME_TYPES.request) void this.#serve(decodeRequest(frame), frame.payload.length);
   }
 
@@ -210,6 +219,7 @@ class Connection implements Served {
       this.#write(encodeFailure(request.id, asBeltError(error)));
     } finally {
       this.#memory.requests.release(held);
+      this.#bodies?.get(request.id)?.();
       this.#underWayBytes -= bytes;
       this.#underWay -= 1;
       if (this.#ending !== null && this.#underWay === 0 && !this.#socket.destroyed)
@@ -245,7 +255,43 @@ class Connection implements Served {
         else this.#onClose.push(handler);
       },
       end: (why) => this.end(why),
+      openBody: (deadline) => this.#openBody(id, deadline),
     };
+  }
+
+  /** Any note under the request's number cancels its body. */
+  #openBody(id: number, deadline: number): ResponseBody {
+    const { clock } = this.#options;
+    const ended = new AbortController();
+    const { signal } = ended;
+    const end = (): void => {
+      cancelTimer();
+      this.#bodies?.delete(id);
+      ended.abort();
+    };
+    const cancelTimer = clock.after(deadline - clock.monotonic(), end);
+    this.#bodies ??= new Map();
+    this.#bodies.get(id)?.();
+    this.#bodies.set(id, end);
+
+    const write = async (bytes: Buffer): Promise<void> => {
+      for (let at = 0; at === 0 || at < bytes.length; at += CHUNK_BYTES) {
+        while (this.#socket.writableNeedDrain) await untilAborted(this.#untilDrained(), signal);
+        if (!signal.aborted && !this.#write(encodeChunk(id, bytes.subarray(at, at + CHUNK_BYTES)))) end();
+        signal.throwIfAborted();
+      }
+    };
+    return { signal, write };
+  }
+
+  #untilDrained(): Promise<void> {
+    this.#drained ??= new Promise((resolve) =>
+      this.#socket.once('drain', () => {
+        this.#drained = null;
+        resolve();
+      }),
+    );
+    return this.#drained;
   }
 
   #write(bytes: Buffer): boolean {

@@ -10,7 +10,10 @@ import { shownAddress } from './shown-address.ts';
 import type { CALLS, CallName, CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { dial, DialContext, type CallClient, type CallOptions } from '../../swarm-agent/rpc/client.ts';
 import { translateAgentError, certificateRejection } from './agent-errors.ts';
-import type { IdleConnections } from './idle-connections.ts';
+import { AgentRelay } from './agent-relay.ts';
+import type { CommandLink } from './command-link.ts';
+import type { ConnectionUse, Peer, SharedConnections } from './shared-connections.ts';
+import { isReadCall } from './shared-reads.ts';
 import {
   type AgentChecks,
   type AgentEndpoint,
@@ -39,8 +42,10 @@ export interface AgentClientOptions extends AgentChecks {
   readonly route?: ((agent: AgentEndpoint) => Promise<string>) | undefined;
   /** Called before the first call on a connection to a machine that is no node yet; what it asks is awaited. */
   readonly onBareMachine?: ((connection: CallClient) => Promise<unknown>) | undefined;
-  /** Where connections to managers come from, and go when the client is closed. */
-  readonly idle?: IdleConnections<Peer> | undefined;
+  /** Shares connections and reads with the other clients of the command. */
+  readonly link?: CommandLink | undefined;
+  /** Whether `route` leads through a tunnel that ends with this client, so that the connection cannot be shared. */
+  readonly hasOwnRoute?: ((agent: AgentEndpoint) => boolean) | undefined;
 }
 
 /** How long an agent has for a call without `timeoutMs`. */
@@ -86,12 +91,22 @@ export interface AgentClient {
   certificateOf(agent: AgentEndpoint): X509Certificate | undefined;
   /** Connections to agents that were no managers when they were made are not used any more: their roles may change. */
   dropOthersThanManagers(): void;
+  /** Without it, each request to an engine or an image store opens a connection. */
+  readonly relay?: AgentRelay;
   close(): void;
 }
 
 /** A client with connections of its own; nothing is dialed before the first call. */
 export function createAgentClient(credentials: OperatorCredentials, options: AgentClientOptions): AgentClient {
   const connections = new Connections(credentials, options);
+  const reads = options.link?.reads;
+
+  async function openManager(agent: AgentEndpoint): Promise<CallClient | null> {
+    if (!connections.has(agent)) return null;
+    const timeouts = { connectMs: options.connectTimeoutMs ?? 3000, handshakeMs: CALL_MS };
+    const peer = await connections.to(agent, timeouts).catch(() => null);
+    return peer?.identity.role === 'manager' ? peer.client : null;
+  }
 
   async function ask<N extends CallName>(
     agent: AgentEndpoint,
@@ -104,12 +119,22 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
     const opening = connections.to(agent, { connectMs, handshakeMs });
     const interrupted = (): BeltError =>
       new BeltError('interrupted', `The call to ${agent.machine} was interrupted`, { machine: agent.machine });
-    const client = await (call.signal === undefined ? opening : untilAborted(opening, call.signal, interrupted));
+    const unlessAborted = <T>(promise: Promise<T>): Promise<T> =>
+      call.signal === undefined ? promise : untilAborted(promise, call.signal, interrupted);
+    const { client, identity } = await unlessAborted(opening);
+    const isShared = reads !== undefined && identity.role === 'manager';
+
+    if (!isReadCall(name)) reads?.end();
+    else if (isShared && reads.isOpen) {
+      const send = async () => ({ result: await client.call(name, params, { timeoutMs }), at: performance.now() });
+      const { result, at } = await unlessAborted(reads.read(client, `${name} ${JSON.stringify(params)}`, send));
+      return name === 'notes.read' ? withCurrentTime(result, performance.now() - at) : result;
+    }
 
     try {
       return await client.call(name, params, { ...call, timeoutMs });
     } finally {
-      if (isLast) client.close();
+      if (isLast && !isShared) client.close();
     }
   }
 
@@ -136,8 +161,15 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
       return der && new X509Certificate(der);
     },
     dropOthersThanManagers: () => connections.dropOthersThanManagers(),
+    relay: new AgentRelay(openManager, credentials.cert, reads),
     close: () => connections.close(),
   };
+}
+
+/** The leader's time in a shared answer has passed, and a lease would look older than it is. */
+function withCurrentTime<T>(result: T, ageMs: number): T {
+  const { now } = result as CallResult<'notes.read'>;
+  return now === undefined ? result : { ...result, now: now + Math.floor(ageMs) };
 }
 
 /**
@@ -158,12 +190,9 @@ class Connections {
   /** Those that new calls go by, by {@link connectionKey}. */
   readonly #current = new Map<string, Promise<Peer>>();
   readonly #identities = new Map<string, CertificateIdentity>();
-  readonly #all = new Set<CallClient>();
-  /** The connections that may be passed on. */
-  readonly #reusable = new Map<CallClient, (idle: IdleConnections<Peer>) => void>();
+  /** Each function gives up one connection. An unfinished handshake would keep the process alive after the command. */
+  readonly #releases = new Set<() => void>();
   readonly #context = new DialContext();
-  /** Ends the unfinished handshakes, which would keep the process alive after the command. */
-  readonly #dialing = new Set<AbortController>();
 
   constructor(credentials: OperatorCredentials, options: AgentClientOptions) {
     this.#credentials = credentials;
@@ -171,13 +200,13 @@ class Connections {
   }
 
   /** A connection to an agent that is who it shall be. */
-  async to(agent: AgentEndpoint, timeouts: DialTimeouts): Promise<CallClient> {
+  async to(agent: AgentEndpoint, timeouts: DialTimeouts): Promise<Peer> {
     const key = connectionKey(agent);
     const known = this.#current.get(key);
     if (known !== undefined) {
-      const { client, identity } = await known;
+      const peer = await known;
       // Who has another role by now shows its certificate of now on the next connection.
-      if (identityMismatch(identity, agent, this.#isRevoked) === null) return client;
+      if (identityMismatch(peer.identity, agent, this.#isRevoked) === null) return peer;
       if (this.#current.get(key) === known) this.#current.delete(key);
       return this.to(agent, timeouts);
     }
@@ -187,7 +216,12 @@ class Connections {
       if (this.#current.get(key) === fresh) this.#current.delete(key);
     };
     fresh.then(({ client }) => client.onClose(forget), forget);
-    return (await fresh).client;
+    return fresh;
+  }
+
+  /** Whether {@link to} would use a connection that exists or is being opened. */
+  has(agent: AgentEndpoint): boolean {
+    return this.#current.has(connectionKey(agent)) || this.#sharedFor(agent)?.has(this.#sharedKey(agent)) === true;
   }
 
   identityOf(agent: AgentEndpoint): CertificateIdentity | null {
@@ -195,68 +229,69 @@ class Connections {
   }
 
   dropOthersThanManagers(): void {
-    this.#options.idle?.clear();
+    this.#options.link?.clear();
     for (const [key, { role }] of this.#identities) if (role !== 'manager') this.#current.delete(key);
   }
 
   close(): void {
-    const { idle } = this.#options;
-    const open = new Set(this.#all);
-    for (const client of open) {
-      const passOn = this.#reusable.get(client);
-      if (idle === undefined || passOn === undefined) client.close();
-      else passOn(idle);
-    }
-    for (const opening of this.#current.values())
-      void opening.then(
-        ({ client }) => open.has(client) || client.close(),
-        () => undefined,
-      );
-    for (const dialing of this.#dialing) dialing.abort();
+    for (const release of [...this.#releases]) release();
     this.#current.clear();
-    this.#all.clear();
-    this.#reusable.clear();
   }
 
   readonly #isRevoked = (serial: string): boolean => this.#options.isRevoked?.(serial) ?? false;
 
+  #sharedFor(agent: AgentEndpoint): SharedConnections | undefined {
+    const { link, hasOwnRoute } = this.#options;
+    return agent.anyMachine === true || hasOwnRoute?.(agent) === true ? undefined : link?.connections;
+  }
+
+  /** A connection speaks for the certificate that opened it. Its last characters are those of its signature. */
+  #sharedKey(agent: AgentEndpoint): string {
+    return `${connectionKey(agent)} ${this.#credentials.cert.slice(-100)}`;
+  }
+
   async #open(agent: AgentEndpoint, timeouts: DialTimeouts): Promise<Peer> {
-    const { idle, route, onBareMachine } = this.#options;
-    const address = (await route?.(agent)) ?? agent.address;
-    const [key, generation] = [connectionKey({ ...agent, address }), idle?.generation ?? 0];
-    const kept = idle?.take(key);
-    const fits = kept !== undefined && identityMismatch(kept.identity, agent, this.#isRevoked) === null;
-    if (!fits) kept?.client.close();
-    const peer = fits ? kept : await this.#dialUntilClosed(agent, address, timeouts);
-    const { client, identity } = peer;
-    this.#all.add(client);
-    // A tunnel ends with the step that opened it.
-    if (identity.role === 'manager' && address === agent.address && agent.anyMachine !== true)
-      this.#reusable.set(client, (next) => next.put(key, peer, generation));
-    client.onClose(() => this.#all.delete(client) && this.#reusable.delete(client));
-    this.#identities.set(connectionKey(agent), identity);
-    if (identity.role === 'machine') await onBareMachine?.(client);
+    const peer = await this.#obtain(agent, timeouts, this.#sharedFor(agent));
+    this.#identities.set(connectionKey(agent), peer.identity);
+    if (peer.identity.role === 'machine') await this.#options.onBareMachine?.(peer.client);
     return peer;
   }
 
-  async #dialUntilClosed(agent: AgentEndpoint, address: string, timeouts: DialTimeouts): Promise<Peer> {
-    const { machine } = agent;
-    const { signal: outer } = this.#options;
-    const dialing = new AbortController();
-    const signal = outer === undefined ? dialing.signal : AbortSignal.any([outer, dialing.signal]);
+  async #obtain(agent: AgentEndpoint, timeouts: DialTimeouts, shared: SharedConnections | undefined): Promise<Peer> {
+    const dial = (signal: AbortSignal): Promise<Peer> => this.#dial(agent, timeouts, signal);
+    const use = shared?.use(this.#sharedKey(agent), dial) ?? ownConnection(dial, this.#options.signal);
+    const released = new AbortController();
+    const release = (): void => {
+      if (!this.#releases.delete(release)) return;
+      released.abort();
+      use.release();
+    };
+    this.#releases.add(release);
 
-    this.#dialing.add(dialing);
+    const { machine } = agent;
+    const closed = (): BeltError =>
+      new BeltError('unreachable', `The connection to ${machine} was closed`, { machine });
     try {
-      return await this.#dial(agent, address, timeouts, signal);
+      const peer = await untilAborted(use.peer, released.signal, closed);
+      const fits = peer.identity.role === 'manager' && identityMismatch(peer.identity, agent, this.#isRevoked) === null;
+      if (fits || !use.isReused) {
+        peer.client.onClose(release);
+        return peer;
+      }
     } catch (error) {
-      if (!dialing.signal.aborted) throw error;
-      throw new BeltError('unreachable', `The connection to ${machine} was closed`, { machine });
-    } finally {
-      this.#dialing.delete(dialing);
+      if (!use.isReused || released.signal.aborted) {
+        release();
+        throw error;
+      }
     }
+
+    // The other step may have had a shorter timeout, or expected another identity.
+    release();
+    return this.#obtain(agent, timeouts, undefined);
   }
 
-  async #dial(agent: AgentEndpoint, address: string, timeouts: DialTimeouts, signal: AbortSignal): Promise<Peer> {
+  async #dial(agent: AgentEndpoint, timeouts: DialTimeouts, signal: AbortSignal): Promise<Peer> {
+    const address = (await this.#options.route?.(agent)) ?? agent.address;
     const { key, cert, roots, clusterId } = this.#credentials;
     let identity: CertificateIdentity | undefined;
     const client = await dial({
@@ -285,7 +320,16 @@ class Connections {
   }
 }
 
-export interface Peer {
-  readonly client: CallClient;
-  readonly identity: CertificateIdentity;
+/** A connection that ends with its only use, or when `outer` aborts. */
+function ownConnection(dial: (signal: AbortSignal) => Promise<Peer>, outer: AbortSignal | undefined): ConnectionUse {
+  const dialing = new AbortController();
+  const peer = dial(outer === undefined ? dialing.signal : AbortSignal.any([outer, dialing.signal]));
+  let open: Peer | undefined;
+  peer.then(
+    (opened) => {
+      open = opened;
+    },
+    () => undefined,
+  );
+  return { peer, isReused: false, release: () => (open === undefined ? dialing.abort() : open.client.close()) };
 }

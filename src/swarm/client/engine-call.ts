@@ -15,6 +15,8 @@ import { verifyAgent } from './verify-agent.ts';
 import { parseExact, stringifyExact } from './exact-json.ts';
 import { DialContext } from '../../swarm-agent/rpc/client.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
+import type { AgentRelay } from './agent-relay.ts';
+import { RELAY_MS, RESPONSE_BYTES_MAX } from './relay-client.ts';
 import { quoteMachine } from './agent-errors.ts';
 
 export interface EngineRequest {
@@ -34,9 +36,7 @@ export interface EngineCaller extends Pick<AgentClientOptions, 'identify' | 'isR
 }
 
 /** The timeouts for the TCP connection, the handshake and the whole call, in ms. */
-const TIMEOUT_MS = { connect: 5_000, handshake: 15_000, call: 30_000 } as const;
-/** Tasks of thousands of nodes are some tens of megabytes. */
-const BYTES_MAX = 256 * 1024 * 1024;
+const TIMEOUT_MS = { connect: 5_000, handshake: 15_000, call: RELAY_MS.call } as const;
 /** Reused while the credentials stay the same, because a command makes several calls. */
 const context = new DialContext();
 
@@ -55,21 +55,49 @@ export async function callEngine(agent: AgentEndpoint, request: EngineRequest, c
     }
   } catch (error) {
     if (isBeltError(error)) throw error;
-    if (caller.signal.aborted) throw new BeltError('interrupted', 'interrupted', { cause: error });
-    const { machine } = agent;
-    if (signal.aborted)
-      throw new BeltError(
-        'timeout',
-        `Timed out waiting for Docker Engine on ${machine} after ${TIMEOUT_MS.call / 1000}s`,
-        {
-          machine,
-        },
-      );
-    throw new BeltError('unreachable', `Docker Engine on ${machine} is unreachable: ${(error as Error).message}`, {
-      machine,
-      cause: error,
-    });
+    throw failureOf(agent.machine, error, { isInterrupted: caller.signal.aborted, isTimeout: signal.aborted });
   }
+}
+
+/** Like {@link callEngine}, over the open connection to the agent. Null if there is none, or the agent is too old. */
+export async function relayToEngine(
+  relay: AgentRelay,
+  agent: AgentEndpoint,
+  { method, path, body, login, exact = false }: EngineRequest,
+  signal: AbortSignal,
+): Promise<{ readonly value: unknown } | null> {
+  const { machine } = agent;
+  const failure = (error: unknown): BeltError =>
+    failureOf(machine, error, { isInterrupted: signal.aborted, isTimeout: isBeltError(error, 'timeout') });
+  const headers = login ? { 'x-registry-auth': login } : {};
+  const sent = body === undefined ? undefined : Buffer.from(stringifyExact(body));
+
+  const response = await relay
+    .request(agent, { to: 'engine', method, path, headers, body: sent }, signal)
+    .catch((error: unknown) => Promise.reject(failure(error)));
+  try {
+    return response && { value: read(response.body.toString(), response.status, machine, exact) };
+  } catch (error) {
+    throw isBeltError(error) ? error : failure(error);
+  }
+}
+
+function failureOf(
+  machine: string,
+  cause: unknown,
+  { isInterrupted, isTimeout }: { readonly isInterrupted: boolean; readonly isTimeout: boolean },
+): BeltError {
+  if (isInterrupted) return new BeltError('interrupted', 'interrupted', { cause });
+  if (isTimeout)
+    return new BeltError(
+      'timeout',
+      `Timed out waiting for Docker Engine on ${machine} after ${TIMEOUT_MS.call / 1000}s`,
+      {
+        machine,
+      },
+    );
+  const message = `Docker Engine on ${machine} is unreachable: ${(cause as Error).message}`;
+  return new BeltError('unreachable', message, { machine, cause });
 }
 
 /** The agent's endpoint with the port of the Docker API. */
@@ -152,7 +180,8 @@ function sendRequest(
         let bytes = 0;
         response.on('data', (part: Buffer) => {
           bytes += part.length;
-          if (bytes > BYTES_MAX) outgoing.destroy(new Error(`the response is larger than ${BYTES_MAX} bytes`));
+          if (bytes > RESPONSE_BYTES_MAX)
+            outgoing.destroy(new Error(`the response is larger than ${RESPONSE_BYTES_MAX} bytes`));
           else parts.push(part);
         });
         response.once('error', reject);

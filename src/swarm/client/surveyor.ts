@@ -27,7 +27,7 @@ export interface SurveyorOptions {
   /** Reach a manager where the other managers list it, if it does not answer at its recorded address. */
   readonly followsManagers?: boolean | undefined;
   /** Shared by the steps of one command. */
-  readonly idle?: AgentClientOptions['idle'];
+  readonly link?: AgentClientOptions['link'];
 }
 
 /** The timeout for a manager's health response when others have answered, in ms. */
@@ -68,8 +68,15 @@ export class Surveyor {
 
   /** Surveys enough managers to proceed. The result is cached, so that one command works from one snapshot. */
   survey(): Promise<Survey> {
-    this.#survey ??= this.#fullSurvey ?? this.#query('enough');
+    this.#survey ??= this.#fullSurvey ?? this.#sharedSurvey() ?? this.#query('enough');
     return this.#survey;
+  }
+
+  #sharedSurvey(): Promise<Survey> | null {
+    const survey = this.#options.link?.survey ?? null;
+    const { managers } = this.#options.cache;
+    const isCurrent = survey?.voters.every(({ id }) => managers.some((known) => known.id === id)) === true;
+    return isCurrent ? Promise.resolve(survey) : null;
   }
 
   /** Surveys all managers, and waits until each has answered or timed out. */
@@ -80,6 +87,7 @@ export class Surveyor {
 
   /** Surveys all managers again, and keeps all connections. */
   resurvey(): Promise<Survey> {
+    this.#options.link?.forgetObservations();
     this.#survey = null;
     this.#fullSurvey = null;
     return this.surveyAll();
@@ -89,12 +97,13 @@ export class Surveyor {
   forget(): void {
     this.#survey = null;
     this.#fullSurvey = null;
+    this.#options.link?.forgetObservations();
     this.#client.dropOthersThanManagers();
   }
 
   /** Refreshes the revocation list if the managers have quorum. */
   async refreshRevocations(): Promise<void> {
-    this.#options.idle?.clear();
+    this.#options.link?.clear();
     this.#revocations = null;
     const survey = await this.survey();
     if (hasQuorum(survey)) await this.#fetchRevocations(survey);
@@ -110,14 +119,14 @@ export class Surveyor {
 
   /** Fetches revocations once per command. Returns true if any are new, and false otherwise or on failure. */
   #fetchRevocations(survey: Survey): Promise<boolean> {
-    const { cache, idle } = this.#options;
+    const { cache, link } = this.#options;
     const managers = this.managersOf(survey);
     const timeoutMs = responseTimes.timeoutFor(managers, HEALTH_MS);
     this.#revocations ??= this.#client.cluster(managers, 'certs.list', { revoked: true }, { timeoutMs }).then(
       ({ certificates, signed }) => {
         const hasNewRevocations = certificates.some(({ serial }) => !cache.isRevoked(serial));
         cache.learnRevoked(certificates, signed, Date.now());
-        idle?.learnedRevocations();
+        link?.learnedRevocations();
         return hasNewRevocations;
       },
       () => false,
@@ -165,6 +174,7 @@ export class Surveyor {
   }
 
   async #query(until: 'enough' | 'all'): Promise<Survey> {
+    const share = this.#options.link?.beginSurvey();
     const known = await this.#knownManagers();
     const queried = await this.#withoutReusedAddresses(await this.#queryKnown(known, until));
     const hasResponse = queried.reachable.length + queried.wrong.length > 0 || known.length === 0;
@@ -172,10 +182,11 @@ export class Surveyor {
     // An invalid certificate does not mean that the manager is down. Report it, and continue with the other managers.
     if (survey.reachable.length === 0 && survey.wrong[0] !== undefined) throw survey.wrong[0];
     for (const error of survey.wrong) this.#warnOnce(error.message);
-    if (this.#options.idle?.knowsRevocations === true) this.#revocations ??= Promise.resolve(false);
+    if (this.#options.link?.knowsRevocations === true) this.#revocations ??= Promise.resolve(false);
     const isFirst = this.#revocations === null && hasQuorum(survey) && survey.leader !== null;
     if (isFirst && (await this.#fetchRevocations(survey))) return this.#query(until);
     if (survey.reachable.length > 0) this.#remember(survey);
+    if (isSettled(survey) && this.moved.size === 0) share?.(survey);
     return survey;
   }
 
@@ -364,6 +375,9 @@ interface Waits {
   readonly timeoutMs: number;
   readonly connectMs?: number;
 }
+
+const isSettled = (survey: Survey): boolean =>
+  survey.agreed && hasQuorum(survey) && survey.reachable.includes(survey.leader ?? '') && survey.wrong.length === 0;
 
 /** Returns an answer without health. A certificate error is kept apart, because it shows that the machine is up. */
 function failedAnswer(machine: string, error: unknown): Answer {

@@ -27,7 +27,17 @@ import {
 } from './agent-client.ts';
 import type { AgentCache, KnownManager } from './agent-cache.ts';
 import { Tunnels } from './tunnels.ts';
-import { callEngine, type EngineCaller, engineOf, openAgentPort, type EngineRequest } from './engine-call.ts';
+import {
+  callEngine,
+  type EngineCaller,
+  engineOf,
+  openAgentPort,
+  type EngineRequest,
+  relayToEngine,
+} from './engine-call.ts';
+import { ObservationFeed } from './observation-feed.ts';
+import type { Observation, RelayRequest, RelayResponse } from './relay-client.ts';
+import type { ReadStep } from '../../swarm-agent/protocol/relay-calls.ts';
 import { addressesFor } from './member-paths.ts';
 import {
   type Answer,
@@ -91,7 +101,8 @@ export class Swarm {
     this.#client = createClient(credentials, {
       route: async (agent) => this.detours.addressTo(agent.machine) ?? options.route?.(agent) ?? agent.address,
       connectTimeoutMs: CONNECT_MS,
-      idle: options.idle,
+      link: options.link,
+      hasOwnRoute: (agent) => this.detours.addressTo(agent.machine) !== undefined,
       identify: (x509: X509Certificate) => ({ ...factsOf(x509), der: x509.raw }),
       isRevoked: (serial) => cache.isRevoked(serial),
       // No manager tells a machine that is no node: each operator who comes does. One that cannot hear is no failure.
@@ -315,12 +326,42 @@ export class Swarm {
   }
 
   /** Asks Docker's API on one machine (its {@link endpoint}), for what only its own engine knows. */
-  engineOn(agent: AgentEndpoint, request: EngineRequest, signal = this.#options.signal): Promise<unknown> {
-    return this.#engines.call(engineOf(agent), request, this.#caller(signal));
+  async engineOn(agent: AgentEndpoint, request: EngineRequest, signal = this.#options.signal): Promise<unknown> {
+    const { relay } = this.#client;
+    const answer = relay && (await relayToEngine(relay, agent, request, signal));
+    return answer ? answer.value : this.#engines.call(engineOf(agent), request, this.#caller(signal));
+  }
+
+  /** Sends a small request over the open connection to a manager. Null if the caller has to {@link connect}. */
+  async relay(name: string, request: RelayRequest, signal = this.#options.signal): Promise<RelayResponse | null> {
+    return (await this.#client.relay?.request(this.endpoint(name), request, signal)) ?? null;
+  }
+
+  /** Has the first manager run the steps. Null if it does not. Use it through `read-together.ts`. */
+  async observe(steps: readonly ReadStep[]): Promise<Observation | null> {
+    const { relay } = this.#client;
+    const manager = relay && (await this.#firstManager());
+    return manager ? relay.observe(manager, steps, this.#options.signal) : null;
+  }
+
+  /** Like {@link observe}, but the manager repeats the steps and sends each result. */
+  watch(steps: readonly ReadStep[]): ObservationFeed {
+    return new ObservationFeed(async (receive, signal) => {
+      this.#options.link?.reads.end();
+      const { relay } = this.#client;
+      const manager = relay && (await this.#firstManager());
+      if (manager) await relay.watch(manager, steps, receive, signal);
+    });
+  }
+
+  async #firstManager(): Promise<AgentEndpoint | undefined> {
+    const survey = await this.survey();
+    return hasQuorum(survey) ? this.#surveyor.managersOf(survey)[0] : undefined;
   }
 
   /** Opens an authenticated connection to a machine's Docker API or image store. The caller closes it. */
   connect(name: string, to: 'engine' | 'images', signal = this.#options.signal): Promise<TLSSocket> {
+    this.#options.link?.reads.end();
     const agent = this.endpoint(name);
     if (to === 'engine') return this.#engines.connect(engineOf(agent), this.#caller(signal), signal);
     const route = async (): Promise<string> =>

@@ -1,5 +1,7 @@
 /** The images that deploy tokens have uploaded, as operators see them. */
 import { TOKEN_IMAGES, TokenCatalogs, ImageCatalog, type StoredImage } from '../../swarm-agent/protocol/images.ts';
+import { PLACEHOLDER } from '../../swarm-agent/protocol/relay-calls.ts';
+import { readRecordsTogether } from '../client/read-together.ts';
 import { ClusterRecord, type RecordClient } from '../records/cluster-record.ts';
 
 const INDEX = new ClusterRecord(TOKEN_IMAGES, TokenCatalogs, { empty: { version: 1, records: [] } });
@@ -18,7 +20,11 @@ const untrusted = (image: StoredImage): StoredImage => ({
 
 export async function readTokenImages(swarm: RecordClient): Promise<StoredImage[]> {
   const images: StoredImage[] = [];
-  for (const catalog of await catalogs(swarm)) images.push(...((await catalog.read(swarm))?.value.images ?? []));
+  const together = await readRecordsTogether(swarm, [
+    { read: { call: 'notes.read', params: { name: TOKEN_IMAGES } } },
+    { read: { call: 'notes.read', params: { name: PLACEHOLDER } }, each: { step: 0, field: ['text', 'records'] } },
+  ]);
+  for (const catalog of await catalogs(together)) images.push(...((await catalog.read(together))?.value.images ?? []));
   return images.map(untrusted);
 }
 

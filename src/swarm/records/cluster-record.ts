@@ -5,6 +5,7 @@ import * as v from 'valibot';
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
 import type { AgentCallOptions } from '../client/agent-client.ts';
+import type { Observer } from '../client/read-together.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { refuseNewerFormat } from '../../files/format-version.ts';
 import { whileFailing } from '../../concurrency/poll.ts';
@@ -13,7 +14,7 @@ import { whileFailing } from '../../concurrency/poll.ts';
 const COMPRESSED = '~';
 const INFLATED_MAX_BYTES = 32 * 1024 * 1024;
 
-export type RecordClient = Pick<Swarm, 'cluster'>;
+export type RecordClient = Pick<Swarm, 'cluster'> & Observer;
 
 /** The version of a record that a write replaces. Revision 0 means that the record does not exist yet. */
 export interface RecordVersion {

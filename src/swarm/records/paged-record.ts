@@ -4,6 +4,8 @@ import * as v from 'valibot';
 import { fanOut } from '../../concurrency/fan-out.ts';
 import { BeltError } from '../../errors.ts';
 import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
+import { PLACEHOLDER } from '../../swarm-agent/protocol/relay-calls.ts';
+import { readRecordsTogether } from '../client/read-together.ts';
 import {
   type NamedRecord,
   ClusterRecord,
@@ -42,7 +44,19 @@ export class PagedRecord<T> implements NamedRecord {
 
   /** Returns every entry, or none if the managers have no records. */
   async read(swarm: RecordClient): Promise<T[]> {
-    return this.#entriesOf(await this.#readPages(swarm, 0, (await this.#index.read(swarm))?.value.pages ?? 0));
+    const together = await this.#readTogether(swarm);
+    return this.#entriesOf(await this.#readPages(together, 0, (await this.#index.read(together))?.value.pages ?? 0));
+  }
+
+  /** Reads the index and then its pages in one round trip. */
+  #readTogether(swarm: RecordClient): Promise<RecordClient> {
+    return readRecordsTogether(swarm, [
+      { read: { call: 'notes.read', params: { name: this.name } } },
+      {
+        read: { call: 'notes.read', params: { name: `${this.name}-${PLACEHOLDER}` } },
+        each: { step: 0, field: ['text', 'pages'] },
+      },
+    ]);
   }
 
   /**
@@ -54,9 +68,11 @@ export class PagedRecord<T> implements NamedRecord {
     change: (entries: readonly T[], now: number) => readonly T[],
     digest = '',
   ): Promise<void> {
-    const head = await this.#index.read(swarm);
+    // With a digest, the pages are rarely needed.
+    const together = digest === '' ? await this.#readTogether(swarm) : swarm;
+    const head = await this.#index.read(together);
     if (head === null || (digest !== '' && head.value.digest === digest)) return;
-    const stored = await this.#readPages(swarm, 0, head.value.pages);
+    const stored = await this.#readPages(together, 0, head.value.pages);
     const pages = this.#layOut(stored, change(this.#entriesOf(stored), head.now ?? 0));
     if (pages.length === 0 && digest === '') return;
     if (pages.length > PAGES_MAX) throw new BeltError('failed', `Cluster record '${this.name}' is full`);

@@ -1,10 +1,12 @@
 /** Streams from a node's own engine, for logs and exec. */
 import type { IncomingMessage } from 'node:http';
+import type { Readable } from 'node:stream';
 
 import { interruption } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { requestOn } from '../../swarm-agent/protocol/images.ts';
 import { quoteMachine } from '../client/agent-errors.ts';
+import { responseOf } from '../client/relay-client.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 export type OutputStream = 'stdout' | 'stderr';
@@ -26,7 +28,10 @@ export function engineFailure(machine: string, error: unknown, signal: AbortSign
 export const UNAVAILABLE = 'unavailable';
 
 /** The error for a response of status 400 or higher. */
-export async function engineRejection(machine: string, response: IncomingMessage): Promise<BeltError> {
+export async function engineRejection(
+  machine: string,
+  response: Readable & Pick<IncomingMessage, 'statusCode'>,
+): Promise<BeltError> {
   let text = '';
   for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
     text += part;
@@ -57,6 +62,23 @@ export async function openEngineStream(
     return response;
   } catch (error) {
     throw engineFailure(machine, error, options.signal);
+  }
+}
+
+/** Like {@link openEngineStream} for a short response, over the open connection to a manager. Null if there is none. */
+export async function relayEngineStream(
+  swarm: Partial<Pick<Swarm, 'relay'>>,
+  machine: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<Readable | null> {
+  try {
+    const relayed = await swarm.relay?.(machine, { to: 'engine', method: 'GET', path }, signal);
+    if (relayed == null) return null;
+    if (relayed.status >= 400) throw await engineRejection(machine, responseOf(relayed));
+    return responseOf(relayed);
+  } catch (error) {
+    throw engineFailure(machine, error, signal);
   }
 }
 

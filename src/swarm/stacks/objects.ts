@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import * as v from 'valibot';
 
+import { forEach } from '../../concurrency/fan-out.ts';
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { ObjectKind, StackObject } from '../../planning/stacks/convert.ts';
 import { type EngineApi, readList } from './read-stack.ts';
@@ -14,8 +15,13 @@ import { IMMUTABLE, OUTDATED } from '../client/engine-call.ts';
 /** Marks what belt created for a stack. Nothing else is ever removed. */
 const OWNER_LABEL = 'belt.stack';
 const KEY_CONFIG = 'belt-secret-naming-key';
-const KINDS = ['config', 'secret'] as const;
 const NAMES_PER_REQUEST = 50;
+const CONCURRENCY = 16;
+
+interface OwnedObjects {
+  readonly kind: ObjectKind;
+  readonly objects: readonly v.InferOutput<typeof StoredConfig>[];
+}
 
 /** A key in a config, so that it is shared and restored. Without `create`, a missing key is random. */
 export async function sharedKey(swarm: EngineApi, name: string, create: boolean): Promise<Buffer> {
@@ -39,22 +45,33 @@ export const secretNamingKey = (swarm: EngineApi, create: boolean): Promise<Buff
 const listOwned = (swarm: EngineApi, kind: ObjectKind, stack: string) =>
   readList(swarm, filtered(`/${kind}s`, { label: [`${OWNER_LABEL}=${stack}`] }), StoredConfig);
 
+async function readOwned(swarm: EngineApi, kind: ObjectKind, stack: string): Promise<OwnedObjects> {
+  return { kind, objects: await listOwned(swarm, kind, stack) };
+}
+
+export const readOwnedObjects = (swarm: EngineApi, stack: string): Promise<OwnedObjects[]> =>
+  Promise.all([readOwned(swarm, 'config', stack), readOwned(swarm, 'secret', stack)]);
+
 /** Creates the objects that do not exist, and updates the labels of the others. An existing name has the same content. */
 export async function createObjects(swarm: EngineApi, stack: string, objects: readonly StackObject[]): Promise<void> {
   for (const [kind, wanted] of Map.groupBy(objects, (object) => object.kind)) {
     const existing = await listOwned(swarm, kind, stack);
-    for (const { name, content, labels, templateDriver } of wanted) {
-      const body = {
-        Name: name,
-        Labels: { ...labels, [STACK_LABEL]: stack, [OWNER_LABEL]: stack },
-        Data: Buffer.from(content).toString('base64'),
-        ...(templateDriver !== null && { Templating: { Name: templateDriver } }),
-      };
-      const stored = existing.find(({ Spec }) => Spec.Name === name);
-      const path = stored === undefined ? 'create' : `${stored.ID}/update?version=${stored.Version.Index}`;
-      if (canonical(stored?.Spec.Labels) !== canonical(body.Labels))
-        await swarm.engine({ method: 'POST', path: `/${kind}s/${path}`, body });
-    }
+    await forEach(
+      new Map(wanted.map((one) => [one.name, one])).values(),
+      CONCURRENCY,
+      async ({ name, content, labels, templateDriver }) => {
+        const body = {
+          Name: name,
+          Labels: { ...labels, [STACK_LABEL]: stack, [OWNER_LABEL]: stack },
+          Data: Buffer.from(content).toString('base64'),
+          ...(templateDriver !== null && { Templating: { Name: templateDriver } }),
+        };
+        const stored = existing.find(({ Spec }) => Spec.Name === name);
+        const path = stored === undefined ? 'create' : `${stored.ID}/update?version=${stored.Version.Index}`;
+        if (canonical(stored?.Spec.Labels) !== canonical(body.Labels))
+          await swarm.engine({ method: 'POST', path: `/${kind}s/${path}`, body });
+      },
+    );
   }
 }
 
@@ -117,13 +134,17 @@ export async function pruneReleases(
   all = false,
 ): Promise<void> {
   const kept = all ? [] : keptReleases(releases);
-  for (const { id } of releases.filter((release) => !kept.includes(release)))
-    await removeUnlessInUse(swarm, `/configs/${id}`);
-  for (const kind of KINDS) {
+  const owned = await readOwnedObjects(swarm, stack);
+  const remove = (path: string): Promise<boolean> => removeUnlessInUse(swarm, path);
+
+  const old = releases.filter((release) => !kept.includes(release)).map(({ id }) => `/configs/${id}`);
+  await forEach(old, CONCURRENCY, remove);
+
+  const unneeded = owned.flatMap(({ kind, objects }) => {
     const needed = new Set(
       kept.filter(isRestorable).flatMap(({ file }) => Object.values(file[`${kind}s`]).map(({ name }) => name)),
     );
-    for (const { ID, Spec } of await listOwned(swarm, kind, stack))
-      if (!needed.has(Spec.Name)) await removeUnlessInUse(swarm, `/${kind}s/${ID}`);
-  }
+    return objects.filter(({ Spec }) => !needed.has(Spec.Name)).map(({ ID }) => `/${kind}s/${ID}`);
+  });
+  await forEach(unneeded, CONCURRENCY, remove);
 }

@@ -6,9 +6,11 @@ import { hasContainer, type LiveService, LiveTask } from '../../planning/stacks/
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiNode, ApiService, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
+import { PLACEHOLDER, type ReadStep } from '../../swarm-agent/protocol/relay-calls.ts';
+import { type Observer, readEngineTogether } from '../client/read-together.ts';
 import { RUN_LABEL } from '../../planning/docker/jobs.ts';
 
-export type EngineApi = Pick<Swarm, 'engine'>;
+export type EngineApi = Pick<Swarm, 'engine'> & Observer;
 
 /** Throws `engine` if the answer does not match `item`. */
 export async function readList<S extends v.GenericSchema>(
@@ -28,18 +30,29 @@ export async function readList<S extends v.GenericSchema>(
 /** A stack's name, or one service. */
 export type Scope = string | { readonly id: string };
 
+function servicesPath(scope: Scope | null): string {
+  const filters = typeof scope === 'string' ? { label: [`${STACK_LABEL}=${scope}`] } : scope && { id: [scope.id] };
+  return filtered('/services?status=true', filters ?? {});
+}
+
+const tasksPath = (ids: readonly string[]): string => filtered('/tasks', { service: ids.toSorted() });
+
+/** The reads of {@link observeStack}: the services, and then their tasks. */
+export const stackSteps = (scope: Scope): ReadStep[] => [
+  { read: { path: servicesPath(scope) } },
+  { read: { path: tasksPath([PLACEHOLDER]) }, each: { step: 0, field: ['ID'], join: encodeURIComponent('","') } },
+];
+
 /** The services of a stack, or all services for null, with their task counts. */
 export async function readLiveServices(swarm: EngineApi, scope: Scope | null): Promise<LiveService[]> {
-  const filters = typeof scope === 'string' ? { label: [`${STACK_LABEL}=${scope}`] } : scope && { id: [scope.id] };
-  const path = filtered('/services?status=true', filters ?? {});
-  return (await readList(swarm, path, ApiService))
+  return (await readList(swarm, servicesPath(scope), ApiService))
     .filter(hasContainer)
     .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
 }
 
 export async function readLiveTasks(swarm: EngineApi, services: readonly LiveService[]): Promise<LiveTask[]> {
   if (services.length === 0) return [];
-  return readList(swarm, filtered('/tasks', { service: services.map(({ ID }) => ID) }), LiveTask);
+  return readList(swarm, tasksPath(services.map(({ ID }) => ID)), LiveTask);
 }
 
 /** The names of the nodes by Docker's node ID, and the IDs of those that are down. */
@@ -65,11 +78,12 @@ export async function observeStack(
   scope: Scope,
   suspects: ReadonlySet<string>,
 ): Promise<StackObservation> {
+  const together = await readEngineTogether(swarm, stackSteps(scope));
   // A one-off task is not part of its stack's releases.
-  const services = (await readLiveServices(swarm, scope)).filter(
+  const services = (await readLiveServices(together, scope)).filter(
     ({ Spec }) => typeof scope !== 'string' || !(RUN_LABEL in Spec.Labels),
   );
-  const tasks = await readLiveTasks(swarm, services);
+  const tasks = await readLiveTasks(together, services);
   const downNodes = new Set(
     tasks
       .filter(({ NodeID, DesiredState }) => suspects.has(NodeID) && /^(running|complete)$/.test(DesiredState))

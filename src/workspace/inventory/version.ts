@@ -63,6 +63,7 @@ export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): 
     connectTimeoutMs: wait.connectMs,
     identify: factsOf,
     isRevoked: (serial) => cache.isRevoked(serial),
+    link: ws.choice.link,
     signal,
   });
 
@@ -108,7 +109,7 @@ function firstAnswer(answers: readonly Promise<string>[]): Promise<string | Belt
   });
 }
 
-function endpointOf({ name, id, address }: KnownManager, { machines }: Readonly<ClusterState>): AgentEndpoint {
+export function endpointOf({ name, id, address }: KnownManager, { machines }: Readonly<ClusterState>): AgentEndpoint {
   const endpoint = { machine: name, address, nodeId: id, role: 'manager' } as const;
   const machine = machines[name];
   const host = machine === undefined ? null : operatorAddress(machine);

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { runWithEvents } from '../../../src/cli/output/progress-events.ts';
 import { BeltError } from '../../../src/errors.ts';
 import { awaitStack } from '../../../src/operations/stacks/await-stack.ts';
+import { ObservationFeed } from '../../../src/swarm/client/observation-feed.ts';
 import { Deadline } from '../../../src/workspace/deadline.ts';
 import { exitChecker } from '../../../src/operations/stacks/exited-tasks.ts';
 import { liveService, liveTask } from '../../planning/stacks/live.ts';
@@ -41,13 +42,15 @@ test.each([
   expect(deadline.signal.aborted).toBe(true);
 });
 
+const withoutServices = { engine: async () => [], watch: () => new ObservationFeed(async () => undefined) };
+
 test.each([
   [0, 'ready', true],
   [5_000, 'ready', false],
   [0, 'down', false],
 ])('an observation that is %d ms old, with a node that is %s, is reused: %s', async (ageMs, status, isReused) => {
   const ws = { signal: new AbortController().signal, ports: Date, during: (_kind, _title, _total, act) => act() };
-  const swarm = { engine: async () => [], cluster: async () => ({ nodes: [{ dockerId: 'a', name: 'a', status }] }) };
+  const swarm = { ...withoutServices, cluster: async () => ({ nodes: [{ dockerId: 'a', name: 'a', status }] }) };
   const known = { before: { services: [liveService('web')], tasks: [] }, observedAt: performance.now() - ageMs };
   const watch = { observe: () => ({ state: 'healthy' }) };
   const { services } = await awaitStack(ws, swarm, 'shop', watch, { deadline: 0, title: '', known });
@@ -63,7 +66,7 @@ test.each([
   const events = [];
   const during = (code, title, total, act) => runWithEvents({ code, title, total, write: (e) => events.push(e) }, act);
   const ws = { signal: new AbortController().signal, ports: Date, during };
-  const swarm = { engine: async () => [], cluster: async () => ({ nodes: [] }) };
+  const swarm = { ...withoutServices, cluster: async () => ({ nodes: [] }) };
   await awaitStack(ws, swarm, 'shop', { observe: () => verdict }, { deadline: 0, title: '' });
   expect(events.at(-1)).toMatchObject({ event: 'end', ...expected });
 });

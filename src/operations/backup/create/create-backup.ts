@@ -44,8 +44,7 @@ import { findEntry } from '../inspect-backups.ts';
 import { readDataHistory } from '../../../swarm/records/restores.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
 import { redact } from '../../../input/secrets.ts';
-import { IdleConnections } from '../../../swarm/client/idle-connections.ts';
-import type { Peer } from '../../../swarm/client/agent-client.ts';
+import { CommandLink } from '../../../swarm/client/command-link.ts';
 
 export interface CreateOptions extends WriteChoice {
   /** Additional age public keys that can decrypt the destination's backups. */
@@ -75,8 +74,8 @@ const DAY_MS = 86_400_000;
 
 /** A partial backup is a result. Throws if no backup was written. */
 export async function takeFullBackup(whole: Workspace, options: CreateOptions): Promise<CreatedBackup> {
-  using idle = new IdleConnections<Peer>();
-  const ws = whole.with({ idle });
+  using own = new CommandLink();
+  const ws = whole.with({ link: whole.choice.link ?? own });
 
   const { files } = requireCluster(ws);
   const { name, cold, paths } = options;

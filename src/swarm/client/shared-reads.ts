@@ -1,0 +1,71 @@
+/**
+ * Lets the steps of a command share the answers to their reads, so that a read can be sent before the code that needs
+ * it runs. Sharing is off by default. It lasts from `begin()` until the command's next change, `end()` or a time limit.
+ * An answer is only used on the connection that delivered it, so a step's checks of the agent apply to it.
+ */
+import { isBeltError } from '../../errors.ts';
+import type { CallName } from '../../swarm-agent/protocol/calls.ts';
+import type { CallClient } from '../../swarm-agent/rpc/client.ts';
+import { FRESH_MS } from './shared-connections.ts';
+
+/** Any other call counts as a change. */
+const READ_CALLS: ReadonlySet<CallName> = new Set([
+  'node.health',
+  'node.cluster',
+  'node.data',
+  'node.data-reports',
+  'node.data-record',
+  'node.conflicts',
+  'certs.list',
+  'cluster.nodes',
+  'cluster.status',
+  'cluster.journal',
+  'notes.read',
+]);
+
+export const isReadCall = (name: CallName): boolean => READ_CALLS.has(name);
+
+/** An observation that is older than the data record would look like an operator's change to the data's location. */
+const READS_DATA_RECORD = /"name":"data(-\w+)?"|^node\.data-record \{\}/;
+/** Answers that say nothing about nodes, tasks or volumes. */
+const IS_RECORD = /^(notes\.read|node\.data-record|certs\.list|node\.health) |^node\.observe (?!.*("path"|nodes))/;
+
+export class SharedReads {
+  #answers: Map<CallClient, Map<string, Promise<unknown>>> | null = null;
+  #timer: NodeJS.Timeout | undefined;
+
+  get isOpen(): boolean {
+    return this.#answers !== null;
+  }
+
+  /** Discards earlier answers. Call `end()` before a wait, and before a change that bypasses the agents. */
+  begin(): void {
+    this.end();
+    this.#answers = new Map();
+    this.#timer = setTimeout(() => this.end(), FRESH_MS).unref();
+  }
+
+  end(): void {
+    clearTimeout(this.#timer);
+    this.#answers = null;
+  }
+
+  /** `ask` must not depend on one caller's signal. If another step's attempt fails in a way that may pass, it runs. */
+  read<T>(client: CallClient, key: string, ask: () => Promise<T>): Promise<T> {
+    const known = this.#answers?.get(client)?.get(key) as Promise<T> | undefined;
+    if (known !== undefined) return known.catch((error: unknown) => (isLasting(error) ? Promise.reject(error) : ask()));
+
+    const answer = READS_DATA_RECORD.test(key) ? ask().finally(() => this.#keepOnlyRecords()) : ask();
+    const answers = this.#answers?.get(client) ?? new Map<string, Promise<unknown>>();
+    this.#answers?.set(client, answers.set(key, answer));
+    answer.catch((error: unknown) => isLasting(error) || answers.delete(key));
+    return answer;
+  }
+
+  #keepOnlyRecords(): void {
+    for (const answers of this.#answers?.values() ?? [])
+      for (const key of answers.keys()) if (!IS_RECORD.test(key)) answers.delete(key);
+  }
+}
+
+const isLasting = (error: unknown): boolean => isBeltError(error, 'forbidden') || isBeltError(error, 'bad_request');
