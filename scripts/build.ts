@@ -167,6 +167,13 @@ const common: BuildOptions = {
     BELT_COMMIT: JSON.stringify(buildCommit()),
   },
 };
+const optionalPoly1305: Plugin = {
+  name: 'optional-poly1305',
+  setup: (bundle) =>
+    bundle.onResolve({ filter: /^\.\/crypto\/poly1305\.js$/ }, () => ({
+      path: path.join(root, 'scripts/optional-poly1305.cjs'),
+    })),
+};
 const strict = "'use strict';const __beltUrl=require('node:url').pathToFileURL(__filename).href;";
 
 const TOO_OLD =
@@ -216,7 +223,13 @@ const results = await Promise.all([
     plugins: [packagesApart, noImageBuilds],
   }),
   // ssh2's server recognizes a session by the name of its class.
-  build({ ...common, entryPoints: { ssh2: 'ssh2' }, outdir: at('dist/lib'), keepNames: true }),
+  build({
+    ...common,
+    entryPoints: { ssh2: 'ssh2' },
+    outdir: at('dist/lib'),
+    keepNames: true,
+    plugins: [optionalPoly1305],
+  }),
   build({
     ...common,
     stdin: { contents: "export * from './sdk.ts'; export * from './elb-sdk.ts';", resolveDir: at('drivers/ec2') },

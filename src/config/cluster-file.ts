@@ -78,7 +78,7 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
 /** A union with `off` would hide which key of a mapping is wrong, so it only applies to a section that is off. */
 function sectionSchemas({ content }: ConfigFile): Record<string, v.GenericSchema> {
   const text = content.replace(/#.*/g, '');
-  const isOff = (key: string): boolean => new RegExp(`\\b${key}['"]?\\s*:\\s*['"]?off\\b`).test(text);
+  const isOff = (key: string): boolean => new RegExp(`\\b${key}['"]?\\s*:\\s*['"]?(off|false|no)\\b`, 'i').test(text);
   return Object.fromEntries(
     Object.entries(SECTIONS).map(([key, schema]) => [
       key,

@@ -8,8 +8,10 @@ import { ProxyEntry, DnsEntry } from '../planning/domains/settings.ts';
 import { LogStoreEntry } from './log-store-keys.ts';
 
 /** A mapping, or `off`. Omitting such a section keeps what the cluster has. */
-const orOff = <S extends v.GenericSchema>(schema: S, keys: string) =>
-  v.union([schema, v.literal('off', `must be off, or a mapping with the keys ${keys}`)]);
+function orOff<S extends v.GenericSchema>(schema: S, keys: string) {
+  const message = `must be off, or a mapping with the keys ${keys}`;
+  return v.union([schema, v.literal('off', message)], message);
+}
 
 export const SECTIONS = {
   load_balancers: BalancerEntries,

@@ -27,3 +27,16 @@ export function storedDuration(text: string): string {
   const unit = (['h', 'm'] as const).find((one) => ms % UNIT_MS[one] === 0) ?? 's';
   return `${ms / UNIT_MS[unit]}${unit}`;
 }
+
+/**
+ * For a setting that is usually hours or days: what `text` means, if its author has probably meant something else.
+ * Such a value keeps its meaning, because earlier releases have accepted it.
+ */
+export function durationDoubt(text: string): string | null {
+  if (!(durationMs(text) > 0)) return null;
+  if (/^[\d. ]+$/.test(text))
+    return `${text} has no unit, so it means ${text.trim()} seconds. Add a unit such as s, h or d.`;
+  return /\d *M(?![a-z])/.test(text) && !/MS|MIN/.test(text)
+    ? `M in ${text} means minutes. For a month, write 30d.`
+    : null;
+}

@@ -1,6 +1,7 @@
 /** Spans of time as people write them. */
 import { BeltError } from '../errors.ts';
-import { durationMs } from '../input/duration.ts';
+import { durationDoubt, durationMs } from '../input/duration.ts';
+import type { WorkspaceView } from './workspace.ts';
 
 /** A day: more is a slip of the finger. */
 const LONGEST_MS = 86_400_000;
@@ -13,4 +14,10 @@ export function parseDuration(text: string, flag: string): number {
       hint: 'Use a value such as 90s, 10m or 1h, up to one day.',
     });
   return ms;
+}
+
+/** Warns if a long duration, such as a retention, is probably much shorter than intended. `name` is its key or flag. */
+export function warnOfDuration(ws: Pick<WorkspaceView, 'tell'>, name: string, text: string | undefined): void {
+  const doubt = durationDoubt(text ?? '');
+  if (doubt !== null) ws.tell('value_doubtful', `${name}: ${doubt}`);
 }

@@ -93,6 +93,7 @@ export const EVENTS = {
   hook_says: 'note',
   no_cloud_init: 'warning',
   file_ignored: 'warning',
+  value_doubtful: 'warning',
   backup_damaged: 'warning',
   hook_unknown: 'warning',
   hook_failed: 'warning',

@@ -14,7 +14,7 @@ import { byMachine, runAndPrint } from '../run-on-machines.ts';
 import type { Context } from '../command-context.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { checkLogFlags, LOG_SEARCH } from '../requests/log-options.ts';
-import { isSearch, parseLogQuery, type SearchFlags } from '../../operations/logs/log-query.ts';
+import { isSearch, readLogQuery, type SearchFlags } from '../../operations/logs/log-query.ts';
 import type { StoreFlags } from '../../operations/logs/stored-logs.ts';
 import type { LogLine } from '../../operations/logs/log-line.ts';
 import { collectLines, journalDocuments, journalLine, printLines } from '../views/logs.ts';
@@ -63,7 +63,7 @@ async function searchLogs(ctx: Context, args: SearchArguments): Promise<boolean>
   checkLogFlags(args);
   checkLogRequest(args);
   if (args.follow && args.grep !== undefined) throw new BeltError('usage', '--follow cannot be used with --grep');
-  const query = { ...parseLogQuery(args, ctx.ports.now()), lines: isSearch(args) ? null : args.lines };
+  const query = { ...readLogQuery(ctx, args), lines: isSearch(args) ? null : args.lines };
 
   const names = ctx.names(args.ranges);
   const isRequired = (args.until ?? args.grep ?? args.from) !== undefined;

@@ -23,7 +23,7 @@ import { type TaskRow, listServiceTasks } from '../../operations/stacks/manage-s
 import { showTasks, TASK_LIST } from '../views/tasks.ts';
 import { onService, projectServices } from '../../operations/stacks/project.ts';
 import type { LogLine } from '../../operations/logs/log-line.ts';
-import { isSearch, parseLogQuery } from '../../operations/logs/log-query.ts';
+import { isSearch, readLogQuery } from '../../operations/logs/log-query.ts';
 import { checkLogFlags, LOG_SEARCH } from '../requests/log-options.ts';
 import { collectLines, printLines } from '../views/logs.ts';
 
@@ -127,7 +127,7 @@ export const logs = defineCommand({
     // `--lines all` arrives as the maximum.
     const wanted = args.lines ?? (isSearch(args) ? LOG_LINES_MAX : LINES);
     const count = integerFlag(wanted, 'lines', LOG_LINES_MAX, LINES, follow ? 0 : 1);
-    const query = { ...parseLogQuery(args, ctx.ports.now()), lines: count === LOG_LINES_MAX ? null : count };
+    const query = { ...readLogQuery(ctx, args), lines: count === LOG_LINES_MAX ? null : count };
 
     const collected: LogLine[] = [];
     const format = ({ task, node, time, text }: LogLine): string =>

@@ -5,6 +5,7 @@ import { durationMs } from '../../input/duration.ts';
 import { type TokenRow, listTokens, revokeToken, issueToken } from '../../operations/tokens/manage-tokens.ts';
 import { defineCommand } from '../command.ts';
 import type { Columns } from '../output/table.ts';
+import { warnOfDuration } from '../../workspace/duration.ts';
 
 const listOf = (value: string | undefined): string[] => [...new Set(value?.split(','))];
 
@@ -40,6 +41,8 @@ export const command = defineCommand({
         ui.line(`${name}: ${revoked.length === 0 ? 'already revoked' : 'revoked'}`),
       );
     }
+
+    warnOfDuration(ctx, '--expires', expires);
     const issued = await issueToken(ctx, {
       name,
       stacks: listOf(stack),

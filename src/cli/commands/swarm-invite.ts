@@ -12,6 +12,7 @@ import { integerFlag } from '../../workspace/parse-number.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, flag, numberOr, text, textOr } from '../options.ts';
 import { minuteOf } from '../output/document.ts';
+import { warnOfDuration } from '../../workspace/duration.ts';
 
 export const command = defineCommand({
   options: {
@@ -45,6 +46,7 @@ export const command = defineCommand({
       );
     }
 
+    warnOfDuration(ctx, '--expires', args.expires);
     const issued = await createInvitation(ctx, {
       prefix: args.prefix,
       from: args.from?.split(',') ?? [],

@@ -2,7 +2,7 @@
 import { BeltError } from '../../errors.ts';
 import type { StoreKey } from '../../files/object-store.ts';
 import { EVERY_MS } from '../../swarm-agent/protocol/backup-calls.ts';
-import { parseDuration } from '../../workspace/duration.ts';
+import { parseDuration, warnOfDuration } from '../../workspace/duration.ts';
 import { integerFlag } from '../../workspace/parse-number.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { ScheduleRequest } from '../../operations/backup-schedules/superseded/schedule-backups.ts';
@@ -24,6 +24,7 @@ const KEY_BYTES_MAX = 4096;
 export async function readSchedule(ws: WorkspaceView, args: ScheduleArgs): Promise<ScheduleRequest> {
   const everyMs = parseDuration(args.every, 'every');
   if (everyMs < EVERY_MS.min) throw new BeltError('usage', `--every ${args.every} is too short: the minimum is 1m`);
+  warnOfDuration(ws, '--every', args.every);
   const keep = integerFlag(args.keep, 'keep', 1000, 10);
   if (args.cold) throw new BeltError('usage', '--cold cannot be used with --every');
   if (args.to === undefined)

@@ -11,6 +11,7 @@ import { withSwarm, hasSwarm } from '../../workspace/swarm-session.ts';
 import { readBackupState } from '../../swarm/backups/record.ts';
 import { reencryptSchedule } from './superseded/schedule-backups.ts';
 import { storeAccess } from '../backup-store/store-access.ts';
+import { warnOfDuration } from '../../workspace/duration.ts';
 
 /** What a cluster file changes, as one line of its plan. A file without the key keeps the schedule. */
 export async function declaredScheduleChange(
@@ -27,6 +28,7 @@ export async function declaredScheduleChange(
   if (entry === undefined || isDeepStrictEqual(schedule === null ? 'off' : schedule.declared, entry)) return [];
 
   if (entry !== 'off') requireClearInterval(entry);
+  if (entry !== 'off') warnOfDuration(ws, 'backup.every', entry.every);
   return [{ key: 'backup', ...describeScheduleChange(schedule, entry) }];
 }
 

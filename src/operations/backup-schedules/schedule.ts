@@ -30,6 +30,7 @@ import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
 import { prepareRestic } from './prepare-restic.ts';
 import { inForce } from '../../config/settings.ts';
+import { warnOfDuration } from '../../workspace/duration.ts';
 
 export interface ScheduleOptions extends Pick<WriteChoice, 'identity' | 'key' | 'newKey'> {
   readonly entry: BackupEntry;
@@ -94,6 +95,7 @@ export function requireClearInterval({ every }: BackupEntry): void {
 export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions): Promise<ScheduleResult> {
   const { entry: given } = options;
   requireClearInterval(given);
+  if (!options.isDeclared) warnOfDuration(ws, '--every', given.every);
   if (given.instance_role && inForce(await ws.settings(), 'ec2', 'manager_instance_profile') === undefined)
     ws.tell('backup_note', ROLE_WARNING);
 

@@ -1,4 +1,6 @@
 /** Inspects and unlocks the servers that the user names as `[USER@]HOST[:PORT]`, with the user's own SSH login. */
+import { quotation } from '../../hint.ts';
+import { parseAddress } from '../../net/addresses.ts';
 import { BeltError } from '../../errors.ts';
 import { expandHosts } from '../../range/hosts.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
@@ -22,6 +24,13 @@ export interface NewHost {
 
 /** Expands `admin@web[1:3].example.com:2222`. A host that begins with a bracket is an IPv6 address. */
 export function expandTarget(target: string): string[] {
+  const address = target.replace(/^.*@/, '');
+  if (parseAddress(address)?.family === 6)
+    throw new BeltError(
+      'usage',
+      `Invalid host ${quotation(target)}: write an IPv6 address in brackets, as [${address}]`,
+    );
+
   const [, user = '', host, port = ''] = /^([^@]*@)?([^@[][^@]*?)(:\d+)?$/.exec(target) ?? [];
   return host === undefined ? [target] : expandHosts(host).map((one) => user + one + port);
 }

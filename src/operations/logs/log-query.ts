@@ -2,6 +2,8 @@
 import { BeltError } from '../../errors.ts';
 import { quotation } from '../../hint.ts';
 import { durationMs } from '../../input/duration.ts';
+import { warnOfDuration } from '../../workspace/duration.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { EARLIEST, LATEST, type LogLine, logTime } from './log-line.ts';
 
 export interface LogQuery {
@@ -17,12 +19,32 @@ export const ALL_LINES: LogQuery = { since: EARLIEST, until: LATEST, grep: null,
 
 const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.(\d{1,9}))?)?)(Z|[+-]\d\d:?\d\d)?)?$/;
 
+/** `20260301`, with an optional time such as `1430`. As seconds, such a number would be more than seven months. */
+const COMPACT_DATE = /^(20\d\d)(\d\d)(\d\d)(?:(\d\d)(\d\d)(\d\d)?)?$/;
+
+/** Seconds since 1970 with an optional fraction, as Docker takes them, or milliseconds. Null for other text. */
+function unixTime(text: string): string | null {
+  if (/^\d{13}$/.test(text)) return logTime(Number(text));
+  const [, seconds, fraction = ''] = /^(\d{10})(?:\.(\d{1,9}))?$/.exec(text) ?? [];
+  return seconds === undefined ? null : `${logTime(Number(seconds) * 1000).slice(0, 20)}${fraction.padEnd(9, '0')}Z`;
+}
+
+/** The date in its usual form, if the text is a valid compact one. Otherwise the text itself. */
+function expandDate(text: string): string {
+  const [, year, month, day, hour = '00', minute = '00', second = '00'] = COMPACT_DATE.exec(text) ?? [];
+  const date = `${year}-${month}-${day}T${hour}:${minute}:${second}`;
+  return new Date(`${date}Z`).toJSON()?.startsWith(date) ? date : text;
+}
+
+const isDuration = (text: string): boolean => unixTime(text) === null && durationMs(expandDate(text)) > 0;
+
 /** Parses a duration before `now`, or a date. As in Docker, a date without a zone is local. Throws `usage`. */
 export function parseLogTime(text: string, flag: string, now: number): string {
-  if (/^\d{10}$/.test(text)) return logTime(Number(text) * 1000);
-  if (durationMs(text) > 0) return logTime(now - durationMs(text));
+  if (isDuration(text)) return logTime(now - durationMs(text));
+  const unix = unixTime(text);
+  if (unix !== null) return unix;
 
-  const [, day = '', clock = '00:00', fraction = '', zone = ''] = DATE.exec(text) ?? [];
+  const [, day = '', clock = '00:00', fraction = '', zone = ''] = DATE.exec(expandDate(text)) ?? [];
   const ms = Date.parse(`${day}T${clock}${zone}`);
   // Date.parse accepts February 30.
   if (ms < Date.parse(LATEST) && new Date(day).toJSON()?.startsWith(day))
@@ -48,6 +70,15 @@ export function parseLogQuery(flags: SearchFlags, now: number): LogQuery {
   const until = flags.until === undefined ? LATEST : parseLogTime(flags.until, 'until', now);
   if (since >= until) throw new BeltError('usage', '--since must be earlier than --until');
   return { since, until, grep: flags.grep === undefined ? null : parsePattern(flags.grep), lines: null };
+}
+
+/** {@link parseLogQuery}, with a warning about a duration that looks like a year or a month. */
+export function readLogQuery(ws: Pick<WorkspaceView, 'tell' | 'ports'>, flags: SearchFlags): LogQuery {
+  for (const flag of ['since', 'until'] as const) {
+    const text = flags[flag] ?? '';
+    if (isDuration(text) && !/^\d{1,3}$/.test(text)) warnOfDuration(ws, `--${flag}`, text);
+  }
+  return parseLogQuery(flags, ws.ports.now());
 }
 
 export const isSearch = ({ since, until, grep }: SearchFlags): boolean => (since ?? until ?? grep) !== undefined;

@@ -20,6 +20,7 @@ import { logFolder } from './log-objects.ts';
 import { collectorRecord, LOG_STORE_SECRET, type LogStore, logStoreRecord, NEVER_COLLECTED } from './records.ts';
 import { collectBeforeRemoval, collectNow } from './request-collection.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
+import { warnOfDuration } from '../../workspace/duration.ts';
 
 const FIRST_RUN_MS = 240_000;
 
@@ -27,6 +28,8 @@ const readLogStore = (ws: WorkspaceView): Promise<LogStore | null> =>
   withSwarm(ws, ws.cluster(), (swarm) => logStoreRecord.value(swarm));
 
 export async function planLogStore(ws: WorkspaceView, wanted: LogStoreEntry | 'off'): Promise<KindPlan> {
+  if (wanted !== 'off') warnOfDuration(ws, 'logs.keep', wanted.keep);
+
   const stored = clusterExists(ws.home, ws.clusterName) && (await hasSwarm(ws)) ? await readLogStore(ws) : null;
   const current = stored?.isEnabled ? stored.entry : 'off';
   if (isDeepStrictEqual(wanted, current)) return { changes: [] };
@@ -102,6 +105,7 @@ export async function enableLogStore(
   if (merged.to === undefined) throw new BeltError('usage', '--to is required');
 
   const entry = parseSection('logs', LogStoreEntry, merged);
+  warnOfDuration(ws, '--keep', entry.keep);
   await setLogStore(ws, entry);
   return entry;
 }

@@ -120,6 +120,9 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
     (access) => (dryRun ? readVolumeView(access, options) : syncData(ws, access, options)),
     swarm,
   );
+  if (ws.choice.grant !== undefined)
+    (await import('./token-volumes.ts')).refuseForeignVolumes(ws.choice.grant, view, { added, disks });
+
   const starting = new Set([...changing].filter((service) => file.services[service]?.deploy.replicas !== 0));
   const carried = new Map(carries.map(({ volume, node }) => [volume, node]));
   for (const name of request.takeover?.data ?? []) carried.set(name, request.takeover?.takeover.node ?? '');

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { BeltError } from '../../../src/errors.ts';
 import { selectsTask } from '../../../src/operations/engines/find-service.ts';
 import { lineSequence, logTime } from '../../../src/operations/logs/log-line.ts';
-import { ALL_LINES, parseLogQuery } from '../../../src/operations/logs/log-query.ts';
+import { ALL_LINES, parseLogQuery, readLogQuery } from '../../../src/operations/logs/log-query.ts';
 import { mergeLogs } from '../../../src/operations/logs/merge-logs.ts';
 
 const NOW = Date.parse('2030-01-10T00:00Z');
@@ -27,6 +27,11 @@ async function merged(parts, query) {
 test.each([
   ['2d', '2030-01-08T00:00:00.000000000Z'],
   ['1893456000', '2030-01-01T00:00:00.000000000Z'],
+  ['1893456000.5', '2030-01-01T00:00:00.500000000Z'],
+  ['1893456000123', '2030-01-01T00:00:00.123000000Z'],
+  ['20300102', logTime(new Date(2030, 0, 2).getTime())],
+  ['203001020304', logTime(new Date(2030, 0, 2, 3, 4).getTime())],
+  ['20300102030405', logTime(new Date(2030, 0, 2, 3, 4, 5).getTime())],
   ['2030-01-02 03:04+02:00', '2030-01-02T01:04:00.000000000Z'],
   ['2030-01-02T03:04:05.123456789Z', '2030-01-02T03:04:05.123456789Z'],
   ['2030-01-02', logTime(new Date(2030, 0, 2).getTime())],
@@ -36,6 +41,20 @@ test.each([{ since: 'soon' }, { until: '2030-02-30' }, { since: '1h', until: '2h
   'refuses %j',
   (flags) => expect(() => parseLogQuery(flags, NOW)).toThrow(expect.objectContaining({ code: 'usage' })),
 );
+
+test.each([
+  ['2026', 2_026_000, '2026 seconds'],
+  ['20300230', 20_300_230_000, 'no unit'],
+  ['1M', 60_000, 'means minutes'],
+  ['90', 90_000, null],
+  ['1m', 60_000, null],
+  ['5MIN', 300_000, null],
+])('--since %s stays a duration, with a warning if it looks like something else', (since, ms, warning) => {
+  const warnings = [];
+  const ws = { ports: { now: () => NOW }, tell: (_code, message) => warnings.push(message) };
+  expect(readLogQuery(ws, { since }).since).toBe(logTime(NOW - ms));
+  expect(warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)]);
+});
 
 test('selects a task by its slot, or by its slot and ID', () => {
   const selectors = ['1', '12', '12.ab', '12.abc', '12.b', '123'];
