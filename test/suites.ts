@@ -6,6 +6,7 @@ export const INTEGRATION = [
   'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
   'test/**/local-*.test.ts',
   'test/conformance/*.test.ts',
+  'test/domains/real/*.test.ts',
   // These start many processes, or large ones such as moto and the clouds' Python clients.
   'test/cli/{cp,full-disk,unusual-directories,other-folder}.test.ts',
   'test/{drivers/ec2/driver,drivers/local/host,fakes/independent-clients,files/object-streams}.test.ts',
@@ -68,6 +69,8 @@ const DEFERRED = [
   'test/release/facts.test.ts',
   // MinIO behind TLS, and SeaweedFS. CI runs the stores' errors on a stand-in, and backups to MinIO without TLS.
   'test/stores/real-stores.test.ts',
+  // Builds a Next.js application. CI runs the same verdict on a plain server.
+  'test/domains/real/next.test.ts',
 ];
 
 export const LEFT_OUT = process.env['BELT_TEST_DEFERRED'] === 'skip' ? DEFERRED : [];

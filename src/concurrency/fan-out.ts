@@ -95,3 +95,15 @@ export async function askEach<T>(
   for await (const one of fanOut(new Set(names), atOnce, run)) found.push(one);
   return { found, down };
 }
+
+/** The outputs of {@link fanOut} in the order of the items. */
+export async function gather<I, O>(
+  items: readonly I[],
+  limit: number,
+  run: (item: I) => Promise<readonly O[]>,
+): Promise<O[]> {
+  const outputs: (readonly O[])[] = [];
+  for await (const [at, own] of fanOut(items.entries(), limit, async ([at, item]) => [[at, await run(item)] as const]))
+    outputs[at] = own;
+  return outputs.flat();
+}

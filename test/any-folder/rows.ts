@@ -135,6 +135,8 @@ export const ROWS = {
   'network rotate': skip('It requires a mesh.'),
   'lb ls': run(),
   'domain ls': run('', ENGINE),
+  'domain renew': plan('shop.example.test', ENGINE),
+  'proxy update': plan('', ENGINE),
   'proxy enable': plan('', ENGINE),
   'proxy disable': plan('', ENGINE),
   'proxy config': run(),

@@ -12,14 +12,25 @@ export const ZONE = 'example.test';
 export const NSUPDATE = path.join(import.meta.dirname, '../../examples/dns-nsupdate.sh');
 const SECRET = Buffer.from('a key for the tests of this zone').toString('base64');
 
-/** The test itself uses a loopback address, because a cluster's gateway disappears with its network. */
-export async function startKnot(folder, gateway) {
-  const port = 8054;
-  const loopback = `127.53.${(process.pid >> 7) & 255}.${(process.pid & 127) + 1}`;
+/** A loopback address that no other test process uses. */
+export const ownLoopback = (net = 53) => `127.${net}.${(process.pid >> 7) & 255}.${(process.pid & 127) + 1}`;
+
+/**
+ * The test itself uses a loopback address, because a cluster's gateway disappears with its network. With `isPublic`,
+ * the zone names this server, and lets resolvers remember a missing name for an hour.
+ */
+export async function startKnot(
+  folder,
+  gateway,
+  { isPublic = false, port = 8054, loopback = ownLoopback(), domain = ZONE } = {},
+) {
   const host = gateway ?? loopback;
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  writeFileSync(path.join(folder, `${ZONE}.zone`), `$TTL 1\n@ SOA ns.invalid. ops 1 60 60 600 1\n@ NS ns.invalid.\n`);
+  const records = isPublic
+    ? `$TTL 3600\n@ SOA ns1 ops 1 60 60 600 3600\n@ NS ns1\nns1 A ${host}\n`
+    : '$TTL 1\n@ SOA ns.invalid. ops 1 60 60 600 1\n@ NS ns.invalid.\n';
+  writeFileSync(path.join(folder, `${domain}.zone`), records);
   writeFileSync(
     path.join(folder, 'knot.conf'),
     `server:
@@ -36,7 +47,7 @@ acl:
     key: belt
     action: [update, transfer]
 zone:
-  - domain: ${ZONE}
+  - domain: ${domain}
     storage: ${folder}
     zonefile-sync: -1
     acl: belt
@@ -53,7 +64,7 @@ zone:
   };
   while (
     !(await resolver()
-      .resolveSoa(ZONE)
+      .resolveSoa(domain)
       .catch(() => null))
   ) {
     if (child.exitCode !== null) throw new Error(`knotd exited with ${child.exitCode}`);
@@ -62,17 +73,17 @@ zone:
 
   const env = { DNS_SERVER: server, DNS_KEY: `hmac-sha256:belt:${SECRET}` };
   const access = { env: { ...env, DNS_SERVER: `${loopback}:${port}` }, script: readFileSync(NSUPDATE, 'utf8') };
-  const zone = commandZone({ ...access, zone: ZONE, signal: new AbortController().signal });
+  const zone = commandZone({ ...access, zone: domain, signal: new AbortController().signal });
   return {
     server,
     env,
     access,
     zone,
-    point: (name, ...values) => zone.put({ name: `${name}.${ZONE}`, type: 'A', ttl: 1, values }),
+    point: (name, ...values) => zone.put({ name: `${name}.${domain}`, type: 'A', ttl: 1, values }),
     addresses: async (name) =>
       (
         await resolver()
-          .resolve4(`${name}.${ZONE}`)
+          .resolve4(`${name}.${domain}`)
           .catch(() => [])
       ).sort(),
     stop() {

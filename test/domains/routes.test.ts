@@ -86,7 +86,40 @@ describe('the label', () => {
     expect([web.labels, web.deploy.labels]).toEqual([{}, { 'belt.domain': 'a.com:3000' }]);
   });
 
+  test('redirects and the probe move with it, and reach their routes', () => {
+    const given = {
+      'belt.domain': 'a.com:3000, b.com:81/api',
+      'belt.domain.redirect': 'WWW.a.com, old.com = c.com',
+      'belt.domain.probe': '/up',
+    };
+    const { web } = convert({ web: { labels: given } }).file.services;
+    expect(web.labels).toEqual({});
+
+    const task = { ContainerSpec: { Image: 'web', Healthcheck: { Test: ['CMD', 'true'] } } };
+    const { routes } = routeTable([live(spec('shop_web', web.deploy.labels, task))], []);
+    expect(routes.map(({ host, redirect, probePath, isChecked }) => [host, redirect, probePath, isChecked])).toEqual([
+      ['a.com', undefined, '/up', true],
+      ['b.com', undefined, undefined, true],
+      ['old.com', 'c.com', undefined, undefined],
+      ['www.a.com', 'a.com', undefined, undefined],
+    ]);
+  });
+
   test.each([
+    [{ labels: { 'belt.domain': 'a.com:8080/tcp' } }, 'only the path /tcp'],
+    [{ labels, expose: ['3000', '9090'] }, 'belt.domain: a.com:3000'],
+    [{ labels: { 'belt.domain.redirect': 'www.a.com' } }, 'requires belt.domain'],
+  ])('warns of %j', (web, warning) =>
+    expect(convert({ web })).toMatchObject({ refusals: [], warnings: [expect.stringContaining(warning)] }),
+  );
+
+  test.each([
+    [{ web: { labels: { ...labels, 'belt.domain.redirect': 'a.com' } } }, /redirects too/],
+    [{ web: { labels: { ...labels, 'belt.domain.redirect': 'b.com=a.com/{{x}}' } } }, /is not a name/],
+    [{ web: { labels: { ...labels, 'belt.domain.redirect': 'b.com, b.com=c.com' } } }, /two targets/],
+    [{ web: { labels }, api: { labels: { 'belt.domain': 'b.com', 'belt.domain.redirect': 'a.com' } } }, /both/],
+    [{ web: { labels: { ...labels, 'belt.domain.probe': 'up' } } }, /such as \/up/],
+    [{ web: { labels: { 'belt.domain': 'a.com/api', 'belt.domain.probe': '/apiary' } } }, /no route/],
     [{ web: { labels: { 'belt.domain': 'a.com:x' } } }, /web has an invalid belt\.domain.*a\.com:x/],
     [{ web: { labels, hostname: 'db' } }, /hostname/],
     [{ web: { labels, network_mode: 'host' } }, /network_mode/],
@@ -137,8 +170,8 @@ describe('owners', () => {
     [{ ...rule('blog', 'Host(`b.com`)'), 'traefik.enable': 'false' }, []],
   ])('%j clashes in %j, unless it is deployed already', (labels, names) => {
     const copy = spec('staging_web', labels);
-    expect(newClashes(copy, production).map(({ what }) => what)).toEqual(names);
-    expect(newClashes(copy, [...production, copy])).toEqual([]);
+    expect(newClashes([copy], production).map(({ what }) => what)).toEqual(names);
+    expect(newClashes([copy], [...production, copy])).toEqual([]);
   });
 
   test('a label that was set without belt does not take a route', () => {

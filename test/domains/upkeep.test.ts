@@ -6,6 +6,10 @@ import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { packProxyConfig } from '../../src/operations/domains/sync-proxies.ts';
+import { proxyVariables } from '../../src/operations/domains/plan-proxy.ts';
+import { regression } from '../../src/operations/proxy/guard-update.ts';
+import { whyOutdated } from '../../src/operations/proxy/problems.ts';
+import { explainListeners, listeningSockets } from '../../src/planning/domains/listeners.ts';
 import { planZone, proxyAddresses } from '../../src/planning/domains/dns-records.ts';
 import { judgeRoute } from '../../src/planning/domains/health.ts';
 import { chooseProxies } from '../../src/planning/domains/proxy-nodes.ts';
@@ -13,6 +17,7 @@ import {
   certificateEntry,
   isOrderDue,
   ordersLeft,
+  planOrders,
   withIssued,
   withOrderBegun,
   withOrderFailed,
@@ -173,6 +178,51 @@ describe('certificates', () => {
     expect([ordersLeft(many, HOUR), ordersLeft(many, 3 * HOUR)]).toEqual([0, 250]);
   });
 
+  /** The times of a name's orders, if belt's check sees `reachAt(now)` and the CA fails every order. */
+  function failedOrders(forMs, reachAt, { isManaged = false } = {}) {
+    const times = [];
+    for (let now = 0, entry = fresh; now < forMs; now += 30_000) {
+      const facts = { entries: [entry], reachOf: () => reachAt(now), isManaged: () => isManaged, now };
+      const { orders, postponed } = planOrders(isOrderDue(entry, now) ? [entry] : [], facts);
+      entry = postponed[0] ?? entry;
+      if (orders.length === 0) continue;
+      entry = withOrderBegun(entry, now, orders[0].certainty);
+      times.push(now);
+    }
+    return times;
+  }
+
+  test.each([
+    ['blocked', false, 0],
+    ['blocked', true, 30_000],
+    ['rejected', false, 0],
+    ['elsewhere', false, 0],
+    ['unknown', false, 0],
+    ['missing', false, HOUR / 4],
+  ])('a name that is %s (managed: %s) is still ordered, in the end once a day', (reach, isManaged, first) => {
+    const times = failedOrders(6 * DAY, () => reach, { isManaged });
+    expect([times[0], times.at(-1) - times.at(-2)]).toEqual([first, DAY]);
+    expect(times.filter((at, index) => times[index + 3] - at < HOUR)).toEqual([]);
+  });
+
+  test.each([1, 13, 20, 50, 300])('a record that is created after %i minutes gets its order at once', (minutes) => {
+    const createdAt = minutes * 60_000;
+    for (const before of ['missing', 'elsewhere']) {
+      const times = failedOrders(DAY, (now) => (now < createdAt ? before : 'ours'));
+      expect(times).toContain(createdAt);
+      expect(times.filter((at, index) => times[index + 4] - at < HOUR)).toEqual([]);
+    }
+  });
+
+  test("unconfirmed names leave most of the account's orders to the others, and obey the CA's pause", () => {
+    const due = Array.from({ length: 400 }, (_, at) => certificateEntry([], `${at}.a.com`, 'ca'));
+    const reachOf = (host) => (host === '399.a.com' ? 'ours' : 'elsewhere');
+    const { orders } = planOrders(due, { entries: [], reachOf, isManaged: () => false, now: 0 });
+    expect([orders.length, orders[0].entry.host]).toEqual([100, '399.a.com']);
+
+    expect(isOrderDue(withOrderFailed(withOrderBegun(fresh, 0, 'unconfirmed'), 'limited', DAY), HOUR)).toBe(false);
+  });
+
   test('another server issues a new one, and the old one serves until then', () => {
     const entry = certificateEntry([issue(90 * DAY)(fresh, 0)], 'a.com', 'production');
     expect([isOrderDue(entry, 1), entry.issued.server]).toEqual([true, 'ca']);
@@ -207,4 +257,57 @@ describe('health', () => {
     });
     expect(health).toMatchObject({ status, problem: problem && expect.stringContaining(problem) });
   });
+});
+
+describe('sockets', () => {
+  const row = (local, state = '0A') => `   0: ${local} 00000000:0000 ${state} 00000000:00000000\n`;
+
+  test.each([
+    [row('00000000:0BB8'), null],
+    [row(`${'0'.repeat(32)}:0BB8`), null],
+    [row('0501000A:0BB8'), null],
+    [row(`${'0'.repeat(16)}FFFF00000502000A:0BB8`), 'only on 10.0.2.5, but the proxy connects to 10.0.1.5'],
+    [row(`${'0'.repeat(24)}01000000:0BB8`), 'only on ::1,'],
+    [row('00000000:1F90') + row('0B00007F:9C40'), 'listens on port 8080.'],
+    [row('0501000A:0BB8', '01'), 'no port'],
+  ])('%j explains port 3000', (table, cause) =>
+    expect(explainListeners({ sockets: listeningSockets(table), proxied: '10.0.1.5' }, 3000)).toEqual(
+      cause && expect.stringContaining(cause),
+    ),
+  );
+});
+
+describe("the proxy's update", () => {
+  const answer = (status, certificate = {}) => ({ status, certificate });
+
+  test.each([
+    [answer(200), answer(200), null],
+    [answer(502), undefined, null],
+    [answer(200), undefined, 'not loaded the route'],
+    [answer(200), answer(502), '502'],
+    [answer(200), answer(404), '404'],
+    [answer(404), answer(404), null],
+    [answer(200), answer(200, null), 'certificate'],
+  ])('from %j to %j loses %s', (before, after, loss) =>
+    expect(regression({ path: '' }, before, after)).toEqual(loss && expect.stringContaining(loss)),
+  );
+
+  const current = { deployed: proxyVariables({ settings: null, deployed: null }, []), updatedAt: 0 };
+  const former = { deployed: { PROXY_IMAGE: 'traefik:v3.7' } };
+  const digest = (digit) => `sha256:${digit.repeat(64)}`;
+
+  test.each([
+    [current, digest('1'), 400 * DAY, null],
+    [current, digest('2'), DAY, 'a newer traefik:v3.7'],
+    [current, null, DAY, null],
+    [current, null, 100 * DAY, 'last update'],
+    [former, digest('1'), DAY, 'earlier release'],
+  ])('%# is reported as due or not', (proxy, newest, now, why) =>
+    expect(whyOutdated(proxy, { running: `traefik:v3.7@${digest('1')}`, newest }, now)).toEqual(
+      why && expect.stringContaining(why),
+    ),
+  );
+
+  test('is the only command that restarts the proxy of an earlier release', () =>
+    expect(proxyVariables({ ...former, settings: null }, [])).toEqual(former.deployed));
 });

@@ -1,16 +1,16 @@
 /** Pebble, Let's Encrypt's test authority, and a Traefik image that trusts its API. */
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
-import { expect } from 'vitest';
+import { promisify } from 'node:util';
 
-import { sh, until } from './stage.ts';
+import { until } from '../until.ts';
 
 /** `.ci/traefik` installs it. */
-const TRAEFIK = '/opt/belt-traefik/traefik';
+export const TRAEFIK = '/opt/belt-traefik/traefik';
 const DOCKERFILE = `FROM scratch
 COPY ld.so /lib64/ld-linux-x86-64.so.2
 COPY traefik /bin/traefik
@@ -28,13 +28,10 @@ export const fetchTls = (options) =>
     ),
   );
 
-async function run(folder, command, env) {
-  const { code, stderr } = await sh('sh', ['-c', command], { cwd: folder, env, timeoutMs: 300_000 });
-  expect(code, stderr).toBe(0);
-}
+const run = (cwd, command, env) => promisify(execFile)('sh', ['-c', command], { cwd, env, timeout: 300_000 });
 
 /** Starts Pebble on `host`, the gateway of a cluster's network. Without a `resolver`, every name resolves to `target`. */
-export async function startPebble(folder, host, target, { resolver, lifetime } = {}) {
+export async function startPebble(folder, host, target, { resolver, lifetime, httpPort = 80 } = {}) {
   mkdirSync(folder, { recursive: true });
   const subject = `-subj /CN=pebble -addext subjectAltName=IP:${host}`;
   if (!existsSync(path.join(folder, 'api.crt')))
@@ -44,7 +41,7 @@ export async function startPebble(folder, host, target, { resolver, lifetime } =
     ...listen,
     certificate: 'api.crt',
     privateKey: 'api.key',
-    httpPort: 80,
+    httpPort,
     tlsPort: 443,
     certificateValidityPeriod: lifetime,
   };
@@ -64,10 +61,10 @@ export async function startPebble(folder, host, target, { resolver, lifetime } =
     orders: () => log.match(/Added order/g)?.length ?? 0,
     /** The root of the certificates that it issues. */
     root: () => until('Pebble answers', 30_000, () => fetchTls({ host, port: 15_000, path: '/roots/0', ca })),
-    async buildTraefik(image, dockerEnv) {
+    async buildTraefik(image, dockerEnv, variable) {
       copyFileSync(TRAEFIK, path.join(folder, 'traefik'));
       copyFileSync('/lib64/ld-linux-x86-64.so.2', path.join(folder, 'ld.so'));
-      writeFileSync(path.join(folder, 'Dockerfile'), DOCKERFILE);
+      writeFileSync(path.join(folder, 'Dockerfile'), variable ? `${DOCKERFILE}ENV ${variable}\n` : DOCKERFILE);
       await run(folder, `docker build --quiet --tag ${image} .`, dockerEnv);
     },
     stop() {

@@ -3,17 +3,28 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { startKnot, ZONE } from '../domains/knot.ts';
+import { startUnbound } from '../domains/unbound.ts';
 import { fetchTls, startPebble } from './acme.ts';
 
 export const TRAEFIK_IMAGE = 'belt-test-proxy';
 
+/** Knot on port 53 behind Unbound, which remembers a missing name for an hour. */
+async function startCachedDns(folder, gateway) {
+  const knot = await startKnot(path.join(folder, 'knot'), gateway, { isPublic: true, port: 53 });
+  const stubs = { [ZONE]: knot.access.env.DNS_SERVER };
+  return { knot, cache: await startUnbound(path.join(folder, 'unbound'), { host: gateway, port: 8054, stubs }) };
+}
+
 /** `env` selects the engine that gets Traefik's image. */
-export async function startDomainRig(folder, gateway, { env } = {}) {
-  const knot = await startKnot(path.join(folder, 'knot'), gateway);
+export async function startDomainRig(folder, gateway, { env, isCached = false } = {}) {
+  const { knot, cache } = isCached
+    ? await startCachedDns(folder, gateway)
+    : { knot: await startKnot(path.join(folder, 'knot'), gateway) };
   // A kept cluster still has the certificates of an earlier run's CA.
   const roots = path.join(folder, 'roots.pem');
   const rig = {
     knot,
+    cache,
     /** A new CA, whose certificates last for `lifetime` seconds. */
     async startAuthority(lifetime) {
       await rig.pebble?.stop();
@@ -28,9 +39,12 @@ export async function startDomainRig(folder, gateway, { env } = {}) {
       ca: readFileSync(roots),
     }),
     fetch: (name, host, at = '/') => fetchTls({ ...rig.tls(name, host), path: at }),
+    /** Gives the image's tag a new build, with one more variable. */
+    updateImage: (variable) => rig.pebble.buildTraefik(TRAEFIK_IMAGE, env, variable),
     async stop() {
       await rig.pebble.stop();
       await rig.knot.stop();
+      await cache?.stop();
     },
   };
 
@@ -40,7 +54,7 @@ export async function startDomainRig(folder, gateway, { env } = {}) {
     image: TRAEFIK_IMAGE,
     acme_server: rig.pebble.directory,
     acme_ca: rig.pebble.caFile,
-    resolvers: [knot.server],
+    resolvers: [(cache ?? knot).server],
   };
   return rig;
 }

@@ -141,6 +141,23 @@ describe.skipIf(skipReason !== null)('domains', () => {
     await answersEverywhere(3);
   });
 
+  test('an update of the proxy that loses a route stops at the first node, and a good one reaches all', async () => {
+    const proxies = () => Promise.all(MANAGERS.map((name) => cluster.inside(name, 'docker ps -qf name=belt-proxy')));
+    const replacedSince = async (before) => (await proxies()).filter((id) => !before.includes(id)).length;
+    const first = await proxies();
+
+    await rig.updateImage('TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_MIDDLEWARES=missing@file');
+    expect((await cluster.tried('proxy update')).stderr).toMatch(/stopped answering on mg\d.*Rolled back/s);
+    await answersEverywhere(3);
+    expect(await replacedSince(first)).toBe(1);
+
+    const second = await proxies();
+    await rig.updateImage('BUILD=2');
+    await cluster.belt('proxy update');
+    await answersEverywhere(3);
+    expect(await replacedSince(second)).toBe(3);
+  });
+
   test('removes an address before its node is drained', async () => {
     await cluster.belt('swarm drain --yes mg2');
     expect(await rig.knot.addresses('shop')).toHaveLength(2);

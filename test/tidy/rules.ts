@@ -211,7 +211,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ['src/planning/nodes/', ['src/net/']],
   ['src/planning/autoscaling/', ['src/input/duration.ts', 'src/range/', 'src/planning/']],
   ['src/planning/adoption/', ['src/errors.ts', 'src/net/ports.ts', 'src/range/', 'src/planning/']],
-  ['src/planning/domains/', ['src/planning/docker/']],
+  ['src/planning/domains/', ['src/net/addresses.ts', 'src/planning/docker/']],
   [
     'src/planning/tokens/',
     ['src/planning/disks/', 'src/planning/docker/', 'src/planning/domains/', 'src/planning/volumes/model.ts'],
@@ -229,6 +229,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
       'src/planning/autoscaling/labels.ts',
       'src/planning/disks/',
       'src/planning/domains/label.ts',
+      'src/planning/domains/route-options.ts',
       'src/planning/docker/',
       'src/planning/images/',
       'src/planning/tasks/',

@@ -15,6 +15,7 @@ export const command = defineCommand({
         SERVICE: ({ service, port }) => `${service}:${port}`,
         STATUS: ({ status }) => status,
         EXPIRES: ({ expiresAt }) => expiresAt?.slice(0, 10) ?? null,
+        CHECK: ({ check }) => check,
       },
     });
     for (const domain of domains)

@@ -1,7 +1,7 @@
 /** `belt proxy`: the proxy that serves `belt.domain`. */
 import { DRY_RUN, setting } from '../options.ts';
 import { compressNames } from '../../range/compress.ts';
-import { enableProxy, disableProxy, configureProxy } from '../../operations/proxy/manage-proxy.ts';
+import { enableProxy, disableProxy, configureProxy, updateProxy } from '../../operations/proxy/manage-proxy.ts';
 import { defineCommand } from '../command.ts';
 
 export const config = defineCommand({
@@ -47,6 +47,18 @@ export const enable = defineCommand({
     const proxy = await enableProxy(ctx);
     ctx.ui.report(proxy, (ui) =>
       ui.line(`The proxy runs on ${compressNames(proxy.nodes)}. Point your domains at ${proxy.addresses.join(', ')}.`),
+    );
+  },
+});
+
+export const update = defineCommand({
+  options: DRY_RUN,
+  examples: ['belt proxy update'],
+  async run(ctx) {
+    const result = await updateProxy(ctx);
+    const { previous, image } = result;
+    ctx.ui.report(result, (ui) =>
+      ui.line(`The proxy ${image === previous ? 'is up to date with' : 'now runs'} ${image}`),
     );
   },
 });

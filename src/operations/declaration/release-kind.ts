@@ -54,6 +54,8 @@ export interface KindRelease {
   readonly prepare?: () => Promise<'changed' | 'unchanged'>;
   /** The specification that a service has until `handOver`. */
   readonly interim?: (spec: LiveSpec) => LiveSpec;
+  /** Makes belt update a global service with a host port node by node, and runs after each. Throws to roll back. */
+  readonly afterNode?: (node: string) => Promise<void>;
   /** The services that `handOver` may change, which a rollback must restore. */
   readonly handsOver?: readonly string[];
   /** Runs once the services are healthy. */
@@ -78,6 +80,7 @@ export interface RolloutLimits {
   readonly by: 'verdictBy' | 'endBy';
   /** A rollback continues after a failure of the kind, rather than leave the new code running. */
   readonly isUndo?: boolean;
+  readonly afterNode?: KindRelease['afterNode'];
 }
 
 export interface Rollouts {

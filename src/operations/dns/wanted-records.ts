@@ -2,7 +2,7 @@
 import { cmd, BeltError } from '../../errors.ts';
 import { isInZone, type DnsEntry } from '../../planning/domains/settings.ts';
 import type { DnsState } from '../../swarm/domains/records.ts';
-import { NameResolver } from '../../swarm/domains/resolve.ts';
+import { NameResolver } from '../../swarm/domains/name-resolver.ts';
 import { proxyAddresses, type ZoneRequest, type Withdrawal } from '../../planning/domains/dns-records.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { proxyStateRecord, proxyRecord, dnsStateRecord, dnsRecord } from '../../swarm/domains/records.ts';

@@ -1,16 +1,28 @@
 /** Orders certificates with acme-client. The proxies answer the HTTP challenges by themselves. */
 import { createPrivateKey } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import acme from 'acme-client';
 import type { KeyPair } from '../../planning/domains/traefik.ts';
 import { LETS_ENCRYPT } from '../../planning/domains/settings.ts';
 import type { StoredProxy } from '../../swarm/domains/records.ts';
-import { parseChain, newSiteKey } from '../../swarm/domains/key-ring.ts';
-import { sendHttp } from '../../http/send.ts';
+import { parseChain, whyUnusable } from '../../swarm/domains/certificate-chain.ts';
+import { newSiteKey } from '../../swarm/domains/key-ring.ts';
+import { type HttpReply, sendHttp } from '../../http/send.ts';
 import { within } from '../../concurrency/clock.ts';
 
 const ORDER_MS = 120_000;
 const RATE_LIMIT_MS = { usual: 3_600_000, most: 7 * 86_400_000 } as const;
+/** A server error is retried within the order, unless the server asks for a longer pause. */
+const RETRIES = { most: 5, firstMs: 1_000, longestMs: 60_000 } as const;
+/** Let's Encrypt refuses an account with such a contact, which the user has copied from an example. */
+const EXAMPLE_CONTACT = /[@.]example\.(com|net|org)$/i;
+
+function retryAfterMs({ headers }: HttpReply): number | null {
+  const given = headers['retry-after'] ?? '';
+  const ms = Number(given) * 1000 || Date.parse(given) - Date.now();
+  return ms > 0 ? Math.min(ms, RATE_LIMIT_MS.most) : null;
+}
 
 /** acme-client has one HTTP client for the process, so only one account may be in use at a time. */
 export class AcmeAccount {
@@ -54,15 +66,22 @@ export class AcmeAccount {
     const chain = parseChain(await client.getCertificate(await client.finalizeOrder(order, request)));
     if (chain[0]?.checkHost(host) === undefined || !chain[0].checkPrivateKey(createPrivateKey(key)))
       throw new Error('the server returned a certificate for another name or key');
+
+    const flaw = whyUnusable(chain, Date.now());
+    if (flaw !== null) throw new Error(`the server returned an unusable certificate: ${flaw}`);
     return { chain: chain.join(''), key };
   }
 
   async #register(): Promise<void> {
     if (this.#isRegistered) return;
 
-    const email = this.#proxy.settings?.email;
+    const { email = '' } = this.#proxy.settings ?? {};
+    const hasContact = email !== '' && !EXAMPLE_CONTACT.test(email);
     try {
-      await this.#client.createAccount({ termsOfServiceAgreed: true, ...(email && { contact: [`mailto:${email}`] }) });
+      await this.#client.createAccount({
+        termsOfServiceAgreed: true,
+        ...(hasContact && { contact: [`mailto:${email}`] }),
+      });
     } catch (error) {
       // The library then updates an existing account, and some servers reject an update without a contact.
       if (!this.#hasAccount()) throw error;
@@ -81,22 +100,30 @@ export class AcmeAccount {
   /** The library's own sender has no time limit, and sleeps for as long as a rate limit lasts. */
   #useOwnSender(signal: AbortSignal): void {
     acme.axios.defaults.adapter = async (config) => {
-      const { status, headers, body } = await sendHttp({
-        method: config.method?.toUpperCase() ?? 'GET',
-        url: config.url ?? '',
-        headers: config.headers.toJSON(true) as Record<string, string>,
-        body: config.data,
-        ca: this.#proxy.acmeCa ?? undefined,
-        idleMs: 30_000,
-        maxBytes: 40_000,
-        signal,
-      });
+      const send = (): Promise<HttpReply> =>
+        sendHttp({
+          method: config.method?.toUpperCase() ?? 'GET',
+          url: config.url ?? '',
+          headers: config.headers.toJSON(true) as Record<string, string>,
+          body: config.data,
+          ca: this.#proxy.acmeCa ?? undefined,
+          idleMs: 30_000,
+          maxBytes: 40_000,
+          signal,
+        });
 
-      if (status === 429) {
-        const given = headers['retry-after'] ?? '';
-        const ms = Number(given) * 1000 || Date.parse(given) - Date.now() || RATE_LIMIT_MS.usual;
-        this.waitMs = Math.min(ms, RATE_LIMIT_MS.most);
+      // If the server has used up the request's nonce, the library signs the request again.
+      let reply = await send();
+      for (let retry = 0; reply.status >= 500 && retry < RETRIES.most; retry += 1) {
+        const pauseMs = retryAfterMs(reply) ?? RETRIES.firstMs * 2 ** retry;
+        if (pauseMs > RETRIES.longestMs) break;
+        await sleep(pauseMs, undefined, { signal });
+        reply = await send();
       }
+
+      const { status, headers, body } = reply;
+      if (status === 429) this.waitMs = retryAfterMs(reply) ?? RATE_LIMIT_MS.usual;
+      if (status >= 500) this.waitMs = retryAfterMs(reply) ?? 0;
       return { status, statusText: '', headers: headers as Record<string, string>, data: body.toString(), config };
     };
   }

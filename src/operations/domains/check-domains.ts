@@ -1,13 +1,21 @@
 /** The one check of routes, names and certificates. */
 import type { CertificateEntry } from '../../planning/domains/renewal.ts';
-import { judgeRoute, type RouteProbe, type DomainHealth } from '../../planning/domains/health.ts';
+import { judgeRoute, type DomainHealth } from '../../planning/domains/health.ts';
+import type { RouteProbe } from '../../planning/domains/probe-verdict.ts';
+import { isManagedName } from '../../planning/domains/settings.ts';
 import type { DomainReport } from '../../swarm/domains/records.ts';
 import type { ProxyNode } from '../../planning/domains/proxy-nodes.ts';
 import { routedHosts, routeTable, type RouteTable, type ProxyRoute } from '../../planning/domains/routes.ts';
 import type { ProxyState } from '../../swarm/domains/records.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { proxyStateRecord, proxyRecord, certificatesRecord } from '../../swarm/domains/records.ts';
+import {
+  proxyStateRecord,
+  proxyRecord,
+  certificatesRecord,
+  domainsRecord,
+  NO_DOMAINS,
+} from '../../swarm/domains/records.ts';
 import { lookUpNames } from '../../swarm/domains/resolve.ts';
 import { jsonDigest, targetsOf, readRoutedServices, readRouteTable } from '../../swarm/domains/routes.ts';
 import { runAll } from '../../concurrency/run-all.ts';
@@ -17,7 +25,11 @@ import { withEngines } from '../engines/require-engines.ts';
 const PROBE_MS = 60_000;
 
 /** A proxy that does not respond is left out. Its node or its task is reported elsewhere. */
-async function probeProxies(swarm: Swarm, { nodes }: ProxyState, routes: readonly ProxyRoute[]) {
+export async function probeProxies(
+  swarm: Swarm,
+  { nodes }: Pick<ProxyState, 'nodes'>,
+  routes: readonly ProxyRoute[],
+): Promise<Map<string, Map<string, RouteProbe>>> {
   const bySite = new Map(routes.map((route) => [siteOf(route), new Map<string, RouteProbe>()]));
   const ask = ({ name }: ProxyNode) =>
     swarm.node(name, 'node.proxy-probe', { routes: [...routes] }, { timeoutMs: PROBE_MS });
@@ -39,10 +51,14 @@ export async function checkDomains(
 ): Promise<DomainHealth[]> {
   if (routes.length === 0) return [];
 
-  const [proxy, state] = await Promise.all([proxyRecord.value(swarm), proxyStateRecord.value(swarm)]);
+  const [proxy, state, { domains: checked }] = await Promise.all([
+    proxyRecord.value(swarm),
+    proxyStateRecord.value(swarm),
+    ws.choice.grant === undefined ? domainsRecord.value(swarm) : NO_DOMAINS,
+  ]);
   const [probes, lookups] = await Promise.all([
     probeProxies(swarm, state, routes),
-    lookUpNames(proxy.isEnabled ? routedHosts(routes) : [], proxy, state),
+    lookUpNames(proxy.isEnabled ? routedHosts(routes) : [], proxy, state, { checked }),
   ]);
   const judge = (entries: readonly CertificateEntry[]): DomainHealth[] =>
     routes.map((route) =>
@@ -50,6 +66,7 @@ export async function checkDomains(
         probes: probes.get(siteOf(route)) ?? new Map(),
         lookup: lookups.get(route.host) ?? { reach: 'unknown', addresses: [] },
         targets: targetsOf(proxy, state),
+        isManaged: isManagedName(route.host, state),
         orderError: entries.find(({ host }) => host === route.host)?.error ?? null,
         now: ws.ports.now(),
       }),

@@ -4,7 +4,7 @@ import { cmd, BeltError } from '../../errors.ts';
 import type { NodeRow } from '../../schemas/shapes.ts';
 import { PROXY_SERVICE, PROXY_PORTS, PROXY } from '../../planning/domains/label.ts';
 import { PROXY_LABEL } from '../../planning/domains/proxy-nodes.ts';
-import type { ProxyEntry } from '../../planning/domains/settings.ts';
+import { contains, requireCidr } from '../../net/cidr.ts';
 import type { ProxyPlacement } from './placement.ts';
 import type { StoredProxy } from '../../swarm/domains/records.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -23,16 +23,32 @@ const DEFAULT_IMAGE = 'traefik:v3.7';
 /** The ranges from which the clouds' balancers connect. */
 const BALANCER_RANGES = ['10.0.0.0/8', '198.18.0.0/15'];
 
+/** Traefik would merge slashes, and turn a query's `;` into `&`. */
+const UNCHANGED_URLS = {
+  TRAEFIK_ENTRYPOINTS_WEB_HTTP_SANITIZEPATH: 'false',
+  TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_SANITIZEPATH: 'false',
+  TRAEFIK_ENTRYPOINTS_WEB_HTTP_ENCODEQUERYSEMICOLONS: 'true',
+  TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_ENCODEQUERYSEMICOLONS: 'true',
+};
+
+/** A proxy that an earlier release has installed keeps its behavior, and is not restarted, until its update. */
+export const hasFormerSettings = ({ deployed }: Pick<StoredProxy, 'deployed'>): boolean =>
+  deployed !== null && Object.keys(UNCHANGED_URLS).some((name) => !(name in deployed));
+
+const usesProxyProtocol = (balancers: readonly BalancerEntry[]): boolean =>
+  balancers.some((entry) => entry.proxy_protocol && entry.ports.includes(443));
+
 /** The variables of `templates/proxy/compose.yaml`. */
 export function proxyVariables(
-  settings: ProxyEntry | null,
+  { settings, deployed }: Pick<StoredProxy, 'settings' | 'deployed'>,
   balancers: readonly BalancerEntry[],
 ): Record<string, string> {
   const { image = DEFAULT_IMAGE, trusted_ips: trusted = [] } = settings ?? {};
   const variables: Record<string, string> = { PROXY_IMAGE: image };
+  if (!hasFormerSettings({ deployed })) Object.assign(variables, UNCHANGED_URLS);
 
   if (trusted.length > 0) variables['TRAEFIK_ENTRYPOINTS_WEBSECURE_FORWARDEDHEADERS_TRUSTEDIPS'] = trusted.join();
-  if (balancers.some((entry) => entry.proxy_protocol && entry.ports.includes(443)))
+  if (usesProxyProtocol(balancers))
     for (const name of ['WEB', 'WEBSECURE'])
       variables[`TRAEFIK_ENTRYPOINTS_${name}_PROXYPROTOCOL_TRUSTEDIPS`] = [...BALANCER_RANGES, ...trusted].join();
   return variables;
@@ -119,6 +135,19 @@ async function refuseProgramsOnPorts(ws: WorkspaceView, swarm: Swarm, nodes: rea
   );
 }
 
+/** Traefik ignores the PROXY header from other sources, so every client would have the balancer's address. */
+function warnOfUntrustedBalancer(ws: WorkspaceView, swarm: Swarm, nodes: readonly NodeRow[]): void {
+  const isTrusted = (address: string | null | undefined): boolean =>
+    address != null && BALANCER_RANGES.some((range) => contains(requireCidr(range), requireCidr(address)));
+  const outside = nodes.filter(({ name }) => !isTrusted(swarm.machine(name)?.privateIpv4)).map(({ name }) => name);
+  if (outside.length === 0) return;
+
+  ws.tell(
+    'domain_problem',
+    `The load balancer reaches ${compressNames(outside)} from outside ${BALANCER_RANGES.join(' and ')}, so services see its address instead of the client's. Add its address or network to proxy.trusted_ips.`,
+  );
+}
+
 /** Changes nothing. Throws `refused`. */
 export async function planProxy(ws: WorkspaceView, swarm: Swarm, proxy: StoredProxy): Promise<ProxyPlan> {
   const placement = await placeProxies(swarm, proxy);
@@ -135,5 +164,6 @@ export async function planProxy(ws: WorkspaceView, swarm: Swarm, proxy: StoredPr
   await refuseProgramsOnPorts(ws, swarm, added);
 
   const balancers = Object.values((await balancersRecord.value(swarm)).declared).map(({ entry }) => entry);
-  return { nodes: placement.chosen.map(({ name }) => name), variables: proxyVariables(proxy.settings, balancers) };
+  if (usesProxyProtocol(balancers) && !proxy.settings?.trusted_ips?.length) warnOfUntrustedBalancer(ws, swarm, usable);
+  return { nodes: placement.chosen.map(({ name }) => name), variables: proxyVariables(proxy, balancers) };
 }

@@ -5,7 +5,8 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { cmd, BeltError } from '../../errors.ts';
 import type { KeyPair } from '../../planning/domains/traefik.ts';
-import { parseChain, KeyRing } from '../../swarm/domains/key-ring.ts';
+import { chainWarnings, parseChain, whyUnusable } from '../../swarm/domains/certificate-chain.ts';
+import { KeyRing } from '../../swarm/domains/key-ring.ts';
 import type { ProxyEntry } from '../../planning/domains/settings.ts';
 import type { StoredProxy } from '../../swarm/domains/records.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -43,7 +44,7 @@ function readPem<T>(key: string, file: string, parse: (text: string) => T): T {
   } catch {
     throw invalid(
       key,
-      `${file} is not ${key === 'key' ? 'an unencrypted private key' : 'a certificate'} in PEM format`,
+      `${file} is not ${key === 'key' ? 'an unencrypted private key' : 'a complete certificate chain'} in PEM format`,
     );
   }
 }
@@ -52,9 +53,13 @@ function readOwnPair(certificateFile: string, keyFile: string, now: number): Key
   const chain = readPem('certificate', certificateFile, parseChain);
   const key = readPem('key', keyFile, createPrivateKey);
   const [leaf] = chain;
+  if (!leaf?.checkPrivateKey(key) && chain.some((one) => one.checkPrivateKey(key)))
+    throw invalid('certificate', `the site's certificate must come first in ${certificateFile}, before its issuers`);
   if (!leaf?.checkPrivateKey(key))
     throw invalid('key', `it does not belong to the first certificate in ${certificateFile}`);
-  if (Date.parse(leaf.validTo) < now) throw invalid('certificate', `it expired on ${leaf.validTo}`);
+
+  const flaw = whyUnusable(chain, now);
+  if (flaw !== null) throw invalid('certificate', flaw);
   return { chain: chain.join(''), key: key.export({ type: 'pkcs8', format: 'pem' }).toString() };
 }
 
@@ -90,6 +95,8 @@ export async function withoutOlderCertificate(
   if (!loaded.own || own === null || ws.choice.revert || settings?.certificate !== loaded.settings.certificate)
     return loaded;
   if (Date.parse(parseChain(loaded.own.chain)[0]?.validFrom ?? '') >= own.notBefore) return loaded;
+  // Earlier releases stored certificates that no client accepts.
+  if (whyUnusable(parseChain(own.chain), ws.ports.now()) !== null) return loaded;
 
   ws.tell('setting_outdated', `The cluster keeps its certificate, which is newer than ${loaded.settings.certificate}`);
   return { ...loaded, own: undefined };
@@ -118,6 +125,9 @@ export async function storeProxySettings(
     rememberSecret(ws, 'site', readUserText(keyFile), keyFile);
     protectProject(ws);
   }
+
+  for (const why of own ? chainWarnings(parseChain(own.chain), ws.ports.now()) : [])
+    ws.tell('domain_problem', `Clients may reject ${settings.certificate}, because ${why}`);
 
   if (own !== undefined) {
     const encrypted = own && (await KeyRing.open(swarm)).encrypt(own);

@@ -1,4 +1,4 @@
-/** Orders the certificates that are missing or due, once their names lead to the proxy. */
+/** Orders the certificates that are missing or due. */
 import type { AcmeAccount } from './acme.ts';
 import type { BeltError } from '../../errors.ts';
 import {
@@ -6,17 +6,18 @@ import {
   withOrderFailed,
   withOrderBegun,
   withIssued,
-  ordersLeft,
+  planOrders,
   isOrderDue,
   isObsolete,
   type CertificateEntry,
+  type OrderPlan,
 } from '../../planning/domains/renewal.ts';
 import { uncoveredHosts, accountThumbprint, KeyRing } from '../../swarm/domains/key-ring.ts';
-import { LETS_ENCRYPT } from '../../planning/domains/settings.ts';
+import { isManagedName, LETS_ENCRYPT } from '../../planning/domains/settings.ts';
 import type { StoredProxy } from '../../swarm/domains/records.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { proxyStateRecord, certificatesRecord } from '../../swarm/domains/records.ts';
+import { proxyStateRecord, certificatesRecord, domainsRecord } from '../../swarm/domains/records.ts';
 import { lookUpNames } from '../../swarm/domains/resolve.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { readRouteTable } from '../../swarm/domains/routes.ts';
@@ -42,15 +43,44 @@ const withEntry = (entries: readonly CertificateEntry[], entry: CertificateEntry
   entry,
 ];
 
-/** Two controllers can overlap, so an order is claimed in the record. Null if the other one was first. */
-async function claimOrder(ws: WorkspaceView, swarm: Swarm, entry: CertificateEntry): Promise<CertificateEntry | null> {
-  let claimed: CertificateEntry | null = null;
+type Order = OrderPlan['orders'][number];
+
+const isUntouched = (entries: readonly CertificateEntry[], { host, server, orderedAt }: CertificateEntry): boolean =>
+  certificateEntry(entries, host, server).orderedAt.at(-1) === orderedAt.at(-1);
+
+/** Two controllers can overlap, so an order is claimed in the record. False if the other one was first. */
+async function claimOrder(ws: WorkspaceView, swarm: Swarm, { entry, certainty }: Order): Promise<boolean> {
+  let isClaimed = false;
   await changeEntries(ws, swarm, (entries) => {
-    const isUntouched = certificateEntry(entries, entry.host, entry.server).orderedAt.at(-1) === entry.orderedAt.at(-1);
-    claimed = isUntouched ? withOrderBegun(entry, ws.ports.now()) : null;
-    return claimed === null ? entries : withEntry(entries, claimed);
+    isClaimed = isUntouched(entries, entry);
+    return isClaimed ? withEntry(entries, withOrderBegun(entry, ws.ports.now(), certainty)) : entries;
   });
-  return claimed;
+  return isClaimed;
+}
+
+/** Returns the stored result, or null if someone else has just ordered this certificate. */
+export async function runOrder(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  order: Order,
+  { account, ring }: { readonly account: AcmeAccount; readonly ring: KeyRing },
+): Promise<CertificateEntry | null> {
+  if (!(await claimOrder(ws, swarm, order))) return null;
+
+  const { now } = ws.ports;
+  const { host, server } = order.entry;
+  const outcome = await account.order(host, ws.signal).then(
+    (pair) => (entry: CertificateEntry) => withIssued(entry, ring.encrypt(pair), now()),
+    (error: Error) => (entry: CertificateEntry) =>
+      withOrderFailed(entry, quoteMachine('The ACME request', error.message), account.waitMs && now() + account.waitMs),
+  );
+
+  let result = order.entry;
+  await changeEntries(ws, swarm, (entries) => {
+    result = outcome(certificateEntry(entries, host, server));
+    return withEntry(entries, result);
+  });
+  return result;
 }
 
 /** A failure is stored with its name, where the check of that name finds it. Returns the number of stored entries. */
@@ -76,22 +106,27 @@ export async function renewSiteCertificates(ws: WorkspaceView, swarm: Swarm, pro
     state.nodes.some(({ isServing }) => isServing) && state.thumbprint === accountThumbprint(keys.account);
   if (due.length === 0 || !canAnswer) return entries.length;
 
-  const lookups = await lookUpNames(routedHosts(due), proxy, state);
-  const ready = due.filter(({ host }) => ['ours', 'partly'].includes(lookups.get(host)?.reach ?? ''));
-  let account: AcmeAccount | undefined;
-  for (const entry of ready.slice(0, Math.min(BATCH, ordersLeft(entries, now())))) {
-    account ??= new (await import('./acme.ts')).AcmeAccount(proxy, keys.account);
-    const claimed = await claimOrder(ws, swarm, entry);
-    if (claimed === null) continue;
-
-    const result = await account.order(entry.host, ws.signal).then(
-      (pair) => withIssued(claimed, ring.encrypt(pair), now()),
-      (error: Error) =>
-        withOrderFailed(claimed, quoteMachine('The ACME request', error.message), now() + (account?.waitMs ?? 0)),
+  const { domains: checked } = await domainsRecord.value(swarm);
+  const lookups = await lookUpNames(routedHosts(due), proxy, state, { checked });
+  const { orders, postponed } = planOrders(due, {
+    entries,
+    reachOf: (host) => lookups.get(host)?.reach,
+    isManaged: (host) => isManagedName(host, state),
+    now: now(),
+  });
+  if (postponed.length > 0)
+    await changeEntries(ws, swarm, (all) =>
+      postponed.filter((one) => isUntouched(all, one)).reduce(withEntry, [...all]),
     );
-    await changeEntries(ws, swarm, (all) => withEntry(all, result));
-    if (result.error === null) ws.tell('domain_note', `Received a certificate for ${entry.host}`);
-    else ws.tell('domain_problem', `Failed to get a certificate for ${entry.host}. ${result.error}`);
+
+  let account: AcmeAccount | undefined;
+  for (const order of orders.slice(0, BATCH)) {
+    account ??= new (await import('./acme.ts')).AcmeAccount(proxy, keys.account);
+    const result = await runOrder(ws, swarm, order, { account, ring });
+    if (result === null) continue;
+
+    if (result.error === null) ws.tell('domain_note', `Received a certificate for ${result.host}`);
+    else ws.tell('domain_problem', `Failed to get a certificate for ${result.host}. ${result.error}`);
   }
   return entries.length;
 }

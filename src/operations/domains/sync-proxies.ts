@@ -9,7 +9,7 @@ import type { ProxyContent } from '../../planning/domains/traefik.ts';
 import { routedHosts, type ProxyRoute } from '../../planning/domains/routes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { proxyStateRecord, proxyRecord, certificatesRecord } from '../../swarm/domains/records.ts';
+import { proxyStateRecord, proxyRecord, certificatesRecord, dnsRecord } from '../../swarm/domains/records.ts';
 import { compareNames } from '../../range/compare-names.ts';
 import { fanOut } from '../../concurrency/fan-out.ts';
 import { placeProxies } from './placement.ts';
@@ -67,10 +67,11 @@ export async function syncProxies(
   if (!stored?.value.isEnabled) return null;
 
   const now = stored.now ?? ws.ports.now();
-  const [{ routes }, { nodes, chosen }, state] = await Promise.all([
+  const [{ routes }, { nodes, chosen }, state, dns] = await Promise.all([
     readRouteTable(swarm),
     placeProxies(swarm, stored.value),
     proxyStateRecord.value(swarm),
+    dnsRecord.value(swarm),
   ]);
   let rendered: Promise<Rendered> | undefined;
 
@@ -111,7 +112,12 @@ export async function syncProxies(
   const thumbprint = (await rendered)?.thumbprint;
   await proxyStateRecord.merge(
     swarm,
-    (latest) => ({ ...latest, thumbprint: thumbprint ?? latest.thumbprint, nodes: proxies }),
+    ({ zone: _former, ...latest }) => ({
+      ...latest,
+      thumbprint: thumbprint ?? latest.thumbprint,
+      nodes: proxies,
+      ...(dns.entry && { zone: dns.entry.zone }),
+    }),
     ws.signal,
   );
   return failures;

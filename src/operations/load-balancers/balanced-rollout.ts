@@ -108,12 +108,17 @@ const serving = ({ members }: FoundBalancer): string[] =>
  */
 export function rollOut(ws: Workspace, swarm: Swarm, id: string, limits: RolloutLimits): Promise<void> {
   if (ws.choice.grant !== undefined) return delegateRollout(ws, swarm, id, limits);
-  return ws.during('change', 'replacing tasks behind the load balancer', null, async (report) => {
-    const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
-    const rollout = new Rollout(ws, swarm, set, id, limits, (note) => report({ note }));
-    await rollout.run();
-    await updateService(swarm, id, withOwnUpdateConfig);
-  });
+  return ws.during(
+    'change',
+    limits.afterNode === undefined ? 'replacing tasks behind the load balancer' : 'replacing tasks node by node',
+    null,
+    async (report) => {
+      const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
+      const rollout = new Rollout(ws, swarm, set, id, limits, (note) => report({ note }));
+      await rollout.run();
+      await updateService(swarm, id, withOwnUpdateConfig);
+    },
+  );
 }
 
 /** Puts back every node that belongs in a balancer. It also works after Ctrl-C, and only warns on failure. */
@@ -172,6 +177,7 @@ class Rollout {
       if (!isDue && isServing(node)) continue;
       if (isDue) for (const balancer of balancers) await this.#withBalancers(() => this.#withdraw(balancer, name));
       if (isDue) await this.#replace(node, name);
+      await this.#limits.afterNode?.(name);
       for (const balancer of balancers) await this.#withBalancers(() => this.#restore(balancer, name));
     }
   }

@@ -35,6 +35,8 @@ export interface ProxyInstallation extends ProxyPlan {
   /** The ports that the cloud's firewall blocks. */
   readonly closed: readonly string[];
   readonly steps: readonly Step[];
+  /** Follow the image's tag, and adopt this release's settings. */
+  readonly isUpdate: boolean;
 }
 
 const DOMAIN_PURPOSE = 'update routes and request certificates';
@@ -44,10 +46,15 @@ export async function planInstallation(
   ws: Workspace,
   swarm: Swarm,
   given: LoadedProxySettings | null,
+  { isUpdate = false } = {},
 ): Promise<ProxyInstallation> {
   const stored = await proxyRecord.value(swarm);
   const settings = given ?? (await unappliedProxySettings(ws, stored));
-  const plan = await planProxy(ws, swarm, { ...stored, settings: settings?.settings ?? stored.settings });
+  const plan = await planProxy(ws, swarm, {
+    ...stored,
+    settings: settings?.settings ?? stored.settings,
+    deployed: isUpdate ? null : stored.deployed,
+  });
   const closed = await closedProxyPorts(ws);
 
   const managers = (await readInstallation(swarm)) === null ? (await swarm.survey()).reachable : [];
@@ -57,7 +64,7 @@ export async function planInstallation(
     ...stepOn('setup', closed.length > 0 ? [ws.clusterName] : [], `open port ${closed.join(' and ')} in the firewall`),
     ...stepOn('setup', plan.nodes, `run the proxy on ports 80 and 443, with certificates from ${server}`),
   ];
-  return { ...plan, settings, closed, steps };
+  return { ...plan, settings, closed, steps, isUpdate };
 }
 
 /** The network is outside the proxy's stack, so that it outlives the proxy and an operator can create a larger one. */
@@ -78,11 +85,11 @@ async function ensureProxyNetwork(ws: Workspace, swarm: Swarm): Promise<void> {
 export async function installProxy(
   ws: Workspace,
   swarm: Swarm,
-  { settings, closed, variables }: ProxyInstallation,
+  { settings, closed, variables, isUpdate }: ProxyInstallation,
 ): Promise<void> {
   const isFirst = (await proxyRecord.value(swarm)).deployed === null;
-  // A controller of an earlier release lacks the duties.
-  if (isFirst) await updateController(ws);
+  // A controller of an earlier release lacks the duties, or the routes that this release's settings require.
+  if (isFirst || isUpdate) await updateController(ws);
   await ensureController(ws, { purpose: DOMAIN_PURPOSE });
 
   if (settings !== null) await storeProxySettings(ws, swarm, settings);
@@ -95,14 +102,22 @@ export async function installProxy(
 
   const inherited = Object.entries(ws.ports.env).filter(([name]) => !/^(TRAEFIK|COMPOSE)_/.test(name));
   const env = { ...Object.fromEntries(inherited), ...variables };
-  await deployBuiltIn(new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents), {
-    name: PROXY,
-    files: [path.join(templateFolder(), 'proxy', 'compose.yaml')],
-    envFiles: [],
-    profiles: [],
-  });
+  await deployBuiltIn(
+    new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents),
+    {
+      name: PROXY,
+      files: [path.join(templateFolder(), 'proxy', 'compose.yaml')],
+      envFiles: [],
+      profiles: [],
+    },
+    { pull: isUpdate },
+  );
   await awaitServing(ws, swarm);
-  await proxyRecord.update(swarm, (proxy) => ({ ...proxy, deployed: variables }));
+  await proxyRecord.update(swarm, (proxy, now) => ({
+    ...proxy,
+    deployed: variables,
+    ...((isFirst || isUpdate) && { updatedAt: now }),
+  }));
 }
 
 async function awaitServing(ws: Workspace, swarm: Swarm): Promise<void> {

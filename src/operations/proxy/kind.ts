@@ -49,5 +49,12 @@ export const domainRoutes: ResourceKind = {
     proxyDuty('the renewal of site certificates', 'updateCertificates'),
     proxyDuty('the check of domains', 'updateChecks'),
   ],
-  problems: DOMAIN_CHECKS,
+  problems: [
+    ...DOMAIN_CHECKS,
+    {
+      scopes: ['proxy'],
+      isThorough: true,
+      run: async (context) => (await import('./problems.ts')).checkProxyAge(context),
+    },
+  ],
 };

@@ -43,7 +43,7 @@ async function pendingChanges(input: KindInput, swarm: Swarm): Promise<string[]>
   const keys = settings === null ? [] : await changedProxyKeys(swarm, settings);
 
   const variables = proxyVariables(
-    settings?.settings ?? stored.settings,
+    { ...stored, settings: settings?.settings ?? stored.settings },
     Object.values(input.sections.load_balancers ?? {}),
   );
   const restarts = stored.isEnabled && !isDeepStrictEqual(variables, stored.deployed);
@@ -106,7 +106,7 @@ export async function resumeProxies(ws: Workspace, swarm: Swarm): Promise<string
     (host) => zone === undefined || !isInZone(host, zone),
   );
   const stale = [...(await lookUpNames(manual, proxy, state))].flatMap(([host, { reach }]) =>
-    reach === 'ours' ? [] : host,
+    reach === 'ours' || reach === 'rejected' ? [] : host,
   );
   if (stale.length > 0)
     warnings.push(`Point the DNS records of ${stale.join(', ')} at ${targetsOf(proxy, state).join(', ')}.`);

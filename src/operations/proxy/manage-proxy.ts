@@ -1,4 +1,4 @@
-/** `belt proxy config`, `enable` and `disable`. */
+/** `belt proxy config`, `enable`, `update` and `disable`. */
 import { cmd, BeltError } from '../../errors.ts';
 import { PROXY, DOMAIN_LABEL } from '../../planning/domains/label.ts';
 import { GroupState } from '../declaration/group-state.ts';
@@ -14,6 +14,7 @@ import { parseSection } from '../../config/sections.ts';
 import { pick } from '../../planning/stacks/compose.ts';
 import { targetsOf, readRouteTable } from '../../swarm/domains/routes.ts';
 import { releaseProxyNode } from '../domains/sync-proxies.ts';
+import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { removeStack } from '../stacks/manage-stacks.ts';
 import { selectedNodes } from '../domains/placement.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
@@ -76,6 +77,25 @@ export function enableProxy(whole: Workspace): Promise<{ nodes: readonly string[
       nodes: installation.nodes,
       addresses: targetsOf(await proxyRecord.value(swarm), await proxyStateRecord.value(swarm)),
     };
+  });
+}
+
+/** Returns the image before and afterwards. Throws `refused` without a proxy, and `failed` after a rollback. */
+export function updateProxy(whole: Workspace): Promise<{ previous: string | null; image: string | null }> {
+  requireEngines(whole);
+  return withLeasedSwarm(whole, async (ws, swarm) => {
+    if (!(await proxyRecord.value(swarm)).isEnabled)
+      throw new BeltError('refused', 'The proxy is not installed', { hint: cmd`belt proxy enable` });
+
+    const runningImage = async (): Promise<string | null> =>
+      (await readLiveServices(swarm, PROXY))[0]?.Spec.TaskTemplate.ContainerSpec.Image ?? null;
+    const previous = await runningImage();
+    const installation = await planInstallation(ws, swarm, null, { isUpdate: true });
+    const why = `update the proxy to the newest ${installation.variables['PROXY_IMAGE']}, one node at a time`;
+    propose(ws, stepOn('update', installation.nodes, why));
+
+    await installProxy(ws, swarm, installation);
+    return { previous, image: await runningImage() };
   });
 }
 

@@ -16,6 +16,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { describeDomainProblem } from '../domains/problems.ts';
 import { newClashes, hasClaims } from '../../planning/domains/claims.ts';
+import { OPTION_LABELS } from '../../planning/domains/route-options.ts';
 import { isPin } from '../../planning/volumes/pin-label.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
@@ -38,11 +39,12 @@ async function refuseClashes(ws: Workspace, swarm: Swarm, wanted: readonly LiveS
   if (ws.choice.grant !== undefined) return refuseForToken(swarm, wanted);
 
   const live = (await readLiveServices(swarm, null)).map(({ Spec }) => Spec);
-  const reasons = wanted
-    .flatMap((spec) => newClashes(spec, live))
-    .map(({ service, what, owner }) => `Service ${service} cannot have the ${what}, which belongs to stack ${owner}.`);
+  const reasons = newClashes(wanted, live).map(
+    ({ service, what, owner }) => `Service ${service} cannot have the ${what}, which belongs to stack ${owner}.`,
+  );
 
-  const after = [...live.filter(({ Name }) => !wanted.some((spec) => spec.Name === Name)), ...wanted];
+  const replaced = new Set(wanted.map(({ Name }) => Name));
+  const after = [...live.filter(({ Name }) => !replaced.has(Name)), ...wanted];
   if (after.flatMap(({ Labels }) => domainsIn(Labels)).length > ROUTES_MAX)
     reasons.push(`A cluster can have at most ${ROUTES_MAX} routes.`);
   if (reasons.length > 0)
@@ -114,6 +116,18 @@ async function planProxyFor({ ws, swarm, file, wanted }: ReleaseInput): Promise<
   }
 
   const [services, controller] = await Promise.all([readLiveServices(swarm, PROXY), readInstallation(swarm)]);
+  const hasOptions = Object.values(file.services).some(({ deploy }) =>
+    OPTION_LABELS.some((key) => key in deploy.labels),
+  );
+  if (
+    hasOptions &&
+    controller !== null &&
+    controller.version !== (await import('../../swarm-agent/bundle.ts')).buildVersion()
+  )
+    ws.tell(
+      'domain_problem',
+      `A controller of an earlier release ignores ${OPTION_LABELS.join(' and ')}. Run: belt controller install`,
+    );
   if (deployed !== null && services.length > 0 && controller !== null) return null;
   return (await installer()).planInstallation(ws, swarm, null);
 }
@@ -177,9 +191,14 @@ async function finishDomains(
 
     const isPending = ({ status, host, orderError }: DomainHealth): boolean =>
       (status === 'no-certificate' && orderError === null) || (status === 'no-dns' && published.includes(host));
-    return found.some(isPending)
-      ? pollDomains(ws, swarm, stack, { title: 'waiting for certificates', forMs: forMs(), isPending })
-      : found;
+    if (!found.some(isPending)) return found;
+
+    return pollDomains(ws, swarm, stack, {
+      title: 'waiting for certificates',
+      forMs: forMs(),
+      // A proxy reports no routes while it loads a new certificate.
+      isPending: (domain) => isPending(domain) || domain.status === 'unrouted',
+    });
   });
 
   const unrouted = domains.find(({ status }) => status === 'unrouted');
@@ -205,7 +224,7 @@ async function handOver({ ws, swarm, file }: ReleaseInput, services: readonly Li
 /** Throws `refused` and `forbidden`. */
 export async function planDomainRelease(input: ReleaseInput): Promise<KindRelease | null> {
   const { ws, swarm, stack, file, live, wanted, restarting, removed, deadline } = input;
-  if (stack === PROXY) return null;
+  if (stack === PROXY) return (await import('./guard-update.ts')).guardProxyUpdate(input);
   const installation = await planProxyFor(input);
   if (!hasDomains(file) && !live.some(({ Spec }) => isRouted(Spec))) return null;
 
@@ -236,7 +255,13 @@ export async function planDomainRelease(input: ReleaseInput): Promise<KindReleas
     handOver: (services) => handOver(input, services),
     verify: async () => {
       domains = await awaitRoutes(input);
-      return domains.filter(({ status }) => status === 'unreachable').map(describeDomainProblem);
+      const unreachable = domains.filter(({ status }) => status === 'unreachable');
+      if (unreachable.length === 0) return [];
+
+      const { explainUnreachable } = await import('./explain-unreachable.ts');
+      const reasons: string[] = [];
+      for (const domain of unreachable.slice(0, 20)) reasons.push(await explainUnreachable(swarm, domain));
+      return reasons;
     },
     settle: () => publishRoutes(ws, swarm),
     finish: async (unleased) => ({ domains: await finishDomains(unleased, stack, domains, deadline) }),

@@ -14,6 +14,7 @@ import { createService, updateService } from '../../swarm/services/service-updat
 import { withObjectIds } from '../../swarm/stacks/objects.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { loadRollouts } from '../declaration/kind-hooks.ts';
+import type { KindRelease } from '../declaration/release-kind.ts';
 import type { Deadline } from '../../workspace/deadline.ts';
 import { withRoomForMesh } from './network-mtu.ts';
 import type { PlannedRelease } from './plan-release.ts';
@@ -48,7 +49,13 @@ export class ServiceWriter {
     return this.#planned.before.services.find(({ Spec }) => shortName(Spec) === name);
   }
 
+  get #afterNode(): KindRelease['afterNode'] {
+    return this.#planned.kinds.find(({ afterNode }) => afterNode !== undefined)?.afterNode;
+  }
+
   #isHeld(name: string): boolean {
+    if (this.#afterNode !== undefined) return true;
+
     const live = this.#live(name);
     const staysHeld = live !== undefined && this.#specs?.has(name) !== true && isHeldBack(live.Spec);
     return this.#planned.rollouts.get(name)?.isHeld ?? staysHeld;
@@ -86,7 +93,7 @@ export class ServiceWriter {
       throw new BeltError('failed', `Docker rejected service ${name}: ${cause}`);
     }
     if (live !== undefined && isHeld)
-      await (await loadRollouts()).run(ws, swarm, live.ID, { deadline, by: 'verdictBy' });
+      await (await loadRollouts()).run(ws, swarm, live.ID, { deadline, by: 'verdictBy', afterNode: this.#afterNode });
   }
 
   /** Creates the networks and looks up all configs and secrets, so that no later wave fails for lack of one. */

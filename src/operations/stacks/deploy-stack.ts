@@ -198,8 +198,9 @@ export function deployStack(
 }
 
 /** Deploys one of belt's own projects. */
-export const deployBuiltIn = (ws: Workspace, compose: ComposeRequest): Promise<Deployment> =>
+export const deployBuiltIn = (ws: Workspace, compose: ComposeRequest, { pull = false } = {}): Promise<Deployment> =>
   deployStack(ws, compose, {
+    pull,
     build: false,
     isBuiltIn: true,
     rollback: true,

@@ -74,6 +74,18 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     syntax: 'NAME[:PORT][/PATH], ...',
     meaning: 'Serves the service at these names with HTTPS',
   },
+  {
+    key: 'belt.domain.probe',
+    ...ON_SERVICE,
+    syntax: 'a path such as /up',
+    meaning: 'What belt requests to check the domains',
+  },
+  {
+    key: 'belt.domain.redirect',
+    ...ON_SERVICE,
+    syntax: 'NAME[=TARGET], ...',
+    meaning: 'Redirects these names, by default to the first of belt.domain',
+  },
   { key: 'belt.schedule', ...ON_SERVICE, syntax: 'a cron expression', meaning: 'Runs the service as a scheduled job' },
   {
     key: 'belt.one-time',

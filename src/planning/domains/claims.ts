@@ -59,13 +59,16 @@ export interface Clash {
 }
 
 /** The names of `wanted` that another stack has. A clash that exists already does not stop the stack from deploying. */
-export function newClashes(wanted: Claimant, live: readonly Claimant[]): Clash[] {
-  const stack = claimantOwner(wanted);
+export function newClashes(wanted: readonly Claimant[], live: readonly Claimant[]): Clash[] {
   const taken = Map.groupBy(
     live.flatMap((service) => claimsIn(service).map((claim) => ({ ...claim, owner: claimantOwner(service) }))),
     ({ what }) => what,
   );
+  return wanted.flatMap((service) => clashesOf(service, taken));
+}
 
+function clashesOf(wanted: Claimant, taken: ReadonlyMap<string, readonly (Claim & { owner: string })[]>): Clash[] {
+  const stack = claimantOwner(wanted);
   const clashes = new Map<string, Clash>();
   for (const { what, part } of claimsIn(wanted)) {
     const holders = taken.get(what) ?? [];

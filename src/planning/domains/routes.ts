@@ -2,9 +2,10 @@
 import * as v from 'valibot';
 
 import { isJob, type ApiService } from '../docker/objects.ts';
-import { siteOf, parseDomains, ROUTES_MAX, PATH_PREFIX, HOST, DOMAIN_LABEL } from './label.ts';
+import { type Domain, siteOf, parseDomains, ROUTES_MAX, PATH_PREFIX, HOST, DOMAIN_LABEL } from './label.ts';
 import { RUN_LABEL } from '../docker/jobs.ts';
 import { claimantOwner } from './claims.ts';
+import { isBelow, parseRedirects, PROBE_LABEL, PROBE_PATH, REDIRECT_LABEL } from './route-options.ts';
 
 const ServiceName = v.pipe(v.string(), v.regex(/^[a-z0-9][\w-]{0,62}$/i));
 
@@ -16,6 +17,11 @@ export const ProxyRoute = v.object({
   stack: v.pipe(v.string(), v.maxLength(128)),
   /** The service is scaled to zero, so it is not expected to answer. */
   isStopped: v.boolean(),
+  /** The proxy redirects the requests to this name. */
+  redirect: v.optional(v.pipe(v.string(), v.regex(HOST))),
+  probePath: v.optional(v.pipe(v.string(), v.regex(PROBE_PATH))),
+  /** The service defines a health check, which its running tasks have therefore passed. */
+  isChecked: v.optional(v.boolean()),
 });
 export type ProxyRoute = v.InferOutput<typeof ProxyRoute>;
 
@@ -26,6 +32,20 @@ export interface RouteTable {
 }
 
 const hasTasks = ({ ServiceStatus }: ApiService): boolean => (ServiceStatus?.RunningTasks ?? 0) > 0;
+
+/** Leaves out the keys that are not set, so that the digest of a plain route is the same in every release. */
+function optionsOf({ Spec }: ApiService, domains: readonly Domain[]): (domain: Domain) => Partial<ProxyRoute> {
+  const { targets } = parseRedirects(Spec.Labels[REDIRECT_LABEL] ?? '', domains);
+  const probePath = Spec.Labels[PROBE_LABEL] ?? '';
+  const check = Spec.TaskTemplate.ContainerSpec?.['Healthcheck'] as { Test?: string[] } | null | undefined;
+  const isChecked = (check?.Test?.[0] ?? 'NONE') !== 'NONE';
+
+  return ({ host, path }) => {
+    if (targets.has(host)) return { redirect: targets.get(host) };
+    const isProbed = PROBE_PATH.test(probePath) && isBelow(probePath, path);
+    return { ...(isProbed && { probePath }), ...(isChecked && { isChecked }) };
+  };
+}
 
 /**
  * A name stays with the stack that has it in `previous`. Within a stack, it stays with its service while that runs, and
@@ -50,7 +70,8 @@ export function routeTable(
       stack: claimantOwner(one.Spec).slice(0, 128),
       isStopped: Mode.Replicated?.Replicas === 0,
     };
-    return domains.map((domain) => ({ route: { ...domain, ...common }, isRunning: hasTasks(one) }));
+    const options = optionsOf(one, domains);
+    return domains.map((domain) => ({ route: { ...domain, ...common, ...options(domain) }, isRunning: hasTasks(one) }));
   });
 
   const owners = new Map(previous.map(({ host, stack }) => [host, stack]));

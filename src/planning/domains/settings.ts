@@ -44,7 +44,7 @@ export const ProxyEntry = v.pipe(
     key: key(File, 'PEM file with the private key of that certificate'),
     addresses: key(v.array(Address), 'Public addresses that forward to the proxy, such as those of a NAT gateway'),
     trusted_ips: key(v.array(Block), "Sources that may pass on a client's address, such as a CDN"),
-    resolvers: key(v.array(Resolver), "DNS servers that belt checks names with (default: the system's)"),
+    resolvers: key(v.array(Resolver), "DNS resolvers that belt finds a name's servers with (default: the system's)"),
   }),
   v.check(
     (entry) => (entry.certificate === undefined) === (entry.key === undefined),
@@ -61,6 +61,10 @@ const named = (parse: (text: string) => string | null) =>
   );
 
 export const isInZone = (name: string, zone: string): boolean => name === zone || name.endsWith(`.${zone}`);
+
+/** Whether belt writes the records of a routed name. */
+export const isManagedName = (name: string, { zone }: { readonly zone?: string | undefined }): boolean =>
+  zone !== undefined && isInZone(name, zone);
 
 const TTL = 'must be 30 to 600 seconds';
 

@@ -18,12 +18,27 @@ import {
   PROXY,
   DOMAIN_LABEL,
 } from '../domains/label.ts';
+import type { Domain } from '../domains/label.ts';
+import {
+  formatRedirects,
+  OPTION_LABELS,
+  parseRedirects,
+  PROBE_LABEL,
+  probeProblem,
+  REDIRECT_LABEL,
+} from '../domains/route-options.ts';
 import type { LiveSpec } from './live.ts';
+
+const ROUTE_LABELS = [DOMAIN_LABEL, ...OPTION_LABELS];
+
+function declaredPorts(service: ComposeService | undefined): number[] {
+  const exposed = [service?.['expose'] ?? []].flat().map((port) => Number.parseInt(String(port), 10));
+  return [...new Set([...exposed, ...(service?.ports ?? []).map(({ target }) => target)])];
+}
 
 /** The container's only declared port, or 80. */
 function defaultPort(service: ComposeService | undefined): number {
-  const exposed = [service?.['expose'] ?? []].flat().map((port) => Number.parseInt(String(port), 10));
-  const [only = 80, other] = new Set([...exposed, ...(service?.ports ?? []).map(({ target }) => target)]);
+  const [only = 80, other] = declaredPorts(service);
   return other === undefined ? only : 80;
 }
 
@@ -36,7 +51,10 @@ export function defaultPortWarning(
   const label = service?.deploy.labels[DOMAIN_LABEL] ?? service?.labels[DOMAIN_LABEL] ?? '';
   const [domain] = parseDomains(label, 0).domains;
   const ports = exposed.filter((port) => !port.endsWith('/udp')).map((port) => Number.parseInt(port, 10));
-  if (domain?.port !== 0 || defaultPort(service) !== 80 || ports.length === 0 || ports.includes(80)) return null;
+  const declared = declaredPorts(service);
+  // Other declared ports have a warning of their own.
+  const isDefault = domain?.port === 0 && (declared.length === 0 || declared.includes(80));
+  if (!isDefault || ports.length === 0 || ports.includes(80)) return null;
 
   const suggestion = formatDomains([{ ...domain, port: ports[0] ?? 80 }]);
   return `Service ${name} gets requests on port 80, but its image exposes ${ports.join(', ')}. To change the port, write ${DOMAIN_LABEL}: ${suggestion}`;
@@ -53,30 +71,87 @@ function obstacles(service: StackService): string[] {
   return Object.entries(found).flatMap(([why, applies]) => (applies ? why : []));
 }
 
+/** Why a valid label probably does not mean what its author has intended. */
+function doubtsAbout(label: string, service: ComposeService | undefined): string[] {
+  const { domains } = parseDomains(label, 0);
+  const ports = declaredPorts(service);
+  const doubts = domains
+    .filter(({ path }) => /^\/(tcp|udp)$/i.test(path))
+    .map(({ host, path }) => `routes only the path ${path} of ${host}. ${DOMAIN_LABEL} takes no protocol`);
+
+  const [first] = domains;
+  if (first !== undefined && domains.every(({ port }) => port === 0) && ports.length > 1 && !ports.includes(80)) {
+    const suggestion = formatDomains([{ ...first, port: ports[0] ?? 80 }]);
+    doubts.push(
+      `gets requests on port 80, but declares ${ports.join(', ')}. To change the port, write ${DOMAIN_LABEL}: ${suggestion}`,
+    );
+  }
+  return doubts;
+}
+
+interface Routing {
+  readonly domains: readonly Domain[];
+  /** In their normal form. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** Each completes "has an invalid". */
+  readonly problems: readonly string[];
+}
+
+function parseRouting(given: Readonly<Record<string, string>>, port: number): Routing {
+  const served = parseDomains(given[DOMAIN_LABEL] ?? '', port);
+  const redirects = parseRedirects(given[REDIRECT_LABEL] ?? '', served.domains);
+  const probe = given[PROBE_LABEL];
+  const problemsOf = (label: string, problems: readonly (string | null)[]): string[] =>
+    problems.flatMap((problem) => (problem === null ? [] : `${label}: ${problem}`));
+
+  const added = [...redirects.targets.keys()]
+    .filter((host) => !served.domains.some((domain) => domain.host === host))
+    .map((host) => ({ host, path: '', port: served.domains[0]?.port ?? port }));
+  const domains = [...served.domains, ...added];
+
+  const labels: Record<string, string> = { [DOMAIN_LABEL]: formatDomains(domains) };
+  if (redirects.targets.size > 0) labels[REDIRECT_LABEL] = formatRedirects(redirects.targets);
+  if (probe !== undefined) labels[PROBE_LABEL] = probe;
+
+  if (served.problems.length > 0) return { domains, labels, problems: problemsOf(DOMAIN_LABEL, served.problems) };
+  const problems = [
+    ...problemsOf(REDIRECT_LABEL, redirects.problems),
+    ...problemsOf(PROBE_LABEL, [probe === undefined ? null : probeProblem(probe, served.domains)]),
+  ];
+  return { domains, labels, problems };
+}
+
 /** Validates the labels, and moves them from the containers to the services, so that a new name restarts nothing. */
-export function withDomains(file: StackFile, project: ComposeProject, { refusals }: Findings): StackFile {
+export function withDomains(file: StackFile, project: ComposeProject, { refusals, warnings }: Findings): StackFile {
   if (project.name !== PROXY && Object.values(file.networks).some(({ name }) => name === PROXY))
     refusals.push(`The network ${PROXY} is reserved. belt connects each service that has ${DOMAIN_LABEL} to it.`);
 
   const backends = new Map<string, string>();
   const services = mapValues(file.services, (service, name) => {
-    const { [DOMAIN_LABEL]: onContainer, ...labels } = service.labels;
-    const label = service.deploy.labels[DOMAIN_LABEL] ?? onContainer;
-    if (label === undefined) return service;
+    const given = { ...service.labels, ...service.deploy.labels };
+    const label = given[DOMAIN_LABEL];
+    if (label === undefined) {
+      for (const key of OPTION_LABELS.filter((one) => one in given))
+        warnings.push(`Service ${name}: Ignoring the label ${key}, which requires ${DOMAIN_LABEL}.`);
+      return service;
+    }
+
+    const labels = Object.fromEntries(Object.entries(service.labels).filter(([key]) => !ROUTE_LABELS.includes(key)));
     if (extensionOf(service).owner !== undefined) return { ...service, labels };
 
-    const { domains, problems } = parseDomains(label, defaultPort(project.services[name]));
-    for (const problem of problems) refusals.push(`Service ${name} has an invalid ${DOMAIN_LABEL}: ${problem}.`);
+    const routing = parseRouting(given, defaultPort(project.services[name]));
+    for (const problem of routing.problems) refusals.push(`Service ${name} has an invalid ${problem}.`);
+    for (const doubt of doubtsAbout(label, project.services[name])) warnings.push(`Service ${name} ${doubt}`);
     for (const why of obstacles(service)) refusals.push(`Service ${name} has ${DOMAIN_LABEL}, but ${why}.`);
 
-    for (const domain of domains) {
+    for (const domain of routing.domains) {
       const backend = `${name}:${domain.port}`;
       const other = backends.get(siteOf(domain)) ?? backend;
       if (other !== backend) refusals.push(`${DOMAIN_LABEL} routes ${siteOf(domain)} to both ${other} and ${backend}.`);
       backends.set(siteOf(domain), backend);
     }
 
-    const deploy = { ...service.deploy, labels: { ...service.deploy.labels, [DOMAIN_LABEL]: formatDomains(domains) } };
+    const deploy = { ...service.deploy, labels: { ...service.deploy.labels, ...routing.labels } };
     return { ...service, labels, deploy };
   });
   return { ...file, services };
@@ -86,7 +161,9 @@ export const isRouted = ({ Labels }: Pick<ApiSpec, 'Labels'>): boolean => DOMAIN
 
 /** Whether the label itself changes this key of a service that `docker stack deploy` has created. */
 export const isRoutingField = (key: string): boolean =>
-  key.endsWith(`labels.${DOMAIN_LABEL}`) || key === `networks.${PROXY}` || key.startsWith('deploy.update_config');
+  ROUTE_LABELS.some((label) => key.endsWith(`labels.${label}`)) ||
+  key === `networks.${PROXY}` ||
+  key.startsWith('deploy.update_config');
 
 const orderOf = (config: unknown): string | undefined => (config as { Order?: string } | undefined)?.Order || undefined;
 

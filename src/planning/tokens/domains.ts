@@ -73,7 +73,7 @@ export function domainDenials(grant: Grant, spec: Claimant, services: readonly A
   const invalid = label === undefined ? [] : parseDomains(label).problems;
   const added = claimedHosts(spec).filter((host) => !known.has(host) && !allows(grant, `domain=${host}`));
   const clashes = newClashes(
-    spec,
+    [spec],
     services.map(({ Spec }) => Spec),
   );
   return [

@@ -22,13 +22,17 @@ export async function resumeProxy(files: AgentFiles): Promise<void> {
 }
 
 export function proxyHandlers({
-  ports: { files },
+  ports: { files, engine },
 }: AgentHandle): Handlers<Exclude<keyof typeof PROXY_CALLS, 'node.route-denials'>> {
   return {
     'node.proxy-configure': async ({ config }) => {
       if (config === null) files.wipeProxy();
       else (await configFiles()).saveProxyConfig(files, config);
       return {};
+    },
+    'node.task-listeners': async (params) => {
+      const { taskListeners } = await import('./task-listeners.ts');
+      return { listeners: engine.socketPath === null ? null : await taskListeners(engine.socketPath, params) };
     },
     'node.proxy-status': async () => {
       const config = (await configFiles()).loadProxyConfig(files);

@@ -281,6 +281,8 @@ const GUARDS: Guards<TokenCall> = {
   },
   'node.proxy-probe': ({ routes }, { grant, call }) =>
     call('node.proxy-probe', { routes: routes.filter(({ stack }) => grant.stacks.includes(stack)) }),
+  'node.task-listeners': (params, { grant, call }) =>
+    grant.stacks.includes(params.stack) ? call('node.task-listeners', params) : deny(`stack ${params.stack}`),
   'node.route-denials': async (spec, { agent, grant }) => {
     if (!grant.stacks.includes(spec.Labels[STACK_LABEL] ?? '')) deny(`service ${spec.Name} belongs to another stack`);
     const denials = domainDenials(grant, spec, await listServices(engineOf(agent)));

@@ -4,7 +4,8 @@ import * as v from 'valibot';
 import type { CallSpec } from './call-spec.ts';
 import { ProxyRoute } from '../../planning/domains/routes.ts';
 import { ROUTES_MAX } from '../../planning/domains/label.ts';
-import { RouteProbe } from '../../planning/domains/health.ts';
+import { TaskListeners } from '../../planning/domains/listeners.ts';
+import { RouteProbe } from '../../planning/domains/probe-verdict.ts';
 import { emptyObject } from './call-spec.ts';
 
 const Digest = v.pipe(v.string(), v.regex(/^[0-9a-f]{16}$/));
@@ -47,6 +48,14 @@ export const PROXY_CALLS = {
     params: v.object({ routes: v.pipe(v.array(ProxyRoute), v.maxLength(ROUTES_MAX)) }),
     result: v.object({ probes: v.pipe(v.array(RouteProbe), v.maxLength(ROUTES_MAX)) }),
     does: "request routes from this node's proxy",
+  },
+  'node.task-listeners': {
+    plane: 'node',
+    roles: ['operator', 'deployer'],
+    write: false,
+    params: v.pick(ProxyRoute, ['stack', 'service']),
+    result: v.object({ listeners: v.nullable(TaskListeners) }),
+    does: "list the listening sockets of a service's task",
   },
   /** A token cannot list other stacks, but must learn of a clash before it changes anything. */
   'node.route-denials': {

@@ -25,12 +25,6 @@ export function accountThumbprint(key: string): string {
   return createHash('sha256').update(JSON.stringify({ crv, kty, x, y })).digest('base64url');
 }
 
-/** Drops any text between the certificates. Throws if one is invalid. */
-export const parseChain = (text: string): X509Certificate[] =>
-  (text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [text]).map(
-    (pem) => new X509Certificate(pem),
-  );
-
 export class KeyRing {
   readonly #sealer: Sealer;
 

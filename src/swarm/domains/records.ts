@@ -21,6 +21,8 @@ const StoredProxy = v.object({
   acmeCa: v.nullable(v.string()),
   /** The variables of the proxy's last complete deployment. */
   deployed: v.nullable(v.record(v.string(), v.string())),
+  /** When the image's tag was last followed. */
+  updatedAt: v.optional(v.number()),
 });
 export type StoredProxy = v.InferOutput<typeof StoredProxy>;
 export const NO_PROXY: StoredProxy = { version: 1, isEnabled: false, settings: null, acmeCa: null, deployed: null };
@@ -40,6 +42,8 @@ const ProxyState = v.object({
   nodes: v.array(ProxyNode),
   /** The addresses or names of the load balancers in front of the proxy. */
   balancers: Texts,
+  /** The zone whose records belt writes. Deploy tokens can read it here. */
+  zone: v.optional(v.string()),
 });
 export type ProxyState = v.InferOutput<typeof ProxyState>;
 export const proxyStateRecord = new ClusterRecord('proxy-state', ProxyState, {

@@ -57,7 +57,7 @@ function forbidRealIo() {
     (what) =>
     (...args) =>
       processes.getStore().io.unsupported(`${what} ${args[0]}`);
-  for (const name of ['resolve4', 'resolve6']) Resolver.prototype[name] = async () => [];
+  for (const name of ['resolve4', 'resolve6', 'resolveNs']) Resolver.prototype[name] = async () => [];
   globalThis.fetch = forbid('fetch');
   net.Socket.prototype.connect = forbid('a socket');
   for (const name of ['spawn', 'spawnSync', 'execFileSync']) childProcess[name] = forbid('the child process');

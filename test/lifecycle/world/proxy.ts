@@ -23,6 +23,7 @@ export const PROXY_HANDLERS = {
     machine.proxy = config;
     return {};
   },
+  'node.task-listeners': () => ({ listeners: null }),
   'node.proxy-status': (_world, _params, machine) => ({
     digest: machine.proxy?.digest ?? null,
     routesDigest: machine.proxy?.routesDigest ?? null,

@@ -74,13 +74,13 @@ export class StockSite {
   }
 
   /** Writes the project, and starts DNS, a certificate authority and an S3 store on the operator's address. */
-  async startInternet() {
+  async startInternet({ isCached = false } = {}) {
     const { home, env } = this.operator;
     const address = this.servers.network.operator;
     writeProject(this.folder, path.join(await ensureOperatorFiles(), 'busybox'));
     this.s3 = await startMinio(path.join(home, 'minio'), address);
     Object.assign(env, this.s3.env);
-    this.rig = await startDomainRig(home, address, { env });
+    this.rig = await startDomainRig(home, address, { env, isCached });
   }
 
   /** Runs a command in the project, whatever its exit code. */
