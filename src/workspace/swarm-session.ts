@@ -26,6 +26,7 @@ import { operatorAddress } from '../planning/network/reach.ts';
 import { metadataOrigin } from '../planning/nodes/spot.ts';
 import { isSameMachine } from '../machines/identity.ts';
 import { refreshInventory } from './inventory/refresh.ts';
+import { warnOfDuration } from './duration.ts';
 import { openSwarm, withRecordedSwarm } from './open-swarm.ts';
 import { resticSourceOf } from './restic-source.ts';
 import { warnOfSkippedConfig } from './skipped-engine-config.ts';
@@ -122,6 +123,7 @@ export async function withSwarmAccess<T>(
 ): Promise<T> {
   const settings = await ctx.settings();
   const { top } = settings;
+  warnOfDuration(ctx, 'certificate_lifetime', String(top.certificate_lifetime?.value ?? ''));
   const limit = Number(top.concurrency?.value ?? CONCURRENCY);
   const limits = {
     certificateLifetimeMs: certificateLifetime(top.certificate_lifetime?.value, ctx.ports.env),

@@ -78,7 +78,7 @@ function judgeStatus({ probePath }: ProxyRoute, status: number, seen: string): P
 export function judgeProbe(route: ProxyRoute, { status, seen }: RouteProbe): ProbeVerdict {
   if (seen === undefined) {
     const request = `GET ${route.path || '/'}`;
-    if (status === null) return verdict('down', `${request} got no response in 5s`);
+    if (status === null) return verdict('down', `${request} got no response`);
     return judgeStatus({ ...route, probePath: undefined }, status, `${request} got status ${status} through the proxy`);
   }
 

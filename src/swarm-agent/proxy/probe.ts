@@ -57,13 +57,14 @@ export function loadedDigest({ ports, requestMs } = PROBE_OPTIONS): Promise<stri
   });
 }
 
-/** `failed`: the proxy got no response. `unknown`: none in time, or the configuration is of an earlier release. */
-type Direct = 'answered' | 'failed' | 'unknown';
+/** `failed`: the proxy got no response. `unknown`: none in time. `unsupported`: the configuration is an earlier release's. */
+type Direct = 'answered' | 'failed' | 'unknown' | 'unsupported';
 
 /** A visitor's request waits while nothing listens, just as for a slow page. This request does not. */
 async function askDirectly(route: ProxyRoute, port: number, signal: AbortSignal): Promise<Direct> {
   const reply = await requestOptions(port, DIRECT_HOST, directPath(route), signal);
-  if (reply?.headers[DIRECT_HEADER] === undefined) return 'unknown';
+  if (reply === null) return 'unknown';
+  if (reply.headers[DIRECT_HEADER] === undefined) return 'unsupported';
   return reply.isFromProxy ? 'failed' : 'answered';
 }
 
@@ -139,6 +140,8 @@ async function probeRoute(route: ProxyRoute, all: readonly ProxyRoute[], options
   };
   const watched = watch().catch((): Direct => 'unknown');
   let page = await visit(route, all, ports.https, signal);
+  // A task that is being replaced can end one connection.
+  if (page.outcome === 'closed') page = await visit(route, all, ports.https, signal);
   const ms = Math.round(monotonicMs() - startedAt);
   ended.abort();
 
@@ -151,6 +154,9 @@ async function probeRoute(route: ProxyRoute, all: readonly ProxyRoute[], options
     direct = await askDirectly(route, ports.http, AbortSignal.timeout(requestMs));
 
   const { outcome, status, certificate, url } = page;
+  // Nothing shows whether the page is slow or the port is closed.
+  if (outcome === 'timeout' && direct === 'unsupported') return { site: siteOf(route), status, certificate };
+
   // The query of a redirect can contain a secret.
   const shown = (url.host === route.host ? url.pathname : url.origin + url.pathname).slice(0, 200);
   const seen = { outcome, url: shown, ms, speaksHttp: direct === 'answered' };

@@ -34,7 +34,7 @@ export type ZoneAnswer =
   /** The resolver names no server that belt could ask. */
   | { readonly kind: 'no-servers' };
 
-/** `absent`: the name does not exist. `refused`: the server has no such zone. `failed`: no usable reply. */
+/** `absent`: the name does not exist. `refused`: the server does not serve such a query. `failed`: no usable reply. */
 type Reply = string[] | 'absent' | 'refused' | 'failed';
 
 async function replyTo(query: Promise<string[]>): Promise<Reply> {
@@ -44,7 +44,7 @@ async function replyTo(query: Promise<string[]>): Promise<Reply> {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENODATA') return [];
     if (code === 'ENOTFOUND') return 'absent';
-    return code === 'EREFUSED' ? 'refused' : 'failed';
+    return code === 'EREFUSED' || code === 'ENOTIMP' ? 'refused' : 'failed';
   }
 }
 

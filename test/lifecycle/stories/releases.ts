@@ -39,4 +39,13 @@ export const RELEASE_STORIES = {
     edit('db', { domain: undefined }),
     ok(DEPLOY, 'https://shop.example.test stops'),
   ],
+  'the proxy keeps running if its registry refuses, and only a routed name is renewed': [
+    refused('proxy update', 5, 'not installed'),
+    setUp(edit('web', { domain: 'shop.example.test', labels: { 'belt.domain.redirect': 'www.example.test' } }), DEPLOY),
+    ok('proxy update --dry-run'),
+    run('proxy update', 1, 'Failed to look up image.*Nothing was changed'),
+    ok('domain renew WWW.example.test --dry-run', 'order a certificate for www.example.test'),
+    refused('domain renew other.example.test', 5, 'No service has'),
+    ok('domain ls', 'https://www.example.test'),
+  ],
 };
