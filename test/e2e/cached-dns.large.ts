@@ -18,11 +18,11 @@ const DEPLOY = 'belt deploy --yes --healthy-for 1s';
 async function relayDns(knot, host) {
   const env = { PATH: process.env.PATH, ...knot.access.env };
   const server = createServer((socket) =>
-    socket.once('data', (line) => socket.end(execFileSync(NSUPDATE, String(line).trim().split(' '), { env }))),
+    socket.once('data', (line) => socket.end(execFileSync(NSUPDATE, String(line).trim().split('|'), { env }))),
   );
   await once(server.listen(0, host), 'listening');
   return {
-    script: `#!/bin/bash\nexec 3<>/dev/tcp/${host}/${server.address().port} && echo "$*" >&3 && cat <&3\n`,
+    script: `#!/bin/bash\nexec 3<>/dev/tcp/${host}/${server.address().port} && IFS='|' && echo "$*" >&3 && cat <&3\n`,
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
   };
 }
@@ -119,7 +119,7 @@ describe.skipIf(skipReason !== null)('a stock server behind a caching resolver',
   test('a server that listens on $HOSTNAME is told the address and the remedy', async () => {
     // Docker lists the addresses by the names of their networks.
     const command = ['sh', '-c', 'httpd -f -p $$(hostname -i | cut -d" " -f1):8080 -h /www'];
-    declare({ 'belt.domain': `app.${ZONE}:8080` }, { command, init: true });
+    declare({ 'belt.domain': `app.${ZONE}:8080` }, { command, stop_grace_period: '1s' });
     const { code, stderr } = await site.tried(`${DEPLOY} app`);
     expect([code, stderr]).toEqual([
       1,

@@ -27,7 +27,7 @@ test.each([
     const routes = [routeTo(port)];
     await proxy.serve(routes);
 
-    expect(await proxy.judge(routes)).toMatchObject([{ status }]);
+    expect(await proxy.judge(routes, { limits: { slowMs: 2_000 } })).toMatchObject([{ status }]);
     expect(explainListeners({ sockets: sockets(), proxied: '127.0.0.1' }, port)).toEqual(cause);
     if (status === 'healthy') expect((await proxy.visit('/')).body).toContain('<p>shop</p>');
   },

@@ -74,7 +74,7 @@ export async function startProxy() {
   const ports = { http: await freePort(), https: await freePort() };
   const child = spawn(TRAEFIK, [], { cwd: folder, env: install(folder, ports), stdio: 'ignore' });
   await once(child, 'spawn');
-  const options = { ...PROBE_OPTIONS, ports, slowMs: 300 };
+  const options = { ...PROBE_OPTIONS, ports, slowMs: 15_000 };
 
   const proxy = {
     folder,

@@ -61,7 +61,7 @@ describe('a service that serves its visitors', () => {
 
   test('is healthy with a page that takes 7 seconds', async () => {
     const slow = (request, response) => setTimeout(answer(200), 7_000, request, response);
-    expect(await verdictOn(slow)).toMatchObject({
+    expect(await verdictOn(slow, {}, { limits: { slowMs: 2_000 } })).toMatchObject({
       status: 'healthy',
       check: expect.stringMatching(/200 .* after \d+s/),
     });
@@ -77,7 +77,7 @@ describe('a service that serves its visitors', () => {
     const { status, problem } = await verdictOn(
       server,
       route,
-      title.includes('slow') ? { limits: { pageMs: 3_000 } } : {},
+      title.includes('slow') ? { limits: { pageMs: 5_000, slowMs: 100 } } : {},
     );
     expect(status).toBe('error');
     expect(problem).toContain(seen);
@@ -126,14 +126,16 @@ describe('a service that fails its visitors', () => {
   );
 
   test('is unreachable if it never responds', async () => {
-    expect(await verdictOn(never, {}, { limits: { pageMs: 1_500 } })).toMatchObject({ status: 'unreachable' });
+    expect(await verdictOn(never, {}, { limits: { pageMs: 2_000, slowMs: 100 } })).toMatchObject({
+      status: 'unreachable',
+    });
   });
 
   test('is unreachable if it listens on another address, even with a health check', async () => {
     const port = await listen(createServer(answer(200)), { host: '127.0.0.2', port: await freePort() });
     const routes = [routeTo(port, { isChecked: true })];
     await proxy.serve(routes);
-    expect(await proxy.judge(routes)).toMatchObject([
+    expect(await proxy.judge(routes, { limits: { slowMs: 100 } })).toMatchObject([
       { status: 'unreachable', problem: expect.stringContaining('cannot connect') },
     ]);
 
