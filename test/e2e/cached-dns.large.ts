@@ -116,6 +116,17 @@ describe.skipIf(skipReason !== null)('a stock server behind a caching resolver',
     expect(await page('new')).toBe('1\n');
   });
 
+  test("a server that ends the probe's connections stays deployed, because its image has a health check", async () => {
+    const dockerfile = path.join(site.folder, 'db/Dockerfile');
+    appendFileSync(dockerfile, 'HEALTHCHECK --interval=2s CMD true\n');
+    const command = ['nc', '-ll', '-p', '8080', '-e', 'head', '-c', '1'];
+    declare({ 'belt.domain': `quiet.${ZONE}:8080` }, { build: 'db', command, stop_grace_period: '1s' });
+    expect(await site.tried(`${DEPLOY} quiet`)).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('502 from the proxy'),
+    });
+  });
+
   test('a server that listens on $HOSTNAME is told the address and the remedy', async () => {
     // Docker lists the addresses by the names of their networks.
     const command = ['sh', '-c', 'httpd -f -p $$(hostname -i | cut -d" " -f1):8080 -h /www'];

@@ -39,6 +39,8 @@ export const RouteProbe = v.object({
       ms: v.number(),
       /** The service has answered another request. */
       speaksHttp: v.boolean(),
+      /** A task on the proxy's node passes a health check. */
+      isChecked: v.optional(v.boolean()),
     }),
   ),
 });
@@ -84,7 +86,7 @@ export function judgeProbe(route: ProxyRoute, { status, seen }: RouteProbe): Pro
 
   const request = `GET ${seen.url}`;
   const seconds = Math.round(seen.ms / 1000);
-  const level = seen.speaksHttp || route.isChecked ? 'faulty' : 'down';
+  const level = seen.speaksHttp || seen.isChecked || route.isChecked ? 'faulty' : 'down';
   switch (seen.outcome) {
     case 'answered': {
       const sender = route.redirect === undefined ? 'the service' : 'the proxy';

@@ -5,6 +5,8 @@ import type { AgentHandle } from '../recovery/agent-handle.ts';
 import type { Handlers } from '../rpc/dispatch.ts';
 import type { PROXY_CALLS } from '../protocol/proxy-calls.ts';
 import type { ProxyRoute } from '../../planning/domains/routes.ts';
+import type { RouteProbe } from '../../planning/domains/probe-verdict.ts';
+import { gather } from '../../concurrency/fan-out.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { siteOf } from '../../planning/domains/label.ts';
 
@@ -15,6 +17,24 @@ const probes = () => import('../proxy/probe.ts');
 const RELOAD = { forMs: 3_000, everyMs: 100 } as const;
 
 const keyOf = (route: ProxyRoute): string => `${siteOf(route)} ${route.stack} ${route.service} ${route.port}`;
+
+/** Marks the probes without a response whose service passes a health check on this node. */
+async function withHealthChecks(
+  answers: readonly RouteProbe[],
+  routes: readonly ProxyRoute[],
+  engine: AgentHandle['ports']['engine'],
+): Promise<RouteProbe[]> {
+  const mark = async (probe: RouteProbe): Promise<RouteProbe[]> => {
+    const { seen } = probe;
+    if ((seen?.outcome !== 'closed' && seen?.outcome !== 'timeout') || engine.socketPath === null) return [probe];
+
+    const { hasHealthyTask } = await import('./routed-tasks.ts');
+    const route = routes.find((one) => siteOf(one) === probe.site);
+    const isChecked = route !== undefined && (await hasHealthyTask(engine.socketPath, route));
+    return [{ ...probe, seen: { ...seen, isChecked } }];
+  };
+  return gather(answers, 8, mark);
+}
 
 /** Lets the proxy start after a reboot, without waiting for the controller. */
 export async function resumeProxy(files: AgentFiles): Promise<void> {
@@ -31,7 +51,7 @@ export function proxyHandlers({
       return {};
     },
     'node.task-listeners': async (params) => {
-      const { taskListeners } = await import('./task-listeners.ts');
+      const { taskListeners } = await import('./routed-tasks.ts');
       return { listeners: engine.socketPath === null ? null : await taskListeners(engine.socketPath, params) };
     },
     'node.proxy-status': async () => {
@@ -58,7 +78,7 @@ export function proxyHandlers({
 
       // A proxy that stopped during the requests says nothing about the services behind it.
       const hasStopped = answers.some(({ status }) => status === null) && (await loadedDigest()) === null;
-      return { probes: hasStopped ? [] : answers };
+      return { probes: hasStopped ? [] : await withHealthChecks(answers, routes, engine) };
     },
   };
 }

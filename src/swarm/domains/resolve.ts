@@ -18,10 +18,12 @@ export interface LookupOptions {
 function lookupFrom(visits: readonly (Visit & { readonly address: string })[], hasOwnAddress: boolean): NameLookup {
   const foreign = visits.filter(({ result }) => result === 'foreign');
   const rejected = visits.filter(({ result }) => result === 'rejected');
-  const failing = [...foreign, ...rejected];
+  // A CDN that forwards at one address may still throttle the check at another.
+  const isForwarded = visits.some(({ result }) => result === 'forwards');
+  const failing = isForwarded ? foreign : [...foreign, ...rejected];
   const seen = { addresses: failing.map(({ address }) => address), status: failing[0]?.status ?? null };
 
-  if (hasOwnAddress || visits.some(({ result }) => result === 'forwards')) {
+  if (hasOwnAddress || isForwarded) {
     const fault = visits.find((visit) => visit.fault !== undefined)?.fault;
     return { ...seen, reach: failing.length === 0 ? 'ours' : 'partly', fault };
   }
