@@ -19,4 +19,9 @@ if [ "$(swarm_info '{{.Swarm.Cluster.Spec.EncryptionConfig.AutoLockManagers}}')"
 fi
 systemctl restart docker || exit 1
 await_gossip 120 || { echo 'Docker does not listen on port 7946 after a restart' >&2; exit 1; }
+# A new leader lists nodes as Unknown until they reconnect, and their tasks would be reported as unhealthy.
+for _ in $(seq 45); do
+  states=$(timeout 30 docker node ls --format '{{.Status}}' 2>/dev/null) || break
+  case $states in *Unknown*) sleep 1 ;; *) break ;; esac
+done
 echo 'belt: restarted'
