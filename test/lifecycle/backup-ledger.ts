@@ -11,10 +11,10 @@ export const isClusterRestore = ({ line }) => /^(backup|swarm) restore/.test(lin
 export class BackupLedger {
   #ledger;
   /** Each saved copy: `{ volume, data, readAt, archive, manifest, process }`, and `id` if it is in the catalog. */
-  #saved = [];
-  #catalog = new Map();
+  saved = [];
+  manifests = new Map();
   /** The copies that retention must keep: `{ saved, why, until }`. */
-  #holds = [];
+  holds = [];
   /** `{ service, at }` */
   migrations = [];
 
@@ -28,13 +28,13 @@ export class BackupLedger {
 
   /** The saved copies that are still in the bucket, oldest first. */
   all() {
-    this.#saved = this.#saved.filter(({ manifest }) => manifest in this.#bucket);
-    return this.#saved.filter(({ archive, data }) => data && archive in this.#bucket);
+    this.saved = this.saved.filter(({ manifest }) => manifest in this.#bucket);
+    return this.saved.filter(({ archive, data }) => data && archive in this.#bucket);
   }
 
   /** The manifests of `belt backup`, oldest first. */
   catalog() {
-    return [...this.#catalog].flatMap(([key, manifest]) => (key in this.#bucket ? manifest : []));
+    return [...this.manifests].flatMap(([key, manifest]) => (key in this.#bucket ? manifest : []));
   }
 
   /** Call this for each upload. The manifest completes a backup. */
@@ -57,7 +57,7 @@ export class BackupLedger {
     // belt measures the size before it saves the data, and the first row makes a simulated volume large.
     const wasLarge = before && this.#ledger.writtenAt[before.data.rows[0]] < before.process.startedAt;
     if (wasLarge && !before.data.isTruncated) this.hold(before, 'is the last one before the data shrank');
-    this.#saved.push({ ...saved, place: `the backup ${saved.id ?? 'archive'}` });
+    this.saved.push({ ...saved, place: `the backup ${saved.id ?? 'archive'}` });
   }
 
   #inCatalog() {
@@ -65,9 +65,9 @@ export class BackupLedger {
   }
 
   #catalogued(key, process) {
-    if (this.#catalog.has(key)) return;
+    if (this.manifests.has(key)) return;
     const manifest = JSON.parse(this.#bucket[key]).content;
-    this.#catalog.set(key, manifest);
+    this.manifests.set(key, manifest);
     process.manifest = manifest;
 
     for (const { node, content } of manifest.data) {
@@ -158,7 +158,7 @@ export class BackupLedger {
   }
 
   hold(saved, why, forMs = HELD_MS) {
-    this.#holds.push({ saved, why, until: clock.now + forMs });
+    this.holds.push({ saved, why, until: clock.now + forMs });
   }
 
   migrated(service, contents) {
@@ -177,7 +177,7 @@ export class BackupLedger {
   /** Call this after each deletion in the bucket. Only `backup rm` may remove a held backup. */
   removed({ line }) {
     const left = this.all();
-    this.#holds = this.#holds.filter(({ saved, why, until }) => {
+    this.holds = this.holds.filter(({ saved, why, until }) => {
       if (left.some(({ data }) => isSame(data.rows, saved.data.rows))) return true;
       if (clock.now < until && !line.startsWith('backup rm'))
         this.#ledger.fail('retention', `belt removed ${saved.place}, which ${why}`);

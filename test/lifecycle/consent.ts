@@ -1,6 +1,7 @@
 /** What an operator agrees to lose. A flag only covers the data that the command names, or that belt prints. */
 import { STACK } from './application.ts';
 import { IN_BACKUP } from './ledger.ts';
+import { disksIn } from './world/cloud-disks.ts';
 import { pinLabel } from '../../src/planning/volumes/pin-label.ts';
 
 const isForced = ({ line }) => /--force|--allow-data-loss/.test(line);
@@ -13,6 +14,8 @@ const mentions = (text, name) =>
 export function consentByArguments(process, ledger) {
   const { line, words } = process;
   if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`${pinLabel(source)}=`), words[2]);
+  if (line.startsWith('disk use') && !words.includes('--as')) chooseDisk(words[2], ledger);
+  if (line.startsWith('disk rm') && isForced(process)) giveUpDisk(words[2], ledger);
   if (!line.startsWith('volume rm') || !isForced(process)) return;
 
   // The name of a volume that was renamed stands for the renamed copy.
@@ -21,6 +24,20 @@ export function consentByArguments(process, ledger) {
     .copies()
     .filter(({ name, machine, data }) => name === words[2] && !words.includes(machine.name) && ledger.isCurrent(data));
   ledger.waive(({ key, source }) => source === words[2] && !others.some(({ data }) => data.dataset === key));
+}
+
+const diskNamed = (name, { world }) =>
+  disksIn(world).find(({ key, volume }) => key.startsWith(name) || volume === name);
+
+/** Until the next write, the service may start on the chosen disk, or on the former data if the command fails. */
+function chooseDisk(name, ledger) {
+  const { data } = diskNamed(name, ledger) ?? {};
+  if (data) ledger.datasets.get(data.dataset).accepted.push(data.rows);
+}
+
+function giveUpDisk(name, ledger) {
+  const { data } = diskNamed(name, ledger) ?? {};
+  if (data && ledger.isCurrent(data)) ledger.waive(({ key }) => key === data.dataset);
 }
 
 /** Call this with each warning. A stack with a new name, and a detached cluster, need no flag to leave data behind. */

@@ -54,8 +54,9 @@ export const DISK_EVENTS = {
   'disk-fault': ({ world }, step) => {
     world.state.diskFault = step.fault;
   },
-  'lose-disks': ({ world }) => {
-    for (const disk of disksIn(world)) if (!holderOf(world, disk)) loseDisk(world, disk);
+  'lose-disks': ({ world }, { key }) => {
+    for (const disk of disksIn(world))
+      if (!holderOf(world, disk) && disk.key === (key ?? disk.key)) loseDisk(world, disk);
   },
   /** The ledger has already checked the rows that the database started with. */
   'expect-disk': ({ world, ledger }, { runs = true, off }) => {

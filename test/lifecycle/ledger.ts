@@ -30,9 +30,11 @@ export class Ledger {
   writes = 0;
   /** Row → its time. */
   writtenAt = [];
+  /** The first row of data that started empty → the rows that it followed. */
+  startedAfter = new Map();
   backups = new BackupLedger(this);
   /** Row → where it was at the last audit. */
-  #protected = new Map();
+  protectedRows = new Map();
 
   fail(rule, message) {
     if (this.ignored?.test(`${rule}: ${message}`)) return;
@@ -170,7 +172,7 @@ export class Ledger {
     dataset.accepted = [storage.data.rows];
     if (isAlone && (dataset.chosenNode ?? machine.name) === machine.name)
       Object.assign(dataset, { isWaived: false, chosenNode: undefined });
-    this.#protected.set(row, `${mount.Name ?? mount.Source} on ${machine.name}`);
+    this.protectedRows.set(row, `${mount.Name ?? mount.Source} on ${machine.name}`);
   }
 
   /** Call this when a job has completed. */
@@ -277,11 +279,11 @@ export class Ledger {
     for (const { data, place, isDisposable } of this.copies())
       for (const row of isDisposable ? [] : data.rows) now.set(row, place);
 
-    for (const [row, place] of this.#protected) {
+    for (const [row, place] of this.protectedRows) {
       const isLost = place === IN_BACKUP ? !now.has(row) && needed.has(row) : (now.get(row) ?? IN_BACKUP) === IN_BACKUP;
       if (isLost && !isExcused(place))
         this.fail('deleted', `The only copy of row ${row} (${place}) was deleted or became disposable`);
     }
-    this.#protected = now;
+    this.protectedRows = now;
   }
 }

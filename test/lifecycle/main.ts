@@ -45,6 +45,9 @@ const { values: options } = parseArgs({
     disks: { type: 'boolean' },
     'disk-stories': { type: 'string' },
     takeovers: { type: 'string' },
+    enumerate: { type: 'string' },
+    kills: { type: 'string' },
+    part: { type: 'string', default: '1/1' },
     ignore: { type: 'string' },
     without: { type: 'string' },
     'no-shrink': { type: 'boolean' },
@@ -93,7 +96,7 @@ function* histories() {
       ];
 }
 
-function format({ belt, by, exit, output, change, running, name: _name, ...event }) {
+function format({ belt, by, exit, output, change, running, name: _name, changes: _changes, ...event }) {
   const words = Object.values(event)
     .filter((value) => value !== undefined)
     .map((value) => (typeof value === 'object' ? JSON.stringify(value) : value));
@@ -168,6 +171,43 @@ async function search(patches) {
   return summary.failed === 0;
 }
 
+/** `--enumerate DEPTH`. A failed path is printed as a name that `--only` accepts. */
+async function enumerate(patches) {
+  installRuntime(patches);
+  const { explore } = await import('./enumeration/explore.ts');
+  const print = options.json ? () => undefined : console.log;
+  const summary = { histories: 0, failed: 0, commands: {}, failures: [] };
+
+  const onResult = (path, { trace, ledger: { violation } }) => {
+    summary.histories += 1;
+    for (const { name, exit } of trace) if (exit === 0) summary.commands[name] = true;
+    if (violation === null && !options.verbose) return;
+
+    const name = path.join(', ');
+    const verdict = violation === null ? 'passed' : `${violation.rule}: ${violation.message}`;
+    const report = `${name}: ${verdict}\n${trace.map(format).join('\n')}\n`;
+    const isShown = violation === null || ++summary.failed <= count('failures');
+    if (violation !== null && isShown) summary.failures.push({ name, ...violation, report });
+    print(isShown ? report : `${name}: ${verdict.split('\n')[0]}`);
+  };
+
+  const [index, parts] = options.part.split('/').map(Number);
+  if (!(index >= 1 && index <= parts)) throw new Error('--part requires a value such as 2/6');
+  const killStride = options.kills && count('kills');
+  await explore({
+    depth: count('enumerate'),
+    part: [index - 1, parts],
+    only: options.only ?? '',
+    killStride,
+    onResult,
+  });
+
+  const { user, system } = process.cpuUsage();
+  print(`${summary.histories} histories, ${summary.failed} failed, ${Math.round((user + system) / 1e6)} s of CPU`);
+  if (options.json) console.log(JSON.stringify(summary));
+  return summary.failed === 0;
+}
+
 /** Each fault needs its own process, because a module is only loaded once. */
 async function findPlanted() {
   let areAllFound = true;
@@ -187,5 +227,6 @@ async function findPlanted() {
 if (options.update && !options.stories) throw new Error('--update requires --stories');
 if (options.plant && !PLANTED[options.plant])
   throw new Error(`--plant requires one of ${Object.keys(PLANTED).join(', ')}`);
-const hasPassed = await (options.planted ? findPlanted() : search(PLANTED[options.plant]?.patches ?? []));
+const run = options.enumerate ? enumerate : search;
+const hasPassed = await (options.planted ? findPlanted() : run(PLANTED[options.plant]?.patches ?? []));
 process.exitCode = hasPassed ? 0 : 1;

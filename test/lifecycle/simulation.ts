@@ -10,7 +10,9 @@ import { PIPELINE, TOKEN_EVENTS } from './tokens.ts';
 import { simulatedHosts } from './world/hosts.ts';
 import { Ledger } from './ledger.ts';
 import { clock, EPOCH, processes } from './runtime/clock.ts';
+import { cloneInto } from './runtime/clone.ts';
 import { files, ROOT, writeFile } from './runtime/files.ts';
+import { disksIn, formerDisks } from './world/cloud-disks.ts';
 import { storageOf } from './world/disks.ts';
 import { deployService } from './world/docker-cli.ts';
 import { simulatedDriver } from './world/driver.ts';
@@ -123,6 +125,26 @@ class Simulation {
     this.writeClusterFile(shape);
   }
 
+  /** Returns a function that creates a copy of this simulation as it is now. The original must not continue. */
+  async snapshot() {
+    // A copy has no timers, so the managers must have noticed every change.
+    await clock.run(clock.sleep(LAG_MS.down + LAG_MS.report));
+    const start = { now: clock.now, files: [...files], state: emptyState() };
+
+    return () => {
+      const copy = new Simulation(this.cluster, start);
+      const pairs = [this.world, this.ledger, this.ledger.backups, this].map((one, at) => [
+        one,
+        [copy.world, copy.ledger, copy.ledger.backups, copy][at],
+      ]);
+      const shared = [...this.trace, ...this.rowsAt].map((one) => [one, one]);
+      const copies = new Map([...pairs, ...shared, [this.world.random, copy.world.random]]);
+      for (const [original, target] of pairs) cloneInto(target, original, copies);
+      copy.world.wake();
+      return copy;
+    };
+  }
+
   writeClusterFile(set) {
     this.cluster = { ...this.cluster, ...set };
     const onCloud = this.cluster.managers === 'providers' ? providersFile : clusterFile;
@@ -149,6 +171,10 @@ class Simulation {
         this.trace.findLast(({ belt }) => belt?.startsWith('swarm backup'))?.output,
       )?.[1],
       bucket: BUCKET,
+      disk: disksIn(world)
+        .find(({ key }) => world.named(home)?.volumes[`${STACK}_data`]?.key === key)
+        ?.key.slice(0, 8),
+      formerDisk: formerDisks(world)[0]?.key.slice(0, 8),
       spare: spares[0]?.name,
       spare2: spares.at(-1)?.name,
       off: world.machines.find(({ isOn }) => !isOn)?.name,
@@ -321,7 +347,7 @@ class Simulation {
     const exit = await ended.promise;
     const name = process.words.slice(0, /^(backup|cluster|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
     const { stdout, stderr, shown } = process;
-    Object.assign(entry, { name, exit, stdout, output: stdout + stderr, shown: [...shown] });
+    Object.assign(entry, { name, exit, changes: process.changes, stdout, output: stdout + stderr, shown: [...shown] });
 
     if (exit !== (expected ?? exit))
       ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}:\n${entry.output.slice(-1_500)}`);
@@ -358,12 +384,17 @@ async function createCluster(shape) {
 
 const clusters = new Map();
 
-/** Resolves with the first violation or null, the trace, the number of acknowledged writes, and a story's transcript. */
-export async function simulate(history, ignored) {
-  const { managers = 1, driver = 'docker', steps, pauseMs, isHarsh = false, isStory = false } = history;
+/** A simulation on a new cluster without services. */
+export async function begin({ managers = 1, driver = 'docker' } = {}) {
   const key = `${managers} ${driver}`;
   if (!clusters.has(key)) clusters.set(key, await createCluster({ managers, driver }));
-  const simulation = new Simulation({ managers, driver }, clusters.get(key));
+  return new Simulation({ managers, driver }, clusters.get(key));
+}
+
+/** Resolves with the first violation or null, the trace, the number of acknowledged writes, and a story's transcript. */
+export async function simulate(history, ignored) {
+  const { steps, pauseMs, isHarsh = false, isStory = false } = history;
+  const simulation = await begin(history);
   const { ledger, trace, world } = simulation;
   world.isHarsh = isHarsh;
   ledger.ignored = ignored;

@@ -14,6 +14,15 @@ export const disksIn = ({ state }) => (state.disks ??= []);
 /** Deleting a machine detaches its disks. */
 export const holderOf = (world, { key }) => world.machines.find(({ devices }) => devices?.[key]);
 
+/** The disks with data that no volume shows, oldest first. */
+export const formerDisks = (world) =>
+  disksIn(world).filter(
+    (disk) =>
+      disk.wasDefined &&
+      disk.data &&
+      !Object.values(holderOf(world, disk)?.volumes ?? {}).some(({ key }) => key === disk.key),
+  );
+
 /** An isolated machine keeps running. */
 const hasPower = ({ isOn, isIsolated }) => isOn || isIsolated;
 
@@ -112,7 +121,11 @@ export function loseDisk(world, disk) {
 
 /** The complete disks that no volume shows, in the form of the ledger's copies. */
 export function hiddenCopies(world) {
-  return disksIn(world)
-    .filter((disk) => disk.wasDefined && disk.data && holderOf(world, disk)?.volumes[disk.volume]?.data !== disk.data)
-    .map(({ machine, id, data }) => ({ machine, name: `disk ${id}`, data, place: `disk ${id}`, isDisposable: false }));
+  return formerDisks(world).map(({ machine, id, data }) => ({
+    machine,
+    name: `disk ${id}`,
+    data,
+    place: `disk ${id}`,
+    isDisposable: false,
+  }));
 }

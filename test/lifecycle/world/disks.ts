@@ -5,16 +5,19 @@ import { clock } from '../runtime/clock.ts';
 /** The cloud disk with this key, if the machine has its device. */
 export const deviceOn = ({ devices }, key) => (devices?.[key]?.appearsAt <= clock.now ? devices[key] : undefined);
 
-const diskVolume = (machine, key, definition) => ({
-  ...definition,
-  key,
-  get data() {
-    return deviceOn(machine, key)?.data ?? null;
-  },
-  set data(data) {
-    deviceOn(machine, key).data = data;
-  },
-});
+function diskVolume(machine, key, definition) {
+  const volume = {
+    ...definition,
+    key,
+    get data() {
+      return deviceOn(this.machine, key)?.data ?? null;
+    },
+    set data(data) {
+      deviceOn(this.machine, key).data = data;
+    },
+  };
+  return Object.defineProperty(volume, 'machine', { value: machine });
+}
 
 export function createVolume(machine, name, labels = {}, options = undefined) {
   const key = options?.device.split('/').at(-1);
