@@ -7,6 +7,7 @@ export const INTEGRATION = [
   'test/**/local-*.test.ts',
   'test/conformance/*.test.ts',
   'test/domains/real/*.test.ts',
+  'test/planning/volumes/reachable-records.test.ts',
   // These start many processes, or large ones such as moto and the clouds' Python clients.
   'test/cli/{cp,full-disk,unusual-directories,other-folder}.test.ts',
   'test/{drivers/ec2/driver,drivers/local/host,fakes/independent-clients,files/object-streams}.test.ts',

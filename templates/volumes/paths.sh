@@ -173,3 +173,13 @@ activate_path() {
   rm -f "$(empty_mark "$1")"
   sync -f "$data"
 }
+
+# retire_path PATH KEEP: renames an idle directory, and leaves an empty one in its place.
+retire_path() {
+  lock transfer
+  data=$(data_of "$1")
+  [ -z "$(users_of "$1")" ] || fail 'it is still used by a container' 75
+  [ -d "$data" ] && ! mountpoint -q "$data" && [ ! -e "$2" ] || fail 'it cannot be renamed' 77
+  require_renamable "$data"
+  mv -T "$data" "$2" && mkdir "$data" && chown --reference="$2" "$data" && chmod --reference="$2" "$data" && sync -f "$data"
+}

@@ -220,6 +220,19 @@ describe.skipIf(skipReason !== null)('a server that is in use', () => {
     await expectData();
   });
 
+  test('a single replica with a template in its volume is pinned, and its step gets the same data', async () => {
+    const app = {
+      init: true,
+      volumes: ['own:/own'],
+      pre_start: [{ command: ['touch', '/own/migrated'] }],
+      deploy: QUICK,
+    };
+    await deployOther(0, app, '', { volumes: { own: { name: '{{.Service.Name}}-{{.Task.Slot}}' } } });
+
+    expect(await user.belt('service exec other_app -- ls /own')).toBe('migrated\n');
+    expect(await user.belt('docker service inspect other_app')).toContain('node.labels.belt.volume.other_app-1==true');
+  });
+
   test('a one-off task gets the volume that a template gives its service', async () => {
     const app = { init: true, volumes: ['own:/own'], deploy: { ...QUICK, replicas: 2 } };
     await deployOther(0, app, '', { volumes: { own: { name: '{{.Service.Name}}-{{.Task.Slot}}' } } });

@@ -54,9 +54,8 @@ export class BackupLedger {
     if (saved.data?.isTorn) this.#ledger.fail('torn', `The backup of ${what} was read while the data changed`);
 
     const before = saved.id && saved.data?.isTruncated && this.#newestOf(saved.data.rows, this.#inCatalog());
-    // belt measures the size before it saves the data, and the first row makes a simulated volume large.
-    const wasLarge = before && this.#ledger.writtenAt[before.data.rows[0]] < before.process.startedAt;
-    if (wasLarge && !before.data.isTruncated) this.hold(before, 'is the last one before the data shrank');
+    if (before && before.data.rows.length > 0 && !before.data.isTruncated)
+      this.hold(before, 'is the last one before the data shrank');
     this.saved.push({ ...saved, place: `the backup ${saved.id ?? 'archive'}` });
   }
 
@@ -90,8 +89,6 @@ export class BackupLedger {
     const missed = manifest.missing.length === 0 && this.missedBy(own, process.owedAtStart, manifest.takenAt);
     if (missed) this.#ledger.fail('lost-rows', `Backup ${manifest.id} is complete, but lacks writes to ${missed.name}`);
     if (process.words.includes('--name')) for (const saved of own) this.hold(saved, 'has a name', Infinity);
-    for (const { data } of own)
-      if (this.#ledger.isCurrent(data)) this.#ledger.datasets.get(data.dataset).abandoned = [];
   }
 
   /** A service's directories must be saved as they were at one moment. */
@@ -146,8 +143,7 @@ export class BackupLedger {
     const candidates = this.all().filter(
       (one) => process.backupsAtStart.includes(one) && (one.id || !process.line.includes('--from')),
     );
-    // A destination only learns from the next backup that an operator has switched to other data without a restore.
-    const lines = [...dataset.accepted, ...(isClusterRestore(process) ? dataset.abandoned : [])];
+    const lines = [...dataset.accepted];
     // The copy that an operator has pinned is current, even if it is lost before a task starts on it.
     if (dataset.chosenNode && dataset.chosenRows) lines.push(dataset.chosenRows);
     const better = lines.map((line) => {
@@ -169,8 +165,9 @@ export class BackupLedger {
     }
   }
 
-  /** A restored cluster has no release after its backup, so it cannot name those migrations. */
+  /** A restored cluster has no release after its backup. Only a later backup can still name those migrations. */
   forgetMigrationsAfter(time) {
+    this.restoredAt = time;
     this.migrations = this.migrations.filter(({ at }) => at <= time);
   }
 

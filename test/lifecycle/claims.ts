@@ -42,7 +42,7 @@ function restoredVolume({ restored: [restored], line, stdout, stderr }, { backup
 const hasStartedOver = ({ isPerNode, isWaived }) => isPerNode && isWaived;
 
 function restoredCluster(process, ledger) {
-  if (/--folder-only|--without-services|--onto.*--allow-data-loss/.test(process.line)) return false;
+  if (/--folder-only|--without-services/.test(process.line)) return false;
   const { world } = ledger;
   const mounted = new Set(
     world.docker.services
@@ -56,10 +56,40 @@ function restoredCluster(process, ledger) {
     data.rows.length > 0 &&
     !hasStartedOver(ledger.datasets.get(data.dataset)) &&
     ledger.datasets.get(data.dataset).accepted.every((rows) => isPrefix(data.rows, rows));
+  const omitted = /so these are not restored: .*/.exec(process.stdout + process.stderr)?.[0] ?? '';
+  const isOmitted = ({ volume, node }) => omitted.includes(`${volume} of ${node}`) || /and \d+ more/.test(omitted);
   const missed = ledger.backups
     .all()
-    .find((one) => one.id === id && isWanted(one) && !isBack(one) && !wasDisturbed(process, world, one.node));
-  return missed ? `${missed.volume} of ${missed.node} is not back` : falselyHealthy(process, world);
+    .find(
+      (one) =>
+        one.id === id && isWanted(one) && !isBack(one) && !isOmitted(one) && !wasDisturbed(process, world, one.node),
+    );
+  if (missed) return `${missed.volume} of ${missed.node} is not back`;
+  return unnamedMigration(process, ledger, id) || falselyHealthy(process, world);
+}
+
+/** Data that has survived can have a migration that the restored release lacks. */
+function unnamedMigration({ restored, stdout, stderr }, ledger, id) {
+  const { backups } = ledger;
+  const isMigrated = (saved) =>
+    backups
+      .catalog()
+      .find((manifest) => manifest.id === saved.id && saved.id > id)
+      ?.data.some(
+        ({ name, releases = [] }) =>
+          name === saved.volume && releases.some((one) => one.migratedAt > backups.restoredAt),
+      );
+  const isAhead = ({ name, data }) =>
+    !restored.some(({ dataset }) => dataset.key === data.dataset) &&
+    backups
+      .all()
+      .some(
+        (one) =>
+          one.volume === name && one.data.rows.length > 0 && isPrefix(one.data.rows, data.rows) && isMigrated(one),
+      );
+
+  const ahead = ledger.copiesInUse().find(isAhead);
+  return ahead && !/migration/.test(stdout + stderr) && `it did not warn that ${ahead.place} is ahead of its release`;
 }
 
 function missingWorkers(process, { world }) {

@@ -27,7 +27,8 @@ export function consentByArguments(process, ledger) {
 }
 
 const diskNamed = (name, { world }) =>
-  disksIn(world).find(({ key, volume }) => key.startsWith(name) || volume === name);
+  disksIn(world).find(({ key, volume }) => key.startsWith(name) || volume === name) ??
+  disksIn(world).find(({ key }) => world.machines.some(({ volumes }) => volumes[name]?.key === key));
 
 /** Until the next write, the service may start on the chosen disk, or on the former data if the command fails. */
 function chooseDisk(name, ledger) {

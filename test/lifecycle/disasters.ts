@@ -134,22 +134,6 @@ function destroyAll(simulation, machines) {
   simulation.ledger.audit(() => true);
 }
 
-/**
- * A cluster restore keeps the data on the node that its backup names. If a later failover has superseded that copy, and
- * the new copy is lost too, no disk has anything better.
- */
-function acceptSurvivingCopies(ledger, backup) {
-  const copies = ledger.copies();
-  for (const { machine, name, data } of copies) {
-    const isOwn = (one) => one.data.dataset === data.dataset;
-    const saved = ledger.backups.all().filter((one) => one.id && one.volume === name && isOwn(one));
-    const isNamed = saved.at(backup === 'latest' ? -1 : 0)?.node === machine.name;
-    const dataset = ledger.datasets.get(data.dataset);
-    if (isNamed && name === dataset.source && !copies.some((one) => isOwn(one) && ledger.isCurrent(one.data)))
-      dataset.accepted.push(data.rows);
-  }
-}
-
 /** A backup from before a service's first write rightly brings the service back empty, unless its data has survived. */
 function acceptEmptyData(ledger, { takenAt }) {
   for (const dataset of ledger.datasets.values()) {
@@ -159,8 +143,8 @@ function acceptEmptyData(ledger, { takenAt }) {
 }
 
 /** Destroys all machines but the survivors. The operator keeps the backup key as `@key`. */
-async function loseMachines(simulation, { survivors = [], keepsFolder, backup = 'latest' }) {
-  const { world, ledger, formerNode } = simulation;
+async function loseMachines(simulation, { survivors = [], keepsFolder }) {
+  const { world, formerNode } = simulation;
   writeFile(KEY, files.get(ownFile('/backup.key')).text);
 
   const names = survivors.map((name) => (name === '@former' ? formerNode : name));
@@ -168,7 +152,6 @@ async function loseMachines(simulation, { survivors = [], keepsFolder, backup = 
     simulation,
     world.machines.filter(({ name }) => !names.includes(name)),
   );
-  acceptSurvivingCopies(ledger, backup);
   if (world.machines.length === 0) world.forgetSwarm();
 
   if (!keepsFolder) for (const file of files.keys()) if (file.includes('/shop/.belt')) files.delete(file);

@@ -39,6 +39,7 @@ export function withDiskSteps(seed, history) {
       () => [fault(random.pick(FAULTS)), ...random.pick([failOver(), [risky(MOVE)]]), fault(null)],
       () => [{ do: 'resize', set: { zones: 'a, b', workers: 4 } }, { belt: APPLY }, risky('volume move %db node4')],
       () => [{ belt: random.pick(['disk ls', 'disk rm %db']) }],
+      () => [risky('disk use @formerDisk @db --timeout 30s')],
     ])();
 
   const first = services.flatMap((service) => (random.chance(0.7) ? label(sizeGb, service) : []));
@@ -98,6 +99,27 @@ function* interruptions(stride) {
         [...before, fault(one), { belt }, WRITE, { belt }, fault(null), ok(belt), ...expectDisk()],
       ];
   }
+}
+
+/** The database's machine is cut off at each moment of a deployment with a migration. The next one runs that again. */
+function* failoversDuringMigration(stride) {
+  const migration = { do: 'edit', service: 'db', set: { migration: { schema: 2, seconds: 40 } } };
+  const isolate = { do: 'isolate', node: '@db' };
+  for (let change = 1; change <= 8; change += Math.min(stride, 2))
+    for (const killedAfter of [undefined, 20])
+      yield [
+        `a failover at change ${change} of a migration${killedAfter ? ' whose deployment is killed' : ''}`,
+        [
+          ...RUNNING,
+          migration,
+          { belt: DEPLOY, killedAfter, during: { change, step: isolate } },
+          isolate,
+          wait(130),
+          { belt: KEEP },
+          ok(DEPLOY),
+          ...expectDisk(),
+        ],
+      ];
 }
 
 export const DISK_STORIES = {
@@ -192,6 +214,10 @@ export const DISK_STORIES = {
 
 /** `stride`: kill each command at every nth change. */
 export function* diskStories(stride) {
-  for (const [name, steps] of [...Object.entries(DISK_STORIES), ...interruptions(stride)])
+  for (const [name, steps] of [
+    ...Object.entries(DISK_STORIES),
+    ...failoversDuringMigration(stride),
+    ...interruptions(stride),
+  ])
     yield [name, { steps, isHarsh: true }];
 }

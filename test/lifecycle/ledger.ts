@@ -23,8 +23,7 @@ export class Ledger {
   violation = null;
   /**
    * `accepted` lists the contents that may be current. It has several after an interrupted restore, until the next
-   * write. `isWaived`: the operator has agreed that the service starts on other data. `abandoned` has the
-   * contents that were given up that way since the last backup.
+   * write. `isWaived`: the operator has agreed that the service starts on other data.
    */
   datasets = new Map();
   writes = 0;
@@ -93,8 +92,7 @@ export class Ledger {
     const [service] = name.split(':');
     const isPerNode = SERVICES[service].mode === 'global';
     const key = isPerNode ? `${name}@${machine.uid}` : name;
-    if (!this.datasets.has(key))
-      this.datasets.set(key, { key, service, isPerNode, accepted: [[]], abandoned: [], isWaived: false });
+    if (!this.datasets.has(key)) this.datasets.set(key, { key, service, isPerNode, accepted: [[]], isWaived: false });
     return this.datasets.get(key);
   }
 
@@ -125,7 +123,6 @@ export class Ledger {
             'wrong-copy',
             `${what} with ${show(rows)} in ${mount.Destination}, but ${better.place} has ${show(better.data.rows)}`,
           );
-        dataset.abandoned.push(...dataset.accepted);
         dataset.accepted.push(rows);
       }
       Object.assign(dataset, { machine, node: machine.name, source: mount.Name ?? mount.Source });
@@ -194,8 +191,7 @@ export class Ledger {
 
   /** Checks that a restore puts the right backup in place of `replaced`. Returns the data for the disk. */
   restored(machine, saved, replaced, process) {
-    if (saved.data === null)
-      return this.fail('outdated-backup', `An empty backup was restored on ${machine.name}`) ?? null;
+    if (saved.data === null) return this.#restoredEmpty(machine, saved, process);
     const origin = this.datasets.get(saved.data.dataset);
     const dataset = this.#dataset(machine, origin.key.replace(/@.*/, ''));
     const data = { ...saved.data, dataset: dataset.key };
@@ -228,6 +224,15 @@ export class Ledger {
     if (!isBeside) Object.assign(dataset, { machine, accepted: [...dataset.accepted, data.rows] });
     process.restored.push({ dataset, origin, data, machine, isBeside, readAt: saved.readAt });
     return data;
+  }
+
+  /** Only a backup that the operator has named, and that is older than the first write, may be empty. */
+  #restoredEmpty(machine, { volume, readAt }, { line }) {
+    const datasets = [...this.datasets.values()].filter(({ source }) => source === volume);
+    const isEarly = datasets.every(({ accepted }) => accepted.every(([first]) => !(this.writtenAt[first] < readAt)));
+    if (isEarly && /\d{8}-\d{6}/.test(line)) for (const { accepted } of datasets) accepted.push([]);
+    else this.fail('outdated-backup', `An empty backup was restored on ${machine.name}`);
+    return null;
   }
 
   /** After a restore has succeeded, only its data is current. */

@@ -69,12 +69,13 @@ function count(name) {
 
 function* histories() {
   if (options.replay) return yield* Object.entries(JSON.parse(readFileSync(options.replay, 'utf8')));
-  if (options['disk-stories']) return yield* diskStories(count('disk-stories'));
+  const isSelected = ([name]) => new RegExp(options.only ?? '').test(name);
+  if (options['disk-stories']) return yield* diskStories(count('disk-stories')).filter(isSelected);
   if (options.takeovers) return yield* takeoverHistories(count('takeovers'));
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
   if (options.images) return yield* Object.entries(IMAGE_STORIES).map(([name, steps]) => [name, { steps }]);
-  if (options.stories) return yield* stories().filter(([name]) => new RegExp(options.only ?? '').test(name));
+  if (options.stories) return yield* stories().filter(isSelected);
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
     else if (options.recoveries) yield [`seed ${seed}`, generateRecoveries(seed, count('steps'))];
@@ -185,7 +186,8 @@ async function enumerate(patches) {
 
     const name = path.join(', ');
     const verdict = violation === null ? 'passed' : `${violation.rule}: ${violation.message}`;
-    const report = `${name}: ${verdict}\n${trace.map(format).join('\n')}\n`;
+    const output = options.verbose ? '' : (trace.findLast(({ belt }) => belt)?.output ?? '');
+    const report = `${name}: ${verdict}\n${trace.map(format).join('\n')}\n${output}`;
     const isShown = violation === null || ++summary.failed <= count('failures');
     if (violation !== null && isShown) summary.failures.push({ name, ...violation, report });
     print(isShown ? report : `${name}: ${verdict.split('\n')[0]}`);

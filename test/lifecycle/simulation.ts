@@ -345,7 +345,9 @@ class Simulation {
       .run(process, () => run([...process.words, '--yes', '--progress=none'], terminal, ports, '0.3.0'))
       .then(process.end, ended.reject);
     const exit = await ended.promise;
-    const name = process.words.slice(0, /^(backup|cluster|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
+    const name = process.words
+      .slice(0, /^(backup|cluster|disk|stack|swarm|volume|service) /.test(line) ? 2 : 1)
+      .join(' ');
     const { stdout, stderr, shown } = process;
     Object.assign(entry, { name, exit, changes: process.changes, stdout, output: stdout + stderr, shown: [...shown] });
 

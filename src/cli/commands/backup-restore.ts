@@ -53,7 +53,9 @@ export const restore = defineCommand({
     node: text("With --volume: node to restore on (default: the volume's node)"),
     overwrite: flag('With --volume: replace existing data, and keep it under another name'),
     abandon: flag('End an unfinished restore of the cluster, or of --volume, instead of completing it'),
-    'allow-data-loss': flag('With --onto: leave out copies of a volume that would share a server'),
+    'allow-data-loss': flag(
+      'Use the backup if the current copy is unknown, and with --onto, omit copies that would share a server',
+    ),
     ...ALLOW_SPLIT_BRAIN,
     ...BACKUP_FORCE,
     timeout: textOr('10m', 'Longest wait for services to stop, or to become healthy'),
@@ -72,11 +74,12 @@ export const restore = defineCommand({
       ['as', 'volume'],
       ['node', 'volume'],
       ['overwrite', 'volume'],
-      ['allow-data-loss', 'onto'],
       ['size', 'create'],
       ['workers', 'create'],
     ] as const)
       if (args[name] && !args[required]) throw new BeltError('usage', `--${name} requires --${required}`);
+    if (args['allow-data-loss'] && volume !== undefined)
+      throw new BeltError('usage', '--allow-data-loss cannot be used with --volume');
     const [one, other] = (['volume', 'create', 'managers', 'onto', 'folder-only'] as const).filter(
       (name) => args[name],
     );

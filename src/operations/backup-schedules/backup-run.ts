@@ -4,14 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { lookFor } from '../../concurrency/poll.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
-import { claimDestination, clusterFolderName, requireOwner } from '../../swarm/backups/ownership.ts';
+import { claimDestination, requireOwner } from '../../swarm/backups/ownership.ts';
 import { type BackupState, updateBackupState } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
-import type { OpenDestination } from '../backup-store/destination.ts';
-import { filesAt } from '../backup-store/store-access.ts';
+import { openWriter, type WriterTarget } from '../backup-store/destination.ts';
 import { refuseDuringRestore } from '../../workspace/unfinished-restore.ts';
 
 export interface BackupRun {
@@ -27,8 +26,6 @@ export interface BackupRun {
   /** Throws unless the run may still change the destination. */
   readonly confirm: () => Promise<void>;
 }
-
-export type WriterTarget = Pick<OpenDestination, 'to' | 'keys' | 'access'>;
 
 /** A claim outlasts an election. Its holder gives up well before it expires. */
 const CLAIM_MS = { valid: 90_000, renew: 15_000, giveUp: 60_000 } as const;
@@ -60,10 +57,8 @@ export function withBackupRun<T>(
       ws.command,
       ws.consents,
     );
-    const store = (await filesAt(own, target.to, target.access ?? {})).within(
-      clusterFolderName(ws.cluster().tag.clusterId),
-    );
-    const destination = { ...target, store };
+    const destination = await openWriter(own, target);
+    const { store } = destination;
     const state = await claim(ws, token, report);
     const claimedAt = performance.now();
     const elapsedMs = (): number => performance.now() - claimedAt;

@@ -12,7 +12,7 @@ import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { cacheScheduled, KEY_FACT, learnBackupState, sharedKey, STORE_SECRET } from '../backup-store/backup-facts.ts';
-import type { WriterTarget } from './backup-run.ts';
+import type { WriterTarget } from '../backup-store/destination.ts';
 import { readSwarmSchedule } from '../../swarm/recovery/swarm-schedule.ts';
 
 /** What is known about the cluster's key. */

@@ -17,7 +17,7 @@ import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
 import type { SecretChange } from '../controller/setup.ts';
-import type { WriterTarget } from './backup-run.ts';
+import type { WriterTarget } from '../backup-store/destination.ts';
 import { rememberLocation, shareKey } from '../backup-store/destination.ts';
 import { testStore, isStoreUrl } from '../backup-store/store-access.ts';
 import { openForWriting, type WriteChoice } from './write-destination.ts';

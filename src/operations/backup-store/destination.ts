@@ -47,6 +47,14 @@ export interface OpenDestination extends Destination {
   readonly isForeign: boolean;
 }
 
+/** What the controller gets in place of the backup key. */
+export type WriterTarget = Pick<OpenDestination, 'to' | 'keys' | 'access'>;
+
+export async function openWriter(ws: WorkspaceView, target: WriterTarget): Promise<Destination> {
+  const root = await filesAt(ws, target.to, target.access ?? {});
+  return { ...target, store: root.within(clusterFolderName(ws.cluster().tag.clusterId)) };
+}
+
 const Remembered = v.object({ version: v.literal(1), to: v.string() });
 const rememberedFile = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backup-destination.json');
 export const ownDirectory = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');

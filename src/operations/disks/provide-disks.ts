@@ -6,7 +6,7 @@ import { type ObservedView, readVolumeView } from '../../swarm/volumes/read-view
 import type { Step } from '../../planning/steps/step.ts';
 import { currentDisks, currentDisk, type WantedDisk } from '../../planning/disks/record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { awaitStarted, startService, stopService, setHome, awaitPins } from '../../swarm/volumes/volume-services.ts';
+import { awaitStarted, startService, stopService, awaitPins } from '../../swarm/volumes/volume-services.ts';
 import { servicesUsing, type VolumeView, itemOn, currentHome } from '../../planning/volumes/locate.ts';
 import { diskRefusal, describeDiskChange } from '../../planning/disks/messages.ts';
 import { diskRequestRecord } from '../../swarm/volumes/disk-record.ts';
@@ -19,6 +19,7 @@ import { whyNoHome } from '../../planning/volumes/rules.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { listCloudDisks } from './list-disks.ts';
 import { disksFor, diskName } from '../../planning/disks/keys.ts';
+import { switchData } from '../volumes/switch-data.ts';
 
 const STOP_MS = 600_000;
 
@@ -112,8 +113,10 @@ async function provide(ws: Workspace, access: VolumeAccess, wanted: WantedDisk, 
   await using node = await access.open(wanted.node);
   if (disk === undefined) await cloud.commit(await cloud.prepare(wanted, node), node);
   else await cloud.place(disk, node);
-  await setHome(swarm, [volume], node.name, disk === undefined ? 'chosen' : 'copied');
-  await awaitPins(swarm, [volume], node.name, { ...options, signal });
+  const origin = disk === undefined ? 'started' : 'moved';
+  const change = { volumes: [volume], node: node.name, origin, before: view, session: node } as const;
+  const { published } = await switchData(ws, access, change);
+  await Promise.all([published, awaitPins(swarm, [volume], node.name, { ...options, signal })]);
 
   if (disk !== undefined && disk.sizeGb < sizeGb)
     await cloud.grow(disk, sizeGb, node).catch(async (error: unknown) => {

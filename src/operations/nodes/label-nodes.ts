@@ -81,14 +81,10 @@ export async function labelNodes(
   return outcomes;
 }
 
-async function setLabels(
-  ws: Workspace,
-  names: readonly string[],
-  { set, unset }: Labels,
-): ReturnType<typeof labelNodes> {
-  const [pins, [only]] = [Object.keys(set).filter(isPinLabel), names];
-  const selectsCopy = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
-  const outcomes = await withSwarm(ws, ws.cluster(), async (swarm) => {
+function setLabels(ws: Workspace, names: readonly string[], { set, unset }: Labels): ReturnType<typeof labelNodes> {
+  const pins = Object.keys(set).filter(isPinLabel);
+  const selectsCopy = pins.length > 0 && names.length === 1 && mayHoldData(ws.cluster(), names);
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
     const { nodes } = await swarm.cluster('cluster.nodes', {});
     requireAmong(names, nodes);
     const named = new Set(names);
@@ -106,14 +102,15 @@ async function setLabels(
     if (switches.length > 0 && !ws.choice.allowDataLoss)
       await ws.ask({ code: 'restore', message: 'Switch to the other copy?', default: false });
 
+    const label = async (node: string): Promise<{ readonly changed: boolean }> => {
+      // The switch sets its pin labels itself, once the copy has its stamp.
+      if (selectsCopy) await chooseCopies(ws, node, pins);
+      const { changed } = await swarm.cluster('nodes.label', { node, set, unset: [...unset] });
+      const before = nodes.find(({ name }) => name === node)?.labels ?? {};
+      return { changed: changed || pins.some((key) => before[key] !== set[key]) };
+    };
     return withJournalEntry(swarm, { action: 'label', subject: names, keeps: {} }, () =>
-      runAll(names, (node) => swarm.cluster('nodes.label', { node, set, unset: [...unset] }), {
-        limit: CONCURRENCY,
-        signal: ws.signal,
-        nameOf: (name) => name,
-      }),
+      runAll(names, label, { limit: CONCURRENCY, signal: ws.signal, nameOf: (name) => name }),
     );
   });
-  if (selectsCopy && outcomes.every(({ ok }) => ok)) await chooseCopies(ws, only, pins);
-  return outcomes;
 }

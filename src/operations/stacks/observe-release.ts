@@ -51,7 +51,7 @@ export async function observeRelease(
     observeStack(swarm, stack, new Set()),
     readReleases(swarm, stack),
     readLiveNetworks(swarm, stack),
-    checkRestores(ws, swarm, file),
+    checkRestores(ws, swarm, { stack, file }),
   ]);
   const live = before.services;
 

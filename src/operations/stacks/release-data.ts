@@ -14,7 +14,7 @@ import { extensionOf, type StackFile, unescaped } from '../../planning/stacks/co
 import type { ServiceChange } from '../../planning/stacks/diff.ts';
 import { planHomes, unusedWarnings } from '../../planning/stacks/homes.ts';
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
-import { type DataUse, dataUses, optsOut, withPins } from '../../planning/stacks/pins.ts';
+import { type DataUse, dataUses, optsOut, perNodeData, withPins } from '../../planning/stacks/pins.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import { itemOn, type VolumeView } from '../../planning/volumes/locate.ts';
 import { isDisposable } from '../../planning/volumes/model.ts';
@@ -25,11 +25,11 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { syncData } from '../volumes/sync-data.ts';
-import { withVolumeAccess } from '../volumes/volume-access.ts';
+import { type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
 import { type Carry, carryData, findAnonymous, imageVolumesOn } from '../volumes/anonymous-data.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
 import { isJob } from '../../planning/docker/objects.ts';
-import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';
+import { awaitPins } from '../../swarm/volumes/volume-services.ts';
 import { validPolicy } from '../../planning/autoscaling/labels.ts';
 import { dataRefusal } from '../../planning/stacks/autoscaled.ts';
 import { mountChanges, mountProblems, type NewVolume, newVolumes } from '../../planning/stacks/data-changes.ts';
@@ -44,6 +44,8 @@ import { findDriver } from '../../../drivers/registry.ts';
 import { holderOf } from '../../planning/volumes/locate-disks.ts';
 import type { TakeoverPlan } from '../../planning/servers/takeover.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
+import { switchData } from '../volumes/switch-data.ts';
+import { editDataRecord } from '../../swarm/volumes/data-record.ts';
 
 export interface DataRequest {
   readonly stack: string;
@@ -71,6 +73,10 @@ export interface ReleaseData {
   /** The size of each volume that belongs on a cloud disk, and those whose disk is on no node. */
   readonly disks: ReadonlyMap<string, number>;
   readonly unattached: readonly string[];
+  /** What the plan is based on. Null if the release changes nothing about data. */
+  readonly view: VolumeView | null;
+  /** The volumes and paths that the file gives each node a copy of, and that are not recorded like that yet. */
+  readonly perNode: readonly string[];
 }
 
 const constraintsOf = (spec: LiveSpec | undefined): string[] => spec?.TaskTemplate.Placement?.Constraints ?? [];
@@ -84,7 +90,7 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const nodes = needsNodes ? (await swarm.cluster('cluster.nodes', {})).nodes : [];
   const { file, carries } = await keepAnonymous(ws, swarm, request, changing, nodes);
   const disks = await readDiskSizes(ws, swarm, { ...request, file });
-  const uses = dataUses(file);
+  const uses = dataUses(file, stack);
   const names = [...new Set(uses.flatMap((use) => use.names))];
   const hasPin = ({ service }: DataUse, name: string): boolean =>
     requiresPin({ constraints: constraintsOf(specs.get(service)) }, name);
@@ -103,8 +109,10 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const mounts = mountChanges(file, [...specs.values()]);
   const added = mounts.added.map(({ name }) => name);
   const remounted = [...added, ...mounts.switched.map(({ former }) => former)];
-  if (uses.every(isSettled) && dropped.length + remounted.length + disks.size === 0)
-    return { file: withPins(file, hasPin), pins: [], carries, pinned: new Set(), repinned: [], disks, unattached: [] };
+  if (uses.every(isSettled) && dropped.length + remounted.length + disks.size === 0) {
+    const unchanged = { pins: [], pinned: new Set<string>(), repinned: [], unattached: [], view: null, perNode: [] };
+    return { ...unchanged, file: withPins(file, hasPin, stack), carries, disks };
+  }
 
   const relevant = [...names, ...dropped, ...remounted];
   const homes = relevant.every((name) => labelled(name).length > 0)
@@ -141,13 +149,15 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const lacksPin = (use: DataUse): boolean =>
     use.isSingle && !use.isJob && use.names.some((name) => pinned.has(name) && !hasPin(use, name));
   return {
-    file: withPins(file, (use, name) => pinned.has(name) || hasPin(use, name)),
+    file: withPins(file, (use, name) => pinned.has(name) || hasPin(use, name), stack),
     pins: [...labels].map(([volume, node]) => ({ volume, node })),
     carries,
     pinned,
     repinned: uses.filter(lacksPin).map(({ service }) => service),
     disks,
     unattached: currentDisks(view).flatMap((disk) => (holderOf(disk, view) === undefined ? disk.volume : [])),
+    view,
+    perNode: perNodeData(uses).filter((name) => view.record.get(name)?.perNode !== true),
   };
 }
 
@@ -201,12 +211,20 @@ export async function reportKeptData(ws: Workspace, swarm: Swarm, specs: readonl
 const LABEL_MS = 60_000;
 
 /** Records each volume's node, and waits for its label. Swarm would stop a running task whose node lacks the label. */
-export async function pinVolumes(ws: Workspace, swarm: Swarm, pins: ReleaseData['pins']): Promise<void> {
+export async function pinVolumes(ws: Workspace, swarm: Swarm, { pins, view, perNode }: ReleaseData): Promise<void> {
+  // The data record learns of a token's pins from the labels, and of its per-node data from the services.
+  const isToken = ws.choice.grant !== undefined;
+  if (!isToken && perNode.length > 0)
+    await editDataRecord(swarm, (record) => {
+      for (const name of perNode)
+        record.set(name, { name, copies: [], retained: [], ...record.get(name), perNode: true });
+    });
+
   for (const [node, own] of Map.groupBy(pins, (pin) => pin.node)) {
     const volumes = own.map(({ volume }) => volume);
-    // The data record learns of a token's pin from the label.
-    if (ws.choice.grant !== undefined) await swarm.cluster('volumes.pin', { node, volumes });
-    else await setHome(swarm, volumes, node, 'chosen');
+    const choose = async (access: VolumeAccess): Promise<void> =>
+      (await switchData(ws, access, { volumes, node, origin: 'chosen', before: view })).published;
+    await (isToken ? swarm.cluster('volumes.pin', { node, volumes }) : withVolumeAccess(ws, choose, swarm));
     await awaitPins(swarm, volumes, node, { timeoutMs: LABEL_MS, signal: ws.signal });
   }
 }

@@ -51,7 +51,8 @@ export function releasePhases({ request, changes, data, waves, kinds, takeover }
     {
       id: 'pin',
       title: 'record which volumes the node holds',
-      step: { do: 'label', on: nodesOf(data.pins) },
+      isNeeded: data.pins.length + data.perNode.length > 0,
+      step: data.pins.length === 0 ? undefined : { do: 'label', on: nodesOf(data.pins) },
       run: (run) => run.pinVolumes(),
     },
     {

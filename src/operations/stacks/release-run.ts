@@ -82,7 +82,7 @@ export class ReleaseRun {
   }
 
   pinVolumes(): Promise<void> {
-    return pinVolumes(this.#ws, this.#swarm, this.#planned.data.pins);
+    return pinVolumes(this.#ws, this.#swarm, this.#planned.data);
   }
 
   /** If a task restarted while its wave waits, it would get an empty anonymous volume. */

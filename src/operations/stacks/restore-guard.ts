@@ -9,8 +9,12 @@ import { listSome } from '../../planning/volumes/messages.ts';
 import { unfinishedRestores, restoreRefusal } from '../../planning/recovery/unfinished.ts';
 
 /** Throws `refused`, unless an operator allows data loss. Returns the data whose restore the release then ends. */
-export async function checkRestores(ws: Workspace, swarm: Swarm, file: StackFile): Promise<string[]> {
-  const names = dataUses(file).flatMap((use) => use.names);
+export async function checkRestores(
+  ws: Workspace,
+  swarm: Swarm,
+  { stack, file }: { readonly stack: string; readonly file: StackFile },
+): Promise<string[]> {
+  const names = dataUses(file, stack).flatMap((use) => use.names);
   const [unfinished] = unfinishedRestores(await knownRestores(ws, swarm), names);
   if (unfinished === undefined) return [];
   if (ws.choice.grant !== undefined)

@@ -26,7 +26,7 @@ export async function serviceSpecs(
   names: readonly string[],
   disks: ReadonlyMap<string, number> = new Map(),
 ): Promise<RenderedStack> {
-  const file = withSharedData(whole);
+  const file = withSharedData(whole, stack);
   const stored = names.flatMap((name) => extensionOf(file.services[name]).spec?.TaskTemplate.ContainerSpec.Image ?? []);
   const others = names.filter((name) => extensionOf(file.services[name]).spec === undefined);
   const [rendered, logins] = await Promise.all([

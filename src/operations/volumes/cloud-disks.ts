@@ -28,6 +28,7 @@ import { counted } from '../../range/counted.ts';
 import { currencyOf } from '../../../drivers/registry.ts';
 import { disksFor, diskName, diskKey } from '../../planning/disks/keys.ts';
 import { saveDisk, readDisks, editDisks } from '../../swarm/volumes/disk-record.ts';
+import { markUnused } from '../../swarm/volumes/stamps.ts';
 
 /** Throws `refused` if the driver has no disks. */
 export async function disksOf(ws: WorkspaceView, driver: string): Promise<Disks> {
@@ -87,7 +88,7 @@ export class CloudDisks {
     }
 
     // After a rebuild, the record can be older than the disk, which a service may have used since.
-    if (disk.state === 'filled' || (await isCompleteDisk(node, disk))) {
+    if (await isCompleteDisk(node, disk)) {
       await this.setAside(await saveDisk(swarm, { ...disk, state: 'retired' }));
       return this.prepare(wanted, node, kb);
     }
@@ -97,14 +98,14 @@ export class CloudDisks {
 
   /** Makes a prepared disk the volume's disk. The services must be stopped. `keepAs` is as in {@link place}. */
   async commit(disk: DiskEntry, node: NodeVolumes, keepAs?: string): Promise<void> {
-    await saveDisk(this.#access.swarm, { ...disk, state: 'filled' });
+    await markUnused(node, disk.key);
     await completeDisk(node, disk);
     await this.place(disk, node, keepAs);
   }
 
   /**
-   * Gives a complete disk to a node, as the current one of its volume. The caller then records the home, which sets the pin
-   * label. Data that the node has under the volume's name is kept as `keepAs`, or as a superseded copy.
+   * Gives a complete disk to a node, as the current one of its volume. The caller then calls `switchData`, which sets the
+   * pin label. Data that the node has under the volume's name is kept as `keepAs`, or as a superseded copy.
    */
   async place(disk: DiskEntry, node: NodeVolumes, keepAs?: string): Promise<void> {
     const { swarm } = this.#access;

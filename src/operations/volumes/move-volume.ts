@@ -16,7 +16,6 @@ import {
   awaitStarted,
   awaitPins,
   pinVolumes,
-  setHome,
   startService,
   stopService,
 } from '../../swarm/volumes/volume-services.ts';
@@ -33,6 +32,7 @@ import { CloudDisks } from './cloud-disks.ts';
 import { withVerifiedDisks, checkDiskMoves, DiskMover } from './move-disks.ts';
 import { MoveCopy } from './move-copy.ts';
 import { namesNode } from '../../planning/volumes/pin-label.ts';
+import { type Switched, switchData } from './switch-data.ts';
 
 /** Moves a volume, together with the other volumes of its services. Throws as {@link planMove} does. */
 export function moveVolume(
@@ -116,6 +116,7 @@ export async function runMove(
   let hasStopped = services.some(({ labels }) => stoppedIn(labels) !== null);
   let isPinning = false;
   let hasStarted = false;
+  let switched: Switched | undefined;
   const actions: Actions = {
     copy: async () => {
       await copy?.copyLive();
@@ -147,7 +148,7 @@ export async function runMove(
       await copy?.commit();
       isPinning = true;
       report(`pinning the data to ${to}`);
-      await setHome(swarm, volumes, to, 'copied');
+      switched = await switchData(ws, access, { volumes, node: to, origin: 'moved', before: view, session: target });
       const origin = from === to ? (moves[0]?.from ?? to) : from;
       if (origin !== to) await followVolumes(swarm, volumes, origin, to);
     },
@@ -172,6 +173,8 @@ export async function runMove(
     }
     if (isBeltError(error, 'disk') && copy?.targetHasData === false) await copy.discard();
     throw error;
+  } finally {
+    await switched?.published;
   }
 }
 

@@ -13,7 +13,7 @@ import {
 import { journalDecision } from '../../swarm/records/journal.ts';
 import { changedNames, saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import { type ObservedView, readVolumeView, type ViewOptions } from '../../swarm/volumes/read-view.ts';
-import { startService, awaitPins, pinService, setHome } from '../../swarm/volumes/volume-services.ts';
+import { startService, awaitPins, pinService } from '../../swarm/volumes/volume-services.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { mayHoldData } from './inspect.ts';
 import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
@@ -21,6 +21,8 @@ import { stoppedIn } from '../../planning/volumes/stopped.ts';
 import { readRestores } from '../../swarm/records/restores.ts';
 import type { Service } from '../../planning/tasks/workload.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
+import { completeSwitches, switchData } from './switch-data.ts';
+import { setAsideData } from '../../swarm/backups/node-data.ts';
 
 /** Updates the record, derives the pin labels from it and sets outdated copies aside. Returns the resulting view. */
 export async function syncData(ws: Workspace, access: VolumeAccess, options: ViewOptions = {}): Promise<ObservedView> {
@@ -32,6 +34,8 @@ export async function syncData(ws: Workspace, access: VolumeAccess, options: Vie
   };
   const view = await observe();
   const repairs = repairsFor(view);
+  const pinned = repairs.filter(({ action }) => action === 'pin').map(({ volume }) => volume);
+  if (pinned.length > 0) await completeSwitches(ws, access, view, pinned);
   for (const one of repairs) await repair(ws, access, one);
   return repairs.length === 0 ? view : observe();
 }
@@ -50,8 +54,7 @@ async function repair(ws: Workspace, access: VolumeAccess, { action, volume, nod
     await using session = await access.open(node);
     const { hasData, containers } = await session.describe(volume);
     if (!hasData || containers.length > 0) return;
-    const kept = await session.freeName(`${volume}.superseded`);
-    await session.retire(volume, kept);
+    const kept = await setAsideData(session, volume, ws.ports.now());
     const why = `The outdated copy of volume ${volume} on ${node} was renamed to ${kept}`;
     await journalDecision(swarm, { action: 'volume set aside', on: [node], why });
     ws.tell(
@@ -111,18 +114,20 @@ export async function checkPins(ws: Workspace, nodes: readonly string[], labels:
   return pins.flatMap(({ name, node }) => describeSwitch(name, node, view) ?? []);
 }
 
-/** Makes `node` the home of the data whose pin labels an operator has just set there, and sends its services there. */
+/** Makes `node` the home of the data whose pin labels an operator sets there, and sends its services there. */
 export function chooseCopies(ws: Workspace, node: string, labels: readonly string[]): Promise<void> {
   return withVolumeAccess(ws, async (access) => {
     const view = await readVolumeView(access, { scan: ({ status }) => status !== 'down' });
     await saveDataRecord(access.swarm, view);
     const chosen = [...view.record.values()].filter(({ name, perNode }) => !perNode && labels.includes(pinLabel(name)));
     for (const { name } of chosen) {
-      await setHome(access.swarm, [name], node, 'chosen');
-      for (const service of servicesUsing(name, view.workload))
+      const services = servicesUsing(name, view.workload);
+      const { published } = await switchData(ws, access, { volumes: [name], node, origin: 'chosen', before: view });
+      for (const service of services)
         if (hostsRunning([service], view).some((host) => host.name !== node))
           await pinService(access.swarm, service, [name]);
-      await startAfterRestore(access, servicesUsing(name, view.workload), { volume: name, node });
+      await startAfterRestore(access, services, { volume: name, node });
+      await published;
     }
   });
 }

@@ -3,7 +3,7 @@ import { BeltError } from '../../errors.ts';
 import { type BackupName, backupsOfHome, newestBackup, timeOfStamp } from '../volumes/backups.ts';
 import { type BackupRef, describeData, homeOf, isBindPath } from '../volumes/copies.ts';
 import { currentHome, hasOneHome, type VolumeView } from '../volumes/locate.ts';
-import { isEmptyDirectory, versionOfCopy } from './coverage.ts';
+import { isEmptyDirectory, stampedIn, versionOfCopy } from './coverage.ts';
 import { currentLine, type DataHistory, mergeHistories } from './history.ts';
 import { type CatalogEntry, type DataVersion, dataVersions } from './manifest.ts';
 
@@ -81,6 +81,9 @@ function versionInCluster(
     return versions.find((one) => one.node === node);
   }
 
+  const stamped = stampedIn(versions);
+  if (stamped !== undefined) return stamped;
+
   const home = homeOf(recorded);
   const known = home && versionOfCopy(volume, home, versions);
   // The record can name an older backup: its own was removed, or a cluster restore brought back an earlier record.
@@ -98,6 +101,7 @@ function versionInDestination(
 ): DataVersion | undefined {
   const newest = versions.filter(({ id }) => id === versions[0]?.id);
   if (newest.length <= 1) return newest[0];
+  if (node === undefined && stampedIn(newest)) return stampedIn(newest);
   if (node === undefined) throw nodeRequired(volume);
   return versions.find((one) => one.node === node);
 }

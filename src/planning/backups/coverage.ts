@@ -33,7 +33,7 @@ import {
   type SavedData,
 } from './manifest.ts';
 import { concerns } from './retention.ts';
-import { currentLine, type DataHistory, marksOf } from './history.ts';
+import { changesLine, currentLine, type DataHistory, marksOf } from './history.ts';
 import type { DataRestore } from '../../schemas/restores.ts';
 import { redact } from '../../input/secrets.ts';
 import { isWithin } from '../volumes/storage-kinds.ts';
@@ -363,6 +363,10 @@ export function dataToRestore(
   return [...wanted.values()];
 }
 
+/** The current copy in the newest of these backups. Only a backup without stamps requires the data record to find it. */
+export const stampedIn = (versions: readonly DataVersion[]): DataVersion | undefined =>
+  versions.find(({ id, stamp }) => id === versions[0]?.id && stamp !== undefined);
+
 /**
  * The newest version of wanted data on its current line. A backup that failed to save the state may have newer data, and
  * a restore may have abandoned the version that `wanted` has.
@@ -372,12 +376,15 @@ export function latestVersion(
   versions: readonly DataVersion[],
   history: DataHistory,
 ): DataVersion | undefined {
-  const [mark] = marksOf({ name, node }, history);
+  const mark = marksOf({ name, node }, history).find(changesLine);
   const line = currentLine(
     versions.filter((one) => one.name === name && one.node === (mark?.node ?? one.node)),
     history,
   );
   const intact = line.filter(({ isIntact }) => isIntact);
+  const stamped = stampedIn(intact);
+  if (stamped !== undefined && (version?.stamp !== undefined || version === undefined)) return stamped;
+
   if (mark === undefined || (version !== undefined && version.savedAt > mark.at))
     return intact.find((one) => one.lineage === version?.lineage && one.id > version.id) ?? version;
 

@@ -16,6 +16,9 @@ const DataName = v.pipe(
 export const BACKUP_ID = /^(\d{4})(\d\d)(\d\d)-(\d\d)(\d\d)(\d\d)$/;
 const Id = v.pipe(v.string(), v.regex(BACKUP_ID));
 
+/** Identifies one switch of a volume's current data (history.ts). */
+export const StampId = v.pipe(v.string(), v.regex(/^[0-9a-f]{16}$/));
+
 /** A file that is encrypted with age, with the size and checksum that it has in the destination. */
 const StoredFile = v.object({ file: Place, bytes: Amount, sha256: Sha256 });
 export type StoredFile = v.InferOutput<typeof StoredFile>;
@@ -53,6 +56,8 @@ const SavedData = v.object({
   nodeId: Text,
   /** Stays the same when the data is moved or restored, and changes when a service starts over with other data. */
   lineage: Text,
+  /** The stamp of the saved copy, if that was the one current copy throughout the backup. */
+  stamp: v.optional(StampId),
   isFile: v.boolean(),
   kb: Amount,
   /** The holes of its sparse files, which `kb` does not count. */

@@ -1,5 +1,6 @@
 /** Relates backups to the releases and migrations of the stacks that use their data. Releases are oldest first. Pure. */
-import type { DataVersion, SavedData, SavedRelease } from './manifest.ts';
+import { currentLine, type DataHistory } from './history.ts';
+import { type CatalogEntry, type DataVersion, dataVersions, type SavedData, type SavedRelease } from './manifest.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
 import type { Workload } from '../tasks/workload.ts';
 import { servicesUsing } from '../volumes/locate.ts';
@@ -13,6 +14,8 @@ export interface ReleaseFacts {
   readonly startedAt: number;
   /** The migrations that the release started. A failed one may have changed data too. */
   readonly migrations: readonly string[];
+  /** For a rollback: the release that it returned to. */
+  readonly rollbackTo?: number | undefined;
 }
 
 /** The stacks whose services mount the data. */
@@ -72,4 +75,35 @@ export function migrationBetween(older: SavedData, newer: SavedData): number | n
     older.releases?.some((one) => one.stack === stack && one.migratedAt === migratedAt) ? [] : (migratedAt ?? []),
   );
   return times.length === 0 ? null : Math.max(...times);
+}
+
+/** Whether a later backup shows that the volume's current data has a migration which the releases of `entry` lack. */
+export function isAheadOf(
+  { manifest }: CatalogEntry,
+  volume: string,
+  { entries, history }: { readonly entries: readonly CatalogEntry[]; readonly history: DataHistory },
+): boolean {
+  const later = dataVersions(entries.filter((one) => one.manifest.id > manifest.id));
+  const [newest] = currentLine(
+    later.filter(({ name }) => name === volume),
+    history,
+  );
+  return newest !== undefined && migrationBetween({ ...newest, releases: manifest.releases }, newest) !== null;
+}
+
+/** The migrations of one stack that data has, although a rollback has returned to a release from before them. */
+export function undoneMigrations(
+  { savedAt }: Pick<DataVersion, 'savedAt'>,
+  releases: readonly ReleaseFacts[],
+): LaterMigrations['migrations'] {
+  let running = releases.findLast(({ status }) => status === 'deployed');
+  while (running?.rollbackTo !== undefined && running.rollbackTo < running.number) {
+    const { rollbackTo: number } = running;
+    running = releases.find((one) => one.number === number) ?? { ...running, number, rollbackTo: undefined };
+  }
+
+  const since = running?.number ?? Number.POSITIVE_INFINITY;
+  return releases
+    .filter(({ number, startedAt, status }) => number > since && startedAt <= savedAt && status === 'deployed')
+    .flatMap(({ number, migrations }) => migrations.map((service) => ({ service, release: number })));
 }

@@ -16,11 +16,13 @@ const DiskEntry = v.object({
   /**
    * - `ordered`: belt is creating it. Only such a disk is formatted.
    * - `formatted`: it is receiving its first data.
-   * - `filled`: it has that data, but no service has used it. If the command ends here, the disk is never used.
    * - `current`: it has the volume's data. A volume has at most one.
-   * - `retired`: a copy or a restore has replaced it.
+   * - `retired`: a copy or a restore has replaced it. belt 0.5 calls a complete disk that was never used `filled`.
    */
-  state: v.picklist(['ordered', 'formatted', 'filled', 'current', 'retired']),
+  state: v.pipe(
+    v.picklist(['ordered', 'formatted', 'filled', 'current', 'retired']),
+    v.transform((state) => (state === 'filled' ? 'retired' : state)),
+  ),
   driver: v.string(),
   region: v.string(),
   /** Only machines of this datacenter can attach it. */

@@ -1,14 +1,16 @@
 /** Decides about each copy of data once Docker is back, because only then are the services known. Pure. */
 import type { Backup } from '../../schemas/backup-state.ts';
 import type { DataRestore, Restores } from '../../schemas/restores.ts';
+import type { DataHistory } from '../backups/history.ts';
 import { currentDisk, type DiskEntry } from '../disks/record.ts';
 import type { Service, Workload } from '../tasks/workload.ts';
 import type { DataHost } from '../volumes/at-risk.ts';
-import { copiesIn, type DataEntry, type DataRecord, homeOf, isSetAside } from '../volumes/copies.ts';
-import { hasData, hasOneHome, isPinned, servicesUsing, type VolumeHost } from '../volumes/locate.ts';
+import { type DataEntry, type DataRecord, homeOf, isSetAside } from '../volumes/copies.ts';
+import { hasOneHome, isPinned, servicesUsing, type VolumeHost, volumeSet } from '../volumes/locate.ts';
 import type { VolumeCopy } from '../volumes/restore.ts';
 import { wantedReplicas } from '../volumes/stopped.ts';
 import type { PlannedCopy } from './restore-plan.ts';
+import { type DataWitnesses, decideOnNodes, holdsCopy, type SurvivingHost } from './surviving-copies.ts';
 import { isRestoreOf } from './unfinished.ts';
 
 export const copyKey = ({ node, volume }: VolumeCopy): string => `${node} ${volume}`;
@@ -16,13 +18,16 @@ export const copyKey = ({ node, volume }: VolumeCopy): string => `${node} ${volu
 export interface SavedData {
   readonly copies: readonly PlannedCopy[];
   readonly backup: { readonly agents: Pick<Backup, 'nodes'>; readonly data?: readonly DataEntry[] | undefined };
+  readonly witnesses: Pick<DataWitnesses, 'savedAt'>;
 }
 
 /** The restored swarm, before any service is stopped. */
 export interface ObservedData {
   /** Every machine with its data, also those that are not nodes yet. */
-  readonly hosts: readonly Omit<VolumeHost, 'nodeId' | 'machine'>[];
+  readonly hosts: readonly SurvivingHost[];
   readonly workload: Workload;
+  /** What the destination, the surviving copies and the managers of an earlier run know. */
+  readonly history: DataHistory;
   /** The records of the restored managers, which only have entries in a rerun. */
   readonly record: DataRecord;
   readonly restores: Restores;
@@ -31,159 +36,168 @@ export interface ObservedData {
   readonly marked: ReadonlySet<string>;
   /** The copies in which root has found no data. An agent takes whatever it cannot read for data. */
   readonly empty: ReadonlySet<string>;
+  /** Restore the backup where the operator would have to choose a copy. */
+  readonly allowDataLoss: boolean;
 }
 
 interface Placement extends VolumeCopy {
-  /** `keep`: the node still has data. `conflict`: the data is now on the node `other`. */
-  readonly action: 'restore' | 'keep' | 'conflict';
-  readonly other?: string;
+  /**
+   * - `keep`: the node still has the data.
+   * - `follow`: the data has moved to this node since the backup.
+   * - `choose`: only an operator knows which of `others` has the current data.
+   */
+  readonly action: 'restore' | 'keep' | 'follow' | 'choose';
+  /** The nodes with a copy that is not used. */
+  readonly others: readonly string[];
   /** Whether this is the copy that the volume's services must be pinned to. */
   readonly isHome: boolean;
+  readonly copy: PlannedCopy;
 }
 
 export interface CopyDecision extends Placement {
-  /** Undefined if the data is kept on a node that the backup does not name. */
-  readonly copy: PlannedCopy | undefined;
-  /** Whether the backup replaces any files on the node, because a task wrote them without its data. */
+  /** Whether the backup replaces files on the node, which are outdated or were written by a task without its data. */
   readonly replaces: boolean;
   /** The services that use the copy. Unless it is kept, they are held until it is back. */
   readonly services: readonly Service[];
 }
 
-/**
- * The one decision about each copy. Data on any node is newer than the backup, and only the operator knows whether data
- * on another node counts. A copy that no service uses gets no decision, unless it is required.
- */
-export function decideData({ copies, backup }: SavedData, observed: ObservedData): CopyDecision[] {
-  const { workload, restores } = observed;
-  const entries = backup.data ?? [];
-  const homes = savedHomes(copies, backup.agents.nodes, entries);
-  const record = new Map([...entries.map((entry) => [entry.name, entry] as const), ...observed.record]);
-  const wanted = copies.filter(({ volume, isRequired }) => isRequired || servicesUsing(volume, workload).length > 0);
-  const planned = new Map(copies.map((copy) => [copyKey(copy), copy]));
+/** The one decision about each copy. A copy that no service uses gets no decision, unless it is required. */
+export function decideData(saved: SavedData, observed: ObservedData): CopyDecision[] {
+  const { workload } = observed;
+  const wanted = saved.copies.filter(
+    ({ volume, isRequired }) => isRequired || servicesUsing(volume, workload).length > 0,
+  );
+  const entries = new Map(saved.backup.data?.map((entry) => [entry.name, entry]));
 
-  // In a rerun, data that the record no longer awaits is back, or an operator has started over without it.
-  const isAwaited = (copy: VolumeCopy): boolean =>
-    restores.cluster?.hasListedData !== true || restores.data.some((entry) => isRestoreOf(entry, copy));
+  const placements = [...Map.groupBy(wanted, ({ volume }) => volume)].flatMap(([volume, copies]): Placement[] => {
+    const entry = entries.get(volume);
+    const home = savedHome(copies, entry, saved.backup.agents.nodes);
+    const [first] = copies;
+    if (first?.isOnDisk) return [placeOnDisk(home ?? first, observed)];
 
-  const onNodes = wanted.filter(({ isOnDisk }) => !isOnDisk);
-  const onDisks = wanted.filter(({ isOnDisk }) => isOnDisk);
-  const placements = [
-    ...placeOnNodes(onNodes, homes, { ...observed, record }),
-    ...placeOnDisks(onDisks, homes, observed.disks, isAwaited),
-  ];
-
-  return placements.map((placement) => {
-    const key = copyKey(placement);
-    const copy = planned.get(key);
-    const replaces = observed.marked.has(key) && isAwaited(placement);
-    const isEmpty = copy?.isOnDisk === false && (replaces || observed.empty.has(key));
-    return {
-      ...placement,
-      action: placement.action === 'keep' && isEmpty ? 'restore' : placement.action,
-      isHome: placement.isHome && !copy?.mount,
-      copy,
-      replaces,
-      services: usersOf(placement.volume, copy, workload),
-    };
+    const isIdle = isSetAside(volume) && servicesUsing(volume, workload).length === 0;
+    if (home === undefined || home.mount || isIdle || !hasOneHome(volume, workload))
+      return copies.map((copy) => placeOwnCopy(copy, observed));
+    // The backup may also list outdated copies.
+    return [placeHome(home, entry, { ...saved.witnesses, history: observed.history }, observed)];
   });
+
+  return besideMovedData(placements, workload)
+    .filter(({ action, copy }) => !(copy.wasEmpty && action === 'restore'))
+    .map((placement) => ({
+      ...placement,
+      replaces:
+        isMarked(placement, observed) || (placement.action === 'restore' && placement.others.includes(placement.node)),
+      services: usersOf(placement.volume, placement.copy, workload),
+    }));
 }
 
+/** In a rerun, data that the record no longer awaits is back, or an operator has started over without it. */
+const isAwaited = (copy: VolumeCopy, { restores }: ObservedData): boolean =>
+  restores.cluster?.hasListedData !== true || restores.data.some((entry) => isRestoreOf(entry, copy));
+
+const isMarked = (copy: VolumeCopy, observed: ObservedData): boolean =>
+  observed.marked.has(copyKey(copy)) && isAwaited(copy, observed);
+
 /** Only a service with one replica can get its anonymous volume back. */
-function usersOf(volume: string, copy: PlannedCopy | undefined, workload: Workload): Service[] {
-  const mount = copy?.mount;
+function usersOf(volume: string, { mount }: PlannedCopy, workload: Workload): Service[] {
   if (!mount) return servicesUsing(volume, workload);
   return workload.services.filter(
     (one) => one.name === mount.user && one.mode === 'replicated' && wantedReplicas(one) === 1,
   );
 }
 
-interface SavedHome extends VolumeCopy {
-  /** Whether the backup was taken during a move, when both ends had a copy and neither had the pin label. */
-  readonly wasMoving: boolean;
-}
-
-/**
- * Where each volume was pinned when the cluster was backed up. The data record comes first, because an interrupted move
- * or restore can leave the pin label on a superseded copy.
- */
-function savedHomes(
-  copies: readonly VolumeCopy[],
+/** The record comes before the pin label, which an interrupted move or restore can leave on a superseded copy. */
+function savedHome(
+  copies: readonly PlannedCopy[],
+  entry: DataEntry | undefined,
   nodes: readonly Pick<VolumeHost, 'name' | 'labels'>[],
-  entries: readonly DataEntry[],
-): Map<string, SavedHome> {
-  const recordedHomes = new Map(entries.filter(({ perNode }) => !perNode).map((entry) => [entry.name, homeOf(entry)]));
-  const homes = new Map<string, SavedHome>();
-  for (const [volume, own] of Map.groupBy(copies, (copy) => copy.volume)) {
-    const labeled = nodes.find((node) => isPinned(node, volume))?.name;
-    const home = recordedHomes.get(volume);
-    const recorded = own.find(({ node }) => node === home?.node)?.node;
-
-    if (labeled !== undefined) homes.set(volume, { volume, node: recorded ?? labeled, wasMoving: false });
-    else if (recorded !== undefined && own.length > 1 && home?.pinned)
-      homes.set(volume, { volume, node: recorded, wasMoving: true });
-  }
-  return homes;
+): PlannedCopy | undefined {
+  const recorded = entry?.perNode === false ? homeOf(entry) : undefined;
+  const isLabeled = ({ volume, node }: VolumeCopy): boolean =>
+    nodes.some((one) => one.name === node && isPinned(one, volume));
+  if (copies.length === 1) return copies[0];
+  return copies.find(({ node }) => node === recorded?.node && recorded.pinned) ?? copies.find(isLabeled);
 }
 
 /** Stopping a task that has survived would delete its anonymous volume, which is newer than the backup. */
 const hasAnonymousData = ({ data }: DataHost, volume: string): boolean =>
   'items' in data && data.items.some(({ kind, name, ignored }) => kind === 'anonymous' && name === volume && !ignored);
 
-function placeOnNodes(
-  copies: readonly VolumeCopy[],
-  homes: ReadonlyMap<string, SavedHome>,
-  { hosts, workload, record }: Pick<ObservedData, 'hosts' | 'workload' | 'record'>,
-): Placement[] {
-  const copiesOf = Map.groupBy(copies, ({ volume }) => volume);
-  const place = ({ volume, node }: VolumeCopy): Placement => {
-    const nodes = (copiesOf.get(volume) ?? []).map((copy) => copy.node);
-    const saved = homes.get(volume);
-    const home = saved?.node ?? (nodes.length === 1 ? node : null);
-    const isIdle = isSetAside(volume) && servicesUsing(volume, workload).length === 0;
-    const isHome = home === node && !isIdle && hasOneHome(volume, workload);
-    const holders = hosts.filter(
-      (host) => host.data.source === 'live' && (hasData(host, volume) || hasAnonymousData(host, volume)),
-    );
-
-    // That move may have finished since, so its target's copy does not count as outdated.
-    const expected = saved?.wasMoving ? [node] : nodes;
-    const other = isHome ? holders.find(({ name }) => !expected.includes(name)) : undefined;
-    if (other === undefined)
-      return { volume, node, isHome, action: holders.some(({ name }) => name === node) ? 'keep' : 'restore' };
-
-    // An operator has already chosen that node, and the restore is being rerun.
-    const isStale = copiesIn(record.get(volume), 'superseded').some((copy) => copy.node === other.name && copy.pinned);
-    if (isPinned(other, volume) && !isStale) return { volume, node: other.name, isHome, action: 'keep' };
-    return { volume, node, isHome, action: 'conflict', other: other.name };
-  };
-
-  // A pinned volume has one current copy. The backup may also list outdated ones.
-  const isOutdated = ({ volume, node }: VolumeCopy): boolean =>
-    hasOneHome(volume, workload) && (homes.get(volume)?.node ?? node) !== node;
-  return copies.filter((copy) => !isOutdated(copy)).map(place);
+/** The machines with files that count as a copy of the volume. */
+function holdersOf(volume: string, observed: ObservedData): SurvivingHost[] {
+  return observed.hosts.filter((host) => {
+    const copy = { volume, node: host.name };
+    const hasFiles = holdsCopy(host, volume) || (host.data.source === 'live' && hasAnonymousData(host, volume));
+    return hasFiles && !isMarked(copy, observed) && !observed.empty.has(copyKey(copy));
+  });
 }
 
-/** A volume on a disk has one copy. Its surviving disk, or a new one, is attached unless an earlier run has done that. */
-function placeOnDisks(
-  copies: readonly VolumeCopy[],
-  homes: ReadonlyMap<string, SavedHome>,
-  disks: readonly DiskEntry[],
-  isAwaited: (copy: VolumeCopy) => boolean,
-): Placement[] {
-  return [...Map.groupBy(copies, ({ volume }) => volume)].map(([volume, own]) => {
-    const { node } = own.find((copy) => copy.node === homes.get(volume)?.node) ?? (own[0] as VolumeCopy);
-    if (isAwaited({ volume, node })) return { volume, node, isHome: true, action: 'restore' };
-    return { volume, node: currentDisk(volume, { disks })?.node ?? node, isHome: false, action: 'keep' };
+/** Data that each node has its own copy of has no rival, so any files on the node are newer than the backup. */
+function placeOwnCopy(copy: PlannedCopy, observed: ObservedData): Placement {
+  const { volume, node } = copy;
+  const hasFiles = holdersOf(volume, observed).some(({ name }) => name === node);
+  return { volume, node, copy, isHome: false, action: hasFiles ? 'keep' : 'restore', others: [] };
+}
+
+function placeHome(
+  copy: PlannedCopy,
+  entry: DataEntry | undefined,
+  witnesses: DataWitnesses,
+  observed: ObservedData,
+): Placement {
+  const { volume, node } = copy;
+  const holders = holdersOf(volume, observed);
+  const placement = { volume, node, copy, isHome: true, others: [] };
+
+  const current = homeOf(observed.record.get(volume))?.node;
+  if (!isAwaited(copy, observed) && current !== undefined && holders.some(({ name }) => name === current))
+    return { ...placement, node: current, action: 'keep' };
+
+  const { action, candidates, outdated } = decideOnNodes(copy, entry, holders, witnesses);
+  const wasPlaced = observed.restores.data.some((one) => isRestoreOf(one, copy) && one.placed !== undefined);
+  if (wasPlaced && candidates.some((one) => one.node === node && one.switch === undefined))
+    return { ...placement, action: 'keep' };
+
+  const [used] = candidates;
+  const others = outdated.map((one) => one.node);
+  if (action === 'use' && used !== undefined)
+    return { ...placement, node: used.node, action: used.node === node ? 'keep' : 'follow', others };
+
+  const all = holders.map(({ name }) => name);
+  if (copy.backup === null) return { ...placement, action: all.length > 0 ? 'choose' : 'restore', others: all };
+  if (action === 'restore' || observed.allowDataLoss) return { ...placement, action: 'restore', others: all };
+  return { ...placement, action: 'choose', others: candidates.map((one) => one.node) };
+}
+
+/** A service needs all its volumes on one node, so those without a current copy go where the others have moved. */
+function besideMovedData(placements: readonly Placement[], workload: Workload): Placement[] {
+  const targets = new Map(
+    placements
+      .filter(({ action }) => action === 'follow')
+      .flatMap(({ volume, node }) => volumeSet(volume, workload).volumes.map((one) => [one, node] as const)),
+  );
+  return placements.map((placement) => {
+    const node = targets.get(placement.volume);
+    if (node === undefined || placement.action !== 'restore' || !placement.isHome || placement.copy.isOnDisk)
+      return placement;
+    return { ...placement, node, action: placement.copy.wasEmpty ? 'follow' : 'restore' };
   });
+}
+
+/** The disks are judged once a node can attach them, unless an earlier run has done that. */
+function placeOnDisk(copy: PlannedCopy, observed: ObservedData): Placement {
+  const { volume, node } = copy;
+  if (isAwaited(copy, observed)) return { volume, node, copy, isHome: true, action: 'restore', others: [] };
+  return { volume, node: currentDisk(volume, observed)?.node ?? node, copy, isHome: false, action: 'keep', others: [] };
 }
 
 /** The entry that keeps a held service stopped, with the command that brings back this copy alone. */
 export function awaitedEntry({ volume, node, isHome, copy, replaces }: CopyDecision): DataRestore {
   const entry = { volume, node, isHome, from: null };
-  if (copy?.survivor) return { ...entry, chosen: undefined, resume: ['disk', 'use', copy.survivor, node] };
+  if (copy.survivor) return { ...entry, chosen: undefined, resume: ['disk', 'use', copy.survivor, node] };
 
-  const resume = ['backup', 'restore', ...(copy?.selection ?? []), '--volume', volume, '--node', node];
-  if (replaces || copy?.isOnDisk) resume.push('--overwrite');
-  return { ...entry, chosen: copy?.isChosen ? copy.backup?.savedAt : undefined, resume };
+  const resume = ['backup', 'restore', ...(copy.selection ?? []), '--volume', volume, '--node', node];
+  if (replaces || copy.isOnDisk) resume.push('--overwrite');
+  return { ...entry, chosen: copy.isChosen ? copy.backup?.savedAt : undefined, resume };
 }

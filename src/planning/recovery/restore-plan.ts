@@ -1,12 +1,14 @@
 /** The plan of a cluster restore, from the chosen backup and what was observed. decide-data.ts completes it. Pure. */
 import { diskName } from '../disks/keys.ts';
 import { currentDisk, currentDisks } from '../disks/record.ts';
-import { isBindPath } from '../volumes/copies.ts';
+import { type DataEntry, homeOf, isBindPath } from '../volumes/copies.ts';
 import { isWithin } from '../volumes/storage-kinds.ts';
 import { type MachinePlan, type ObservedMachines, planMachines, type SavedSwarm } from './restore-machines.ts';
 import { type SavedCopy, savedCopy } from './saved-copies.ts';
-import { type ObservedDisks, survivingDisks } from './surviving-disks.ts';
+import type { DataWitnesses } from './surviving-copies.ts';
+import { decideDisk, type ObservedDisks } from './surviving-disks.ts';
 import type { RecoveryVerdict } from './witnesses.ts';
+import { marksOf } from '../backups/history.ts';
 
 /** What a full backup has besides the swarm and its data. */
 export interface SavedSetup {
@@ -23,6 +25,7 @@ export interface SavedSetup {
 export interface BackupContents<B extends SavedSwarm> {
   readonly backup: B;
   readonly copies: readonly SavedCopy[];
+  readonly witnesses: DataWitnesses;
   readonly hasImages: boolean;
   /** Whether services use images that belt stored, and that the backup lacks. They cannot start. */
   readonly lacksImages: boolean;
@@ -44,7 +47,7 @@ export interface ObservedRestore {
 
 export interface PlannedCopy extends SavedCopy {
   readonly isOnDisk: boolean;
-  /** The name of its newest surviving disk, which is used instead of the backup. */
+  /** The name of the surviving disk that is used instead of the backup, unless the stamps on the disks name another. */
   readonly survivor: string | null;
   /** The bind mounts on its node that contain it. They are restored first, because its files would count as their data. */
   readonly within: readonly string[];
@@ -71,8 +74,8 @@ export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachineP
 }
 
 /** Throws as {@link planMachines} does. */
-export function planRestore<B extends SavedSwarm>(
-  { backup, copies, hasImages, lacksImages, setup }: BackupContents<B>,
+export function planRestore<B extends SavedSwarm & { readonly data?: readonly DataEntry[] | undefined }>(
+  { backup, copies, witnesses, hasImages, lacksImages, setup }: BackupContents<B>,
   observed: ObservedRestore,
 ): RestorePlan<B> {
   const { nodeIds, verdict, disks } = observed;
@@ -88,7 +91,12 @@ export function planRestore<B extends SavedSwarm>(
     rejoining: machines.workers.filter(isKnown).map(({ name }) => name),
     strangers: machines.workers.filter((one) => !isKnown(one)).map(({ name }) => name),
     servers: isOnto ? backup.agents.nodes.map(({ name }) => name) : [],
-    copies: planCopies(withDiskCopies(copies, disks), machines, disks, { defersData }),
+    copies: planCopies(withSwitchedCopies(withDiskCopies(copies, disks), backup.data ?? [], witnesses), machines, {
+      disks,
+      witnesses,
+      defersData,
+    }),
+    witnesses,
     defersData,
     hasImages,
     lacksImages,
@@ -109,11 +117,29 @@ function withDiskCopies(copies: readonly SavedCopy[], { saved }: ObservedDisks):
   ];
 }
 
+/** A volume that was empty during the backup may have been moved and filled since. */
+function withSwitchedCopies(
+  copies: readonly SavedCopy[],
+  entries: readonly DataEntry[],
+  { history, savedAt }: DataWitnesses,
+): SavedCopy[] {
+  const volumes = new Set(copies.map(({ volume }) => volume));
+  const switched = entries.flatMap((entry) => {
+    const { name: volume, perNode } = entry;
+    const node = homeOf(entry)?.node;
+    if (volumes.has(volume) || perNode || node === undefined) return [];
+
+    const [last] = marksOf({ name: volume, node }, history);
+    if (last?.stamp === undefined || last.at <= savedAt || last.stamp.how === 'found') return [];
+    return { ...savedCopy({ volume, node }, null, { isRequired: false }), wasEmpty: true };
+  });
+  return [...copies, ...switched];
+}
+
 function planCopies(
   copies: readonly SavedCopy[],
   { backup, target, others, bare, workers }: MachinePlan<SavedSwarm>,
-  disks: ObservedDisks,
-  { defersData }: { readonly defersData: boolean },
+  { disks, witnesses, defersData }: { disks: ObservedDisks; witnesses: DataWitnesses; defersData: boolean },
 ): PlannedCopy[] {
   const hasServices = backup.docker !== null;
   const newNodes = new Set([target.name, ...others.map(({ name }) => name), ...bare]);
@@ -125,7 +151,7 @@ function planCopies(
 
   return copies.map((copy) => {
     const { volume, node } = copy;
-    const [survivor] = survivingDisks(volume, disks);
+    const [survivor] = disks.listed.length === 0 ? [] : decideDisk(volume, disks, witnesses).candidates;
     const isOnDisk = survivor !== undefined || currentDisk(volume, { disks: disks.saved }) !== undefined;
     const paths = isBindPath(volume) ? (bindMounts.get(node) ?? []).map((one) => one.volume) : [];
 

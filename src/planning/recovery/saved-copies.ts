@@ -15,6 +15,8 @@ export interface SavedCopy extends VolumeCopy {
   readonly backup: ChosenData | null;
   /** Whether it counts even if no service uses it. */
   readonly isRequired: boolean;
+  /** Set if it had no files during the backup, so that its services may start without any. */
+  readonly wasEmpty?: boolean;
   /** For an anonymous volume: the service that mounts it, and where. */
   readonly mount: SavedData['mount'];
   /** Whether the operator has specified the backup, instead of `latest`. */

@@ -1,8 +1,11 @@
 import { isDisposable } from '../volumes/model.ts';
-import { pinConstraint } from '../volumes/pin-label.ts';
+import { pinConstraint, requiresPin } from '../volumes/pin-label.ts';
 import { mapValues, type StackFile, type StackService, unescaped } from './compose.ts';
 import { isBindPath } from '../volumes/copies.ts';
 import { cleanPath, isSystemPath } from '../volumes/storage-kinds.ts';
+import { TEMPLATE } from '../volumes/mount-templates.ts';
+import { resolveSource } from '../volumes/copied-mounts.ts';
+import { STACK_LABEL } from '../docker/objects.ts';
 
 /** A service that uses node-local data. */
 export interface DataUse {
@@ -37,13 +40,24 @@ function localVolumes(file: StackFile, service: StackService): string[] {
   return [...new Set(names)];
 }
 
-export function dataUses(file: StackFile): DataUse[] {
+/** The data that the first task of a service mounts as `source`. A template that is only known later stays. */
+export function firstTaskSource(stack: string, name: string, { deploy }: StackService, source: string): string {
+  const { mode = 'replicated', labels } = deploy;
+  // The slots of a job start at 0.
+  const slot = { replicated: '1', 'replicated-job': '0' }[mode] ?? '{{.Node.ID}}';
+  return resolveSource(source, { name: `${stack}_${name}`, labels: { ...labels, [STACK_LABEL]: stack }, slot });
+}
+
+/** With `stack`, a name with a template stands for the data of the service's first task. */
+export function dataUses(file: StackFile, stack?: string): DataUse[] {
   return Object.entries(file.services).flatMap(([name, service]) => {
     const { mode = 'replicated', replicas = 1, placement, resources } = service.deploy;
     const paths = service.volumes.flatMap(({ type, source = '', read_only: isReadOnly }) =>
       type === 'bind' && !isReadOnly && !isSystemPath(source) ? cleanPath(unescaped(source)) : [],
     );
-    const names = [...localVolumes(file, service), ...new Set(paths)];
+    const names = [...localVolumes(file, service), ...new Set(paths)].map((source) =>
+      stack === undefined ? source : firstTaskSource(stack, name, service, source),
+    );
     if (names.length === 0 || optsOut(service)) return [];
     const isGlobal = mode.startsWith('global');
     return {
@@ -58,9 +72,21 @@ export function dataUses(file: StackFile): DataUse[] {
   });
 }
 
+/** The data of which each node has its own copy, because a service with several tasks mounts it without a pin. */
+export function perNodeData(uses: readonly DataUse[]): string[] {
+  const names = uses.flatMap((use) =>
+    use.isSingle ? [] : use.names.filter((name) => use.isGlobal || !requiresPin(use, name)),
+  );
+  return [...new Set(names)].filter((name) => !name.includes(TEMPLATE));
+}
+
 /** Adds placement constraints to single-replica services. They name a label, so no release changes the node. */
-export function withPins(file: StackFile, isPinned: (use: DataUse, name: string) => boolean): StackFile {
-  const uses = dataUses(file);
+export function withPins(
+  file: StackFile,
+  isPinned: (use: DataUse, name: string) => boolean,
+  stack?: string,
+): StackFile {
+  const uses = dataUses(file, stack);
   const services = mapValues(file.services, (service, name) => {
     const use = uses.find((one) => one.service === name && one.isSingle);
     const pins = use?.names.filter((one) => isPinned(use, one)).map(pinConstraint) ?? [];
@@ -90,6 +116,6 @@ export function pinServices(file: StackFile): { readonly file: StackFile; readon
     ];
   });
   const isFixed = ({ constraints }: DataUse, name: string): boolean =>
-    !isBindPath(name) && !constraints.some((one) => PLACES.test(one));
+    !isBindPath(name) && !name.includes(TEMPLATE) && !constraints.some((one) => PLACES.test(one));
   return { file: withPins(file, isFixed), warnings };
 }

@@ -1,13 +1,14 @@
 /** Decides what a release changes in each service, and in which order. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import { replacedLabel } from '../docker/belt-labels.ts';
-import { isCronjob, isIdle, runsOnce } from '../docker/jobs.ts';
+import { hasEnded, isWanted } from '../docker/health.ts';
+import { isCronjob, isIdle, runsOnce, tasksOfRun } from '../docker/jobs.ts';
 import { isJob, modeOf } from '../docker/objects.ts';
 import { storedDigest } from '../images/reference.ts';
 import { stoppedIn } from '../volumes/stopped.ts';
 import { extensionOf, pick, type StackFile } from './compose.ts';
 import { type Difference, diffStack, modeChanges, replacedInUse, type ServiceChange } from './diff.ts';
-import { DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from './live.ts';
+import { DEFINITION_LABEL, type LiveService, type LiveSpec, type LiveTask, shortName } from './live.ts';
 import { isHeldBack } from './rollout.ts';
 import { planWaves, type Wave } from './waves.ts';
 
@@ -69,6 +70,7 @@ export function refuseMistypedLabels({ file, live, isRollback }: ReleaseFacts): 
 }
 
 interface ChangeRequest extends ReleaseFacts {
+  readonly before: { readonly tasks: readonly LiveTask[] };
   readonly kept: readonly string[];
   readonly compared: ReadonlyMap<string, readonly Difference[]>;
   readonly rerunsMigrations: boolean;
@@ -76,8 +78,16 @@ interface ChangeRequest extends ReleaseFacts {
   readonly settingsDigest: (spec: LiveSpec) => string;
 }
 
+/** Whether Swarm has taken a job's task away, as in a failover, before the task could exit by itself. */
+function hasLostItsNode(service: LiveService, tasks: readonly LiveTask[]): boolean {
+  const own = tasksOfRun(service, tasks).filter(({ NodeID }) => NodeID !== '');
+  const hasExited = ({ Status }: LiveTask): boolean => Status.State === 'complete' || Status.State === 'failed';
+  return own.some((task) => hasEnded(task) || !isWanted(task)) && !own.some(hasExited);
+}
+
 /** Why a service must be deployed even if its definition is unchanged, or null. */
-function whyStale({ Spec, ServiceStatus, UpdateStatus }: LiveService, request: ChangeRequest): string | null {
+function whyStale(service: LiveService, request: ChangeRequest): string | null {
+  const { Spec, ServiceStatus, UpdateStatus } = service;
   const current = currentRelease(request.releases);
   const last = request.releases.at(-1);
   const isOwn = DEFINITION_LABEL in Spec.Labels;
@@ -86,6 +96,8 @@ function whyStale({ Spec, ServiceStatus, UpdateStatus }: LiveService, request: C
   if (isJob(Spec)) {
     const { CompletedTasks = 0, RunningTasks = 0 } = ServiceStatus ?? {};
     const hasFailed = CompletedTasks < (Spec.Mode.ReplicatedJob?.TotalCompletions ?? 1) && RunningTasks === 0;
+    if (hasFailed && isMigration(request.file, shortName(Spec)) && hasLostItsNode(service, request.before.tasks))
+      return 'its last run was interrupted';
     // The tasks of an old job may have been removed from Docker's history.
     return hasFailed && !isDefinedBy(current, Spec) && last?.status !== 'deploying' ? 'its last run failed' : null;
   }

@@ -12,6 +12,9 @@ import { type Extras, extensionOf, mapValues, type StackFile, type StackService,
 import { EXTRAS_LABEL, type LiveSpec } from './live.ts';
 import { withLiveReplicas } from '../autoscaling/labels.ts';
 import { withRouting } from './routed.ts';
+import { BeltError } from '../../errors.ts';
+import { dependsOnService } from '../volumes/copied-mounts.ts';
+import { firstTaskSource } from './pins.ts';
 
 type Container = LiveSpec['TaskTemplate']['ContainerSpec'];
 
@@ -28,15 +31,33 @@ export function withConstraints<S extends ApiSpec>(spec: S, more: readonly strin
     : { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement: { ...Placement, Constraints } } };
 }
 
-/** Gives each `pre_start` step the volumes and pins of its service. */
-export function withSharedData(file: StackFile): StackFile {
+/** Gives each `pre_start` step the volumes and pins of its service. Throws `config` if that data cannot be named. */
+export function withSharedData(file: StackFile, stack: string): StackFile {
+  const volumes = { ...file.volumes };
   const services = mapValues(file.services, (service) => {
-    const owner = file.services[extensionOf(service).owner ?? ''];
+    const { owner: name = '' } = extensionOf(service);
+    const owner = file.services[name];
     if (owner === undefined) return service;
+
+    const mounts = owner.volumes.map((mount) => {
+      const { type, source = '' } = mount;
+      const declared = type === 'volume' ? file.volumes[source] : undefined;
+      const template = declared?.name ?? source;
+      const resolved = firstTaskSource(stack, name, owner, template);
+      if (dependsOnService(resolved))
+        throw new BeltError('config', `Service ${name} cannot have a pre_start step, because it mounts ${template}`, {
+          hint: 'Use only .Service.Name, .Service.Labels and .Task.Slot in that name.',
+        });
+      if (resolved === template) return mount;
+      if (declared === undefined) return { ...mount, source: resolved };
+
+      volumes[`${source}.${name}`] = { ...declared, name: resolved };
+      return { ...mount, source: `${source}.${name}` };
+    });
     const placement = { constraints: owner.deploy.placement?.constraints ?? [] };
-    return { ...service, volumes: owner.volumes, deploy: { ...service.deploy, placement } };
+    return { ...service, volumes: mounts, deploy: { ...service.deploy, placement } };
   });
-  return { ...file, services };
+  return { ...file, services, volumes };
 }
 
 /** Protects text in double braces from Swarm, unless it is one of Swarm's templates or is escaped already. */

@@ -1,6 +1,7 @@
 /**
- * A one-off task and a scheduled run are services of their own. Swarm would resolve a template such as
- * `{{.Service.Name}}` for that copy, and give it a new, empty volume. This resolves it for the original. Pure.
+ * Says which data a task mounts if the name has a template, such as `{{.Service.Name}}-{{.Task.Slot}}`. A one-off task,
+ * a scheduled run and a `pre_start` step are services of their own. Swarm would resolve the template for that copy, and
+ * give it a new, empty volume, so this resolves it for the original. Pure.
  */
 import type { ApiSpec } from '../docker/objects.ts';
 
@@ -38,14 +39,15 @@ function valueFor(template: string, { name, id, labels, slot, taskId }: Original
 /** Whether the source's value differs between two services. */
 export const dependsOnService = (source: string): boolean => /\{\{[^}]*\.Service\b/.test(source);
 
+export const resolveSource = (source: string, original: Original): string =>
+  source.replaceAll(/\{\{(.*?)\}\}/g, (whole, template: string) => valueFor(template.trim(), original) ?? whole);
+
 export function withOriginalMounts<Spec extends ApiSpec>(spec: Spec, original: Original): Spec {
   const { ContainerSpec } = spec.TaskTemplate;
   if (!ContainerSpec?.Mounts?.some(({ Source }) => Source?.includes('{{'))) return spec;
 
-  const resolve = (source: string): string =>
-    source.replaceAll(/\{\{(.*?)\}\}/g, (whole, template: string) => valueFor(template.trim(), original) ?? whole);
   const Mounts = ContainerSpec.Mounts.map((mount) =>
-    mount.Source ? { ...mount, Source: resolve(mount.Source) } : mount,
+    mount.Source ? { ...mount, Source: resolveSource(mount.Source, original) } : mount,
   );
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...ContainerSpec, Mounts } } };
 }

@@ -90,7 +90,7 @@ export const newerBackup = (a: BackupRef | null, b: BackupRef | null | undefined
   b != null && b.at > (a?.at ?? -1) ? b : a;
 
 /**
- * The entry after `host` has become the data's home. With `continues`, the host has received the data by a move or
+ * The entry after `host` has become the data's home, and the other nodes have lost the pin label. With `continues`, the host has received the data by a move or
  * restore, and takes over the backups of the previous home.
  */
 export function withHome(entry: DataEntry, host: CopyHost, now: number, continues: boolean): DataEntry {
@@ -101,7 +101,8 @@ export function withHome(entry: DataEntry, host: CopyHost, now: number, continue
     .filter((copy) => copy !== own)
     .map((copy): DataCopy => {
       if (entry.perNode && !copy.pinned) return copy;
-      return { ...copy, state: 'superseded', backup: continues && copy === before ? null : copy.backup };
+      const backup = continues && copy === before ? null : copy.backup;
+      return { ...copy, state: 'superseded', pinned: false, backup };
     });
   const backup = continues ? (before?.backup ?? own.backup) : restarts ? null : own.backup;
   return {

@@ -2,6 +2,7 @@
  * The backups in a destination, checked against its file listing. A backup exists once its manifest does, which is
  * written last. docs/internals/recovery.md describes the layout.
  */
+import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';
 
 import { eachOf } from '../../concurrency/fan-out.ts';
@@ -18,7 +19,13 @@ import {
 } from '../../planning/backups/manifest.ts';
 import { readDocument, sha256Of, signDocument, type WriterKeys } from './keys.ts';
 import { Repository } from './repository.ts';
-import { type DataHistory, mergeHistories, RestoreMark } from '../../planning/backups/history.ts';
+import {
+  type DataHistory,
+  DataSwitch,
+  mergeHistories,
+  RestoreMark,
+  splitHistory,
+} from '../../planning/backups/history.ts';
 
 /** One cluster's folder in a destination. */
 export interface Destination {
@@ -33,7 +40,7 @@ export interface BackupCatalog {
   readonly entries: readonly CatalogEntry[];
   /** Manifests that are damaged, or were written by a newer release. */
   readonly unreadable: readonly { readonly id: string; readonly error: BeltError }[];
-  /** The restores that the destination knows. If their file is unreadable, `latest` cannot be decided. */
+  /** The switches and restores that the destination knows. If their file is unreadable, `latest` cannot be decided. */
   readonly history: DataHistory;
   readonly historyError: BeltError | null;
   /** The size of every file in the folder. */
@@ -63,27 +70,54 @@ export function writeManifest({ store, keys }: Destination, manifest: BackupMani
   return store.put(name, signDocument(keys, name, v.parse(BackupManifest, manifest), version));
 }
 
-const HISTORY_FILE = 'history.json';
+/** belt 0.5 only knows the first file, and would drop the stamps when it rewrites that. */
+const HISTORY_FILES = { marks: 'history.json', switches: 'switches.json' } as const;
 
-async function readHistory(destination: Destination): Promise<Pick<BackupCatalog, 'history' | 'historyError'>> {
+type StoredHistory = Pick<BackupCatalog, 'history' | 'historyError'>;
+const NO_HISTORY: StoredHistory = { history: [], historyError: null };
+
+async function readHistoryFile(destination: Destination, file: string): Promise<StoredHistory> {
+  const entry: v.GenericSchema<unknown, RestoreMark> = file === HISTORY_FILES.marks ? RestoreMark : DataSwitch;
   try {
-    return { history: await read(destination, HISTORY_FILE, v.array(RestoreMark)), historyError: null };
+    return { history: await read(destination, file, v.array(entry)), historyError: null };
   } catch (error) {
-    if (isNotFound(error)) return { history: [], historyError: null };
+    if (isNotFound(error)) return NO_HISTORY;
     if (isBeltError(error, 'state_damaged') || isBeltError(error, 'state_newer'))
       return { history: [], historyError: error };
     throw error;
   }
 }
 
-/** Adds the marks that the destination lacks, and replaces a damaged file. Returns the whole history. */
-export async function addToHistory(destination: Destination, marks: DataHistory): Promise<DataHistory> {
-  const { history, historyError } = await readHistory(destination);
-  if (historyError?.code === 'state_newer') throw historyError;
+async function readHistory(destination: Destination, files: BackupCatalog['files']): Promise<StoredHistory> {
+  const readIfPresent = async (file: string): Promise<StoredHistory> =>
+    files.has(file) ? readHistoryFile(destination, file) : NO_HISTORY;
+  const [marks, switches] = await Promise.all([
+    readIfPresent(HISTORY_FILES.marks),
+    readIfPresent(HISTORY_FILES.switches),
+  ]);
+  return {
+    history: mergeHistories(marks.history, switches.history),
+    historyError: marks.historyError ?? switches.historyError,
+  };
+}
 
-  const merged = mergeHistories(history, marks);
-  if (historyError !== null || JSON.stringify(merged) !== JSON.stringify(history))
-    await destination.store.put(HISTORY_FILE, signDocument(destination.keys, HISTORY_FILE, merged));
+/** Adds the marks that the destination lacks, and replaces a damaged file. Returns the whole history. */
+export async function addToHistory(destination: Destination, added: DataHistory): Promise<DataHistory> {
+  const [marks, switches] = await Promise.all([
+    readHistoryFile(destination, HISTORY_FILES.marks),
+    readHistoryFile(destination, HISTORY_FILES.switches),
+  ]);
+  for (const { historyError } of [marks, switches]) if (historyError?.code === 'state_newer') throw historyError;
+
+  const merged = mergeHistories(marks.history, switches.history, added);
+  const parts = splitHistory(merged);
+  const write = async (file: string, stored: StoredHistory, content: DataHistory): Promise<void> => {
+    if (stored.historyError !== null || !isDeepStrictEqual(content, stored.history))
+      await destination.store.put(file, signDocument(destination.keys, file, content));
+  };
+  // A mark without its stamp would look like a restore by belt 0.5.
+  await write(HISTORY_FILES.switches, switches, parts.switches);
+  await write(HISTORY_FILES.marks, marks, parts.marks);
   return merged;
 }
 
@@ -171,7 +205,7 @@ export async function readBackupCatalog(destination: Destination): Promise<Backu
       ];
       return { ...entry, damage: new Map(checks.flatMap(([file, why]) => (why === null ? [] : [[file, why]]))) };
     });
-  const restores = files.has(HISTORY_FILE) ? await readHistory(destination) : { history: [], historyError: null };
+  const restores = await readHistory(destination, files);
   return {
     entries: entries.toSorted((a, b) => (a.manifest.id < b.manifest.id ? 1 : -1)),
     unreadable,

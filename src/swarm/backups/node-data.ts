@@ -145,6 +145,19 @@ export async function nameForReplaced(node: NodeVolumes, source: string, now: nu
   return `${replacedName(real.slice(0, -1))}-${stampOf(now)}`;
 }
 
+/** Renames an idle copy, so that no service can start on it. Returns its new name. */
+export async function setAsideData(node: NodeVolumes, name: string, now: number): Promise<string> {
+  if (isBindPath(name)) {
+    const kept = await nameForReplaced(node, name, now);
+    await node.run(`rename ${name}`, ['retire_path', name, kept], script());
+    return kept;
+  }
+
+  const kept = await node.freeName(`${name}.superseded`);
+  await node.retire(name, kept);
+  return kept;
+}
+
 /** Throws `disk` if `kb` do not fit, and `refused` if the current data cannot be replaced. */
 export async function prepareData(
   node: NodeVolumes,

@@ -19,5 +19,6 @@ export async function readReleaseFacts(swarm: EngineApi): Promise<ReleaseFacts[]
     status: release.status,
     startedAt: Math.max(0, Date.parse(release.createdAt) || 0),
     migrations: migrationsOf(release),
+    rollbackTo: release.rollbackTo,
   }));
 }

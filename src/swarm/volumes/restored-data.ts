@@ -47,21 +47,27 @@ export interface RestoredFrom extends Pick<BackupRef, 'node' | 'to'> {
   readonly savedAt: number;
   /** The moment of the newest backup in the same destination, if that is known. */
   readonly newestAt?: number | undefined;
+  /** For a backup of `belt backup`: its ID, and the stamp of the data. */
+  readonly id?: string;
+  readonly stamp?: string | undefined;
   /** For an archive of `belt volume backup`: its size. */
   readonly bytes?: number;
   /** Set if this is a backup of another volume or cluster, so that the data continues no history. */
   readonly isForeign?: boolean;
 }
 
-/** Starts a new line of history at the backup that a copy was restored from. */
+/** Records the backup that a copy was restored from. Data without a stamp gets a mark that starts a new line there. */
 export async function noteRestored(
   swarm: Swarm,
   { volume, node, isHome }: VolumeCopy & { readonly isHome: boolean },
   { takenAt: at, savedAt, newestAt = savedAt, to, bytes, node: origin, isForeign = false }: RestoredFrom,
+  { hasStamp }: { readonly hasStamp: boolean },
 ): Promise<void> {
-  const known = protectedBackups((await readDataRecord(swarm)).get(volume)).map((backup) => backup.at);
-  const mark = { name: volume, node: isHome ? null : node, from: isForeign ? 0 : savedAt };
-  await markRestore(swarm, mark, Math.max(newestAt, ...known));
+  if (!hasStamp) {
+    const known = protectedBackups((await readDataRecord(swarm)).get(volume)).map((backup) => backup.at);
+    const mark = { name: volume, node: isHome ? null : node, from: isForeign ? 0 : savedAt };
+    await markRestore(swarm, mark, Math.max(newestAt, ...known));
+  }
 
   if (bytes !== undefined && !isForeign) await recordBackups(swarm, [{ volume, node, at, bytes, to }]);
   await editDataRecord(swarm, (record) => {

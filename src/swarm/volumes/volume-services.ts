@@ -9,13 +9,11 @@ import { quoteMachine } from '../client/agent-errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { type ServiceSpec, updateService } from '../services/service-update.ts';
 import { awaitWorkload, type WaitOptions } from '../tasks/await-tasks.ts';
-import { homeOf, withHome } from '../../planning/volumes/copies.ts';
-import { requireAmong } from '../client/nodes.ts';
-import { editDataRecord } from './data-record.ts';
+import { homeOf } from '../../planning/volumes/copies.ts';
+import type { NodeRow } from '../client/nodes.ts';
 import { endHoldEntry, withoutHold } from './holds.ts';
-import { readVolumeView, copyHostOf } from './read-view.ts';
+import { readVolumeView } from './read-view.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
-import { endDataRestores } from '../records/restores.ts';
 
 type Cluster = Pick<Swarm, 'cluster' | 'engine'>;
 
@@ -125,44 +123,28 @@ function withPins(spec: ServiceSpec, pins: readonly string[]): ServiceSpec {
   ]);
 }
 
-/**
- * Records that `node` has the current copy of `volumes`, and then moves their pin labels. `copied`: the node has
- * received the data. `chosen`: the node starts with whatever it has.
- */
-export async function setHome(
-  swarm: Cluster & Pick<Swarm, 'machine'>,
+/** Removes the pin labels of `volumes` from all `nodes` but `kept`. */
+export async function removePins(
+  swarm: Cluster,
+  nodes: readonly NodeRow[],
   volumes: readonly string[],
-  node: string,
-  how: 'copied' | 'restored' | 'chosen',
+  kept: string | null,
 ): Promise<void> {
-  const { nodes } = await swarm.cluster('cluster.nodes', {});
-  requireAmong([node], nodes);
-  const hosts = nodes.filter(({ name }) => name === node).map((row) => copyHostOf(swarm, row));
-  await editDataRecord(swarm, (record) => {
-    for (const host of hosts)
-      for (const name of volumes) {
-        const entry = record.get(name) ?? { name, perNode: false, copies: [], retained: [] };
-        record.set(name, withHome(entry, host, Date.now(), how !== 'chosen'));
-      }
-  });
-  // An operator who moves or chooses a copy has decided against the backup.
-  if (how !== 'restored') await endDataRestores(swarm, ({ volume }) => volumes.includes(volume));
-  await pinVolumes(swarm, volumes, node);
-  // From now on, a label on one of the other nodes is an operator's choice.
-  await editDataRecord(swarm, (record) => {
-    for (const name of volumes)
-      for (const copy of record.get(name)?.copies ?? []) copy.pinned &&= copy.state === 'current';
-  });
+  const keys = volumes.map(pinLabel);
+  for (const { name, labels } of nodes)
+    if (name !== kept && keys.some((key) => key in labels))
+      await swarm.cluster('nodes.label', { node: name, set: {}, unset: keys });
+}
+
+export async function addPins(swarm: Cluster, volumes: readonly string[], node: string): Promise<void> {
+  const set = Object.fromEntries(volumes.map((volume) => [pinLabel(volume), 'true']));
+  await swarm.cluster('nodes.label', { node, set });
 }
 
 /** Leaves the pin labels of `volumes` on `node` only, or on no node. Docker follows within a second. */
 export async function pinVolumes(swarm: Cluster, volumes: readonly string[], node: string | null): Promise<void> {
-  const keys = volumes.map(pinLabel);
-  for (const { name, labels } of (await swarm.cluster('cluster.nodes', {})).nodes)
-    if (name !== node && keys.some((key) => key in labels))
-      await swarm.cluster('nodes.label', { node: name, set: {}, unset: keys });
-  if (node !== null)
-    await swarm.cluster('nodes.label', { node, set: Object.fromEntries(keys.map((key) => [key, 'true'])) });
+  await removePins(swarm, (await swarm.cluster('cluster.nodes', {})).nodes, volumes, node);
+  if (node !== null) await addPins(swarm, volumes, node);
 }
 
 /** Waits until Docker has the pin labels of `volumes` on `node` only, or on no node. */

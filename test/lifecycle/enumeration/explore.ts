@@ -1,10 +1,10 @@
 /** Runs every sequence of operations up to a depth, and every ending after each. Histories share their prefixes. */
 import { isSame, show } from '../rows.ts';
 import { begin } from '../simulation.ts';
-import { CREATE, DEPLOY, edit, WRITE, wait } from '../stories/steps.ts';
+import { CREATE, DEPLOY, declare, edit, WRITE, wait } from '../stories/steps.ts';
 import { database, runSteps } from './database.ts';
 import { ENDINGS } from './endings.ts';
-import { OPERATIONS, planOperation } from './operations.ts';
+import { APPLY, OPERATIONS, planOperation } from './operations.ts';
 
 const NAMES = Object.keys(OPERATIONS);
 const TWO_BACKUPS = [CREATE, WRITE, WRITE, CREATE, WRITE];
@@ -23,7 +23,7 @@ const STORAGES = { 'on a node': null, 'on a disk': 10 };
 const STARTS = Object.entries(STORAGES).flatMap(([storage, disk]) =>
   Object.entries(PREFIXES).map(([name, steps]) => ({
     name: `${name} ${storage}`,
-    steps: [edit('db', { disk }), DEPLOY, WRITE, ...steps],
+    steps: [declare({ zones: 'a, b', workers: 4 }), APPLY, edit('db', { disk }), DEPLOY, WRITE, ...steps],
   })),
 );
 
@@ -66,7 +66,8 @@ class Explorer {
   async #finish(simulation, plan, former, path) {
     await runSteps(simulation, [...plan.after, wait(10)]);
     const found = database(simulation);
-    if (found === undefined || !isSame(found.rows, plan.rows)) this.#fail(simulation, found, [plan.rows]);
+    const accepted = [plan.rows, plan.orRows ?? plan.rows];
+    if (!accepted.some((rows) => found && isSame(found.rows, rows))) this.#fail(simulation, found, [plan.rows]);
     await this.#write(simulation, plan, former, [WRITE]);
 
     if (simulation.ledger.violation === null) return found;
@@ -76,8 +77,9 @@ class Explorer {
 
   async #write(simulation, { isFresh }, former, steps) {
     await runSteps(simulation, steps);
-    const [first] = database(simulation)?.rows ?? [];
-    if (isFresh && first !== undefined && first !== former.rows[0])
+    const rows = database(simulation)?.rows ?? [];
+    const [first] = rows;
+    if (isFresh && rows.length === 1 && first !== former.rows[0])
       simulation.ledger.startedAfter.set(first, former.rows);
   }
 

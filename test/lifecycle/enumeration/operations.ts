@@ -4,10 +4,10 @@
  * it returns its steps `before`, the `command` that a history may kill, its steps `after`, and the `rows` that the
  * database must then have.
  */
-import { CREATE, DEPLOY, declare, edit, lose, POWER_ON, RESTORE, wait } from '../stories/steps.ts';
+import { CREATE, DEPLOY, edit, lose, POWER_ON, RESTORE, wait } from '../stories/steps.ts';
 import { backupsOf, earlierCopy, latestRows, spareNode, VOLUME } from './database.ts';
 
-const APPLY = 'apply --timeout 3m --drain-timeout 30s';
+export const APPLY = 'apply --timeout 3m --drain-timeout 30s';
 const ALLOW = '--allow-data-loss';
 export const REPLACE = `--volume ${VOLUME} --overwrite`;
 export const RESTORE_CLUSTER = `${RESTORE} --create --timeout 30s`;
@@ -41,7 +41,11 @@ const failOver = (takeOver) => (simulation, current) => {
   return rows && { before: turnOff(current), command: `backup restore ${REPLACE} --node ${spare}`, rows };
 };
 
-const startOver = (before) => ({ before, command: `${DEPLOY} ${ALLOW}`, rows: [], isFresh: true });
+/** A deployment that may lose data prefers a node with an outdated copy to an empty one. */
+function startOver(simulation, current, before) {
+  const { machine, rows } = earlierCopy(simulation, current) ?? {};
+  return { before, command: `${DEPLOY} ${ALLOW}`, rows: [], orRows: machine?.isOn ? rows : undefined, isFresh: true };
+}
 
 export const OPERATIONS = {
   'back up': [
@@ -63,10 +67,15 @@ export const OPERATIONS = {
   move: [
     moveBy((_, spare) => ({ command: `volume move ${VOLUME} ${spare}` })),
     moveBy((node) => ({ command: `swarm drain ${node} --move-volumes`, after: [`swarm activate ${node}`] })),
+    moveBy((node, spare, simulation) => {
+      const command = `swarm remove ${node} --destroy --move-volumes`;
+      return isAllOn(simulation) && spare && { command, after: [APPLY] };
+    }),
     moveBy((node, _, simulation, { disk }) => disk && isAllOn(simulation) && { command: `rm ${node}`, after: [APPLY] }),
   ],
   'fail over': [
-    failOver(() => 'keep --once --drain-timeout 30s'),
+    // The controller also reports the nodes that it does not replace, so it may exit with an error.
+    failOver(() => ({ belt: 'keep --once --drain-timeout 30s' })),
     failOver((spare) => `volume move ${VOLUME} ${spare}`),
   ],
   'go back': [
@@ -82,14 +91,18 @@ export const OPERATIONS = {
     },
   ],
   'start over': [
-    (_, { machine, disk }) => {
+    (simulation, current) => {
+      const { machine, disk } = current;
       const remove = disk ? `disk rm ${disk.key.slice(0, 8)}` : `volume rm ${VOLUME} --node ${machine.name}`;
-      return startOver(['stack rm shop', wait(10), `${remove} ${ALLOW}`]);
+      return startOver(simulation, current, ['stack rm shop', wait(10), `${remove} ${ALLOW}`]);
     },
-    (simulation, current) => !current.disk && spareNode(simulation, current) && startOver(turnOff(current)),
+    (simulation, current) =>
+      !current.disk && spareNode(simulation, current) && startOver(simulation, current, turnOff(current)),
   ],
   redeploy: [
     (_, { rows }) => ({ before: ['stack rm shop'], command: DEPLOY, rows }),
+    (_, { rows }) => ({ command: 'service restart db --healthy-for 2s', rows }),
+    (_, { machine, rows }) => ({ command: `restart ${machine.name}`, after: [wait(30)], rows }),
     ({ trace }, { rows }) => ({
       before: [edit('db', { version: trace.length }), DEPLOY],
       command: 'stack rollback shop --healthy-for 2s',
@@ -97,10 +110,12 @@ export const OPERATIONS = {
     }),
   ],
   'copy to a new disk': [
-    (simulation, { disk, rows }) => {
+    ({ world }, { disk, rows }) => {
       if (!disk) return { before: [edit('db', { disk: 10 })], command: DEPLOY, rows };
-      if (!isAllOn(simulation) || disk.region !== 'a') return undefined;
-      return { before: [declare({ zones: 'a, b', workers: 4 }), APPLY], command: `volume move ${VOLUME} node4`, rows };
+
+      const isFar = ({ name, isOn, listed }) => isOn && name.startsWith('node') && listed.region !== disk.region;
+      const node = world.machines.find(isFar);
+      return node && { command: `volume move ${VOLUME} ${node.name}`, rows };
     },
   ],
   'lose the managers': [

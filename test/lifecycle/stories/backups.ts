@@ -113,7 +113,7 @@ export const BACKUP_STORIES = {
     setUp(CREATE, WRITE),
     { do: 'store', fault: 'full' },
     run(CREATE, 1, 'full'),
-    ok('backup restore --volume shop_data --overwrite', 'Failed to record the restore'),
+    ok('backup restore --volume shop_data --overwrite', 'Failed to record the current data'),
     { do: 'store' },
     setUp(CREATE, WRITE, CREATE),
     breaks('shell restic_prune', 'Fatal: repository is locked', ALWAYS),

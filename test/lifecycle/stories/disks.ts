@@ -70,11 +70,11 @@ export const MORE_DISK_STORIES = {
     ok(`${RESTORE} --create`),
     HEALTHY,
   ],
-  'a cluster restore uses the newest of several disks': [
+  'a cluster restore uses the disk that was last in use': [
     ON_DISK,
     setUp(CREATE, WRITE, OVERWRITE, WRITE),
     lose({ survivors: WORKERS, keepsFolder: true }),
-    ok('backup restore latest --create', 'newest complete disk'),
+    ok('backup restore latest --create', 'which was last in use'),
     ok('disk ls'),
     HEALTHY,
   ],

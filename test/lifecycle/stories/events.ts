@@ -1,6 +1,7 @@
 /** The events that only stories use. */
 import { files, ROOT, writeFile } from '../runtime/files.ts';
 import { create } from '../world/driver.ts';
+import { storageOf } from '../world/disks.ts';
 
 const objectsIn = ({ bucket }, pattern) => Object.keys(bucket).filter((key) => new RegExp(pattern).test(key));
 const filesLike = (pattern) => [...files.keys()].filter((file) => new RegExp(pattern).test(file.slice(ROOT.length)));
@@ -25,6 +26,18 @@ export const STORY_EVENTS = {
   'delete-objects': ({ world, ledger }, { matching }) => {
     for (const key of objectsIn(world, matching)) delete world.bucket[key];
     ledger.audit(() => true);
+  },
+  /** Leaves what belt 0.5 would have written. */
+  'drop-stamps': ({ world }) => {
+    for (const key of objectsIn(world, 'switches.json')) delete world.bucket[key];
+    for (const name of Object.keys(world.belt.notes)) if (name.startsWith('switches')) delete world.belt.notes[name];
+    for (const machine of world.machines) delete machine.stamps;
+    for (const disk of world.state.disks ?? []) delete disk.stamp;
+  },
+  'expect-rows': ({ world, ledger }, { count }) => {
+    const { machine, mounts } = world.running().find(({ mounts: own }) => own.length > 0) ?? {};
+    const found = machine && storageOf(machine, mounts[0]).data.rows.length;
+    if (found !== count) ledger.fail('wrong-rows', `Expected ${count ?? 'no service with'} rows, but found ${found}`);
   },
   'delete-files': (_, { matching }) => {
     for (const file of filesLike(matching)) files.delete(file);

@@ -162,15 +162,13 @@ export const REPORT_STORIES = {
     ),
     ok(`${RESTORE} --create`, '^Continued', 'shop_data on node1: kept'),
   ],
-  'data that moved after the backup is not replaced': [
+  'a restore follows data that has moved since the backup': [
     start('db'),
     ok(CREATE),
     ok('volume move shop_data node2'),
     WRITE,
     lose({ survivors: WORKERS, keepsFolder: true }),
-    run('backup restore latest --create --timeout 30s', 3, 'shop_db stays stopped: node2 has data', 'was searched'),
-    ok('swarm label node2 belt.volume.shop_data=true'),
-    ok('backup restore latest --create', 'shop_data on node2: kept'),
+    ok('backup restore latest --create', 'shop_data on node2: kept', 'was searched'),
   ],
   'a restore without services keeps the data for the next deployment': [
     start('db'),
@@ -260,7 +258,7 @@ export const REPORT_STORIES = {
     ok(
       'swarm restore latest --create --dry-run',
       'Using .*\\.age',
-      'restore volume shop_data .*unless the node has data',
+      'restore volume shop_data .*unless a node has the current data',
     ),
     ok('swarm restore latest --create', 'shop_data on node1: restored', '!backup schedules|volume data'),
   ],

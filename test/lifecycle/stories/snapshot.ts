@@ -28,6 +28,7 @@ function describeService(world, { Spec: { Name, Mode, Labels, TaskTemplate }, Pr
 
 function* recordsOf({ notes }) {
   for (const [name, { text }] of Object.entries(notes)) {
+    if (/^switches-\d+$/.test(name) && text !== null) yield* switchesIn(JSON.parse(text));
     if (!/^(data-\d+|restores|restore-history-\d+|backups|volume-backups|disks)$/.test(name) || text === null) continue;
 
     const value = JSON.parse(text, shortened);
@@ -38,6 +39,21 @@ function* recordsOf({ notes }) {
         for (const { node, state, created, pinned, backup } of copies)
           yield [`record of ${volume} on ${node}`, { state, created, pinned, backup }];
       }
+  }
+}
+
+/** A switch is named by its number among those of its volume, because its ID is random. */
+function* switchesIn(stored) {
+  for (const [name, own] of Map.groupBy(
+    stored.toSorted((a, b) => a.at - b.at),
+    (one) => one.name,
+  )) {
+    const numberOf = (id) => own.findIndex(({ stamp }) => stamp.id === id) + 1 || undefined;
+    for (const { stamp } of own)
+      yield [
+        `switch ${numberOf(stamp.id)} of ${name}`,
+        { how: stamp.how, node: stamp.place.node, parent: numberOf(stamp.parent) },
+      ];
   }
 }
 

@@ -50,8 +50,17 @@ export class DiskShell extends VolumeShell {
   async clear_disk(key) {
     const disk = await this.#device(key);
     if (disk.isComplete) this.world.observer.fail('formatted', `The disk of ${disk.volume} was emptied`);
-    Object.assign(disk, { data: null, restore: undefined, isMountedByBelt: true });
+    Object.assign(disk, { data: null, restore: undefined, isMountedByBelt: true, mountedAt: clock.now });
     Object.defineProperty(this.machine.paths, MOUNTS + key, { value: disk, configurable: true });
+  }
+
+  async write_disk_stamp(key, text) {
+    (await this.#device(key)).stamp = text.slice(0, 1023);
+  }
+
+  async read_disk_stamp(key) {
+    const { mountedAt = 0, stamp = '' } = await this.#device(key);
+    this.session.print(`belt-ready\n ${Math.floor(mountedAt / 1000)}\n${stamp}\n`);
   }
 
   async complete_disk(key) {

@@ -55,6 +55,8 @@ export function createContainer(world, machine, task, service) {
         Source ? VolumeOptions?.Labels : { ...VolumeOptions?.Labels, 'com.docker.volume.anonymous': '' },
         VolumeOptions?.DriverConfig?.Options,
       );
+      const disk = deviceOn(machine, machine.volumes[Name].key);
+      if (disk) disk.mountedAt = clock.now;
       return { Type, Name, Source: mountpoint(Name), Destination, Driver: 'local', RW: !ReadOnly, isOwn: !Source };
     },
   );

@@ -31,6 +31,8 @@ const READ_ONLY_SHELL = new Set([
   'probe',
   'prepare_pass',
   'open_disk',
+  'read_stamps',
+  'read_disk_stamp',
 ]);
 
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });

@@ -161,6 +161,20 @@ export class VolumeShell {
     this.remove(volume);
   }
 
+  retire_path(path, keepAs) {
+    this.#requireIdle(path);
+    this.set_aside(path, keepAs);
+  }
+
+  write_stamp(name, text) {
+    this.#requireSpace();
+    this.machine.stamps = { ...this.machine.stamps, [name]: text };
+  }
+
+  read_stamps(...names) {
+    this.#ready(names.map((name) => `${this.machine.stamps?.[name] ?? ''}\n`).join(''));
+  }
+
   /** The lock ends with its process. */
   async hold(...names) {
     const { machine, session, world } = this;

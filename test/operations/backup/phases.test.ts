@@ -27,7 +27,7 @@ function stagesWith(copies, setup = SETUP) {
   const machines = ['m0', 'm1', 'w2'].map((name, at) => ({ name, privateIpv4: `10.0.0.${at + 1}` }));
   const saved = copies.map(([volume, node]) => savedCopy({ volume, node }, { savedAt: 0 }, { isRequired: true }));
   const plan = planRestore(
-    { backup, copies: saved, hasImages: true, setup },
+    { backup, copies: saved, witnesses: { history: [], savedAt: 0 }, hasImages: true, setup },
     {
       ...SURROUNDINGS,
       machines: {

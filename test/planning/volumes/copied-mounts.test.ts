@@ -3,6 +3,8 @@ import { expect, test } from 'vitest';
 
 import { mountChanges, mountProblems } from '../../../src/planning/stacks/data-changes.ts';
 import { withOriginalMounts } from '../../../src/planning/volumes/copied-mounts.ts';
+import { dataUses } from '../../../src/planning/stacks/pins.ts';
+import { withSharedData } from '../../../src/planning/stacks/specification.ts';
 
 const specWith = (Source) => ({
   Name: 'shop_db',
@@ -29,4 +31,32 @@ test.each([
   const volumes = [{ type: 'volume', source: 'data', target: '/data' }];
   const file = { services: { [service]: { volumes } }, volumes: { data: { name } } };
   expect(mountProblems('shop', file, mountChanges(file, [specWith(name)]), {})).toHaveLength(count);
+});
+
+const fileWith = (name, deploy = {}) => ({
+  services: {
+    db: {
+      volumes: [{ type: 'volume', source: 'data', target: '/data' }],
+      labels: {},
+      deploy: { labels: {}, ...deploy },
+    },
+    step: { volumes: [], labels: {}, deploy: { labels: {} }, 'x-belt': { owner: 'db' } },
+  },
+  volumes: { data: { name } },
+});
+
+test.each([
+  ['{{.Service.Name}}-{{.Task.Slot}}', {}, 'shop_db-1'],
+  ['{{.Service.Name}}-{{.Task.Slot}}', { mode: 'global' }, 'shop_db-{{.Node.ID}}'],
+  ['{{.Service.Labels.tier}}', { labels: { tier: 'live' } }, 'live'],
+  ['shop_data', {}, 'shop_data'],
+])('a pre_start step and the pin of a service with %s and %j refer to %s', (name, deploy, resolved) => {
+  const { services, volumes } = withSharedData(fileWith(name, deploy), 'shop');
+  expect(volumes[services.step.volumes[0].source].name).toBe(resolved);
+  expect(volumes[services.db.volumes[0].source].name).toBe(name);
+  expect(dataUses(fileWith(name, deploy), 'shop')).toMatchObject([{ names: [resolved] }]);
+});
+
+test('a pre_start step is refused if its data depends on an ID that the service does not have yet', () => {
+  expect(() => withSharedData(fileWith('{{.Service.ID}}'), 'shop')).toThrow('cannot have a pre_start step');
 });

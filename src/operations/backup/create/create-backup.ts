@@ -45,6 +45,7 @@ import { readDataHistory } from '../../../swarm/records/restores.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
 import { redact } from '../../../input/secrets.ts';
 import { CommandLink } from '../../../swarm/client/command-link.ts';
+import { addStamps, stampData } from './stamp-data.ts';
 
 export interface CreateOptions extends WriteChoice {
   /** Additional age public keys that can decrypt the destination's backups. */
@@ -118,14 +119,14 @@ export async function writeFullBackup(
   { isFull, resumeMs, name, cold = false, paths = [] }: WriteOptions,
 ): Promise<CreatedBackup> {
   const { ws, nodes, destination, startedAt } = base;
-  const catalog = await openCatalog(base, name);
-  const [newest] = catalog.entries;
+  const [opened, known] = await Promise.all([openCatalog(base, name), readDataHistory(nodes.swarm)]);
+  const [newest] = opened.entries;
   const resumed =
     newest && backupCondition(newest) !== 'complete' && Math.abs(startedAt - newest.manifest.takenAt) < resumeMs
       ? newest
       : undefined;
   const id = nextBackupId(
-    [newest?.manifest.id ?? '', ...catalog.unreadable.map((one) => one.id)].sort().at(-1),
+    [newest?.manifest.id ?? '', ...opened.unreadable.map((one) => one.id)].sort().at(-1),
     startedAt,
   );
   const takenAt = resumed?.manifest.takenAt ?? startedAt;
@@ -139,14 +140,19 @@ export async function writeFullBackup(
     checks: [],
     pausedMs: 0,
   };
-  const run = { ...base, id, catalog, isFull, paths, draft, now: clockOf(base, catalog) };
 
   const view = await readVolumeView(nodes, { now: startedAt, names: paths }).catch((error: unknown) => {
     if (!isBeltError(error, 'no_engine'))
-      noteMissing(run, 'node', `Failed to list the data: ${partFailure(ws, error).message}`);
+      noteMissing({ draft }, 'node', `Failed to list the data: ${partFailure(ws, error).message}`);
     return null;
   });
+  const history = view === null ? known : await stampData(base, view, known);
+  const isPublished = history.length === 0 && opened.historyError === null;
+  const catalog = isPublished ? opened : { ...opened, history: await addToHistory(destination, history) };
+  const run = { ...base, id, catalog, isFull, paths, draft, now: clockOf(base, catalog) };
+
   const releases = view === null ? [] : await saveStacks(run, view, resumed);
+  if (view !== null) await addStamps(run, view, history);
   const {
     name: cluster,
     tag: { clusterId },
@@ -178,8 +184,8 @@ export async function writeFullBackup(
   return { to: destination.to, entry: entries[0] ?? written, verifiedBytes, pausedMs: draft.pausedMs, view };
 }
 
-/** Also gives the destination the restores that it lacks. Throws `refused` if a backup has the name. */
-async function openCatalog({ destination, nodes }: BackupRun, name: string | undefined): Promise<BackupCatalog> {
+/** Throws `refused` if a backup has the name. */
+async function openCatalog({ destination }: BackupRun, name: string | undefined): Promise<BackupCatalog> {
   const catalog = await readBackupCatalog(destination);
   const same = name === undefined ? undefined : findEntry(catalog, name);
   if (same !== undefined)
@@ -189,10 +195,7 @@ async function openCatalog({ destination, nodes }: BackupRun, name: string | und
         text: 'Choose another name, or remove that backup.',
       },
     });
-
-  const marks = await readDataHistory(nodes.swarm);
-  if (marks.length === 0 && catalog.historyError === null) return catalog;
-  return { ...catalog, history: await addToHistory(destination, marks) };
+  return catalog;
 }
 
 function clockOf({ startedAt, elapsedMs }: BackupRun, { history }: BackupCatalog): () => number {
@@ -224,7 +227,7 @@ async function saveStacks(
   return releases;
 }
 
-function noteMissing({ draft }: SaveRun, part: MissingPart['part'], why: string): void {
+function noteMissing({ draft }: Pick<SaveRun, 'draft'>, part: MissingPart['part'], why: string): void {
   draft.missing.push({ part, name: null, node: null, why: redact(why).slice(0, 1000) });
 }
 

@@ -70,6 +70,7 @@ type Described = Omit<SavedData, 'content'> &
 /** Each node's uploads pass through this process's memory. */
 const NODE_CONCURRENCY = 2;
 const DUMP_CONCURRENCY = 8;
+const NEARLY_EMPTY_KB = 8;
 
 /** The data of `resumed`, a partial backup, is not saved again. */
 export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogEntry | undefined): Promise<void> {
@@ -256,6 +257,7 @@ async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: rea
     await using lock = await DataLock.take(node, volumes);
     return await saveWithRestic(
       run,
+      node,
       new ResticSnapshot(node, lock, { tag: run.id, pauses: set.pauses, report: run.report }),
       set,
       items,
@@ -272,9 +274,16 @@ async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: rea
         const file = `archives/${run.id}-${placeName(item, '')}${ARCHIVE_SUFFIX}`;
         const stored = await writeEncrypted(run.destination, file, packedCopy(node, item.source), item.kb * 1024);
         run.draft.addedBytes += stored.bytes;
-        run.draft.data.push({ ...item, savedAt, content: { format: 'archive', ...stored } });
+        const kb = await savedSize(node, item, stored.bytes);
+        run.draft.data.push({ ...item, kb, savedAt, content: { format: 'archive', ...stored } });
       });
   });
+}
+
+/** Retention relies on the size to notice a later loss, and data can fill up between its probe and its snapshot. */
+async function savedSize(node: NodeVolumes, { source, kb, isFile }: Described, storedBytes: number): Promise<number> {
+  const mayHaveGrown = !isFile && (kb <= NEARLY_EMPTY_KB || storedBytes > kb * 1024);
+  return mayHaveGrown ? Math.max(kb, await node.size(source)) : kb;
 }
 
 const placeName = ({ name, nodeId }: Described, salt: string): string =>
@@ -309,6 +318,7 @@ function repositoryFor(
 
 async function saveWithRestic(
   run: SaveRun,
+  node: NodeVolumes,
   snapshots: ResticSnapshot,
   set: DataSet,
   items: readonly Described[],
@@ -339,6 +349,7 @@ async function saveWithRestic(
       await writeInventory(destination, place, repository);
       draft.addedBytes += repository.addedBytes;
       for (const check of repositoryChecks(place, snapshot, repository.files)) draft.checks.push(check);
-      draft.data.push({ ...item, savedAt, content: { format: 'restic', repository: place, snapshot } });
+      const kb = await savedSize(node, item, repository.addedBytes);
+      draft.data.push({ ...item, kb, savedAt, content: { format: 'restic', repository: place, snapshot } });
     });
 }

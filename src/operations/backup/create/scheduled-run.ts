@@ -9,12 +9,13 @@ import { readRoots } from '../../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { redactorOf, controllerSecret } from '../../controller/controller-secret.ts';
-import { type BackupRun, isRunning, withBackupRun, type WriterTarget } from '../../backup-schedules/backup-run.ts';
+import { type BackupRun, isRunning, withBackupRun } from '../../backup-schedules/backup-run.ts';
 import { writeFullBackup } from './create-backup.ts';
 import { describeEntry, whyNotComplete } from '../inspect-backups.ts';
 import { pruneIn } from '../prune-backups.ts';
 import { recordSchedule, STORE_SECRET } from '../../backup-store/backup-facts.ts';
 import { readRestores } from '../../../swarm/records/restores.ts';
+import type { WriterTarget } from '../../backup-store/destination.ts';
 
 /** The first wait after a failure, which doubles up to the interval, ms. */
 const RETRY_MS = 120_000;

@@ -39,6 +39,8 @@ export function sourceOf(destination: OpenDestination, version: DataVersion): Da
   };
   return {
     file: `${store.location}/${contentFile(content)}`,
+    id,
+    stamp: version.stamp,
     node: version.node,
     takenAt: version.takenAt,
     savedAt: version.savedAt,

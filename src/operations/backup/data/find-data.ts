@@ -20,6 +20,7 @@ import type { OpenCatalog } from '../../backup-store/formats/full-backups.ts';
 import { listArchives } from '../../backup-store/formats/volume-archives.ts';
 import { type BackupChoice, findBackup } from '../../backup-store/list-backups.ts';
 import { knownDestinations, resolveLocation } from '../../backup-store/volume-storage.ts';
+import { changesLine } from '../../../planning/backups/history.ts';
 
 /** Which backup of which data. `node` selects among the copies of several nodes. */
 export interface DataChoice extends BackupChoice {
@@ -137,7 +138,8 @@ export async function findData(
   if (chosen !== null) return 'archive' in chosen ? chosen : found;
 
   // After a restore, the error says why the earlier backups do not count.
-  const explains = !isOpenSearch || view === null || view.history.some(({ name }) => name === volume);
+  const explains =
+    !isOpenSearch || view === null || view.history.some((one) => one.name === volume && changesLine(one));
   if (usual.missing !== undefined && explains) throw usual.missing;
   return undefined;
 }

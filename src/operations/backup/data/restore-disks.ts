@@ -1,17 +1,18 @@
 /** Restores volumes that are on cloud disks. A backup always goes to a new disk, so that it overwrites nothing. */
 import { cmd, isBeltError, failureIn, BeltError } from '../../../errors.ts';
 import {
+  disksOfVolume,
   type ListedDisk,
   type ObservedDisks,
   restoredDiskRecord,
-  survivingDisks,
 } from '../../../planning/recovery/surviving-disks.ts';
+import type { DataWitnesses } from '../../../planning/recovery/surviving-copies.ts';
+import { type DiskSearch, placeSurvivor } from './surviving-disk.ts';
 import { CloudDisks } from '../../volumes/cloud-disks.ts';
 import { type DataSource, noVolumeBackup } from './restore-copy.ts';
-import { adoptedDisk, currentDisk, type DiskEntry } from '../../../planning/disks/record.ts';
+import { currentDisk, type DiskEntry } from '../../../planning/disks/record.ts';
 import type { MoveOptions, VolumeAccess } from '../../volumes/volume-access.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
-import { STACK_LABEL } from '../../../planning/docker/objects.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import type { VolumeCopy } from '../../../planning/volumes/restore.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
@@ -19,8 +20,7 @@ import { nameForReplaced, activateData } from '../../../swarm/backups/node-data.
 import { diskName } from '../../../planning/disks/keys.ts';
 import { diskPath } from '../../../swarm/volumes/node-disks.ts';
 import { saveDisk, diskRecord } from '../../../swarm/volumes/disk-record.ts';
-import { type VolumeView, servicesUsing, eligibleHosts, dockerNodeOf } from '../../../planning/volumes/locate.ts';
-import { hostsForDisk } from '../../../planning/volumes/locate-disks.ts';
+import { type VolumeView, eligibleHosts } from '../../../planning/volumes/locate.ts';
 import { listCloudDisks } from '../../disks/list-disks.ts';
 import { lookFor } from '../../../concurrency/poll.ts';
 import { readVolumeView } from '../../../swarm/volumes/read-view.ts';
@@ -73,7 +73,8 @@ export async function refuseUnrecordedDisk(
   if (cluster === null || (cluster.hasEnded && overwrite) || currentDisk(volume, view) !== undefined) return;
 
   const machines = Object.values(ws.cluster().state.machines);
-  const [disk] = survivingDisks(volume, await observeDisks(ws, machines, view.disks ?? []));
+  const disks = await observeDisks(ws, machines, view.disks ?? []);
+  const disk = disksOfVolume(volume, disks, []).find(({ key }) => !disks.saved.some((one) => one.key === key));
   if (disk === undefined) return;
 
   const message = `Disk ${diskName(disk)} has volume ${volume}, and may be newer than the backup`;
@@ -107,22 +108,28 @@ export async function observeDisks(
 }
 
 /** Gives a new cluster the backup's record of disks. */
-export async function writeDiskRecord(swarm: Swarm, disks: ObservedDisks): Promise<void> {
+export async function writeDiskRecord(swarm: Swarm, disks: ObservedDisks, witnesses: DataWitnesses): Promise<void> {
   if (disks.saved.length === 0) return;
 
   const stored = await diskRecord.read(swarm);
   if (stored?.text === null)
-    await diskRecord.write(swarm, { ...stored.value, disks: restoredDiskRecord(disks) }, stored);
+    await diskRecord.write(swarm, { ...stored.value, disks: restoredDiskRecord(disks, witnesses) }, stored);
 }
 
-interface DiskRestore {
+interface DiskRestore extends DiskSearch {
   readonly source: DiskSource;
-  readonly disks: ObservedDisks;
   readonly report: (note: string) => void;
 }
 
-/** Gives the volume to a node during a cluster restore. `backup` is null if a surviving disk is used. */
-export async function restoreDisk(ws: Workspace, access: VolumeAccess, restore: DiskRestore): Promise<RestoredDisk> {
+/**
+ * Gives the volume to a node during a cluster restore. `backup` is null if a surviving disk is used. Returns null if
+ * the volume was on a node during the backup, and no later disk counts.
+ */
+export async function restoreDisk(
+  ws: Workspace,
+  access: VolumeAccess,
+  restore: DiskRestore,
+): Promise<RestoredDisk | null> {
   const { source, disks, report } = restore;
   const { volume } = source;
   const options = { timeoutMs: STOP_MS, report };
@@ -135,7 +142,7 @@ export async function restoreDisk(ws: Workspace, access: VolumeAccess, restore: 
     ws.tell('disk_attached', `Volume ${volume} uses its surviving disk on ${placed}, which is newer than the backup.`);
     return { node: placed, backup: null };
   }
-  if (placed !== null && !(ws.choice.allowDataLoss && recorded !== undefined))
+  if (placed !== null && !ws.choice.allowDataLoss)
     throw new BeltError(
       placed.code,
       `${placed.message.replace(/\.$/, '')}. To use the older backup instead, run belt backup restore --volume ${volume} --overwrite`,
@@ -143,54 +150,15 @@ export async function restoreDisk(ws: Workspace, access: VolumeAccess, restore: 
 
   if (placed !== null)
     ws.tell('volume_backup', `Volume ${volume} gets its backup because of --allow-data-loss. ${placed.message}`);
+  if (recorded === undefined) return null;
 
   const backup = await source.open();
-  if (backup === undefined || recorded === undefined) throw noVolumeBackup(volume);
+  if (backup === undefined) throw noVolumeBackup(volume);
   await using node = await access.open(source.node);
   const activate = await stageForDisk(ws, access, { former: recorded, node, backup }, options);
   await notePlacement(access.swarm, source, backup.savedAt);
   await activate();
   return { node: node.name, backup };
-}
-
-/** Returns the node of the newest complete disk, or null if none has survived. Throws if that is unknown. */
-async function placeSurvivor(
-  ws: Workspace,
-  cloud: CloudDisks,
-  access: VolumeAccess,
-  { source: saved, disks }: DiskRestore,
-  view: VolumeView,
-): Promise<string | null> {
-  const { swarm } = access;
-  const { volume } = saved;
-  const recorded = currentDisk(volume, view);
-  const failure = disks.failures.get((recorded ?? currentDisk(volume, { disks: disks.saved }))?.driver ?? '');
-  if (failure !== undefined)
-    throw new BeltError('driver_unavailable', `Cannot find out whether its disk has survived: ${failure}`);
-
-  const stack = servicesUsing(volume, view.workload)[0]?.labels[STACK_LABEL] ?? '';
-  const entryOf = (disk: ListedDisk): DiskEntry => {
-    const machines = [saved.node, ...view.hosts.map(({ name }) => name)].map((name) => swarm.machine(name));
-    const near = machines.find((one) => one?.driver === disk.driver && one.region === disk.region);
-    const owner = { volume, stack, driver: disk.driver, datacenter: near?.datacenter ?? disk.region };
-    return view.disks?.find(({ key }) => key === disk.key) ?? adoptedDisk(disk, owner);
-  };
-
-  const survivors = survivingDisks(volume, disks).map(entryOf);
-  const isNewest = recorded !== undefined && survivors.every(({ key }) => key <= recorded.key);
-  for (const disk of isNewest ? [recorded] : survivors) {
-    const node = (await cloud.read(disk)) && (await place(cloud, access, disk, saved, view));
-    if (node === null) continue;
-
-    const others = survivors.filter(({ key }) => key !== disk.key).map(diskName);
-    if (others.length > 0)
-      ws.tell(
-        'disk_kept',
-        `Volume ${volume} uses its newest complete disk, ${diskName(disk)}. These are kept: ${others.join(', ')}.`,
-      );
-    return node;
-  }
-  return null;
 }
 
 interface DiskSource extends VolumeCopy {
@@ -210,38 +178,4 @@ async function awaitNode(access: VolumeAccess, node: string): Promise<VolumeView
     return eligibleHosts([], view).some(({ name }) => name === node || node === '') ? view : null;
   };
   return (await lookFor(check, { forMs: 20_000, everyMs: 500 }, access.signal)) ?? read();
-}
-
-/**
- * Returns the disk's node, or null for an incomplete disk. The former cluster may still run, so a restore takes no disk
- * from a machine that runs outside the restored swarm.
- */
-async function place(
-  cloud: CloudDisks,
-  access: VolumeAccess,
-  disk: DiskEntry,
-  saved: VolumeCopy,
-  view: VolumeView,
-): Promise<string | null> {
-  const holder = await cloud.attachment(disk);
-  const member = view.hosts.find((host) => host.name === holder?.name && dockerNodeOf(host, view)?.ready);
-  if (holder !== null && member === undefined && (await cloud.isRunning(disk, holder.id)))
-    throw new BeltError(
-      'refused',
-      `Its disk is attached to ${holder.name ?? holder.id}, which runs outside the restored swarm`,
-    );
-
-  const hosts = hostsForDisk({ ...disk, node: saved.node }, view);
-  const former = view.hosts.find(({ name, datacenter }) => name === saved.node && datacenter === disk.datacenter);
-  const target = member ?? hosts[0] ?? former;
-  if (target === undefined)
-    throw new BeltError('refused', `Its disk has survived, but no node in ${disk.datacenter} can attach it`);
-
-  await using node = await access.open(target.name);
-  if (disk.state !== 'current' && !(await cloud.isComplete(disk, node))) {
-    await cloud.detach(disk);
-    return null;
-  }
-  await cloud.place({ ...disk, datacenter: target.datacenter ?? disk.datacenter }, node);
-  return target.name;
 }

@@ -8,7 +8,6 @@ import {
   awaitStarted,
   awaitPins,
   pinVolumes,
-  setHome,
   startService,
   stopService,
 } from '../../../swarm/volumes/volume-services.ts';
@@ -27,11 +26,12 @@ import { DataLock } from '../../../swarm/volumes/data-lock.ts';
 import { sourceInCluster } from './data-source.ts';
 import type { DataRestore } from '../../../schemas/restores.ts';
 import type { LaterMigrations } from '../../../planning/backups/migrations.ts';
-import { warnOfMigrations, publishHistory, archiveDestinations } from './after-restore.ts';
+import { archiveDestinations } from '../../volumes/publish-history.ts';
+import { foundSwitches, switchData } from '../../volumes/switch-data.ts';
+import { warnOfMigrations } from '../../volumes/warn-migrations.ts';
 import { updateRestores, readRestores, readDataHistory, endDataRestores } from '../../../swarm/records/restores.ts';
 import { nodesFoundEmpty, pendingMarks, isRestoreOf } from '../../../planning/recovery/unfinished.ts';
 import { mergeHistories } from '../../../planning/backups/history.ts';
-import { noteRestored } from '../../../swarm/volumes/restored-data.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
 import { type ClusterData, type DataChoice, findArchive, findData, type FoundData, noVersion } from './find-data.ts';
 import { omissionWarnings } from '../../../planning/volumes/omissions.ts';
@@ -131,7 +131,9 @@ function restoreFrom(
       const view = await syncData(leased, access, { names: [volume] });
       const { swarm } = access;
       const restores = await readRestores(swarm);
-      const history = mergeHistories(await readDataHistory(swarm), pendingMarks(restores));
+      const stored = await readDataHistory(swarm);
+      const found = foundSwitches(view, [request.original ?? volume], stored);
+      const history = mergeHistories(stored, found, pendingMarks(restores));
       const backup = await choose(leased, {
         view: { ...view, history },
         archiveDestinations: () => archiveDestinations(leased, swarm),
@@ -162,7 +164,7 @@ function restoreFrom(
       if (replaces) await leased.ask({ code: 'restore', message, default: false });
       const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
         withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
-          execute(leased, access, plan, backup, { ...request, report: (note) => report({ note }) }),
+          execute(leased, access, plan, backup, { ...request, view, report: (note) => report({ note }) }),
         ),
       );
       return {
@@ -184,7 +186,7 @@ async function execute(
   access: VolumeAccess,
   { node: name, services, pins, replaces, starts, isHome, disk }: RestorePlan,
   backup: DataSource,
-  options: DataRequest & { readonly report: (note: string) => void },
+  options: DataRequest & { readonly view: VolumeView; readonly report: (note: string) => void },
 ): Promise<string | null> {
   const { swarm, signal } = access;
   const { volume, report, timeoutMs } = options;
@@ -234,15 +236,15 @@ async function execute(
     throw error;
   }
 
-  if (pins) await setHome(swarm, [volume], name, 'restored');
-  await noteRestored(swarm, copy, backup);
+  const change = { volumes: [volume], node: name, origin: backup, before: options.view, isHome: pins, session: node };
+  const { published } = await switchData(ws, access, change);
   if (pins) await awaitPins(swarm, [volume], name, wait);
 
   const started = [];
   for (const service of services)
     if (await startService(swarm, service, (one) => one.volume === volume && (pins || one.node === name)))
       started.push(service);
-  await publishHistory(ws, swarm, [volume], backup.isForeign ? undefined : backup.destination);
+  await published;
   await endDataRestores(swarm, isOwn);
 
   await awaitStarted(

@@ -21,6 +21,7 @@ import type { RestoreRequest } from './request.ts';
 import type { DataSource } from '../data/restore-copy.ts';
 import type { RestoreSource } from './source.ts';
 import type { StartOrder } from './start-order.ts';
+import type { DataHistory } from '../../../planning/backups/history.ts';
 
 export interface VolumeOutcome extends VolumeCopy {
   /** `kept`: the node still had data, which is newer than the backup. */
@@ -45,6 +46,8 @@ export interface CopyProgress {
 }
 
 export class DataProgress {
+  /** The stamps on the surviving nodes. */
+  stamps: DataHistory = [];
   /** The copies that were empty before Docker was restored, by `copyKey()`. */
   readonly marked = new Set<string>();
   /** The empty directories on surviving workers that no task can mount yet. */

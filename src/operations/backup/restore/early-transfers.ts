@@ -36,7 +36,7 @@ export class EarlyTransfers implements AsyncDisposable {
     const script = renderShell('volumes/layers.sh');
     const send = async ({ digest, size, open }: Layers[number]): Promise<void> => {
       const words = ['stage_layer', digest.slice('sha256:'.length), String(Math.ceil(size / 1024))];
-      const node = await this.#session(manager, signal);
+      const node = await this.session(manager, signal);
       const { stream, ready, done } = await node.start('store a layer', words, { script });
       try {
         await ready;
@@ -56,7 +56,7 @@ export class EarlyTransfers implements AsyncDisposable {
       const backup = await open();
       if (backup === undefined || isBindPath(backup.source)) return;
 
-      const node = await this.#session(copy.node, signal);
+      const node = await this.session(copy.node, signal);
       if (await holdsData(node, backup.source)) return;
 
       this.empty.add(copyKey(copy));
@@ -89,8 +89,10 @@ export class EarlyTransfers implements AsyncDisposable {
       await session.then((node) => node[Symbol.asyncDispose]()).catch(() => undefined);
   }
 
-  #session(name: string, signal: AbortSignal): Promise<NodeVolumes> {
+  /** The one session on a node, which stays open until the restore's stage ends. */
+  session(name: string, signal: AbortSignal): Promise<NodeVolumes> {
     const session = this.#sessions.get(name) ?? this.#open(name, signal);
+    session.catch(() => undefined);
     this.#sessions.set(name, session);
     return session;
   }

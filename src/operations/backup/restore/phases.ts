@@ -14,6 +14,7 @@ import { placeVolume } from './phases/place-data.ts';
 import { recordServers, recordServersInFile } from './phases/servers.ts';
 import * as start from './phases/start-services.ts';
 import * as swarm from './phases/swarm.ts';
+import { consultSurvivors } from './phases/witnesses.ts';
 
 type Planned = Pick<Restore, 'plan' | 'request'>;
 
@@ -98,9 +99,16 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
     ),
 
     {
+      id: 'stamps',
+      title: 'checking the surviving data',
+      after: ['still lost'],
+      isNeeded: plan.copies.length > 0,
+      run: consultSurvivors,
+    },
+    {
       id: 'mark',
       title: 'marking the empty volumes',
-      after: ['still lost'],
+      after: ['stamps'],
       isNeeded: plan.copies.some(({ exposedOn }) => exposedOn !== null),
       run: markEmptyCopies,
     },
@@ -251,7 +259,7 @@ function copyTitle(volume: string, copies: readonly PlannedCopy[]): string {
   if (savedAt === undefined && !copies.some(({ isOnDisk }) => isOnDisk)) return `checking ${describeData(volume)}`;
 
   const moment = savedAt === undefined ? '' : ` as of ${new Date(savedAt).toISOString()}`;
-  return `restore ${describeData(volume)}${moment} unless the node has data, and start its services`;
+  return `restore ${describeData(volume)}${moment} unless a node has the current data, and start its services`;
 }
 
 const recordPhases = (restore: Planned): Phase<Restore>[] => [

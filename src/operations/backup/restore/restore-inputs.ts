@@ -8,7 +8,7 @@ import { type OpenState, openState } from '../inspect-backups.ts';
 import type { BackupChoice, ChosenBackup } from '../../backup-store/list-backups.ts';
 import { spanOf } from '../../../range/counted.ts';
 import { readFactsCache } from '../../../workspace/facts/cache.ts';
-import { marksOf } from '../../../planning/backups/history.ts';
+import { changesLine, marksOf } from '../../../planning/backups/history.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
@@ -67,8 +67,12 @@ function warnIfOld(ws: WorkspaceView, { manifest }: CatalogEntry, { setup: { sch
 export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
   const { id, missing } = entry.manifest;
   const others = wanted.flatMap(({ name, node, version }) => {
-    const [mark] = marksOf({ name, node }, catalog.history);
-    const isElsewhere = mark !== undefined && version?.id !== id && (version?.savedAt ?? -1) < mark.from;
+    const mark = marksOf({ name, node }, catalog.history).find(changesLine);
+    const isElsewhere =
+      mark !== undefined &&
+      (mark.stamp?.how ?? 'restored') === 'restored' &&
+      version?.id !== id &&
+      (version?.savedAt ?? -1) < mark.from;
     if (isElsewhere)
       return `The ${describeData(name)} was last restored from a backup that this destination lacks, so ${version === undefined ? 'its services stay stopped' : `it comes from the older backup ${version.id}`}.`;
     if (version === undefined) return `No backup has ${describeData(name)} on ${node}, so its services stay stopped.`;

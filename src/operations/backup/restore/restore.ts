@@ -112,7 +112,8 @@ async function confirm({ ws, plan, source, observed }: Restore): Promise<void> {
   items.push('Changes since the backup will be lost, and the join tokens will change.');
 
   const copies = plan.copies.filter(({ backup }) => backup !== null).map(({ volume, node }) => `${volume} on ${node}`);
-  if (copies.length > 0) items.push(`Volumes are restored unless their node still has data: ${listSome(copies)}.`);
+  if (copies.length > 0)
+    items.push(`Volumes are restored unless a node still has their current data: ${listSome(copies)}.`);
 
   const doubts = plan.verdict.warnings;
   for (const doubt of doubts) ws.tell('recovery_unverified', doubt);

@@ -150,6 +150,7 @@ export async function fullSource(
   return {
     backup,
     copies,
+    witnesses: { history: inputs.catalog.history, savedAt: entry.manifest.takenAt },
     hasImages: setup.images.length > 0 || backup.images != null,
     lacksImages: false,
     setup: {
@@ -213,6 +214,7 @@ export async function fileSource(ws: WorkspaceView, state: StateFile, request: R
   return {
     backup,
     copies,
+    witnesses: { history: beside?.catalog.history ?? [], savedAt: Date.parse(backup.agents.takenAt) },
     hasImages: backup.images != null,
     lacksImages: backup.excluded?.images.some((image) => storedDigest(image) !== null) === true,
     setup: null,

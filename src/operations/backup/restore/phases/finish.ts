@@ -19,7 +19,7 @@ import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
 import { declaredAddresses } from '../../../load-balancers/find-balancers.ts';
 import { reconnectFromClusterFile } from '../../../load-balancers/lifecycle.ts';
 import { restoreRecords } from '../../../resources/copied-records.ts';
-import { publishHistory } from '../../data/after-restore.ts';
+import { publishHistory } from '../../../volumes/publish-history.ts';
 import { awaitApplication } from '../await-application.ts';
 import type { Restore } from '../context.ts';
 import { repeatGroupSetup, restoreGroups } from '../restore-groups.ts';
@@ -92,10 +92,10 @@ export function endFullRestore(restore: Restore): Promise<void> {
     // After a finished restore, the newer backups are the restored cluster's own.
     if ((await readRestores(swarm)).cluster?.hasEnded !== true) {
       const at = stateMoment(catalog.entries[0] ?? entry).savedAt;
-      await recordMarks(swarm, [...catalog.history, { name: STATE, node: null, at, from: stateMoment(entry).savedAt }]);
+      await recordMarks(swarm, [{ name: STATE, node: null, at, from: stateMoment(entry).savedAt }]);
     }
 
-    await publishHistory(ws, swarm, volumesOf(restore), destination);
+    await publishHistory(ws, swarm, { changed: volumesOf(restore), source: destination, isDue: true });
     await attempt(restore, 'record the end of the restore in the destination', () =>
       writeRestoreMarker(destination, null),
     );
@@ -113,7 +113,7 @@ export function endFileRestore(restore: Restore): Promise<void> {
       ),
     );
 
-    await publishHistory(ws, swarm, volumesOf(restore), source.catalog?.destination);
+    await publishHistory(ws, swarm, { changed: volumesOf(restore), source: source.catalog?.destination, isDue: true });
     await endClusterRestore(ws, swarm);
   });
 }

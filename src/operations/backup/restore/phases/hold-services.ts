@@ -14,7 +14,7 @@ import { isRestoreOf } from '../../../../planning/recovery/unfinished.ts';
 import { isBindPath } from '../../../../planning/volumes/copies.ts';
 import type { VolumeCopy } from '../../../../planning/volumes/restore.ts';
 import { blockMounts, holdsData, markIfEmpty, unblockMounts } from '../../../../swarm/backups/node-data.ts';
-import { readRestores, updateRestores } from '../../../../swarm/records/restores.ts';
+import { readDataHistory, readRestores, updateRestores } from '../../../../swarm/records/restores.ts';
 import { readWorkload } from '../../../../swarm/tasks/read-workload.ts';
 import { readDataRecord } from '../../../../swarm/volumes/data-record.ts';
 import { readDisks } from '../../../../swarm/volumes/disk-record.ts';
@@ -25,6 +25,7 @@ import type { CopyProgress, DataProgress, SwarmStage } from '../context.ts';
 import { NODE_CONCURRENCY } from '../early-transfers.ts';
 import { openCopy } from '../source.ts';
 import { holdDependents } from '../start-order.ts';
+import { copyHostOf } from '../../../../swarm/volumes/read-view.ts';
 
 /** How long Docker's API may take to come up. */
 const ENGINE = { forMs: 60_000, everyMs: 250 } as const;
@@ -89,7 +90,7 @@ export async function holdServices(stage: SwarmStage): Promise<void> {
   await unblock(access, data.blocked);
 }
 
-async function observeData({ plan, data, session, transfers }: SwarmStage): Promise<ObservedData> {
+async function observeData({ ws, plan, data, session, transfers }: SwarmStage): Promise<ObservedData> {
   const { swarm, signal } = session.access;
   const read = () => whileFailing('unreachable', () => readWorkload(swarm), ENGINE, signal);
   const workload = plan.backup.docker === null ? data.workload : await whileFailing('engine', read, ENGINE, signal);
@@ -99,14 +100,16 @@ async function observeData({ plan, data, session, transfers }: SwarmStage): Prom
   const machines = [...session.machines.keys()].map((name) => ({ name, isNode: false }));
   const paths = plan.copies.map(({ volume }) => volume).filter(isBindPath);
   const hosts = [...(await readData(swarm, machines, null, signal, paths))].map(([name, found]) => {
-    const { labels = {}, dockerId = null } = nodes.find((node) => node.name === name) ?? {};
-    return { name, data: found, labels, dockerId };
+    const { id = '', dockerId = null } = nodes.find((node) => node.name === name) ?? {};
+    return { ...copyHostOf(swarm, { name, id }), data: found, dockerId };
   });
 
   return {
     hosts,
     workload,
     restores,
+    history: await readDataHistory(swarm),
+    allowDataLoss: ws.choice.allowDataLoss === true,
     record: await readDataRecord(swarm),
     disks: await readDisks(swarm),
     marked: data.marked,

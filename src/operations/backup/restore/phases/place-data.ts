@@ -1,8 +1,11 @@
 /** The phase that puts the copies of one volume or bind mount in place. A failure affects only its own copy. */
 import { eachOf } from '../../../../concurrency/fan-out.ts';
-import { BeltError, failureIn } from '../../../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../../../errors.ts';
 import { type CopyDecision, copyKey } from '../../../../planning/recovery/decide-data.ts';
-import { pinLabel } from '../../../../planning/volumes/pin-label.ts';
+import { describeData } from '../../../../planning/volumes/copies.ts';
+import { labelCommand } from '../../../../planning/volumes/rules.ts';
+import { formatCommand } from '../../../../hint.ts';
+import { compressNames } from '../../../../range/compress.ts';
 import { activateData, holdsData, nameForReplaced } from '../../../../swarm/backups/node-data.ts';
 import { notePlacement } from '../../../../swarm/records/restores.ts';
 import type { VolumeAccess } from '../../../volumes/volume-access.ts';
@@ -20,16 +23,21 @@ export function failCopy(copy: CopyProgress, error: unknown): void {
 }
 
 export async function placeVolume(stage: DataStage, volume: string, signal: AbortSignal): Promise<void> {
-  const { ws, data, observed, report } = stage;
+  const { ws, plan, data, observed, report } = stage;
   const access = stage.volumes(signal);
 
   const place = async ({ decision }: CopyProgress): Promise<CopyProgress['placed']> => {
     const { node, copy, action } = decision;
-    if (action === 'keep' || copy === undefined) return { node, backup: null };
-    if (!copy.isOnDisk) return { node, backup: await data.transfer(node, () => unpack(stage, access, decision)) };
+    if (action === 'choose') throw choiceRequired(decision);
+
+    warnOfUnusedCopies(stage, decision);
+    if (action !== 'restore') return { node, backup: null };
 
     const source = { volume, node, open: () => openCopy(ws, stage, copy) };
-    return data.diskSlot(() => restoreDisk(ws, access, { source, disks: observed.disks, report }));
+    const restore = { source, disks: observed.disks, savedAt: plan.witnesses.savedAt, report };
+    const onDisk = copy.isOnDisk ? await data.diskSlot(() => restoreDisk(ws, access, restore)) : null;
+    if (onDisk !== null || copy.wasEmpty) return onDisk ?? { node, backup: null };
+    return { node, backup: await data.transfer(node, () => unpack(stage, access, decision)) };
   };
 
   await eachOf(data.byVolume.get(volume) ?? [], async (copy) => {
@@ -41,20 +49,37 @@ export async function placeVolume(stage: DataStage, volume: string, signal: Abor
   });
 }
 
+/** Names each candidate with the command that starts the services on it. */
+function choiceRequired({ volume, node, others, copy }: CopyDecision): BeltError {
+  const choices = others.map(
+    (other) =>
+      `${other} has data in this volume that may be newer. To use it, run ${formatCommand(labelCommand(other, volume))}.`,
+  );
+  const restore = cmd`belt backup restore ${[...copy.selection]} --volume ${volume} --node ${node} --overwrite`;
+  if (copy.backup !== null) choices.push(`To use the backup, run ${formatCommand(restore)}.`);
+  return new BeltError('refused', `belt cannot tell which copy is current. ${choices.join(' ')}`);
+}
+
+function warnOfUnusedCopies({ ws }: DataStage, { volume, others, action, node }: CopyDecision): void {
+  const unused = others.filter((other) => other !== node);
+  if (unused.length === 0) return;
+
+  const used = action === 'restore' ? 'its backup' : `the copy on ${node}`;
+  ws.tell(
+    'data_kept',
+    `The ${describeData(volume)} continues from ${used}. The copy on ${compressNames(unused)} is kept, but not used.`,
+  );
+}
+
 /** Returns the restored backup, or null if the node has gained data since the decision. */
 async function unpack(stage: DataStage, access: VolumeAccess, decision: CopyDecision): Promise<DataSource | null> {
   const { ws, data, transfers, report } = stage;
-  const { volume, node: name, other, copy, replaces } = decision;
+  const { volume, node: name, others, copy, replaces } = decision;
   access.signal.throwIfAborted();
-  if (other !== undefined)
-    throw new BeltError(
-      'refused',
-      `${other} has data in this volume that may be newer. To use it, run belt swarm label ${other} ${pinLabel(volume)}=true, and then belt volume move ${volume} ${other}`,
-    );
 
   await using node = await access.open(name);
   const backup = await openCopy(ws, stage, copy);
-  const isIncluded = copy?.within.some((path) => data.filled.has(copyKey({ volume: path, node: name })));
+  const isIncluded = copy.within.some((path) => data.filled.has(copyKey({ volume: path, node: name })));
   if (backup !== undefined && isIncluded && (await holdsData(node, volume))) return backup;
   if (!replaces && (await holdsData(node, backup?.source ?? volume))) return null;
   if (backup === undefined) throw noVolumeBackup(volume);
@@ -65,10 +90,11 @@ async function unpack(stage: DataStage, access: VolumeAccess, decision: CopyDeci
   await activateData(node, backup, keepAs);
   data.filled.add(copyKey(decision));
 
-  if (replaces && (await holdsData(node, keepAs)))
-    ws.tell(
-      'volume_backup',
-      `A task wrote to ${volume} on ${name} before it was restored. Its files are in ${keepAs}.`,
-    );
+  if (replaces && (await holdsData(node, keepAs))) {
+    const what = others.includes(name)
+      ? `${name} had other data in ${volume}`
+      : `A task wrote to ${volume} on ${name} before it was restored`;
+    ws.tell('volume_backup', `${what}. Its files are in ${keepAs}.`);
+  }
   return backup;
 }

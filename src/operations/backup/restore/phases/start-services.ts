@@ -8,9 +8,12 @@ import type { VolumeCopy } from '../../../../planning/volumes/restore.ts';
 import { stoppedIn } from '../../../../planning/volumes/stopped.ts';
 import { endDataRestores, readRestores } from '../../../../swarm/records/restores.ts';
 import { readReleaseFacts } from '../../../../swarm/stacks/release-facts.ts';
-import { noteRestored, restoreDataRecord } from '../../../../swarm/volumes/restored-data.ts';
-import { attachVolume, awaitStarted, setHome, startService } from '../../../../swarm/volumes/volume-services.ts';
-import { warnOfMigrations } from '../../data/after-restore.ts';
+import { restoreDataRecord } from '../../../../swarm/volumes/restored-data.ts';
+import { attachVolume, awaitStarted, startService } from '../../../../swarm/volumes/volume-services.ts';
+import { switchData } from '../../../volumes/switch-data.ts';
+import { warnOfMigrations } from '../../../volumes/warn-migrations.ts';
+import { isAheadOf } from '../../../../planning/backups/migrations.ts';
+import { describeData } from '../../../../planning/volumes/copies.ts';
 import type { CopyProgress, DataStage } from '../context.ts';
 import type { DataSource } from '../../data/restore-copy.ts';
 import { openCopy } from '../source.ts';
@@ -47,12 +50,22 @@ async function finishCopy(
   const { swarm } = stage.volumes();
   const decision = { ...progress.decision, node: placed.node };
   const { volume, node, action, isHome, services } = decision;
-  const mount = decision.copy?.mount;
+  const mount = decision.copy.mount;
   const backup = placed.backup ?? (await placedEarlier(stage, decision));
 
   const isWaiting = action !== 'keep' || services.some(({ labels }) => stoppedIn(labels) !== null);
-  if (isHome && isWaiting) await setHome(swarm, [volume], node, 'restored');
-  if (backup !== null) await recordBackup(stage, decision, backup);
+  if ((isHome && isWaiting) || backup !== null) {
+    const session = isHome ? stage.transfers.session(node, stage.volumes().signal) : null;
+    await switchData(ws, stage.volumes(), {
+      volumes: [volume],
+      node,
+      origin: backup ?? 'moved',
+      before: null,
+      isHome,
+      session,
+    });
+  }
+  await warnOfGaps(stage, decision, backup);
 
   if (mount && backup !== null && services.length === 0)
     ws.tell(
@@ -71,13 +84,20 @@ async function finishCopy(
   progress.ended.resolve();
 }
 
-async function recordBackup({ ws, data, volumes }: DataStage, copy: CopyDecision, backup: DataSource): Promise<void> {
-  const { swarm } = volumes();
-  await noteRestored(swarm, copy, backup);
+async function warnOfGaps(stage: DataStage, { volume }: CopyDecision, backup: DataSource | null): Promise<void> {
+  const { ws, data, source } = stage;
+  if (backup === null) {
+    if (source.full !== null && isAheadOf(source.full.entry, volume, source.full.catalog))
+      ws.tell(
+        'stack_warning',
+        `The surviving data of ${describeData(volume)} includes a migration from after the restored release. Deploy the current version.`,
+      );
+    return;
+  }
 
-  data.releases ??= await readReleaseFacts(swarm);
-  warnOfMigrations(ws, copy.volume, backup, { workload: data.workload, releases: data.releases });
-  for (const warning of omissionWarnings('backup', { ...backup, name: copy.volume })) ws.tell('data_omitted', warning);
+  data.releases ??= await readReleaseFacts(stage.volumes().swarm);
+  warnOfMigrations(ws, volume, backup, { workload: data.workload, releases: data.releases });
+  for (const warning of omissionWarnings('backup', { ...backup, name: volume })) ws.tell('data_omitted', warning);
 }
 
 /** The backup that an interrupted run has put in place. Null if the node's data has another origin. */
@@ -85,7 +105,7 @@ async function placedEarlier(stage: DataStage, decision: CopyDecision): Promise<
   const { data: awaited } = await readRestores(stage.volumes().swarm);
   const entries = awaited.filter((entry) => isRestoreOf(entry, decision));
   // A later restore of this volume alone has an entry of its own, and may have replaced the data.
-  if (entries.length !== 1 || entries[0]?.placed === undefined || decision.copy?.node !== decision.node) return null;
+  if (entries.length !== 1 || entries[0]?.placed === undefined || decision.copy.node !== decision.node) return null;
 
   const backup = await openCopy(stage.ws, stage, decision.copy);
   return backup?.savedAt === entries[0].placed ? backup : null;

@@ -4,7 +4,7 @@ import { formerManagers } from '../../../../planning/recovery/recreate-plan.ts';
 import { refuseReturnedManagers } from '../../../../planning/recovery/restore-nodes.ts';
 import type { Step } from '../../../../planning/steps/step.ts';
 import { journalDecision } from '../../../../swarm/records/journal.ts';
-import { updateRestores } from '../../../../swarm/records/restores.ts';
+import { recordMarks, updateRestores } from '../../../../swarm/records/restores.ts';
 import { endLostOperations } from '../../../../swarm/records/unfinished.ts';
 import { restoreLayers, savedLayers } from '../../data/image-layers.ts';
 import { layersOf, restoreImages } from '../../../images/image-backup.ts';
@@ -49,8 +49,14 @@ export function sendVolumes(stage: SwarmStage, node: string, signal: AbortSignal
   return stage.transfers.sendVolumes(sources, stage.report, signal);
 }
 
-/** Gives the restored managers the record of this restore, and that of the disks. A rerun keeps what they know. */
-export async function handOverRestore({ source: { record }, observed, session }: SwarmStage): Promise<void> {
+/** Gives the restored managers the records of this restore, the disks and the switches. A rerun keeps what they know. */
+export async function handOverRestore({
+  source: { record },
+  plan,
+  data,
+  observed,
+  session,
+}: SwarmStage): Promise<void> {
   const { swarm } = session.access;
   await updateRestores(swarm, ({ cluster }) => ({
     cluster: {
@@ -61,7 +67,8 @@ export async function handOverRestore({ source: { record }, observed, session }:
       startedAt: Math.max(record.startedAt, cluster?.startedAt ?? 0),
     },
   }));
-  await writeDiskRecord(swarm, observed.disks);
+  await writeDiskRecord(swarm, observed.disks, plan.witnesses);
+  await recordMarks(swarm, [...plan.witnesses.history, ...data.stamps]);
 }
 
 export async function joinStragglers({ recovery, actions, findings }: SwarmStage): Promise<void> {

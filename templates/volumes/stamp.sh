@@ -1,0 +1,27 @@
+# The stamp of a copy (src/planning/backups/history.ts). It is never among the application's files.
+# A node keeps the stamps of its own copies in one directory. A disk has its stamp in the first 1,024 bytes of its device,
+# which ext4 leaves to a boot loader.
+stamps=$root/belt-stamps
+
+# write_stamp NAME TEXT
+write_stamp() {
+  file=$stamps/$(key_of "$1")
+  mkdir -p "$stamps" && printf '%s\n' "$2" >"$file.new" && sync "$file.new" && mv "$file.new" "$file" && sync "$stamps"
+}
+
+read_stamps() {
+  ready
+  for name; do [ ! -f "$stamps/$(key_of "$name")" ] || head -c 8192 "$stamps/$(key_of "$name")" || exit 1; done
+}
+
+# write_disk_stamp KEY TEXT
+write_disk_stamp() {
+  [ -b "/dev/disk/by-uuid/$1" ] || fail 'its device is missing'
+  printf '%-1023.1023s\n' "$2" | dd of="/dev/disk/by-uuid/$1" bs=1024 count=1 iflag=fullblock conv=nocreat,notrunc,fsync status=none
+}
+
+# read_disk_stamp KEY: the first line has the time of the last writable mount, which ext4 keeps in its superblock.
+read_disk_stamp() {
+  ready
+  od -An -tu4 -j 1068 -N 4 "/dev/disk/by-uuid/$1" && head -c 1024 "/dev/disk/by-uuid/$1" | tr -d '\000'
+}

@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest';
+
+import { ALL_COMMANDS } from '../../src/cli/commands.ts';
+import { launch } from './launch.ts';
+
+/** These reach data only through the code of a command that the enumeration runs, or delete a copy as an ending does. */
+const SAME_AS = {
+  'volume move': ['swarm replace', 'swarm availability', 'group scale', 'group rollback', 'group rm'],
+  restart: ['stop', 'swarm upgrade', 'network migrate', 'swarm promote', 'swarm demote'],
+  rm: ['swarm leave', 'doctor', 'cluster rm'],
+  deploy: ['stack deploy', 'service run'],
+  apply: ['plan'],
+  'backup create': ['backup schedule'],
+};
+
+/** A command can change data if it can be told to give up, move or replace some, or if it changes volumes or backups. */
+async function commandsThatChangeData() {
+  const paths = [];
+  for (const { path, load } of ALL_COMMANDS) {
+    const flags = Object.keys((await load()).command.options ?? {});
+    const hasDataFlag = flags.some((flag) => /^(allow-data-loss|move-volumes|overwrite)$/.test(flag));
+    if (hasDataFlag || (/^(volume|disk|backup) /.test(path) && flags.includes('dry-run'))) paths.push(path);
+  }
+  return paths;
+}
+
+const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
+
+test('every history of two operations keeps its rows, and no command that changes data is left out', async () => {
+  const summary = await launch('--enumerate', '2');
+  expect(reportsOf(summary)).toBe('');
+
+  const covered = Object.keys(summary.commands).flatMap((path) => [path, ...(SAME_AS[path] ?? [])]);
+  expect((await commandsThatChangeData()).filter((path) => !covered.includes(path))).toEqual([]);
+}, 1_200_000);
+
+test('a killed operation loses no rows', async () => {
+  const only = 'a restore while the node is off on a disk, go back';
+  const summary = await launch('--enumerate', '1', '--kills', '3', '--only', only);
+  expect(reportsOf(summary)).toBe('');
+  expect(summary.histories).toBeGreaterThan(10);
+}, 600_000);

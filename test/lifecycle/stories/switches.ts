@@ -1,0 +1,158 @@
+/** Switches of data that the enumeration does not reach: absent witnesses, branches, and data from belt 0.5. */
+import * as story from './steps.ts';
+
+const { ALWAYS, CREATE, DEPLOY, HEALTHY, POWER_ON, REPAIR, RESTORE, WORKERS, WRITE } = story;
+const { breaks, edit, lose, ok, powerOff, quiet, refused, run, setUp, start, wait } = story;
+
+const RECOVER = `${RESTORE} --create --timeout 30s`;
+const RESTORE_FIRST = 'backup restore @oldest --volume shop_data --overwrite';
+const LATEST = 'backup restore --volume shop_data --overwrite';
+const GO_BACK = 'disk use @formerDisk node1';
+const DROP_STAMPS = { do: 'drop-stamps' };
+const DENY_WRITES = breaks('bucket put', 'Access denied', ALWAYS);
+const NOT_RECORDED = 'Failed to record the current data';
+const rows = (count) => [wait(10), { do: 'expect-rows', count }].map((step) => ({ ...step, isSetup: true }));
+const migration = (schema) => edit('db', { migration: { schema, seconds: 1 } });
+
+/** The backups have 1 and 3 rows. */
+const TWO_BACKUPS = setUp(CREATE, WRITE, WRITE, CREATE);
+const ON_DISK = setUp(edit('db', { disk: 10 }), DEPLOY, WRITE);
+const SECOND_DISK = setUp(ON_DISK, TWO_BACKUPS, RESTORE_FIRST);
+const FAILED_OVER = setUp(start('db'), TWO_BACKUPS, powerOff('node1'), `${RESTORE_FIRST} --node node2`, WRITE);
+
+export const SWITCH_STORIES = {
+  'the stamp on a disk decides if the destination has missed a switch': [
+    SECOND_DISK,
+    DENY_WRITES,
+    ok(GO_BACK, NOT_RECORDED),
+    REPAIR,
+    WRITE,
+    lose(),
+    ok(RECOVER, 'which was last in use'),
+    rows(4),
+  ],
+  'the stamp on a node decides if the destination has missed a move': [
+    start('wiki'),
+    setUp(CREATE),
+    DENY_WRITES,
+    ok('volume move shop_pages node2', NOT_RECORDED),
+    REPAIR,
+    WRITE,
+    lose({ survivors: ['node2'] }),
+    ok(RECOVER, 'shop_pages on node2: kept', 'shop_uploads on node2: kept'),
+    rows(2),
+  ],
+  'two branches keep the service stopped until the operator chooses': [
+    start('db'),
+    setUp(CREATE, DENY_WRITES, 'volume move shop_data node2', REPAIR, WRITE, WRITE, powerOff('node2')),
+    lose({ survivors: ['node2'] }),
+    setUp(RECOVER, WRITE, run(CREATE, 3)),
+    lose({ survivors: ['node1', 'node2'] }),
+    POWER_ON,
+    run(RECOVER, 3, 'cannot tell which copy is current', 'swarm label node1', 'swarm label node2'),
+    rows(undefined),
+    ok('swarm label node2 belt.volume.shop_data=true'),
+    rows(3),
+  ],
+  'a replaced bind mount is set aside before Docker can use it': [
+    start('files'),
+    TWO_BACKUPS,
+    setUp(powerOff('node1'), 'backup restore @oldest --volume /srv/files --overwrite --node node2'),
+    lose({ survivors: ['node1'] }),
+    POWER_ON,
+    ok(RECOVER, 'kept as /srv/files.replaced-'),
+    rows(1),
+  ],
+  'a replaced copy without a backup is left to the operator': [
+    FAILED_OVER,
+    setUp('backup rm @oldest --allow-data-loss'),
+    lose({ survivors: ['node1'] }),
+    POWER_ON,
+    run(RECOVER, 3, 'swarm label node1'),
+  ],
+  'two disks without stamps are left to the operator': [
+    SECOND_DISK,
+    setUp(DROP_STAMPS, WRITE),
+    lose(),
+    run(RECOVER, 3, 'cannot tell which disk was in use last', 'disk use [^]*disk use'),
+    rows(undefined),
+    ok('disk use @formerDisk node1 --volume shop_data'),
+    rows(3),
+  ],
+  'with --allow-data-loss, two disks without stamps give way to the backup': [
+    SECOND_DISK,
+    setUp(DROP_STAMPS),
+    lose(),
+    ok(`${RECOVER} --allow-data-loss`, 'gets its backup because of --allow-data-loss'),
+    rows(1),
+  ],
+  'a disk that was used after the last known switch is a candidate': [
+    SECOND_DISK,
+    setUp(CREATE, wait(120), DENY_WRITES, GO_BACK, REPAIR, WRITE, DROP_STAMPS),
+    lose(),
+    run(RECOVER, 3, 'cannot tell which disk was in use last'),
+    rows(undefined),
+  ],
+  'a return to a disk without a stamp requires the ID of a backup': [
+    SECOND_DISK,
+    setUp(DROP_STAMPS, GO_BACK),
+    run(LATEST, 1, 'has no backup here since'),
+    ok(CREATE),
+    ok(LATEST),
+    rows(3),
+  ],
+  'the first backup stamps existing data without a restart': [
+    setUp(ON_DISK, TWO_BACKUPS, DROP_STAMPS),
+    quiet(CREATE),
+    setUp(RESTORE_FIRST, GO_BACK),
+    ok(LATEST),
+    rows(3),
+  ],
+  'a former disk is read beside the live data, and can return': [
+    SECOND_DISK,
+    refused('disk use @disk node2 --as old', 5, 'current data of volume shop_data'),
+    refused('disk use @formerDisk node2 --as shop_data', 5, 'already exists'),
+    ok('disk use @formerDisk node2 --as old'),
+    rows(1),
+    ok('disk use old node2 --as old'),
+    setUp(CREATE, WRITE),
+    lose(),
+    ok(RECOVER),
+    rows(2),
+    ok('disk use old node1 --volume shop_data'),
+    rows(3),
+    quiet(CREATE),
+  ],
+  'an unreachable destination only causes a warning in a failover': [
+    setUp(ON_DISK, CREATE),
+    powerOff('node1'),
+    { do: 'assume', set: { storeFault: 'down' } },
+    ok('volume move shop_data node2', NOT_RECORDED),
+    rows(1),
+  ],
+  'data that is ahead of its release causes a warning': [
+    setUp(ON_DISK, CREATE, migration(2), DEPLOY, WRITE, CREATE),
+    ok(RESTORE_FIRST, 'ran migrations after'),
+    ok('stack rollback shop 1 --healthy-for 2s'),
+    ok(`${GO_BACK} --dry-run`, 'has migrations that stack shop was rolled back from', 'stack rollback shop 2'),
+    ok('backup restore @newest --volume shop_data --overwrite', 'has migrations that stack shop was rolled back from'),
+    lose(),
+    ok(
+      'backup restore @oldest --from @bucket --identity @key --create',
+      'includes a migration from after the restored release',
+    ),
+  ],
+  'per-node data stays per node while only its migration exists': [
+    setUp(edit('db'), edit('logs', { migration: { schema: 2, seconds: 1 } }), DEPLOY, WRITE, 'stack rm shop', wait(20)),
+    ok(DEPLOY, '!Several nodes'),
+    ok('volume ls', '!undecided|superseded'),
+    HEALTHY,
+  ],
+  'a restore keeps the data of the surviving workers after a failover': [
+    FAILED_OVER,
+    lose({ survivors: WORKERS }),
+    POWER_ON,
+    ok(RECOVER, 'shop_data on node2: kept', 'kept as shop_data.superseded'),
+    rows(2),
+  ],
+};
