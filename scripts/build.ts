@@ -101,6 +101,12 @@ const schemasOfWords: Plugin = {
     }),
 };
 
+/** A module that loads `file` when one of its exports is first read. */
+function loadedWhenUsed(file: string, names: readonly string[]): string {
+  const getters = names.map((one) => `get ${one}(){return load().${one}}`);
+  return `let it;const load=()=>it??=require('${file}');module.exports={${getters.join()}}`;
+}
+
 /**
  * Parts of Node.js that few lines need and that cost more than all of belt's own start (`crypto` alone a tenth of it),
  * each loaded when something of it is used.
@@ -114,12 +120,22 @@ const builtinsWhenUsed: Plugin = {
     );
     builder.onLoad({ filter: /.*/, namespace: 'when-used' }, async ({ path: name }) => {
       const names = Object.keys((await import(name)) as object).filter((one) => one !== 'default');
-      const ways = names.map((one) => `get ${one}(){return load().${one}}`);
-      return {
-        contents: `let it;const load=()=>it??=require('${name}');module.exports={${ways.join()}}`,
-        loader: 'js',
-      };
+      return { contents: loadedWhenUsed(name, names), loader: 'js' };
     });
+  },
+};
+
+/** Many commands can reach SSH, and few of their runs do. The package takes as long to load as all of `belt ls`. */
+const sshWhenUsed: Plugin = {
+  name: 'ssh-when-used',
+  setup: (builder) => {
+    const namespace = 'ssh-when-used';
+    builder.onResolve({ filter: /^ssh2$/ }, ({ path: name }) => ({ path: name, namespace }));
+    builder.onResolve({ filter: /.*/, namespace }, ({ path: file }) => ({ path: file, external: true }));
+    builder.onLoad({ filter: /.*/, namespace }, async () => ({
+      contents: loadedWhenUsed('./ssh2.cjs', Object.keys((await import('ssh2')).default)),
+      loader: 'js',
+    }));
   },
 };
 
@@ -182,7 +198,7 @@ const TOO_OLD =
 const own: BuildOptions = { ...common, sourcemap: 'linked', sourcesContent: false, banner: { js: strict } };
 const inner: BuildOptions = {
   inject: ['scripts/older-node.ts'],
-  plugins: [plainWidth, packagesApart, ec2SdkApart, builtinsWhenUsed, plainLetters],
+  plugins: [plainWidth, sshWhenUsed, packagesApart, ec2SdkApart, builtinsWhenUsed, plainLetters],
 };
 
 // esbuild and tsc are Go programs, which spend much of a short run collecting garbage.

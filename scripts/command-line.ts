@@ -1,7 +1,8 @@
 /**
  * Builds the published CLI. esbuild splits the code into chunks at dynamic imports. This script wraps the chunks as
  * functions in two files, because startup time grows with the files opened and bytes read. `dist/lib/belt.cjs` has the
- * chunks for frequent commands, and `dist/lib/rest.cjs` has the others.
+ * chunks for frequent commands, and `dist/lib/rest.cjs` has the others. Its first line is an index, by which a command
+ * compiles only the chunks that it uses.
  */
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -32,13 +33,24 @@ return to};`;
 const HELPER =
   /^var __(?:create|defProp|getOwn\w+|getProtoOf|hasOwnProp|export|copyProps|toESM|toCommonJS) = (?:.*;|[\s\S]*?\n(?:\};|\)\);))$/gm;
 
-/** The chunk loader. It evaluates each chunk on first use. */
-const LOAD = `const made={};let parts,hasRest=false;
+/**
+ * The chunk loader. It evaluates each chunk on first use. The second file is read whole, so that an upgrade cannot
+ * change it under a running command. Source maps only apply to a file that Node.js has loaded itself.
+ */
+const LOAD = `const made={};let parts,rest;
+const openRest=()=>{if(process.sourceMapsEnabled){
+const all=require('./rest.cjs')(__export,__toESM,__toCommonJS);return(id)=>all[id]}
+const filename=__dirname+'/rest.cjs',bytes=require('node:fs').readFileSync(filename),start=bytes.indexOf(10)+1;
+const index=JSON.parse(bytes.toString('utf8',2,start)),{compileFunction}=require('node:vm');
+const names=['module','exports','require','__beltUrl','__export','__toESM','__toCommonJS','__filename','__dirname'];
+return(id)=>{if(!index[id])return;const[at,length,lineOffset]=index[id];
+const code="'use strict';"+bytes.toString('utf8',start+at,start+at+length);
+const run=compileFunction(code,names,{filename,lineOffset,columnOffset:-13});
+return(...args)=>run(...args,__export,__toESM,__toCommonJS,filename,__dirname)}};
 const load=(id)=>{if(made[id])return made[id].exports;
-if(!parts[id]&&/^\\.\\/[^/]+\\.js$/.test(id)&&!hasRest){hasRest=true;
-Object.assign(parts,require('./rest.cjs')(__export,__toESM,__toCommonJS))}
-if(!parts[id])return require(id);
-const part=made[id]={exports:{}};parts[id](part,part.exports,load,__beltUrl);return part.exports};`;
+const run=parts[id]??(/^\\.\\/[^/]+\\.js$/.test(id)?(rest??=openRest())(id):undefined);
+if(!run)return require(id);
+const part=made[id]={exports:{}};run(part,part.exports,load,__beltUrl);return part.exports};`;
 
 /** Writes both files to `folder`, each with its source map, and returns esbuild's metafile. */
 export async function buildCommandLine(
@@ -95,15 +107,28 @@ export async function buildCommandLine(
     }),
   );
   const write = async (name: string, isEager: boolean, before: string, after: string): Promise<void> => {
-    const lines = [before];
     const sections: object[] = [];
+    const index: Record<string, [offset: number, bytes: number, line: number]> = {};
+    // The index takes the first line of the second file.
+    const end = { line: isEager ? 0 : 1, offset: 0 };
+    let text = '';
+    const append = (lines: string): void => {
+      text += `${lines}\n`;
+      end.line += lines.split('\n').length;
+      end.offset += Buffer.byteLength(lines) + 1;
+    };
+
+    append(before);
     for (const chunk of chunks.filter((one) => eager.has(one.name) === isEager)) {
       // V8 compiles a parenthesized function eagerly and includes it in the compile cache.
-      lines.push(`"./${chunk.name}":(function(module,exports,require,__beltUrl){`);
-      sections.push({ offset: { line: lines.join('\n').split('\n').length, column: 0 }, map: chunk.map });
-      lines.push(`${chunk.code}}),`);
+      append(`"./${chunk.name}":(function(module,exports,require,__beltUrl){`);
+      sections.push({ offset: { line: end.line, column: 0 }, map: chunk.map });
+      index[`./${chunk.name}`] = [end.offset, Buffer.byteLength(chunk.code), end.line];
+      append(`${chunk.code}}),`);
     }
-    await writeFile(path.join(folder, name), `${lines.join('\n')}\n${after}\n//# sourceMappingURL=${name}.map\n`);
+
+    const head = isEager ? '' : `//${JSON.stringify(index)}\n`;
+    await writeFile(path.join(folder, name), `${head}${text}${after}\n//# sourceMappingURL=${name}.map\n`);
     await writeFile(path.join(folder, `${name}.map`), JSON.stringify({ version: 3, sources: [], sections }));
   };
   const url = `const __beltUrl=require('node:url').pathToFileURL(__filename).href;`;

@@ -21,9 +21,10 @@ export const STACK_COMMANDS = commandGroup('Applications', {
   'stack token [NAME]  Issue, list or revoke deploy tokens for CI': () => import('./commands/stack-token.ts'),
   'stack init TEMPLATE [DIR]  Start a project from a template, such as hello or traefik': () =>
     import('./commands/stack-init.ts'),
-  'service ls  List services': service('ls'),
+  'service ls  List services': () => import('./commands/service-ls.ts'),
   'service ps [SERVICE…]  List the tasks of services': service('ps'),
-  'service logs [SERVICE[.SLOT]]  Show the logs of a service from all its nodes': service('logs'),
+  'service logs [SERVICE[.SLOT]]  Show the logs of a service from all its nodes': () =>
+    import('./commands/service-logs.ts'),
   'service exec SERVICE[.SLOT] -- COMMAND  Run a command in a container of a service': service('exec'),
   'service run SERVICE[.SLOT] -- COMMAND  Run a one-off task with the settings and data of a service': tasks('run'),
   'service forward SERVICE[.SLOT] [LOCAL:]PORT  Forward a local port to a service': tasks('forward'),
