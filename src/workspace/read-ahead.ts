@@ -29,6 +29,9 @@ export interface EarlyReader extends Pick<Swarm, 'cluster' | 'engine' | 'observe
 /** Its result and its failure are ignored. */
 export type EarlyRead = (reader: EarlyReader) => Promise<unknown>;
 
+export const recordReads = (...names: readonly string[]): EarlyRead[] =>
+  names.map((name) => (reader) => reader.cluster('notes.read', { name }));
+
 /** In a larger cluster the lists take longer than the round trips, and a needless one costs memory. */
 const MACHINES_MAX = 500;
 
@@ -80,6 +83,7 @@ async function send(ws: WorkspaceView, link: CommandLink, reads: readonly EarlyR
     identify: (x509) => ({ ...factsOf(x509), der: x509.raw }),
     isRevoked: (serial) => cache.isRevoked(serial),
     link,
+    readsAhead: true,
   });
   link.onDispose(() => client.close());
 
@@ -105,6 +109,7 @@ async function send(ws: WorkspaceView, link: CommandLink, reads: readonly EarlyR
 export async function readAhead(ws: WorkspaceView, reads: readonly EarlyRead[]): Promise<void> {
   const { link } = ws.choice;
   if (link === undefined || ws.ports.agents !== undefined) return;
+  if (link.isChangingManagers && !link.reads.isOpen) return;
 
   if (!link.reads.isOpen) link.reads.begin();
   // The command itself reports an unusable folder.

@@ -66,6 +66,8 @@ export async function withLease<T>(
         : action(leasedWorkspace(ws, ws.signal));
     const held = leasedWorkspace(ws, allowWithoutQuorum ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
+      // Another operator may have changed the managers until now.
+      ws.choice.link?.forgetObservations();
       await onAcquired?.(held);
       if (isToken) return await action(held);
       // The last holder may have been killed before it shared its machines, so only the clouds know them.

@@ -133,6 +133,8 @@ export interface Choice {
   readonly prepared?: Map<string, boolean> | undefined;
   /** Shares connections to managers and their answers between the steps of a command. */
   readonly link?: AgentClientOptions['link'];
+  /** Keeps one SSH login for each machine. Only for a command that neither restarts machines nor changes their keys. */
+  readonly sharesLogins?: boolean | undefined;
   /** Shares the changes so far with other operators. Set while the lease is held. */
   readonly share?: ((only?: 'machines') => Promise<void>) | undefined;
   /** The words after `belt` as they were typed, for messages that put one right; none in a program. */

@@ -5,11 +5,12 @@ import { outcomeError } from '../../machines/outcome-error.ts';
 import { readServiceLogs } from '../../operations/services/service-logs.ts';
 import { integerFlag } from '../../workspace/parse-number.ts';
 import { defineCommand } from '../command.ts';
+import { flag } from '../options.ts';
 import { refuseJsonWith } from '../until-interrupted.ts';
 import { onService, projectServices } from '../../operations/stacks/project.ts';
 import type { LogLine } from '../../operations/logs/log-line.ts';
 import { isSearch } from '../../operations/logs/log-query.ts';
-import { checkLogFlags } from '../requests/log-options.ts';
+import { checkLogFlags, LOG_SEARCH } from '../requests/log-options.ts';
 import { collectLines, printLines } from '../views/logs.ts';
 
 const LINES = 100;

@@ -34,7 +34,14 @@ import { protectProject } from '../keys/ignore-files.ts';
 import { noteFacts, publishFacts, requestKeys } from '../../workspace/facts/publish.ts';
 import { type KindRun, kindRuns, planKinds } from './plan-kinds.ts';
 import { refuseDuringRestore } from '../../workspace/unfinished-restore.ts';
+import { type EarlyRead, readAhead, recordReads } from '../../workspace/read-ahead.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
+
+/** What `apply` reads between taking the lease and its first round. */
+const LEASED_READS: readonly EarlyRead[] = [
+  ...recordReads('groups', 'load-balancers', 'facts'),
+  (reader) => reader.cluster('cluster.nodes', {}),
+];
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -129,7 +136,8 @@ async function reconcile(
 ): Promise<void> {
   const deadline = performance.now() + request.timeoutMs;
   const { ports, listener, choice, command, consents, home } = context.ws;
-  using link = new CommandLink();
+  using own = new CommandLink();
+  const link = choice.link ?? own;
   const shared = { sharedLock: new SharedLock(), prepared: new Map<string, boolean>(), link };
   const ws = new Workspace(ports, listener, { ...choice, ...shared }, command, consents);
   const ctx = { ...context, ws };
@@ -148,7 +156,7 @@ async function reconcile(
       }),
     );
   }
-  await withLease(ctx.ws, async (leased) => {
+  const applyLeased = async (leased: Workspace): Promise<void> => {
     await withSwarm(leased, leased.cluster(), async (swarm) => {
       await ctx.groupState.refresh(swarm);
       for (const { beforeGroups, input } of runs) await beforeGroups?.({ ...input, ws: leased }, swarm);
@@ -161,7 +169,8 @@ async function reconcile(
     await withSwarm(leased, leased.cluster(), async (swarm) => {
       for (const { afterGroups, input } of runs) await afterGroups?.({ ...input, ws: leased }, swarm);
     });
-  });
+  };
+  await withLease(ctx.ws, applyLeased, { onAcquired: (leased) => readAhead(leased, LEASED_READS) });
 }
 
 /** Throws `protected` if the plan is declined, or would destroy machines of a protected cluster. */

@@ -42,7 +42,7 @@ export async function captureSwarm(
   swarm: Swarm,
   options: Pick<CopyOptions, 'cold' | 'action'>,
 ): Promise<CapturedSwarm> {
-  void swarm.forgetSurvey();
+  swarm.renewSurvey();
   const [from, survey] = [await sourceManager(swarm), await swarm.survey()];
   const agents = await unpackBackup((await swarm.node(from, 'node.backup', {}, { timeoutMs: 30_000 })).backup);
   const quorum = hasQuorum(survey) && survey.leader !== null;

@@ -87,6 +87,8 @@ export async function reconcileOnce(
   onChange?: () => Promise<void>,
 ): Promise<readonly Wait[] | null> {
   const observation = await observe(declared);
+  // Later rounds wait for changes, and must see them.
+  declared.ws.choice.link?.reads.end();
   const { observed: seen, listed, surplus } = observation;
   const ctx = await withSizes(declared, seen, await options.autoscale?.(observation));
   const { ws, desired, groupState } = ctx;

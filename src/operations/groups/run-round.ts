@@ -37,7 +37,7 @@ import { clearHosts, clearExistingHosts, describeRelease } from '../hosts/uninst
 import { releaseKeys } from '../hosts/release-keys.ts';
 
 /** Nodes that are labeled in parallel. */
-const NODE_CONCURRENCY = 20;
+const NODE_CONCURRENCY = 50;
 /** How long a provider that lists machines but fails to destroy them counts as unavailable, ms. */
 const SKIP_MS = 300_000;
 /** Steps that remove nodes or change their roles. */

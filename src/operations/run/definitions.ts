@@ -12,10 +12,12 @@ export interface OperationDefinition {
   /** It succeeds without a swarm, and would lead the user on to forming one. */
   readonly precedesSwarm?: true;
   /**
-   * Its steps share their connections and their first reads, which are sent at once (`CommandLink`). Not for an
-   * operation that stops managers, because a step could then inherit a dead connection.
+   * Its steps share their connections and their first reads, which are sent at once (`CommandLink`). A step that
+   * stops managers must declare that to the link, or a later step could inherit a dead connection.
    */
   readonly readsFirst?: keyof typeof FIRST_READS;
+  /** Its steps share no survey of the managers. */
+  readonly addsManagers?: true;
 }
 
 /** Uses no machines of the current cluster. */
@@ -28,12 +30,13 @@ const DIAGNOSTIC = { inventory: 'quick' } as const;
 const EARLY = { inventory: 'shared' } as const;
 const TOKEN = { takesToken: true } as const;
 const RELEASE = { ...TOKEN, readsFirst: 'release' } as const;
+const JOINS = { readsFirst: 'lease', addsManagers: true } as const;
 const MOVES_CONTEXT = { movesContext: true } as const;
 
 /** The differences from the default. A first word, such as `swarm`, also applies to its subcommands. */
 export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> = {
   active: DIAGNOSTIC,
-  apply: { ...OWN_REFRESH, ...MOVES_CONTEXT },
+  apply: { ...OWN_REFRESH, ...MOVES_CONTEXT, readsFirst: 'groups' },
   backup: EARLY,
   'backup create': { readsFirst: 'backup' },
   'backup extract': OFFLINE,
@@ -51,7 +54,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   completion: OFFLINE,
   'controller policy': OFFLINE,
   cp: DIAGNOSTIC,
-  create: { ...EARLY, precedesSwarm: true },
+  create: { ...EARLY, precedesSwarm: true, readsFirst: 'lease' },
   deploy: RELEASE,
   'disk ls': DIAGNOSTIC,
   doctor: { ...EARLY, precedesSwarm: true },
@@ -59,6 +62,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   driver: OFFLINE,
   exec: DIAGNOSTIC,
   group: OWN_REFRESH,
+  'group scale': { readsFirst: 'groups' },
   'image ls': { ...TOKEN, readsFirst: 'none' },
   'image push': TOKEN,
   init: EARLY,
@@ -69,7 +73,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'lb ls': OWN_REFRESH,
   logs: DIAGNOSTIC,
   ls: DIAGNOSTIC,
-  plan: { ...OWN_REFRESH, precedesSwarm: true },
+  plan: { ...OWN_REFRESH, precedesSwarm: true, readsFirst: 'groups' },
   restart: MOVES_CONTEXT,
   rm: MOVES_CONTEXT,
   'service logs': { ...TOKEN, readsFirst: 'logs' },
@@ -95,8 +99,9 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   swarm: MOVES_CONTEXT,
   'swarm adopt': EARLY,
   'swarm drill': OFFLINE,
-  'swarm form': EARLY,
+  'swarm form': { ...EARLY, ...JOINS },
   'swarm init': EARLY,
+  'swarm join': JOINS,
   'swarm nodes': { readsFirst: 'nodes' },
   'swarm rebuild': OWN_REFRESH,
   'swarm restore': OWN_REFRESH,

@@ -32,5 +32,7 @@ export const FIRST_READS = {
     engine('/nodes'),
     engine(`/configs?filters=${encodeURIComponent('{"label":["belt.variables"]}')}`),
   ],
-  backup: ['backups', 'restores', 'restore-history'].map(record),
+  lease: [record('lease')],
+  groups: [nodes, ...['groups', 'restores', 'load-balancers', 'proxy', 'backups', 'facts', 'lease'].map(record)],
+  backup: ['backups', 'restores'].map(record),
 } as const satisfies Record<string, readonly EarlyRead[]>;

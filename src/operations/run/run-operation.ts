@@ -35,8 +35,11 @@ export async function runOperation<T>(ws: Workspace, act: (ws: Workspace) => Pro
 }
 
 async function linkFor({ command }: Workspace): Promise<CommandLink | undefined> {
-  if (definitionOf(command).readsFirst === undefined) return undefined;
+  const { readsFirst, addsManagers } = definitionOf(command);
+  if (readsFirst === undefined) return undefined;
+
   const link = new (await import('../../swarm/client/command-link.ts')).CommandLink();
+  if (addsManagers) link.changingManagers();
   link.reads.begin();
   return link;
 }

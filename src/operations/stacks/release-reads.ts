@@ -4,14 +4,11 @@ import { readOwnedObjects, secretNamingKey } from '../../swarm/stacks/objects.ts
 import { observeStack, readLiveServices, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { readReleases } from '../../swarm/stacks/releases.ts';
 import { readStoreIndex } from '../../swarm/stacks/variables.ts';
-import type { EarlyRead } from '../../workspace/read-ahead.ts';
+import { type EarlyRead, recordReads } from '../../workspace/read-ahead.ts';
 import { readLiveNetworks } from './observe-release.ts';
 
-const records = (...names: readonly string[]): EarlyRead[] =>
-  names.map((name) => (reader) => reader.cluster('notes.read', { name }));
-
 /** Before the lease is taken. */
-export const LEASE_READS: readonly EarlyRead[] = records('lease');
+export const LEASE_READS: readonly EarlyRead[] = recordReads('lease');
 
 /** What the images and the stack file depend on. */
 export const describingReads = (stack: string): EarlyRead[] => [
@@ -29,11 +26,11 @@ export const planningReads = (stack: string): EarlyRead[] => [
   (reader) => readLiveNetworks(reader, stack),
   (reader) => readOwnedObjects(reader, stack),
   readNodeNames,
-  ...records('restores', 'disks'),
+  ...recordReads('restores', 'disks'),
 ];
 
 /** What the removal of old images and the end of the lease depend on. */
-export const FINAL_READS: readonly EarlyRead[] = [readCatalog, ...records('machines', 'facts')];
+export const FINAL_READS: readonly EarlyRead[] = [readCatalog, ...recordReads('machines', 'facts')];
 
 /** What the removal of old releases depends on, and what follows if it removes nothing. */
 export const cleanupReads = (stack: string): EarlyRead[] => [

@@ -44,6 +44,8 @@ export interface AgentClientOptions extends AgentChecks {
   readonly onBareMachine?: ((connection: CallClient) => Promise<unknown>) | undefined;
   /** Shares connections and reads with the other clients of the command. */
   readonly link?: CommandLink | undefined;
+  /** This client only sends reads whose answers the others will use. */
+  readonly readsAhead?: boolean;
   /** Whether `route` leads through a tunnel that ends with this client, so that the connection cannot be shared. */
   readonly hasOwnRoute?: ((agent: AgentEndpoint) => boolean) | undefined;
 }
@@ -161,7 +163,7 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
       return der && new X509Certificate(der);
     },
     dropOthersThanManagers: () => connections.dropOthersThanManagers(),
-    relay: new AgentRelay(openManager, credentials.cert, reads),
+    relay: new AgentRelay(openManager, credentials.cert, options),
     close: () => connections.close(),
   };
 }
@@ -229,7 +231,6 @@ class Connections {
   }
 
   dropOthersThanManagers(): void {
-    this.#options.link?.clear();
     for (const [key, { role }] of this.#identities) if (role !== 'manager') this.#current.delete(key);
   }
 

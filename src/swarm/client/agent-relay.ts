@@ -5,6 +5,7 @@ import { factsOf } from '../../certs/identity.ts';
 import { untilAborted } from '../../concurrency/clock.ts';
 import { RELAY_LIMITS, type ReadStep } from '../../swarm-agent/protocol/relay-calls.ts';
 import type { CallClient } from '../../swarm-agent/rpc/client.ts';
+import type { CommandLink } from './command-link.ts';
 import type { Subscribe } from './observation-feed.ts';
 import {
   type Observation,
@@ -29,16 +30,19 @@ export class AgentRelay {
   readonly #connectionTo: (agent: AgentEndpoint) => Promise<CallClient | null>;
   readonly #certificate: string;
   readonly #reads: SharedReads | undefined;
+  /** Docker's state is often polled, so only the answers that were requested in advance are shared. */
+  readonly #sharing: { readonly shares: boolean };
 
   /** `connectionTo` returns null unless a verified connection to that manager exists. */
   constructor(
     connectionTo: (agent: AgentEndpoint) => Promise<CallClient | null>,
     certificate: string,
-    reads: SharedReads | undefined,
+    { link, readsAhead = false }: { readonly link?: CommandLink | undefined; readonly readsAhead?: boolean },
   ) {
     this.#connectionTo = connectionTo;
     this.#certificate = certificate;
-    this.#reads = reads;
+    this.#reads = link?.reads;
+    this.#sharing = { shares: readsAhead };
   }
 
   /** Null if the request has to use a connection of its own. */
@@ -50,7 +54,7 @@ export class AgentRelay {
     if (!isPlainRead(request) || this.#reads?.isOpen !== true) return relayRequest(client, request, signal);
     const key = `node.request ${request.to} ${request.path}`;
     return untilAborted(
-      this.#reads.read(client, key, () => relayRequest(client, request)),
+      this.#reads.read(client, key, () => relayRequest(client, request), this.#sharing),
       signal,
     );
   }
@@ -65,7 +69,8 @@ export class AgentRelay {
       await relayObservations(client, { steps }, (observation) => observations.splice(0, 1, observation));
       return observations[0] ?? null;
     };
-    return untilAborted(this.#reads?.read(client, `node.observe ${JSON.stringify(steps)}`, ask) ?? ask(), signal);
+    const key = `node.observe ${JSON.stringify(steps)}`;
+    return untilAborted(this.#reads?.read(client, key, ask, this.#sharing) ?? ask(), signal);
   }
 
   async watch(agent: AgentEndpoint, steps: readonly ReadStep[], ...[receive, signal]: Parameters<Subscribe>) {

@@ -41,6 +41,10 @@ export class CommandLink implements Disposable {
     this.reads.end();
   }
 
+  get isChangingManagers(): boolean {
+    return this.#changes > 0;
+  }
+
   /** Until the result is disposed, each step surveys the managers itself. For steps that change or restart them. */
   changingManagers(): Disposable {
     this.#changes += 1;

@@ -50,12 +50,17 @@ export class SharedReads {
     this.#answers = null;
   }
 
-  /** `ask` must not depend on one caller's signal. If another step's attempt fails in a way that may pass, it runs. */
-  read<T>(client: CallClient, key: string, ask: () => Promise<T>): Promise<T> {
+  /**
+   * `ask` must not depend on one caller's signal. It also runs if another step's attempt has failed in a way that may
+   * pass. Without `shares`, a new answer is for this caller alone.
+   */
+  read<T>(client: CallClient, key: string, ask: () => Promise<T>, { shares = true } = {}): Promise<T> {
     const known = this.#answers?.get(client)?.get(key) as Promise<T> | undefined;
     if (known !== undefined) return known.catch((error: unknown) => (isLasting(error) ? Promise.reject(error) : ask()));
 
     const answer = READS_DATA_RECORD.test(key) ? ask().finally(() => this.#keepOnlyRecords()) : ask();
+    if (!shares) return answer;
+
     const answers = this.#answers?.get(client) ?? new Map<string, Promise<unknown>>();
     this.#answers?.set(client, answers.set(key, answer));
     answer.catch((error: unknown) => isLasting(error) || answers.delete(key));

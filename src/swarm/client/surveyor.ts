@@ -39,8 +39,8 @@ const BUSY_MS = 3000;
  * which covers two lost packets. The pause lets a restarting agent open its port.
  */
 const RETRY = { connectMs: 3_500, timeoutMs: 30_000, pauseMs: 300 } as const;
-/** How many machines are asked for the managers if none is known, and how many concurrently. */
-const SEARCH = { machines: 200, concurrency: 20 } as const;
+/** How many machines are asked for the managers if none is known or none answers, and how many concurrently. */
+const SEARCH = { machines: 200, successors: 20, concurrency: 50 } as const;
 
 export class Surveyor {
   readonly #options: SurveyorOptions;
@@ -93,11 +93,12 @@ export class Surveyor {
     return this.surveyAll();
   }
 
-  /** Discards both cached surveys. */
-  forget(): void {
+  /** Discards both cached surveys. With `keepsLink`, no manager has failed or changed its role. */
+  forget({ keepsLink = false } = {}): void {
     this.#survey = null;
     this.#fullSurvey = null;
-    this.#options.link?.forgetObservations();
+    if (keepsLink) this.#options.link?.forgetObservations();
+    else this.#options.link?.clear();
     this.#client.dropOthersThanManagers();
   }
 
@@ -322,7 +323,7 @@ export class Surveyor {
 
   /** Surveys other managers, in case another operator has replaced all known ones. Null if they have no quorum. */
   async #successors(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey | null> {
-    const others = (await this.#discoverManagers(SEARCH.concurrency)).filter(
+    const others = (await this.#discoverManagers(SEARCH.successors)).filter(
       ({ id }) => !known.some((one) => one.id === id),
     );
     if (others.length === 0) return null;

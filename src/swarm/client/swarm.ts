@@ -119,7 +119,7 @@ export class Swarm {
   meet(machines: readonly Machine[]): void {
     for (const machine of machines) this.#options.machines.set(machine.name, machine);
     this.#surveyor.moved.clear();
-    this.forgetSurvey();
+    this.renewSurvey();
   }
 
   /** For a command that only reads, and may outlive the managers that this directory has recorded. */
@@ -392,6 +392,11 @@ export class Swarm {
   /** After something that changes who manages or leads. */
   forgetSurvey(): void {
     this.#surveyor.forget();
+  }
+
+  /** Has the next call survey the managers again, although nothing is known to have happened to them. */
+  renewSurvey(): void {
+    this.#surveyor.forget({ keepsLink: true });
   }
 
   /** After something that revokes certificates: whose are, is heard of at once. */

@@ -66,9 +66,10 @@ export class ImageStore {
     return response.statusCode === 404 ? null : content;
   }
 
-  /** Streams a blob. Throws `failed` if this manager does not have it. */
-  async *stream(digest: string): AsyncGenerator<Buffer> {
-    const response = await this.#send({ method: 'GET', path: `/blobs/${digest}` });
+  /** Streams a blob of the expected `size`. Throws `failed` if this manager does not have it. */
+  async *stream(digest: string, size = Number.POSITIVE_INFINITY): AsyncGenerator<Buffer> {
+    const request = { method: 'GET', path: `/blobs/${digest}` } as const;
+    const response = await (size <= IMAGE_LIMITS.manifestBytes ? this.#sendSmall(request) : this.#send(request));
     try {
       if (response.statusCode === 404) throw new BeltError('failed', `${this.manager} does not have layer ${digest}`);
       yield* response;

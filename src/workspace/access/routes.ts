@@ -135,7 +135,7 @@ export class Routes {
     return this.#ws.ports.managerHost?.(name) ?? listed;
   }
 
-  /** Makes one attempt to log in with the cluster's key. Existing hosts share one login for the whole command. */
+  /** Makes one attempt to log in with the cluster's key. Existing hosts, at least, share one login for the command. */
   readonly logIn = async (machine: Machine, options: SshConnectOptions): Promise<SshConnection> => {
     const { ssh } = this.#ws.ports;
     if (ssh !== undefined) return ssh.connect(options);
@@ -143,7 +143,7 @@ export class Routes {
     const { host, isTunneled } = this.to(machine);
     const isRerouted = isTunneled || host !== options.host;
     const dial = (): Promise<Duplex> => this.open(machine, options.port);
-    if (machine.driver !== 'generic') {
+    if (machine.driver !== 'generic' && !this.#ws.choice.sharesLogins) {
       if (isTunneled) await this.#forwarder();
       return (await import('../../ssh/client.ts')).connectSsh({ ...options, via: isRerouted ? dial : undefined });
     }

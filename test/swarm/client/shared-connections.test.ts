@@ -23,7 +23,7 @@ async function step(link, endpoint, { isRevoked = () => false, changesRoles = fa
   const client = createAgentClient(credentials, { identify, link, isRevoked });
   try {
     await client.call(endpoint, 'node.health', {});
-    if (changesRoles) client.dropOthersThanManagers();
+    if (changesRoles) link.clear();
     return identify.mock.calls.length;
   } finally {
     client.close();

@@ -7,9 +7,18 @@ import type { StoredImage } from '../../../swarm-agent/protocol/images.ts';
 import { ApiService } from '../../../planning/docker/objects.ts';
 import type { ClusterSetup } from '../../backup-store/cluster-setup.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { type EarlyRead, readAhead, recordReads } from '../../../workspace/read-ahead.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { captureRecords } from '../../resources/copied-records.ts';
 import { readControllerSetup } from '../../controller/ensure-controller.ts';
+
+/** What the resource kinds read, apart from the copied records. */
+const SETUP_READS: readonly EarlyRead[] = [
+  ...recordReads('backups', 'volume-backups', 'site-certificates', 'deploy-tokens', 'controller'),
+  (reader) => reader.cluster('cluster.status', {}),
+  (reader) => reader.engine({ method: 'GET', path: '/services' }),
+  captureRecords,
+];
 
 export async function captureSetup(
   ws: Workspace,
@@ -19,6 +28,10 @@ export async function captureSetup(
 ): Promise<ClusterSetup> {
   const { sshKey, sshPublicKey } = ws.cluster().files;
   const captured: Partial<ClusterSetup> = {};
+  await readAhead(ws, SETUP_READS);
+  // The backup goes on to write, and has to notice then if it has lost its claim.
+  using _observation = { [Symbol.dispose]: () => ws.choice.link?.reads.end() };
+
   for (const { backup } of KINDS) Object.assign(captured, await backup?.capture?.(swarm));
 
   const services = v.safeParse(

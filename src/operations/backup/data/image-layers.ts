@@ -1,6 +1,7 @@
 /** Streams the layers of the cluster's stored images into a destination, each once, and back. */
 import { Readable } from 'node:stream';
 import { decrypt, Checksum } from '../../../swarm/volumes/backup-archive.ts';
+import { runAll } from '../../../concurrency/run-all.ts';
 import { BeltError } from '../../../errors.ts';
 import type { BackupManifest, MissingPart, StoredFile } from '../../../planning/backups/manifest.ts';
 import { blobsOf, IMAGE_LIMITS, type StoredImage } from '../../../swarm-agent/protocol/images.ts';
@@ -39,8 +40,10 @@ export async function saveImages(run: SaveRun): Promise<SavedImages> {
   const stored = await readCatalog(swarm);
   const stores = stored.length === 0 ? [] : await imageStores(swarm, ws.signal);
   const [images, layers] = [[] as StoredImage[], new Map<string, Layer>()];
+  const manifests = await downloadManifests(stores[0], stored, ws.signal);
   const saveFrom = async (store: ImageStore, image: StoredImage): Promise<void> => {
-    const manifest = await store.download(image.digest, IMAGE_LIMITS.manifestBytes);
+    const early = store === stores[0] ? manifests.get(image.digest) : undefined;
+    const manifest = early ?? (await store.download(image.digest, IMAGE_LIMITS.manifestBytes));
     if (manifest === null || `sha256:${sha256Of(manifest)}` !== image.digest)
       throw new BeltError('failed', `${store.manager} has no intact copy`);
     for (const { digest, size } of [...blobsOf(manifest.toString()), { digest: image.digest, size: manifest.length }])
@@ -67,6 +70,25 @@ export async function saveImages(run: SaveRun): Promise<SavedImages> {
   return { images, layers: [...layers.values()] };
 }
 
+const MANIFESTS = { concurrency: 32, bytes: 64 * 1024 } as const;
+
+/** Downloads the usual small manifests together. The caller tries again for any that is missing, and reports why. */
+async function downloadManifests(
+  store: ImageStore | undefined,
+  images: readonly StoredImage[],
+  signal: AbortSignal,
+): Promise<Map<string, Buffer>> {
+  if (store === undefined) return new Map();
+
+  const download = ({ digest }: StoredImage): Promise<Buffer | null> => store.download(digest, MANIFESTS.bytes);
+  const outcomes = await runAll(images, download, {
+    limit: MANIFESTS.concurrency,
+    signal,
+    nameOf: ({ digest }) => digest,
+  });
+  return new Map(outcomes.flatMap((one) => (one.ok && one.value !== null ? [[one.name, one.value]] : [])));
+}
+
 /** The images that services take from the cluster's store, although the store no longer has them. */
 export async function lostImages(swarm: Swarm): Promise<MissingPart[]> {
   // An image is stored before a service uses it, so the services are read first.
@@ -90,7 +112,7 @@ async function saveLayer(
 ): Promise<Layer> {
   async function* verified(): AsyncGenerator<Uint8Array> {
     const read = new Checksum();
-    for await (const chunk of read.of(store.stream(digest))) {
+    for await (const chunk of read.of(store.stream(digest, size))) {
       if (read.bytes > size) break;
       yield chunk;
     }
