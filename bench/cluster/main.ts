@@ -2,9 +2,10 @@
 import { parseArgs } from 'node:util';
 
 import { bootedMachines, runFloor, runPlaybook } from './peers.ts';
-import { type Layout, Project, type Timing } from './project.ts';
+import { type Host, type Layout, Project, type Timing } from './project.ts';
 import { openSlowCloud } from './slow-cloud.ts';
 import { describeRatios } from '../ratios.ts';
+import { SlowLink } from '../slow-link.ts';
 import { bootstrapCpu } from './bootstrap-cpu.ts';
 import { restoreWithData } from './restore-data.ts';
 import { timeNewWorkers } from './new-worker.ts';
@@ -19,6 +20,7 @@ const { values } = parseArgs({
     mb: { type: 'string', default: '1000' },
     image: { type: 'string', default: 'debian-13' },
     workers: { type: 'string', default: '2' },
+    delay: { type: 'string', default: '0' },
   },
 });
 
@@ -46,11 +48,20 @@ async function runOnce(side: string, layout: Layout, act: (project: Project) => 
   return timing;
 }
 
+/** Runs `act` with `--delay` between this computer and the booted machines. */
+async function onBooted(project: Project, act: (hosts: Host[]) => Promise<Timing>): Promise<Timing> {
+  const hosts = await bootedMachines(project);
+  const delayMs = Number(values.delay);
+  const addresses = hosts.flatMap(({ publicIpv4, privateIpv4 }) => publicIpv4 ?? privateIpv4 ?? []);
+  await using _link = delayMs > 0 ? await SlowLink.to(addresses, delayMs) : null;
+  return await act(hosts);
+}
+
 async function againstPlaybook(layout: Layout, installs: boolean, own = layout): Promise<Pair> {
   const side = installs ? 'installing playbook' : 'playbook';
   return [
-    await runOnce(side, layout, async (project) => runPlaybook(project, await bootedMachines(project), installs)),
-    await runOnce('belt', own, (project) => bootedMachines(project).then(() => project.time('apply', '--yes'))),
+    await runOnce(side, layout, (project) => onBooted(project, (hosts) => runPlaybook(project, hosts, installs))),
+    await runOnce('belt', own, (project) => onBooted(project, () => project.time('apply', '--yes'))),
   ];
 }
 

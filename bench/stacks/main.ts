@@ -2,7 +2,6 @@
 import { exec, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 
 import { writeWebContext } from '../../test/e2e/stack-images.ts';
+import { SlowLink } from '../slow-link.ts';
 
 const BELT = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
 const { values } = parseArgs({
@@ -19,6 +19,7 @@ const { values } = parseArgs({
     'deploys-only': { type: 'boolean' },
     managers: { type: 'string', default: '3' },
     workers: { type: 'string', default: '2' },
+    delay: { type: 'string', default: '0' },
   },
 });
 const MACHINES = `mg[0:${Number(values.managers) - 1}],node[1:${values.workers}]`;
@@ -80,11 +81,13 @@ async function measureDeploys(gateway: string): Promise<void> {
   const http = { addr: `${gateway}:${REGISTRY_PORT}` };
   write('registry.yml', JSON.stringify({ version: '0.1', storage: { filesystem: { rootdirectory: 'store' } }, http }));
   const registry = spawn('docker-registry', ['serve', 'registry.yml'], { cwd: folder, stdio: 'ignore' });
-  const relay = createServer((client) => {
-    const server = connect(REGISTRY_PORT, gateway).on('error', () => client.destroy());
-    client.on('error', () => server.destroy());
-    client.pipe(server).pipe(client);
-  }).listen(REGISTRY_PORT, '127.0.0.1');
+  const machines = JSON.parse(await shell('belt ls --json')) as { readonly publicIpv4: string }[];
+  // The registry is beside the cluster, and so as far from this computer.
+  await using link = await SlowLink.to(
+    machines.map(({ publicIpv4 }) => publicIpv4),
+    Number(values.delay),
+  );
+  await link.proxy(gateway, REGISTRY_PORT, { listenOn: REGISTRY_PORT });
   try {
     const listen = `--socket-property=ListenStream=127.0.0.1:${REGISTRY_PORT}`;
     await shell(`belt exec '${MACHINES}' -- systemd-run ${listen} /lib/systemd/systemd-socket-proxyd ${http.addr}`);
@@ -112,7 +115,6 @@ async function measureDeploys(gateway: string): Promise<void> {
     console.log(`one layer: ${belt.toFixed(1)} s, peer ${peer.toFixed(1)} s (${(belt / peer).toFixed(2)}): ${deploy}`);
   } finally {
     registry.kill();
-    relay.close().unref();
   }
 }
 

@@ -4,7 +4,8 @@
  * Each delivery is one round trip. At exit, it writes the requests of each round as JSON to `ROUND_TRIPS_FILE`.
  *
  * Calls to agents are counted exactly, because their frames are readable. HTTP and SSH connections count as waiting
- * from a write until the next bytes arrive.
+ * from a write until the next bytes arrive. The command's long timers are slowed down, so that a busy machine adds no
+ * renewal, retry or expiry to the count.
  */
 const { writeFileSync } = require('node:fs');
 const { Socket } = require('node:net');
@@ -15,7 +16,9 @@ delete process.env.ROUND_TRIPS_FILE;
 
 const FRAME = { headerBytes: 6, request: 1, answer: 2, event: 3 };
 /** Some SSH messages get no response, and a response that is held for longer would run into belt's timeouts. */
-const PATIENCE_MS = { ssh: 150, call: 2_500 };
+const PATIENCE_MS = { ssh: 150, call: 10_000 };
+const SLOWDOWN = { factor: 20, fromMs: 500 };
+const now = performance.now.bind(performance);
 const LOCAL_WORK = /^(FSReq|FileHandle|CloseReq|GetAddrInfo|Immediate)/;
 
 const connections = [];
@@ -35,7 +38,7 @@ function schedule() {
 }
 
 function check() {
-  const isWaiting = [...awaited.values()].some((until) => until > performance.now());
+  const isWaiting = [...awaited.values()].some((until) => until > now());
   const isBusy = process.getActiveResourcesInfo().some((name) => LOCAL_WORK.test(name));
   quietTurns = isWaiting || isBusy ? 0 : quietTurns + 1;
   timer = null;
@@ -61,7 +64,7 @@ function hold(act, after) {
 
 function send(key, label, patienceMs) {
   if (label !== null) sent.push(label);
-  awaited.set(key, performance.now() + patienceMs);
+  awaited.set(key, now() + patienceMs);
   schedule();
 }
 
@@ -117,7 +120,17 @@ function watch(socket, target) {
   };
 }
 
+function slowDownTimers() {
+  performance.now = () => now() / SLOWDOWN.factor;
+  for (const name of ['setTimeout', 'setInterval']) {
+    const start = globalThis[name];
+    const slowed = (ms) => (ms >= SLOWDOWN.fromMs ? Math.min(ms * SLOWDOWN.factor, 2 ** 31 - 1) : ms);
+    globalThis[name] = (act, ms, ...args) => start(act, slowed(ms), ...args);
+  }
+}
+
 if (file !== undefined) {
+  slowDownTimers();
   const { connect } = Socket.prototype;
   Socket.prototype.connect = function (...args) {
     const [{ host, port }] = args.flat();

@@ -9,7 +9,7 @@ import { flag } from '../options.ts';
 import { refuseJsonWith } from '../until-interrupted.ts';
 import { onService, projectServices } from '../../operations/stacks/project.ts';
 import type { LogLine } from '../../operations/logs/log-line.ts';
-import { isSearch } from '../../operations/logs/log-query.ts';
+import { isSearch, readLogQuery } from '../../operations/logs/log-query.ts';
 import { checkLogFlags, LOG_SEARCH } from '../requests/log-options.ts';
 import { collectLines, printLines } from '../views/logs.ts';
 

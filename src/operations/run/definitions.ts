@@ -90,7 +90,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'stack history': { ...TOKEN, readsFirst: 'none' },
   'stack init': OFFLINE,
   'stack ls': { ...TOKEN, readsFirst: 'counts' },
-  'stack ps': { ...TOKEN, readsFirst: 'nodes' },
+  'stack ps': { ...TOKEN, readsFirst: 'none' },
   'stack rm': TOKEN,
   'stack rollback': RELEASE,
   start: MOVES_CONTEXT,

@@ -21,7 +21,7 @@ const counts = [engine('/services?status=true'), engine('/nodes')];
 
 export const FIRST_READS = {
   none: [],
-  nodes: [nodes],
+  nodes: [nodes, engine('/nodes')],
   status: [status, engine('/services?status=true'), engine('/services')],
   counts,
   tasks: [services, nodes],

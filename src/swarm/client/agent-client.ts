@@ -5,14 +5,14 @@
 import { X509Certificate } from 'node:crypto';
 
 import { untilAborted } from '../../concurrency/clock.ts';
-import { assert, BeltError, isBeltError, cmd } from '../../errors.ts';
+import { assert, BeltError, CONNECT_FAILURE, isBeltError, cmd } from '../../errors.ts';
 import { shownAddress } from './shown-address.ts';
 import type { CALLS, CallName, CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { dial, DialContext, type CallClient, type CallOptions } from '../../swarm-agent/rpc/client.ts';
 import { translateAgentError, certificateRejection } from './agent-errors.ts';
 import { AgentRelay } from './agent-relay.ts';
 import type { CommandLink } from './command-link.ts';
-import type { ConnectionUse, Peer, SharedConnections } from './shared-connections.ts';
+import type { ConnectionUse, DialTimeouts, Peer, SharedConnections } from './shared-connections.ts';
 import { isReadCall } from './shared-reads.ts';
 import {
   type AgentChecks,
@@ -180,9 +180,11 @@ function withCurrentTime<T>(result: T, ageMs: number): T {
  */
 const connectionKey = ({ machine, address }: AgentEndpoint): string => `${machine} ${address}`;
 
-interface DialTimeouts {
-  readonly connectMs: number;
-  readonly handshakeMs: number;
+/** Whether a dial with the timeouts `own` would fail like the one with `other` just has. */
+function failsAlike(error: unknown, other: DialTimeouts, own: DialTimeouts): boolean {
+  if (!isBeltError(error, 'unreachable')) return false;
+  if (error.reason === CONNECT_FAILURE.timedOut) return other.connectMs >= own.connectMs;
+  return error.reason === CONNECT_FAILURE.slow && other.handshakeMs >= own.handshakeMs;
 }
 
 /** One connection to each agent, with who it is by its certificate. */
@@ -260,7 +262,7 @@ class Connections {
 
   async #obtain(agent: AgentEndpoint, timeouts: DialTimeouts, shared: SharedConnections | undefined): Promise<Peer> {
     const dial = (signal: AbortSignal): Promise<Peer> => this.#dial(agent, timeouts, signal);
-    const use = shared?.use(this.#sharedKey(agent), dial) ?? ownConnection(dial, this.#options.signal);
+    const use = shared?.use(this.#sharedKey(agent), dial, timeouts) ?? ownConnection(dial, this.#options.signal);
     const released = new AbortController();
     const release = (): void => {
       if (!this.#releases.delete(release)) return;
@@ -269,18 +271,19 @@ class Connections {
     };
     this.#releases.add(release);
 
+    const { reusedFrom } = use;
     const { machine } = agent;
     const closed = (): BeltError =>
       new BeltError('unreachable', `The connection to ${machine} was closed`, { machine });
     try {
       const peer = await untilAborted(use.peer, released.signal, closed);
       const fits = peer.identity.role === 'manager' && identityMismatch(peer.identity, agent, this.#isRevoked) === null;
-      if (fits || !use.isReused) {
+      if (fits || reusedFrom === undefined) {
         peer.client.onClose(release);
         return peer;
       }
     } catch (error) {
-      if (!use.isReused || released.signal.aborted) {
+      if (reusedFrom === undefined || released.signal.aborted || failsAlike(error, reusedFrom, timeouts)) {
         release();
         throw error;
       }
@@ -332,5 +335,5 @@ function ownConnection(dial: (signal: AbortSignal) => Promise<Peer>, outer: Abor
     },
     () => undefined,
   );
-  return { peer, isReused: false, release: () => (open === undefined ? dialing.abort() : open.client.close()) };
+  return { peer, release: () => (open === undefined ? dialing.abort() : open.client.close()) };
 }

@@ -10,11 +10,16 @@ export interface Peer {
   readonly identity: CertificateIdentity;
 }
 
+export interface DialTimeouts {
+  readonly connectMs: number;
+  readonly handshakeMs: number;
+}
+
 /** A step's use of a connection, which may still be opening. */
 export interface ConnectionUse {
   readonly peer: Promise<Peer>;
-  /** Whether another step has opened it, for an endpoint that may have had other requirements. */
-  readonly isReused: boolean;
+  /** The timeouts of the other step that has opened it, for an endpoint that may have had other requirements. */
+  readonly reusedFrom?: DialTimeouts;
   release(): void;
 }
 
@@ -23,13 +28,15 @@ export const FRESH_MS = 10_000;
 
 class SharedConnection {
   readonly peer: Promise<Peer>;
+  readonly timeouts: DialTimeouts;
   readonly #dialing = new AbortController();
   #open: Peer | null = null;
   #isOffered = true;
   #users = 0;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(dial: (signal: AbortSignal) => Promise<Peer>, onEnd: () => void) {
+  constructor(dial: (signal: AbortSignal) => Promise<Peer>, timeouts: DialTimeouts, onEnd: () => void) {
+    this.timeouts = timeouts;
     this.peer = dial(this.#dialing.signal);
     this.peer.then((peer) => {
       this.#open = peer;
@@ -84,16 +91,16 @@ export class SharedConnections {
   }
 
   /** Uses the connection of that key, or opens it with `dial`. */
-  use(key: string, dial: (signal: AbortSignal) => Promise<Peer>): ConnectionUse {
+  use(key: string, dial: (signal: AbortSignal) => Promise<Peer>, timeouts: DialTimeouts): ConnectionUse {
     const known = this.#byKey.get(key);
-    if (known?.isUsable) return { peer: known.peer, isReused: true, release: known.use() };
+    if (known?.isUsable) return { peer: known.peer, reusedFrom: known.timeouts, release: known.use() };
 
     known?.withdraw();
-    const fresh: SharedConnection = new SharedConnection(dial, () => {
+    const fresh: SharedConnection = new SharedConnection(dial, timeouts, () => {
       if (this.#byKey.get(key) === fresh) this.#byKey.delete(key);
     });
     this.#byKey.set(key, fresh);
-    return { peer: fresh.peer, isReused: false, release: fresh.use() };
+    return { peer: fresh.peer, release: fresh.use() };
   }
 
   /** Keeps the connections usable during long local work, such as a build. */
