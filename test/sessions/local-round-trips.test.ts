@@ -1,4 +1,5 @@
 /** The commands that build a swarm reach their machines together, so more machines take no more round trips. */
+import { writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
@@ -26,4 +27,19 @@ test('create and join take as many round trips for six machines as for one', { t
   const [one, six] = [await count('swarm join mg0 one1'), await count('swarm join mg0 node[1:6]')];
   expectAtMost(one, { rounds: 25, connections: 3 });
   expect(six.rounds.length).toBeLessThanOrEqual(one.rounds.length);
+});
+
+test('apply plans and takes the lease within a few round trips', { timeout: 600_000 }, async () => {
+  const groups = {
+    managers: { role: 'manager', topology: '1/1', size: '512mb', names: 'mg[0:9]' },
+    workers: { count: 6, size: '512mb', names: 'node[1:9]' },
+  };
+  writeFileSync(`${site.folder}/belt.cluster.yml`, JSON.stringify({ driver: 'local', groups }));
+  await site.done('apply --yes');
+
+  expectAtMost(await count('plan'), { rounds: 4, connections: 1 });
+  const { rounds } = await count('apply --yes');
+  const untilLeased = rounds.findIndex((requests) => requests.includes('#1 notes.write lease')) + 1;
+  expect(untilLeased).toBeGreaterThan(0);
+  expect(untilLeased).toBeLessThanOrEqual(5);
 });

@@ -1,13 +1,22 @@
 /** Reads and checks a cluster file for `plan` and `apply`. */
 import { type Conflict, type Edit, readDeclared } from '../declaration/declared.ts';
 import { KINDS } from '../resources/kinds.ts';
+import { type EarlyRead, readAhead, recordReads } from '../../workspace/read-ahead.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type GroupContext, openFileContext } from '../groups/context.ts';
+
+/** What a plan reads from the managers, and the lease that follows it. */
+const PLANNING_READS: readonly EarlyRead[] = [
+  ...recordReads('groups', 'restores', 'load-balancers', 'proxy', 'backups', 'facts', 'lease'),
+  ...recordReads('machines', 'hosts', 'controller'),
+  (reader) => reader.cluster('cluster.nodes', {}),
+];
 
 /** Throws `config` or `usage` with all errors of the file, `no_quorum`, and driver errors. */
 export async function openContext(ws: Workspace, file?: string, edit?: Edit): Promise<GroupContext> {
   const declared = await readDeclared(ws, file, edit);
   const settings = await declared.ws.settings();
+  await readAhead(declared.ws, PLANNING_READS);
 
   const conflicts: Conflict[] = [];
   for (const { schema } of KINDS) conflicts.push(...((await schema?.conflicts?.(declared, settings)) ?? []));

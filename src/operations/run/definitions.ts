@@ -36,7 +36,7 @@ const MOVES_CONTEXT = { movesContext: true } as const;
 /** The differences from the default. A first word, such as `swarm`, also applies to its subcommands. */
 export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> = {
   active: DIAGNOSTIC,
-  apply: { ...OWN_REFRESH, ...MOVES_CONTEXT, readsFirst: 'groups' },
+  apply: { ...OWN_REFRESH, ...MOVES_CONTEXT, readsFirst: 'none' },
   backup: EARLY,
   'backup create': { readsFirst: 'backup' },
   'backup extract': OFFLINE,
@@ -62,7 +62,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   driver: OFFLINE,
   exec: DIAGNOSTIC,
   group: OWN_REFRESH,
-  'group scale': { readsFirst: 'groups' },
+  'group scale': { readsFirst: 'none' },
   'image ls': { ...TOKEN, readsFirst: 'none' },
   'image push': TOKEN,
   init: EARLY,
@@ -73,7 +73,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'lb ls': OWN_REFRESH,
   logs: DIAGNOSTIC,
   ls: DIAGNOSTIC,
-  plan: { ...OWN_REFRESH, precedesSwarm: true, readsFirst: 'groups' },
+  plan: { ...OWN_REFRESH, precedesSwarm: true, readsFirst: 'none' },
   restart: MOVES_CONTEXT,
   rm: MOVES_CONTEXT,
   'service logs': { ...TOKEN, readsFirst: 'logs' },

@@ -33,6 +33,5 @@ export const FIRST_READS = {
     engine(`/configs?filters=${encodeURIComponent('{"label":["belt.variables"]}')}`),
   ],
   lease: [record('lease')],
-  groups: [nodes, ...['groups', 'restores', 'load-balancers', 'proxy', 'backups', 'facts', 'lease'].map(record)],
   backup: ['backups', 'restores'].map(record),
 } as const satisfies Record<string, readonly EarlyRead[]>;

@@ -66,7 +66,8 @@ async function noticeRestore(ws: Workspace): Promise<UnfinishedRestore | undefin
 
 async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
   const { inventory, precedesSwarm, movesContext, readsFirst } = definitionOf(ws.command);
-  if (readsFirst !== undefined)
+  // An operation that refreshes the inventory itself may select another cluster first.
+  if (readsFirst !== undefined && inventory !== 'cached')
     await (await import('../../workspace/read-ahead.ts')).readAhead(ws, FIRST_READS[readsFirst]);
   if (inventory !== 'cached')
     await (await import('../../workspace/inventory/refresh.ts')).refreshBeforeCommand(ws, inventory);
