@@ -40,7 +40,8 @@ export class ServiceWriter {
   /** Does not wait for the tasks, except behind a load balancer. Throws `failed` with Docker's message. */
   async write(names: readonly string[], deadline: Deadline): Promise<void> {
     this.#specs ??= await this.#prepare();
-    // The update of a node releases all of its held tasks, and a port must be free before another service takes it.
+    // The update of a node releases all of its held tasks. A port must be free before another service takes it, and
+    // Docker only rejects a conflict between two services if they arrive in turn.
     const isOrdered = names.some((name) => this.#isHeld(name) || this.#changesPorts(name));
     await forEach(names, isOrdered ? 1 : CONCURRENCY, (name) => this.#write(name, deadline));
   }
@@ -64,7 +65,7 @@ export class ServiceWriter {
   #changesPorts(name: string): boolean {
     const live = this.#live(name);
     const wanted = this.#specs?.get(name);
-    return live !== undefined && wanted !== undefined && portsOf(live.Spec) !== portsOf(wanted);
+    return wanted !== undefined && portsOf(wanted) !== (live === undefined ? '' : portsOf(live.Spec));
   }
 
   async #write(name: string, deadline: Deadline): Promise<void> {
