@@ -1,4 +1,5 @@
 /** Formats numbers and times. Unknown values are a dash. */
+import { sizeText } from '../src/operations/dashboard/view/size-text.ts';
 
 export const NONE = '–';
 
@@ -7,12 +8,7 @@ const NUMBER = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
 export const counted = (count: number, noun: string): string => `${number(count)} ${noun}${count === 1 ? '' : 's'}`;
 
-export function bytes(value: number | null): string {
-  if (value === null) return NONE;
-  const exponent = Math.min(4, Math.floor(Math.log(Math.max(1, value)) / Math.log(1024)));
-  const scaled = value / 1024 ** exponent;
-  return `${Number(scaled.toFixed(scaled < 10 ? 1 : 0))} ${['B', 'KB', 'MB', 'GB', 'TB'][exponent]}`;
-}
+export const bytes = (value: number | null): string => (value === null ? NONE : sizeText(value));
 
 export const rate = (value: number | null): string => (value === null ? NONE : `${bytes(value)}/s`);
 

@@ -12,6 +12,7 @@ import { signIn } from './data/api.ts';
 import { type Cluster, ClusterContext, type Connection, useLiveCluster } from './data/cluster.ts';
 import { type Route, useRoute } from './route.ts';
 import { applyTheme } from './theme.ts';
+import { ApplicationPage } from './views/application.tsx';
 import { JournalPage } from './views/journal.tsx';
 import { NodePage, NodesPage } from './views/nodes.tsx';
 import { OverviewPage } from './views/overview.tsx';
@@ -29,7 +30,8 @@ function View({ view, name, params }: Route): VNode {
   if (view === 'nodes') return name === null ? <NodesPage params={params} /> : <NodePage key={name} name={name} />;
   if (view === 'services')
     return name === null ? <ServicesPage params={params} /> : <ServicePage key={name} name={name} params={params} />;
-  if (view === 'stacks') return <StacksPage params={params} />;
+  if (view === 'stacks')
+    return name === null ? <StacksPage params={params} /> : <ApplicationPage key={name} name={name} />;
   if (view === 'data') return <DataPage params={params} />;
   return view === 'journal' ? <JournalPage params={params} /> : <OverviewPage />;
 }

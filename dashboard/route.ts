@@ -5,7 +5,7 @@ import type { Subject } from './model.ts';
 
 export interface Route {
   readonly view: string;
-  /** The node or service that is open. */
+  /** The node, service or stack that is open. */
   readonly name: string | null;
   readonly params: URLSearchParams;
 }
@@ -38,5 +38,7 @@ export function setParam(key: string, value: string): void {
 }
 
 export const linkTo = ({ kind, name }: Subject): string => `#/${kind}s/${encodeURIComponent(name)}`;
+
+export const stackLink = (name: string): string => `#/stacks/${encodeURIComponent(name)}`;
 
 export const filterLink = (view: string, query: string): string => `#/${view}?${new URLSearchParams({ q: query })}`;

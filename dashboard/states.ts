@@ -28,6 +28,10 @@ export const SERVICE_STATES: Readonly<Record<ServiceView['state'], Tone>> = {
 
 export const JOURNAL_STATES = { begun: 'running', done: 'done', failed: 'failed' } as const;
 
+/** The journal's entry `backup` covers only the first step of a backup, which can still fail afterwards. */
+export const actionTitle = (action: string): string =>
+  action === 'backup' ? 'copy Swarm state for a backup from' : action;
+
 export const isUnhealthy = ({ state }: ServiceView): boolean => ['failed', 'degraded', 'recovering'].includes(state);
 
 export const isUp = ({ state }: NodeView): boolean => !['down', 'unknown', 'unjoined'].includes(state);

@@ -5,7 +5,7 @@ import { useMemo } from 'preact/hooks';
 import { useCluster } from '../data/cluster.ts';
 import { duration, NONE } from '../format.ts';
 import type { ServiceView } from '../model.ts';
-import { filterLink } from '../route.ts';
+import { stackLink } from '../route.ts';
 import { isUnhealthy, liveRelease, releaseTone, SERVICE_STATES, sortedGroups } from '../states.ts';
 import { Badge, Card } from './basics.tsx';
 import { DomainLink, DomainStatus } from './domains.tsx';
@@ -17,6 +17,8 @@ interface Application {
 }
 
 const URLS_MAX = 2;
+/** belt's own stack is listed only while it is unhealthy. */
+const PROXY_STACK = 'belt-proxy';
 
 function Urls({ name }: Application): VNode {
   const own = useCluster()
@@ -30,14 +32,14 @@ function Urls({ name }: Application): VNode {
           <DomainLink {...domain} /> {domain.status !== 'healthy' && <DomainStatus {...domain} />}
         </span>
       ))}
-      {own.length > URLS_MAX && <a href="#/services">{own.length - URLS_MAX} more</a>}
+      {own.length > URLS_MAX && <a href={stackLink(name)}>{own.length - URLS_MAX} more</a>}
     </span>
   );
 }
 
 const WORST_FIRST = ['failed', 'degraded', 'recovering', 'unknown', 'updating', 'stopped', 'healthy'] as const;
 
-function Health({ services }: Application): VNode {
+export function Health({ services }: Application): VNode {
   const worst = WORST_FIRST.find((state) => services.some((service) => service.state === state)) ?? 'completed';
   const count = services.filter(({ state }) => state === worst).length;
   const isWhole = worst === 'healthy' || count === services.length;
@@ -50,14 +52,20 @@ function LiveRelease({ name }: Application): VNode {
   const live = last && liveRelease(last);
   return (
     <>
-      {live ? <a href={filterLink('stacks', name)}>{`${live.number}, ${duration(now - live.at)} ago`}</a> : NONE}{' '}
-      {last && last !== live && <Badge tone={releaseTone(last.status)}>{`${last.number} ${last.status}`}</Badge>}
+      {live ? (
+        <>
+          <a href={stackLink(name)}>#{live.number}</a> <span class="muted">{duration(now - live.at)} ago</span>
+        </>
+      ) : (
+        NONE
+      )}{' '}
+      {last && last !== live && <Badge tone={releaseTone(last.status)}>{`#${last.number} ${last.status}`}</Badge>}
     </>
   );
 }
 
 /** The volume with the oldest backup decides. */
-function LastBackup({ services }: Application): VNode {
+export function LastBackup({ services }: Application): VNode {
   const { volumes, sources, now } = useCluster();
   const times = volumes
     .filter((copy) => copy.state !== 'superseded' && services.some(({ name }) => copy.services.includes(name)))
@@ -69,7 +77,7 @@ function LastBackup({ services }: Application): VNode {
 }
 
 const COLUMNS: readonly Column<Application>[] = [
-  { title: 'Stack', cell: ({ name }) => <a href={filterLink('services', name)}>{name}</a> },
+  { title: 'Stack', cell: ({ name }) => <a href={stackLink(name)}>{name}</a> },
   { title: 'URL', class: 'text', cell: (row) => <Urls {...row} /> },
   { title: 'Health', cell: (row) => <Health {...row} /> },
   { title: 'Release', class: 'wide', cell: (row) => <LiveRelease {...row} /> },
@@ -82,6 +90,7 @@ export function Applications(): VNode | null {
     const inStacks = services.filter(({ stack }) => stack !== null);
     return sortedGroups(inStacks, ({ stack }) => stack ?? '')
       .map(([name, own]) => ({ name, services: own }))
+      .filter((row) => row.name !== PROXY_STACK || row.services.some(isUnhealthy))
       .toSorted((a, b) => Number(b.services.some(isUnhealthy)) - Number(a.services.some(isUnhealthy)));
   }, [services]);
 

@@ -26,8 +26,8 @@ const COLUMNS: readonly Column<DomainView>[] = [
   { title: 'Certificate expires', class: 'wide', cell: ({ expiresAt }) => expiresAt?.slice(0, 10) ?? NONE },
 ];
 
-export function Domains(): VNode | null {
-  const { domains } = useCluster();
+export function Domains({ isOwn = () => true }: { isOwn?: (domain: DomainView) => boolean }): VNode | null {
+  const domains = useCluster().domains.filter(isOwn);
   if (domains.length === 0) return null;
   return (
     <Card title="Domains" source="domains" class="flush">

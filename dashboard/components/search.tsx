@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 
 import { type Cluster, useCluster } from '../data/cluster.ts';
 import { matcher } from '../format.ts';
-import { filterLink, linkTo } from '../route.ts';
+import { filterLink, linkTo, stackLink } from '../route.ts';
 import { NODE_STATES, nodeTexts, roleOf, SERVICE_STATES, serviceTexts, type Tone } from '../states.ts';
 
 interface Result {
@@ -18,10 +18,11 @@ const RESULTS_MAX = 10;
 
 function search({ nodes, services }: Cluster, query: string): Result[] {
   const matches = matcher(query);
-  const sets = (about: string, view: string, names: readonly (string | null)[]): Result[] =>
+  const sets = (about: string, linkOf: (name: string) => string, names: readonly (string | null)[]): Result[] =>
     [...new Set(names)].flatMap((name) =>
-      name && matches([name]) ? { name, about, tone: 'idle' as const, href: filterLink(view, name) } : [],
+      name && matches([name]) ? { name, about, tone: 'idle' as const, href: linkOf(name) } : [],
     );
+  const nodesLink = (name: string): string => filterLink('nodes', name);
   const all = [
     ...services
       .filter((service) => matches(serviceTexts(service)))
@@ -33,17 +34,17 @@ function search({ nodes, services }: Cluster, query: string): Result[] {
       })),
     ...sets(
       'stack',
-      'services',
+      stackLink,
       services.map(({ stack }) => stack),
     ),
     ...sets(
       'group',
-      'nodes',
+      nodesLink,
       nodes.map(({ group }) => group),
     ),
     ...sets(
       'datacenter',
-      'nodes',
+      nodesLink,
       nodes.map(({ datacenter }) => datacenter),
     ),
     ...nodes

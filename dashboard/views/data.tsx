@@ -1,5 +1,5 @@
 /** The copies of each volume, and the backups. */
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 
 import { Badge, Card, Filter, Link, NoRows } from '../components/basics.tsx';
 import { type Column, Table } from '../components/table.tsx';
@@ -86,11 +86,37 @@ export function OwnVolumes({ isOwn }: { isOwn: (volume: VolumeView) => boolean }
   return rows.length === 0 ? null : <Volumes rows={rows} />;
 }
 
+interface BackupsProps {
+  readonly title: string;
+  readonly pageSize: number;
+  /** Shown beside the schedule. */
+  readonly children?: ComponentChildren;
+}
+
+export function Backups({ title, pageSize, children }: BackupsProps): VNode {
+  const { backups, overview, now } = useCluster();
+  const { everyMs, runningSince, problem } = overview.backup;
+  const isIdle = runningSince === null && problem === null;
+
+  return (
+    <Card
+      title={title}
+      source="backups"
+      class="flush"
+      aside={[children, everyMs === null ? 'Not scheduled' : `Every ${duration(everyMs)}`]}
+    >
+      {runningSince !== null && <p class="note">A backup has been running for {duration(now - runningSince)}.</p>}
+      {problem !== null && <p class="note error">Last scheduled backup: {problem}</p>}
+      {backups.length > 0 && <Table rows={backups} columns={BACKUPS} keyOf={({ name }) => name} pageSize={pageSize} />}
+      {backups.length === 0 && isIdle && <NoRows source="backups">No backups found. Run belt backup create.</NoRows>}
+    </Card>
+  );
+}
+
 export function DataPage({ params }: { params: URLSearchParams }): VNode {
-  const { volumes, backups, overview } = useCluster();
+  const { volumes } = useCluster();
   const query = params.get('q') ?? '';
   const matches = matcher(query);
-  const { everyMs } = overview.backup;
   return (
     <>
       <div class="heading">
@@ -100,18 +126,7 @@ export function DataPage({ params }: { params: URLSearchParams }): VNode {
       <Volumes
         rows={volumes.filter(({ volume, node, state, services }) => matches([volume, node, state, ...services]))}
       />
-      <Card
-        title="Backups"
-        source="backups"
-        class="flush"
-        aside={everyMs === null ? 'Not scheduled' : `Every ${duration(everyMs)}`}
-      >
-        {backups.length === 0 ? (
-          <NoRows source="backups">No backups found. Run belt backup create.</NoRows>
-        ) : (
-          <Table rows={backups} columns={BACKUPS} keyOf={({ name }) => name} pageSize={10} />
-        )}
-      </Card>
+      <Backups title="Backups" pageSize={10} />
     </>
   );
 }

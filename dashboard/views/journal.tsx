@@ -6,7 +6,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { useCluster } from '../data/cluster.ts';
 import { dateTime, duration, matcher, NONE } from '../format.ts';
 import type { JournalView } from '../model.ts';
-import { JOURNAL_STATES } from '../states.ts';
+import { actionTitle, JOURNAL_STATES } from '../states.ts';
 
 const TONES = { begun: 'notice', done: 'ok', failed: 'critical' } as const;
 
@@ -18,7 +18,7 @@ const COLUMNS: readonly Column<JournalView>[] = [
     sort: ({ action }) => action,
     cell: ({ action, subject, detail }) => (
       <>
-        <b>{action}</b> {subject}
+        <b>{actionTitle(action)}</b> {subject}
         {detail && <div class="muted">{detail}</div>}
       </>
     ),

@@ -2,16 +2,25 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 
-import { Badge, Bar, Card, Empty, Meter } from '../components/basics.tsx';
+import { Badge, Bar, Card, Empty, Link, Meter } from '../components/basics.tsx';
 import { Charts } from '../components/charts.tsx';
 import { Problems } from '../components/problems.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { usePoll } from '../data/api.ts';
 import { useCluster } from '../data/cluster.ts';
 import { clock, counted, duration, NONE, number, price } from '../format.ts';
-import type { Change, Details, GroupView, JournalView, NodeView, QuorumView, SourceName } from '../model.ts';
+import type { Change, Details, GroupView, JournalView, NodeView, Overview, QuorumView, SourceName } from '../model.ts';
 import { filterLink, linkTo } from '../route.ts';
-import { JOURNAL_STATES, datacenterTitle, isUnhealthy, isUp, NODE_STATES, sortedGroups, type Tone } from '../states.ts';
+import {
+  actionTitle,
+  JOURNAL_STATES,
+  datacenterTitle,
+  isUnhealthy,
+  isUp,
+  NODE_STATES,
+  sortedGroups,
+  type Tone,
+} from '../states.ts';
 import { Applications } from '../components/applications.tsx';
 
 const HOURS_PER_MONTH = 730;
@@ -40,6 +49,22 @@ function marginOf({ reachable, needed }: QuorumView): string {
   return reachable === needed ? 'One failure loses quorum' : `${counted(reachable - needed, 'manager')} can fail`;
 }
 
+/** One server has no quorum to lose, and no datacenters to compare. */
+const isOneServer = (nodes: readonly NodeView[]): boolean =>
+  nodes.filter(({ state }) => state !== 'unjoined').length === 1;
+
+function scheduleText({ everyMs, runningSince, problem }: Overview['backup']): string {
+  if (runningSince !== null) return 'A backup is running';
+  if (problem !== null) return 'The last scheduled backup did not complete';
+  return everyMs === null ? 'Not scheduled' : `Scheduled every ${duration(everyMs)}`;
+}
+
+/** The problems are listed below the heading, so it only counts them. */
+function headingOf({ health, problems }: Overview): string {
+  const count = problems.filter(({ severity }) => severity !== 'notice').length;
+  return count === 0 ? health.sentence : `The cluster has ${counted(count, 'problem')}`;
+}
+
 function Figures(): VNode {
   const { overview, nodes, services, sources, now } = useCluster();
   const { quorum, backup, hasEngines } = overview;
@@ -51,15 +76,19 @@ function Figures(): VNode {
   const tasks = services.reduce((sum, { running }) => sum + running, 0);
   return (
     <div class="figures">
-      <Figure
-        title="Quorum"
-        source="managers"
-        value={quorum === null ? NONE : number(quorum.reachable)}
-        unit={quorum === null ? '' : `of ${counted(quorum.voters, 'manager')}`}
-        tone={quorum && quorum.reachable < quorum.voters && (quorum.reachable < quorum.needed ? 'critical' : 'warning')}
-      >
-        {quorum && marginOf(quorum)}
-      </Figure>
+      {!isOneServer(nodes) && (
+        <Figure
+          title="Quorum"
+          source="managers"
+          value={quorum === null ? NONE : number(quorum.reachable)}
+          unit={quorum === null ? '' : `of ${counted(quorum.voters, 'manager')}`}
+          tone={
+            quorum && quorum.reachable < quorum.voters && (quorum.reachable < quorum.needed ? 'critical' : 'warning')
+          }
+        >
+          {quorum && marginOf(quorum)}
+        </Figure>
+      )}
       <Figure
         title="Nodes"
         source="nodes"
@@ -67,7 +96,9 @@ function Figures(): VNode {
         unit={`of ${number(members.length)} up`}
         tone={members.some(({ state }) => state === 'down') && 'warning'}
       >
-        In {counted(datacenters, 'datacenter')}
+        {members.length === 1
+          ? members.map(({ name }) => <Link key={name} kind="node" name={name} />)
+          : `In ${counted(datacenters, 'datacenter')}`}
       </Figure>
       {hasEngines && (
         <Figure
@@ -86,7 +117,7 @@ function Figures(): VNode {
         value={backup.at === null ? 'None' : duration(now - backup.at)}
         unit={backup.at === null ? '' : 'ago'}
       >
-        {backup.everyMs === null ? 'Not scheduled' : `Scheduled every ${duration(backup.everyMs)}`}
+        {scheduleText(backup)}
       </Figure>
       {overview.price && (
         <Figure
@@ -184,7 +215,7 @@ const DAY_MS = 86_400_000;
 const OPERATIONS_MAX = 8;
 
 function changeOf({ action, subject, state, startedAt }: JournalView): Change {
-  const text = `${action} ${subject}`.trim();
+  const text = `${actionTitle(action)} ${subject}`.trim();
   return {
     at: startedAt,
     severity: state === 'failed' ? 'warning' : 'notice',
@@ -214,7 +245,7 @@ function Changes(): VNode {
 }
 
 export function OverviewPage(): VNode {
-  const { overview, connection } = useCluster();
+  const { overview, connection, nodes } = useCluster();
   const { health, problems, groups } = overview;
   const details = usePoll<Details>('details', null, 2_500);
   // Notices do not push the figures of a healthy cluster down.
@@ -223,14 +254,14 @@ export function OverviewPage(): VNode {
     <>
       <h1 class="health" aria-live="polite">
         <img src={`/${connection === 'live' ? health.severity : 'unknown'}.svg`} alt="" />
-        {connection === 'live' ? health.sentence : `Last known state: ${health.sentence}`}
+        {connection === 'live' ? headingOf(overview) : `Last known state: ${headingOf(overview)}`}
       </h1>
       {!isCalm && <Problems problems={problems} />}
       <Applications />
       <Figures />
       {isCalm && <Problems problems={problems} />}
       <Charts details={details} cpuUnit="of all cores" />
-      <Datacenters />
+      {!isOneServer(nodes) && <Datacenters />}
       <div class="halves">
         {groups.length > 0 && (
           <Card title="Groups" source="groups" class="flush">

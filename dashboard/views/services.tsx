@@ -12,7 +12,7 @@ import { usePoll } from '../data/api.ts';
 import { useCluster } from '../data/cluster.ts';
 import { bytes, counted, duration, matcher, NONE, number, percent, shortImage } from '../format.ts';
 import type { Details, ServiceView, TaskList } from '../model.ts';
-import { filterLink } from '../route.ts';
+import { stackLink } from '../route.ts';
 import { isUnhealthy, releaseTone, SERVICE_STATES, serviceTexts, sortedGroups } from '../states.ts';
 import { Balancers } from '../components/balancers.tsx';
 import { Domains } from '../components/domains.tsx';
@@ -78,7 +78,7 @@ function Release({ stack }: { stack: string }): VNode | null {
   const { number, status, at } = release;
   return (
     <>
-      <a href={filterLink('stacks', stack)}>
+      <a href={stackLink(stack)}>
         Release {number}, {duration(now - at)} ago
       </a>
       <Badge tone={releaseTone(status)}>{status}</Badge>
@@ -87,7 +87,7 @@ function Release({ stack }: { stack: string }): VNode | null {
 }
 
 /** Most updates change no service, and then skip the table. */
-function Rows({ services }: { services: readonly ServiceView[] }): VNode {
+export function ServiceRows({ services }: { services: readonly ServiceView[] }): VNode {
   return useMemo(
     () => <Table rows={services} columns={COLUMNS} keyOf={({ name }) => name} pageSize={20} />,
     [services],
@@ -117,12 +117,12 @@ export function ServicesPage({ params }: { params: URLSearchParams }): VNode {
       {stacks.slice(0, STACKS_MAX).map(([stack, own]) => (
         <Card
           key={stack}
-          title={stack || 'Without a stack'}
+          title={stack ? <a href={stackLink(stack)}>{stack}</a> : 'Without a stack'}
           source="services"
           aside={<Release stack={stack} />}
           class="flush stack"
         >
-          <Rows services={own} />
+          <ServiceRows services={own} />
         </Card>
       ))}
       {stacks.length > STACKS_MAX && (
@@ -161,6 +161,7 @@ export function ServicePage({ name, params }: { name: string; params: URLSearchP
         )}
       </Heading>
       <Problems problems={problems} />
+      <Domains isOwn={(domain) => domain.service === name} />
       <Charts details={details} cpuUnit="of one core" />
       <Tasks kind="service" list={list} />
       <OwnVolumes isOwn={(volume) => volume.services.includes(name)} />
@@ -168,7 +169,7 @@ export function ServicePage({ name, params }: { name: string; params: URLSearchP
       <FactsAndCommands details={details}>
         {service.stack && (
           <Fact label="Stack">
-            <a href={filterLink('services', service.stack)}>{service.stack}</a>
+            <a href={stackLink(service.stack)}>{service.stack}</a>
           </Fact>
         )}
         {service.lastError && <Fact label="Last error">{service.lastError}</Fact>}

@@ -6,7 +6,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { useCluster } from '../data/cluster.ts';
 import { counted, dateTime, matcher, NONE } from '../format.ts';
 import type { Release, ReleaseView } from '../model.ts';
-import { filterLink } from '../route.ts';
+import { stackLink } from '../route.ts';
 import { liveRelease, isUnhealthy, releaseTone } from '../states.ts';
 
 /** More stacks are reached through the filter. */
@@ -38,16 +38,25 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'Release', class: 'fixed', cell: ({ number }) => number },
   { title: 'Status', class: 'fixed', cell: (row) => <Status {...row} /> },
   { title: 'Changes', class: 'text', cell: (row) => <Changes {...row} /> },
+  {
+    title: 'Commit',
+    class: 'wide fixed',
+    cell: ({ commit }) => (commit ? <code title={commit}>{commit.slice(0, 8)}</code> : NONE),
+  },
   { title: 'Time', class: 'wide clipped', cell: ({ at }) => dateTime(at) },
   { title: 'By', class: 'wide ports', cell: ({ by }) => by },
 ];
+
+export const Releases = ({ stack }: { stack: ReleaseView }): VNode => (
+  <Table rows={rowsOf(stack)} columns={COLUMNS} keyOf={({ number }) => `${number}`} pageSize={5} />
+);
 
 function Health({ stack }: { stack: string }): VNode {
   const own = useCluster().services.filter((service) => service.stack === stack);
   const unhealthy = own.filter(isUnhealthy).length;
   return (
     <>
-      <a href={filterLink('services', stack)}>{counted(own.length, 'service')}</a>
+      <a href={stackLink(stack)}>{counted(own.length, 'service')}</a>
       {unhealthy > 0 && <Badge tone="critical">{unhealthy} unhealthy</Badge>}
     </>
   );
@@ -69,12 +78,12 @@ export function StacksPage({ params }: { params: URLSearchParams }): VNode {
       {stacks.slice(0, STACKS_MAX).map((stack) => (
         <Card
           key={stack.name}
-          title={stack.name}
+          title={<a href={stackLink(stack.name)}>{stack.name}</a>}
           source="releases"
           aside={<Health stack={stack.name} />}
           class="flush stack"
         >
-          <Table rows={rowsOf(stack)} columns={COLUMNS} keyOf={({ number }) => `${number}`} pageSize={5} />
+          <Releases stack={stack} />
         </Card>
       ))}
       {stacks.length > STACKS_MAX && (

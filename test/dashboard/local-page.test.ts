@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { startServer } from '../../src/operations/dashboard/http/server.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { card, launchBrowser, openPage, skipsBrowser } from './browser.ts';
-import { SimulatedCluster } from './simulated-cluster.ts';
+import { SECRET, SimulatedCluster } from './simulated-cluster.ts';
 import { SOURCE_MAIN } from '../program.ts';
 
 const MARKUP = '<img/src=x/onerror=alert(1)><b>bold</b>';
@@ -93,7 +93,8 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
 
   test('survives lost quorum, marks stale data, and recovers', async () => {
     await site.done(`kill --force ${leader === 'mg0' ? 'mg1' : 'mg0'}`);
-    await textOf(page.locator('h1')).toContain('No quorum: 1 of 3');
+    await textOf(card(page, 'Problems')).toContain('No quorum: 1 of 3');
+    await textOf(page.locator('h1')).toMatch(/^The cluster has \d+ problems?$/);
     await textOf(card(page, 'Problems')).toContain('belt swarm rebuild --create --dry-run');
     await open('nodes');
     await page.reload();
@@ -132,7 +133,7 @@ describe.skipIf(skipsBrowser)('on a simulated cluster of 300 nodes', { timeout: 
 
   test('opens on the applications, with the unhealthy one first', async () => {
     await textOf(card(page, 'Applications')).toMatch(
-      /shop\s+https:\/\/shop.example.com\s+1 of 5 failed\s+14, .* ago\s+2h.* ago\s+billing[\s\S]*13, .* ago\s+14 rolled back\s+No volumes/,
+      /shop\s+https:\/\/shop.example.com\s+1 of 5 failed\s+#14 .* ago\s+2h.* ago\s+billing[\s\S]*#13 .* ago\s+#14 rolled back\s+No volumes/,
     );
     await textOf(card(page, 'Recent changes')).toContain('stack deploy billing: failed');
   });
@@ -154,7 +155,7 @@ describe.skipIf(skipsBrowser)('on a simulated cluster of 300 nodes', { timeout: 
 
   test("shows releases, volumes, backups, balancers and a service's settings", async () => {
     await page.keyboard.press('5');
-    await textOf(card(page, 'shop')).toMatch(/14\s+live[\s\S]*web: environment[\s\S]*13\s+replaced/);
+    await textOf(card(page, 'shop')).toMatch(/14\s+live[\s\S]*web: domain, environment[\s\S]*13\s+replaced/);
     await textOf(card(page, 'billing')).toMatch(/14\s+rolled back[\s\S]*exited with code 1[\s\S]*13\s+live/);
     await page.keyboard.press('6');
     await textOf(card(page, 'Volumes')).toMatch(/shop_data\s+db4\s+current[\s\S]*ago[\s\S]*web1\s+superseded/);
@@ -163,6 +164,35 @@ describe.skipIf(skipsBrowser)('on a simulated cluster of 300 nodes', { timeout: 
     await textOf(card(page, 'Details')).toMatch(/shop_data → \/data[\s\S]*node.labels.tier==db[\s\S]*0.5 CPU/);
     await page.keyboard.press('3');
     await textOf(card(page, 'Load balancers')).toMatch(/192.0.2.1[\s\S]*of 2 healthy/);
+  });
+
+  test("an application's page has its URLs, services, releases, data and variable names", async () => {
+    await open('');
+    await card(page, 'Applications').getByRole('link', { name: 'shop', exact: true }).click();
+    await textOf(page.locator('h1')).toBe('shop');
+    await textOf(card(page, 'Domains')).toContain('https://shop.example.com');
+    await textOf(card(page, 'Services')).toMatch(/shop_api[\s\S]*shop_web/);
+    await textOf(card(page, 'Releases')).toMatch(/14\s+live\s+web: domain, environment \(PASSWORD\)\s+c0ffee14/);
+    await textOf(card(page, 'Volumes')).toContain('shop_data');
+    await textOf(card(page, 'Backups of the cluster')).toMatch(/application: 2h ago[\s\S]*complete/);
+    await textOf(card(page, 'Variables')).toMatch(/web\s+PASSWORD/);
+    await textOf(page.locator('main')).not.toMatch(new RegExp(`billing|${SECRET}`));
+
+    await card(page, 'Services').getByRole('link', { name: 'shop_web' }).click();
+    await card(page, 'Tasks').waitFor();
+    await textOf(card(page, 'Domains')).toContain('https://shop.example.com');
+    await open('');
+    await card(page, 'Applications').waitFor();
+  });
+
+  test('one server has no cards about quorum or datacenters', async () => {
+    const server = new SimulatedCluster({ managers: 1, workers: 0, replicas: 1 });
+    const started = await startServer(server, { port: 0, signal: stop.signal, redact: (text) => text });
+    const single = (await openPage(browser, started.url)).page;
+
+    await textOf(card(single, 'Nodes')).toMatch(/1 of 1 up\s+mg0/);
+    await textOf(single.locator('main')).not.toMatch(/quorum|datacenter/i);
+    await single.close();
   });
 
   test("the search opens a service's tasks and log, which renders as text", async () => {
@@ -203,7 +233,12 @@ describe.skipIf(skipsBrowser)('on a simulated cluster of 300 nodes', { timeout: 
   test('every view fits a phone', async () => {
     await page.setViewportSize({ width: 375, height: 700 });
     const views = { '': 'Datacenters', nodes: 'All nodes', services: 'shop', 'services/shop_api': 'Logs' };
-    for (const [view, title] of Object.entries({ ...views, journal: 'Recent operations', 'nodes/web1': 'Details' })) {
+    for (const [view, title] of Object.entries({
+      ...views,
+      'stacks/shop': 'Variables',
+      journal: 'Recent operations',
+      'nodes/web1': 'Details',
+    })) {
       await open(view);
       await card(page, title).waitFor();
       await expect.poll(() => page.evaluate(() => document.documentElement.scrollWidth), WAIT).toBeLessThanOrEqual(375);

@@ -36,8 +36,8 @@ export class SimulatedCluster {
   openLogs = 0;
   logText = (line) => `GET /products/${(line * 37) % 900} 200 ${3 + ((line * 7) % 40)}ms`;
 
-  constructor({ workers = 6, services = 5, replicas = 3 } = {}) {
-    const names = ['mg0', 'mg1', 'mg2'];
+  constructor({ managers = 3, workers = 6, services = 5, replicas = 3 } = {}) {
+    const names = ['mg0', 'mg1', 'mg2'].slice(0, managers);
     for (let index = 0; index < workers; index += 1) names.push(`${index % 4 === 3 ? 'db' : 'web'}${index + 1}`);
     this.nodes = names.map((name, index) => ({
       name,
@@ -71,7 +71,7 @@ export class SimulatedCluster {
         id: `${index}x${slot}`.padEnd(25, 'z'),
         service,
         slot: slot + 1,
-        node: names[3 + ((index * replicas + slot) % workers)],
+        node: names[3 + ((index * replicas + slot) % workers)] ?? 'mg0',
       })),
     );
     this.tasksByNode = Map.groupBy(this.tasks, ({ node }) => node);
@@ -170,7 +170,13 @@ export class SimulatedCluster {
   #survey() {
     const voters = this.nodes.slice(0, 3).map((node) => ({ ...node, voter: true }));
     const reachable = voters.map(({ name }) => name).filter((name) => !this.down.has(name));
-    return { voters, reachable, left: [], wrong: [], leader: reachable.length > 1 ? reachable[0] : null };
+    return {
+      voters,
+      reachable,
+      left: [],
+      wrong: [],
+      leader: reachable.length > voters.length / 2 ? reachable[0] : null,
+    };
   }
 
   #cluster(call, params) {
@@ -334,13 +340,15 @@ const taskTemplate = ({ stack, kind }) => ({
 });
 
 function release(stack, number) {
-  const web = { image: 'web', environment: { PASSWORD: SECRET + number }, deploy: { labels: {} } };
+  const labels = number === 14 ? { 'belt.domain': `${stack}.example.com:8080` } : {};
+  const web = { image: 'web', environment: { PASSWORD: SECRET + number }, deploy: { labels } };
   const file = { version: '3.9', services: { web }, networks: {}, volumes: {}, configs: {}, secrets: {} };
   const content = {
     version: 1,
     number,
     createdAt: ago(50 + 900 * (14 - number)),
     by: 'alice',
+    commit: `c0ffee${number}`.padEnd(40, '0'),
     description: SECRET,
     file,
     undo: {},

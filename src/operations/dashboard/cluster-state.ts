@@ -163,7 +163,7 @@ export class ClusterState {
       quorum,
       hasEngines: hasEngines || services.length > 0,
       price: priceOf(observed.machines, observed.prices),
-      backup: backupOf(observed),
+      backup: backupOf(observed, Date.now()),
       groups: groupViews(observed, nodes),
       problems: problems.map((one) => ({ ...one, commands: one.commands.map((line) => this.#forCluster(line)) })),
       changes: this.#changes.record(problems, quorum?.leader ?? null, isComplete, now),

@@ -1,6 +1,7 @@
 /**
  * Everything that the server sends to the page (`dashboard/`), which imports these types. Views are built field by
- * field, so a service's environment, command, labels and secrets cannot reach the page. Times are ms since 1970.
+ * field, so a service's variable values, command, labels and secrets cannot reach the page.
+ * Times are ms since 1970.
  */
 
 export type Severity = 'critical' | 'warning' | 'notice';
@@ -74,6 +75,8 @@ export interface Release {
   readonly status: string;
   readonly at: number;
   readonly by: string;
+  /** The project's git commit. */
+  readonly commit: string | null;
   /** The services and keys that differ from the release before, without values. Null if that release is gone. */
   readonly changes: readonly string[] | null;
 }
@@ -83,6 +86,9 @@ export interface ReleaseView extends Release {
   readonly name: string;
   /** The newest first. */
   readonly earlier: readonly Release[];
+  /** The names of each service's environment variables in the live release. */
+  readonly variables: readonly (readonly [service: string, names: readonly string[]])[];
+  readonly commands: Details['commands'];
 }
 
 /** One copy of a volume or bind mount. */
@@ -184,7 +190,14 @@ export interface Overview {
     readonly unknown: number;
     readonly datacenters: readonly (readonly [name: string, hourly: number])[];
   } | null;
-  readonly backup: { readonly at: number | null; readonly everyMs: number | null };
+  readonly backup: {
+    readonly at: number | null;
+    readonly everyMs: number | null;
+    /** When the backup in progress started. */
+    readonly runningSince: number | null;
+    /** Why the last scheduled backup failed or is incomplete. */
+    readonly problem: string | null;
+  };
   readonly groups: readonly GroupView[];
   readonly problems: readonly Problem[];
   readonly changes: readonly Change[];

@@ -7,6 +7,8 @@ import type { Sample, Subject } from '../model.ts';
 /** Nodes that are read in one round. A larger cluster keeps no connections to its workers. */
 const BATCH = 200;
 const HISTORY_MS = 30 * 60_000;
+/** A longer pause between two rounds is a gap in every chart. */
+const GAP_MS = 45_000;
 /** How long a node is read in every round after its page was last requested. */
 const FOCUS_MS = 15_000;
 
@@ -26,6 +28,7 @@ export class Usage {
   rounds = 0;
   #reader: { readonly swarm: Swarm; readonly usage: UsageReader } | null = null;
   #isLarge = false;
+  #readAt = Number.POSITIVE_INFINITY;
 
   /** Whether every node has been asked twice. CPU and traffic are rates, so totals are incomplete until then. */
   get hasRates(): boolean {
@@ -59,6 +62,10 @@ export class Usage {
       this.failures.set(node, error);
     }
     const now = Date.now();
+    if (now - this.#readAt > GAP_MS)
+      for (const samples of this.#history.values()) samples.push([this.#readAt + 1, null, null, null, null]);
+    this.#readAt = now;
+
     for (const usage of nodes) {
       // A new connection has no rates at first.
       const cpuPercent = usage.cpuPercent ?? this.nodes.get(usage.node)?.cpuPercent ?? null;

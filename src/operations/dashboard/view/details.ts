@@ -1,10 +1,10 @@
 /** The facts, commands and history on the page of a node or service. Pure. */
 import { cmd } from '../../../errors.ts';
 import { type Command, formatCommand } from '../../../hint.ts';
-import { bytesText } from '../../status/status-lines.ts';
 import { priceKey } from '../cluster/prices.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { Details, Subject } from '../model.ts';
+import { sizeText } from './size-text.ts';
 
 /** `subject`: null for the whole cluster. */
 export function detailsOf(observed: Observed, subject: Subject | null): Details {
@@ -31,8 +31,8 @@ function nodeDetails(
       Size: machine && `${machine.size}${machine.spot ? ' (spot)' : ''}`,
       'Price per hour': price ? price.toFixed(4) : null,
       CPUs: load?.cpus.toString(),
-      Memory: load && `${bytesText(load.memoryBytes)} of ${bytesText(load.memoryTotalBytes)}`,
-      Disk: load && `${bytesText(load.diskBytes)} of ${bytesText(load.diskTotalBytes)}`,
+      Memory: load && `${sizeText(load.memoryBytes)} of ${sizeText(load.memoryTotalBytes)}`,
+      Disk: load && `${sizeText(load.diskBytes)} of ${sizeText(load.diskTotalBytes)}`,
       'Public address': machine?.publicIpv4,
       'Private address': machine?.privateIpv4,
       'Mesh address': row?.nodeAddress,

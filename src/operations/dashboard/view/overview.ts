@@ -67,12 +67,17 @@ export function priceOf(inventory: Inventory | null, prices: Prices | null): Ove
 }
 
 /** The last complete backup. Without `belt backup`: the newer of the scheduled one and the last on this computer. */
-export function backupOf({ managers, machines, checks }: Observed): Overview['backup'] {
-  const { lastComplete, schedule } = checks?.backups ?? {};
-  if (checks?.backups != null) return { at: lastComplete?.takenAt ?? null, everyMs: schedule?.everyMs ?? null };
+export function backupOf({ managers, machines, checks }: Observed, now: number): Overview['backup'] {
+  if (checks?.backups != null) {
+    const { lastComplete, schedule, run, problem } = checks.backups;
+    // The claim of an interrupted backup stays in the record after it expires.
+    const runningSince = run !== null && run.until > now ? run.since : null;
+    return { at: lastComplete?.takenAt ?? null, everyMs: schedule?.everyMs ?? null, runningSince, problem };
+  }
+
   const scheduled = managers?.status?.backup;
   const at = Math.max(machines?.backupAt ?? 0, Date.parse(scheduled?.last?.at ?? '') || 0);
-  return { at: at || null, everyMs: scheduled?.everyMs ?? null };
+  return { at: at || null, everyMs: scheduled?.everyMs ?? null, runningSince: null, problem: null };
 }
 
 export function groupViews({ groups }: Observed, nodes: readonly NodeView[]): GroupView[] {
