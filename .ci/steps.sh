@@ -54,6 +54,38 @@ step() {
 # suite NAME SECONDS COMMAND...: a step that must write a Vitest report.
 suite() { BELT_TEST_RESULTS=$results/${1//\//-}.json step "$@"; }
 
+# Sets $kept, the folder with the results of this commit. Uncommitted changes leave it empty, and nothing is kept.
+open_kept() {
+  local commit changes
+  kept=''
+  if ! commit=$(git rev-parse HEAD) || ! changes=$(git status --porcelain) || [ -n "$changes" ]; then
+    echo 'The working tree is not a clean commit, so this run neither resumes nor keeps its results.' >&2
+    return 0
+  fi
+  kept=${BELT_CI_HOME:-${XDG_STATE_HOME:-$HOME/.local/state}/belt-ci}/$commit
+  mkdir -p "$kept" && echo "Results are kept in $kept"
+}
+
+# resumed NAME: whether the item has passed on this commit. If so, its result joins the summary.
+resumed() {
+  [ -n "$kept" ] && [ -e "$kept/$1/passed" ] || return 1
+  echo "=== $1: passed in an earlier run"
+  cat "$kept/$1/steps.tsv" >>"$results/steps.tsv"
+}
+
+# keep step|suite NAME SECONDS COMMAND...: runs an item, and keeps its output, report and verdict.
+keep() {
+  local folder=$kept/$2
+  [ -n "$kept" ] || { "$@"; return; }
+  rm -rf "$folder" && mkdir -p "$folder" || exit 1
+
+  # Unlike a pipeline, this does not wait for a daemon that has inherited the output.
+  results=$folder "$@" > >(tee "$folder/output.log") 2>&1
+  cat "$folder/steps.tsv" >>"$results/steps.tsv"
+  # The summary also fails an item that exits with 0, if it has skipped tests or has no report.
+  bin/node scripts/sum-results.ts "$folder" >"$folder/summary.txt" && : >"$folder/passed"
+}
+
 start_engine() {
   .ci/engine status || owns_engine=1
   step engine 600 .ci/engine start
