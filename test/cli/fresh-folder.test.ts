@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { stage } from './line.ts';
 
 test.each<[string, RegExp]>([
-  ['help', /^Common commands:$/m],
+  ['help', /^Run applications on a server:$/m],
   ['version', /^belt \d/],
   ['help create', /^Usage: belt create SIZE RANGE…$/m],
   ['docker --help', /^Usage: belt \[--host RANGE\] docker /],

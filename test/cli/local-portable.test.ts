@@ -18,7 +18,7 @@ function scratch() {
   return folder;
 }
 
-test("the README's first example runs on one address without GNU tools", { timeout: 300_000 }, async () => {
+test("the README's fleet example runs on one address without GNU tools", { timeout: 300_000 }, async () => {
   const cwd = scratch();
   const bin = path.join(cwd, 'bin');
   const which = (name) => execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim();
@@ -38,22 +38,22 @@ test("the README's first example runs on one address without GNU tools", { timeo
     .replaceAll(/^belt |'| +#.*/gm, '')
     .trim()
     .split('\n');
-  await belt(example[0]);
+  for (const line of example.slice(0, 2)) await belt(line);
   await expect(belt('swarm join mg7 node[1:3]')).rejects.toThrow(
     "next: belt create 512mb mg7 && belt swarm init mg7 && belt swarm join mg7 'node[1:3]'",
   );
-  for (const line of example.slice(1, -1)) await belt(line);
+  for (const line of example.slice(2, -1)) await belt(`--yes ${line}`);
   const machines = JSON.parse(await belt('ls --json'));
-  expect(machines.map(({ publicIpv4 }) => publicIpv4)).toEqual(Array(6).fill('127.0.0.1'));
-  expect(JSON.parse(await belt('swarm nodes --json')).map(({ status }) => status)).toEqual(Array(6).fill('ready'));
+  expect(machines.map(({ publicIpv4 }) => publicIpv4)).toEqual(Array(15).fill('127.0.0.1'));
+  expect(JSON.parse(await belt('swarm nodes --json')).map(({ status }) => status)).toEqual(Array(15).fill('ready'));
   expect(JSON.parse(await belt('bootstrap node1 --json'))).toMatchObject([{ changed: false }]);
   await belt('network --check');
 
   const running = () => machines.filter(({ id }) => listProcesses().some(({ machine }) => machine === id));
   await belt('stop node1 --yes');
-  expect(running()).toHaveLength(5);
+  expect(running()).toHaveLength(14);
   await belt('start node1');
-  expect(running()).toHaveLength(6);
+  expect(running()).toHaveLength(15);
   await belt(example.at(-1));
   expect(running()).toEqual([]);
 });

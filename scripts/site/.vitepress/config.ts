@@ -1,7 +1,12 @@
 /** `npm run build:site` builds the manual into `site/`. Set BELT_SITE_BASE to serve it from a subdirectory. */
+import { cpSync } from 'node:fs';
+import path from 'node:path';
 import { defineConfig } from 'vitepress';
 
 import { SECTIONS } from '../sections.ts';
+
+// Links to these files are downloads, not pages.
+process.env['VITE_EXTRA_EXTENSIONS'] = 'sh';
 
 export default defineConfig({
   title: 'belt',
@@ -18,6 +23,9 @@ export default defineConfig({
     ['link', { rel: 'icon', href: 'data:,' }],
     ['style', {}, '.vp-doc td:first-child code { white-space: nowrap }'],
   ],
+  buildEnd({ srcDir, outDir }) {
+    cpSync(path.join(srcDir, 'examples/recovery'), path.join(outDir, 'examples/recovery'), { recursive: true });
+  },
   themeConfig: {
     search: { provider: 'local' },
     outline: [2, 3],

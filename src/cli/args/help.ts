@@ -12,7 +12,7 @@ export type HelpRow = readonly [typed: string, does: string];
 
 /** The commands that `belt --help` describes, in the order in which a new user needs them. */
 const COMMON: Readonly<Record<string, readonly string[]>> = {
-  'Common commands': [
+  'Run applications on a server': [
     'swarm adopt',
     'deploy',
     'swarm status',
@@ -24,7 +24,8 @@ const COMMON: Readonly<Record<string, readonly string[]>> = {
     'dashboard',
     'doctor',
   ],
-  'Cloud machines': ['init', 'plan', 'apply', 'create', 'ls', 'ssh', 'rm'],
+  'Build and recover a fleet': ['create', 'swarm form', 'swarm join', 'swarm rebuild', 'ls', 'ssh', 'rm'],
+  'Declare a cluster in a file': ['init', 'plan', 'apply'],
 };
 
 const GROUPS: readonly HelpRow[] = [
@@ -108,7 +109,8 @@ export function mainHelp(groups: readonly CommandGroup[], columns: number | null
   return [
     'Usage: belt [OPTIONS] COMMAND',
     '',
-    'Deploy Compose projects to your own servers, with HTTPS, rollbacks and backups',
+    'Deploy Compose projects to your own servers, with HTTPS, rollbacks and backups.',
+    'Create Docker Swarm clusters from ranges of machines, and recover them.',
     ...common,
     ...section('Command groups', GROUPS, columns),
     ...section('All commands by task', byTask, columns),
