@@ -46,10 +46,37 @@ type Values = Readonly<Record<string, unknown>>;
 const code = (value: unknown): string => `\`${typeof value === 'string' ? value : JSON.stringify(value)}\``;
 const prose = (text = ''): string => text.replaceAll(/\$([A-Z][A-Z0-9_]+)/g, '`$1`');
 
-/** Describes one key. Values that are too long for a table cell are left to `.belt.yml.example`. */
-function keyRow(key: string, { description, default: fallback }: Schema, example: unknown): string[] {
-  const shown = example === undefined || code(example).length > 32 ? '' : `Example: ${code(example)}`;
-  return [code(key), prose(description), fallback === undefined ? shown : `Default: ${code(fallback)}`];
+const OVERRIDE = 'Overrides the top-level key for this driver.';
+
+/** Describes one key. Long examples, and those of switches, are left to `.belt.yml.example`. */
+function keyItem(key: string, { description, default: fallback }: Schema, example: unknown, kind = 'fact'): string {
+  const parts = [
+    kind === 'fact' ? `- ${code(key)}:` : `- ${code(key)} (${kind}):`,
+    prose(description).replace(/[^.]$/, '$&.'),
+  ];
+  const isUseful = example !== undefined && typeof example !== 'boolean' && code(example).length <= 32;
+
+  if (fallback !== undefined) parts.push(`Default: ${code(fallback)}`);
+  else if (isUseful) parts.push(`Example: ${code(example)}`);
+  return parts.join(' ');
+}
+
+/** Lists the keys of a block. Those that only override a top-level key share one item. */
+function keyList(properties: Schema['properties'] = {}, examples: Values = {}, prefix = ''): string[] {
+  const all = Object.entries(properties);
+  const overrides = all.filter(([, { description }]) => description === OVERRIDE).map(([key]) => code(key));
+  const items = all
+    .filter(([, { description }]) => description !== OVERRIDE)
+    .map(([key, schema]) => keyItem(key, schema, examples[key], classOfKey(prefix + key) ?? undefined));
+
+  if (overrides.length > 0) items.push(`- ${overrides.join(', ')}: Override the top-level keys.`);
+  return [...items, ''];
+}
+
+function classSentences(classes: Readonly<Record<string, string>>): string {
+  return [...Map.groupBy(Object.keys(classes), (key) => classes[key])]
+    .map(([kind, keys]) => `Class ${kind}: ${keys.map(code).join(', ')}.`)
+    .join(' ');
 }
 
 /** Picks the first form of a key that has several, and does the same for the keys inside. */
@@ -59,11 +86,11 @@ function mappingForm(schema: Schema): Schema {
   return { properties: Object.fromEntries(Object.entries(properties).map(([key, one]) => [key, mappingForm(one)])) };
 }
 
-function nestedRows({ properties = {} }: Schema, prefix: string): string[][] {
+function nestedItems({ properties = {} }: Schema, prefix: string): string[] {
   return Object.entries(properties).flatMap(([key, schema]) =>
     schema.properties === undefined
-      ? [keyRow(prefix + key, schema, undefined)]
-      : nestedRows(schema, `${prefix}${key}.`),
+      ? keyItem(prefix + key, schema, undefined)
+      : nestedItems(schema, `${prefix}${key}.`),
   );
 }
 
@@ -76,7 +103,7 @@ belt reads each key from the first of these sources that sets it:
 3. \`.belt/CLUSTER/config.yml\`, which \`belt cluster update KEY=VALUE\` edits
 4. \`.belt.yml\` in the current directory or a parent
 
-A key of the class \`fact\` is [stored in the cluster](../guides/shared-settings.md), whose value replaces an unedited
+A key without a class below is a \`fact\`. It is [stored in the cluster](../guides/sharing.md#shared-settings), whose value replaces an unedited
 one in these files. A \`credential\` or \`preference\` stays on your computer.
 
 \`belt cluster config\` shows the effective values and their sources. \`.belt.yml.example\` in the package has an example
@@ -97,7 +124,8 @@ This page is generated from the schemas by \`npm run build:reference\`.
 | \`BELT_ADDRESS_ECHO\` | A URL that returns your address, for \`allow_from=me\` |
 | \`BELT_PAGER\` | The pager for long lists, instead of \`PAGER\`. An empty value disables it. |
 | \`BELT_TOKEN\` | A [deploy token](../guides/ci.md) |
-| \`BELT_UPDATE_NOTICE\` | \`no\` disables the check for new releases |`;
+| \`BELT_UPDATE_NOTICE\` | \`no\` disables the check for new releases |
+`;
 
 /** Generates configuration.md from the JSON Schemas of `.belt.yml` and `belt.cluster.yml`. */
 export async function configurationPage(schemaTexts: readonly string[]): Promise<string> {
@@ -124,53 +152,40 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
   // A block inserted below another driver's comment takes that comment, which leaves the other driver without one.
   const undescribed = drivers.filter((name) => !descriptions.has(name));
   if (undescribed.length > 0) throw new Error(`.belt.yml.example has no comment above ${undescribed.join(', ')}`);
-  const headings = ['Key', 'Description', 'Value'];
-  const keyTable = (properties: Schema['properties'] = {}, examples: Values = {}, prefix = ''): string[] =>
-    table(
-      [...headings, 'Class'],
-      Object.entries(properties).map(([key, schema]) => [
-        ...keyRow(key, schema, examples[key]),
-        classOfKey(prefix + key) ?? '',
-      ]),
-    );
   const hosts = /^# {2}hosts:\n(?:# {4}.*\n)+/m.exec(example)?.[0].replaceAll(/^# {2}/gm, '') ?? '';
   return [
     CONFIGURATION_INTRO,
     '## Top-level keys\n',
-    ...keyTable(Object.fromEntries(Object.entries(keys).filter(([key]) => !drivers.includes(key))), values),
+    ...keyList(Object.fromEntries(Object.entries(keys).filter(([key]) => !drivers.includes(key))), values),
     ...drivers.flatMap((name) => [
       `## ${name}\n`,
       `${descriptions.get(name)}\n`,
-      ...keyTable(keys[name]?.properties, values[name] as Values, `${name}.`),
+      ...keyList(keys[name]?.properties, values[name] as Values, `${name}.`),
       ...(name === 'generic' ? [`\`\`\`yaml\n${hosts}\`\`\`\n`] : []),
     ]),
     '## Cluster file\n',
     'A [cluster file](../guides/cluster-file.md) accepts the keys above, except secrets, and these:\n',
-    ...table(
-      headings,
-      nestedRows(
-        {
-          properties: {
-            cluster,
-            limits,
-            prepare,
-            backup: mappingForm(backup),
-            proxy,
-            dns: mappingForm(dns),
-            logs: mappingForm(logs),
-          },
+    ...nestedItems(
+      {
+        properties: {
+          cluster,
+          limits,
+          prepare,
+          backup: mappingForm(backup),
+          proxy,
+          dns: mappingForm(dns),
+          logs: mappingForm(logs),
         },
-        '',
-      ),
+      },
+      '',
     ),
-    '`backup: off` ends the schedule, and `limits: {}` removes the limits.\n',
-    ...table(
-      ['Key', 'Class'],
-      Object.entries(CLASSES.clusterFile).map(([key, kind]) => [code(key), kind]),
-    ),
+    '\n`backup: off` ends the schedule, and `limits: {}` removes the limits.\n',
+    `${classSentences(CLASSES.clusterFile)}\n`,
     'Each entry under `groups` accepts:\n',
-    ...table(headings, nestedRows(groups.additionalProperties ?? {}, '')),
-    'Each entry under [`load_balancers`](../guides/load-balancers.md) accepts:\n',
-    ...table(headings, nestedRows(balancers.additionalProperties ?? {}, '')),
+    ...nestedItems(groups.additionalProperties ?? {}, ''),
+    '',
+    'Each entry under [`load_balancers`](../guides/networking.md#load-balancers) accepts:\n',
+    ...nestedItems(balancers.additionalProperties ?? {}, ''),
+    '',
   ].join('\n');
 }

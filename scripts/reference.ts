@@ -12,7 +12,7 @@ import { type CommandEntry, isListed } from '../src/cli/args/command.ts';
 import { GLOBAL_OPTIONS } from '../src/cli/args/global-options.ts';
 import { type HelpRow, optionRows } from '../src/cli/args/help.ts';
 import { LIST } from '../src/cli/views/list.ts';
-import { capitalized, configurationPage, errorsPage, table } from './reference-pages.ts';
+import { capitalized, configurationPage, errorsPage } from './reference-pages.ts';
 import { schemaTexts } from './schemas.ts';
 import { composePage } from './compose-page.ts';
 import { labelsPage } from './labels-page.ts';
@@ -55,36 +55,65 @@ async function describeAllCommands(): Promise<readonly (readonly [title: string,
 
 const globalOptionRows = (): HelpRow[] => optionRows(GLOBAL_OPTIONS);
 
-const optionTable = (flags: readonly HelpRow[]): string[] =>
-  table(
-    ['Option', 'Description'],
-    flags.map(([flag, description]) => [`\`${flag}\``, description]),
-  );
+/** An option that means the same in this many commands is described only once. */
+const SHARED_FROM = 3;
 
-function commandSection({ path: name, usage, summary, flags, examples }: CommandDoc): string[] {
+const optionList = (flags: readonly HelpRow[]): string[] =>
+  flags.length === 0 ? [] : [...flags.map(([flag, description]) => `- \`${flag}\`: ${description}`), ''];
+
+/** Returns the most frequent meaning of each repeated option. A command describes any other meaning itself. */
+function sharedOptions(commands: readonly CommandDoc[]): HelpRow[] {
+  const rows = commands.flatMap(({ flags }) => flags);
+  const repeated = [...Map.groupBy(rows, String).values()].filter((same) => same.length >= SHARED_FROM);
+  const rarestFirst = repeated.toSorted((a, b) => a.length - b.length).flatMap((same) => same.slice(0, 1));
+  return [...new Map(rarestFirst)].toSorted(([a], [b]) => a.localeCompare(b, 'en'));
+}
+
+function commandSection(
+  { path: name, usage, summary, flags, examples }: CommandDoc,
+  shared: readonly HelpRow[],
+): string[] {
   const listFlags = optionRows(LIST).map(String);
   const isList = listFlags.every((flag) => flags.map(String).includes(flag));
+  const others = flags.filter((flag) => !(isList && listFlags.includes(String(flag))));
+  const isShared = (flag: HelpRow): boolean => shared.map(String).includes(String(flag));
+
+  const accepted = others.filter(isShared).map(([flag]) => `\`${/--\S+/.exec(flag)?.[0]}\``);
+  if (isList) accepted.push('[list options](#list-options)');
+
+  const sentences = [`${capitalized(summary)}.`];
+  if (usage !== `belt ${name}`) sentences.push(`Arguments: \`${usage.slice(`belt ${name} `.length)}\`.`);
+  if (accepted.length > 0) sentences.push(`Accepts ${accepted.join(', ')}.`);
+
   return [
     `### belt ${name}\n`,
-    `${capitalized(summary)}.${isList ? ' Accepts the [list options](#list-options).' : ''}\n`,
-    ...(usage === `belt ${name}` ? [] : [`Usage: \`${usage}\`\n`]),
-    ...optionTable(flags.filter((flag) => !(isList && listFlags.includes(String(flag))))),
+    `${sentences.join(' ')}\n`,
+    ...optionList(others.filter((flag) => !isShared(flag))),
     ...(examples.length === 0 ? [] : ['```sh', ...examples, '```\n']),
   ];
 }
 
 async function commandsPage(): Promise<string> {
+  const groups = await describeAllCommands();
+  const listFlags = optionRows(LIST).map(String);
+  const shared = sharedOptions(groups.flatMap(([, commands]) => commands)).filter(
+    (flag) => !listFlags.includes(String(flag)),
+  );
+
   return [
     '# Commands\n',
     "A RANGE is a quoted [range or selector](../getting-started.md#ranges-and-selectors), such as `'node[1:10]'`.",
+    'Options without a description are [shared](#shared-options).',
     "This page is generated from belt's help by `npm run build:reference`.\n",
     '## Global options\n',
-    ...optionTable(globalOptionRows()),
+    ...optionList(globalOptionRows()),
     '## List options\n',
-    ...optionTable(optionRows(LIST)),
-    ...(await describeAllCommands()).flatMap(([title, commands]) => [
+    ...optionList(optionRows(LIST)),
+    '## Shared options\n',
+    ...optionList(shared),
+    ...groups.flatMap(([title, commands]) => [
       `## ${title}\n`,
-      ...commands.flatMap(commandSection),
+      ...commands.flatMap((command) => commandSection(command, shared)),
     ]),
   ].join('\n');
 }

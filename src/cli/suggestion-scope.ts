@@ -1,4 +1,11 @@
-/** Makes the commands that belt suggests act on the same cluster and cluster file as the typed command. Pure. */
+/**
+ * Makes the commands that belt suggests act on the same cluster and cluster file as the typed command.
+ *
+ * Commands in hints and problems are data. Some sentences also name a command, so the CLI still adds `--cluster` to its
+ * own text when it prints it. That skips quotations, and decides nothing.
+ *
+ * Pure.
+ */
 import { quoted } from '../hint.ts';
 import type { Selection } from '../workspace/workspace.ts';
 

@@ -3,16 +3,16 @@ import { describe, expect, test } from 'vitest';
 import { simulate } from './cluster.ts';
 import { PLANTED_BUGS } from './planted.ts';
 
-const doc = readFileSync(new URL('../../docs/internals/raft.md', import.meta.url), 'utf8');
+const doc = readFileSync(new URL('README.md', import.meta.url), 'utf8');
 const SOURCES = new URL('../../src/', import.meta.url);
 
-/** The row of docs/internals/raft.md: the seed that shows the bug. */
+/** The row of README.md: the seed that shows the bug. */
 function documentedSeed(name: string): number {
   const row = doc.split('\n').find((line) => line.startsWith(`| ${name} |`));
   return Number(row?.split('|').at(-2));
 }
 
-describe('the simulation catches every planted bug, at the seed docs/internals/raft.md tells', () => {
+describe('the simulation catches every planted bug, at the seed in README.md', () => {
   test.each(PLANTED_BUGS.map((bug) => [bug.name, bug] as const))('%s', (name, { mistakes }) => {
     const seed = documentedSeed(name);
     expect(seed, 'make the table anew with: npm run sim:raft -- --planted').toBeGreaterThan(0);

@@ -4,10 +4,18 @@ import { posix } from 'node:path';
 import { expect, test } from 'vitest';
 
 import { generatedFiles } from '../../scripts/reference.ts';
+import MOVED from '../../scripts/site/moved.json' with { type: 'json' };
 import { SECTIONS } from '../../scripts/site/sections.ts';
 
 const generated = await generatedFiles();
 const read = (file: string): string => readFileSync(file, 'utf8');
+const anchors = (file: string): string[] =>
+  [...read(file).matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>
+    title
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
 
 test.each(Object.entries(generated))('%s is up to date (npm run build:reference)', (file, text) => {
   expect(existsSync(file) ? read(file) : '').toBe(text);
@@ -15,7 +23,7 @@ test.each(Object.entries(generated))('%s is up to date (npm run build:reference)
 
 test('every error code has advice, and every configuration key has a description', () => {
   expect(generated['docs/reference/errors.md']).not.toContain('TODO');
-  expect(generated['docs/reference/configuration.md']?.match(/^\| `\S+` \| {2}\|/gm)).toBeNull();
+  expect(generated['docs/reference/configuration.md']?.match(/^- `\S+`( \(\w+\))?: ( |$)/gm)).toBeNull();
 });
 
 test("the site's sidebar lists every page", () => {
@@ -24,18 +32,19 @@ test("the site's sidebar lists every page", () => {
 });
 
 test('every link points to an existing file and heading', () => {
-  const anchors = (file: string): string[] =>
-    [...read(file).matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>
-      title
-        .toLowerCase()
-        .replaceAll(/[^\w -]/g, '')
-        .replaceAll(' ', '-'),
-    );
-  const dead = globSync('{*.md,docs/**/*.md,bench/*/*.md}').flatMap((page) =>
+  const dead = globSync('{*.md,docs/**/*.md,bench/*/*.md,test/*/README.md}').flatMap((page) =>
     [...read(page).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/g)].flatMap(([link, target, anchor]) => {
       const file = target ? posix.join(posix.dirname(page), target) : page;
       return existsSync(file) && (anchor === undefined || anchors(file).includes(anchor)) ? [] : `${page}: ${link}`;
     }),
   );
   expect(dead).toEqual([]);
+});
+
+test("the site's redirects lead from a place that is gone to one that exists", () => {
+  const exists = (place: string): boolean => {
+    const [file = '', anchor] = place.split('#');
+    return existsSync(file) && (anchor === undefined || anchors(file).includes(anchor));
+  };
+  expect(Object.entries(MOVED).filter(([from, to]) => exists(from) || !exists(to))).toEqual([]);
 });

@@ -3,15 +3,18 @@ import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { defineConfig } from 'vitepress';
 
+import { redirectScript, writeRedirectPages } from '../redirects.ts';
 import { SECTIONS } from '../sections.ts';
 
 // Links to these files are downloads, not pages.
 process.env['VITE_EXTRA_EXTENSIONS'] = 'sh';
 
+const base = process.env['BELT_SITE_BASE'] ?? '/';
+
 export default defineConfig({
   title: 'belt',
   description: 'Create and operate Docker Swarm clusters',
-  base: process.env['BELT_SITE_BASE'] ?? '/',
+  base,
   srcDir: '../..',
   srcExclude: ['!(docs)/**/*.md'],
   outDir: '../../site',
@@ -21,10 +24,12 @@ export default defineConfig({
   markdown: { html: false, attrs: { disable: true } },
   head: [
     ['link', { rel: 'icon', href: 'data:,' }],
+    ['script', {}, redirectScript(base)],
     ['style', {}, '.vp-doc td:first-child code { white-space: nowrap }'],
   ],
   buildEnd({ srcDir, outDir }) {
     cpSync(path.join(srcDir, 'examples/recovery'), path.join(outDir, 'examples/recovery'), { recursive: true });
+    writeRedirectPages(outDir, base);
   },
   themeConfig: {
     search: { provider: 'local' },

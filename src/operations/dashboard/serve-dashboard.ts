@@ -1,4 +1,12 @@
-/** Starts the dashboard of a cluster, and opens it in a browser. */
+/**
+ * Starts the dashboard of a cluster, and opens it in a browser.
+ *
+ * The server is in `operations/dashboard/`. `cluster/` polls each kind of data on its own schedule, pure functions in
+ * `view/` turn the results into the types of `model.ts`, and `http/` guards and answers requests. The page in the
+ * top-level `dashboard/` folder uses Preact and uPlot, and imports only those types and `view/size-text.ts`. It
+ * long-polls for the rows that changed, and requests tasks and logs only for what is open. A clone bundles the page on
+ * each start, so restart `bin/belt dashboard` to see an edit.
+ */
 import { spawn } from 'node:child_process';
 
 import { keepHeapSmall } from '../../workspace/small-heap.ts';

@@ -1,4 +1,15 @@
-/** Gives the proxies their routes and certificates. The controller does this every few seconds, without the lease. */
+/**
+ * Gives the proxies their routes and certificates. The controller does this every few seconds, without the lease.
+ *
+ * Services' labels are the only source of routes. This module renders Traefik's configuration from them and the stored
+ * certificates, sends it to each proxy node's agent, and then labels the node, which places the proxy. The controller
+ * repeats that every five seconds, and a deployment does it at once. Traefik reaches `tasks.SERVICE` by DNS and never
+ * sees Docker's API. A small plugin answers ACME challenges from the account's thumbprint, so any proxy can.
+ *
+ * Agents probe their own proxy, and `planning/domains/health.ts` judges the answers. A name is looked up at its zone's
+ * own servers until it is healthy, because resolvers remember a missing one. Only the controller writes DNS records. A
+ * drain marks its node as withdrawn in the record `dns-state`, and waits.
+ */
 import { gzipSync } from 'node:zlib';
 import { failureIn, type BeltError } from '../../errors.ts';
 import { uncoveredHosts, accountThumbprint, KeyRing } from '../../swarm/domains/key-ring.ts';

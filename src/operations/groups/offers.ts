@@ -1,4 +1,12 @@
-/** Resolves a group to what its providers offer: a create request and a price for each driver and size. */
+/**
+ * Resolves a group to what its providers offer: a create request and a price for each driver and size.
+ *
+ * A machine is tagged with its offer's hash, and `observe.ts` maps every current hash to the group's,
+ * so the planner sees one specification. If any group selects a
+ * driver, `choice.drivers` is set and all places are written `driver:region`. `workspace/provider-outage.ts` then
+ * limits the time of each query, and `planning/groups/outages.ts` marks the members of a provider that is down, which
+ * no stage may destroy.
+ */
 import { createHash } from 'node:crypto';
 
 import { currencyOf, DRIVERS } from '../../../drivers/registry.ts';

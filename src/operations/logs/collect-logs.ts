@@ -1,6 +1,10 @@
 /**
  * One run of the collector. A run that crashes or overlaps another can store a line twice, and readers drop the second
  * copy. An object is only ever overwritten with the same lines.
+ *
+ * Each line of a log gets a distinct time, which is also its position. A run uploads the lines after each position, and
+ * then the positions. It reads the last stored line again, and records a gap if that line is gone. Readers merge
+ * objects and live logs by time, so runs require no lock.
  */
 import { eachOf } from '../../concurrency/fan-out.ts';
 import { asBeltError, type BeltError, isBeltError } from '../../errors.ts';

@@ -1,4 +1,26 @@
-/** `belt stack deploy` and `belt stack rollback`. */
+/**
+ * `belt stack deploy` and `belt stack rollback`.
+ *
+ * belt wraps Docker's own tools, and has no Compose loader. A release is observed (`observe-release.ts`), planned
+ * (`plan-release.ts`) and run as a list of phases (`release-phases.ts`). Domains, disks, balancers and stored logs take
+ * part through the `release` and `beforeRemoval` entries of their kinds.
+ *
+ * 1. `docker compose config` reads the project, and `planning/stacks/convert.ts` turns the result into a stack file by
+ *    the table in `settings.ts`. What stack files lack is stored under `x-belt`, outside the digest of a service's
+ *    definition. For stored variables, Compose gets a mirror of the project with another `.env` (`project-mirror.ts`).
+ * 2. Images are checked and resolved to digests. Local ones go to the image store. `operations/keys/` keeps the
+ *    cluster's keys out of builds, uploads and mounted files.
+ * 3. `diff.ts` compares the file with the running services, `homes.ts` places each service with its data, and
+ *    `waves.ts` orders them.
+ * 4. The local `docker stack deploy` converts the changed services against a stand-in socket (`render-stack.ts`), which
+ *    gives belt their specifications and registry logins.
+ * 5. belt records a release with the earlier service specifications, so that a rerun can still roll back.
+ * 6. belt sends each wave to the Engine API. During a long migration it releases the lease, and then returns to step 3.
+ * 7. `verdict.ts` evaluates the tasks until they are healthy or fail. belt then removes old services, or rolls back.
+ *
+ * `planning/docker/jobs.ts` explains how a job is kept from running twice, and `planning/stacks/rollout.ts` how belt
+ * chooses the order of nodes behind a load balancer.
+ */
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { storedDigest } from '../../planning/images/reference.ts';
 import {

@@ -1,4 +1,12 @@
-/** Runs the checks of all features. Everything that reports problems gets them here. */
+/**
+ * Runs the checks of all features. Everything that reports problems gets them here.
+ *
+ * A `ProblemCheck` owns scopes of IDs, and returns their `Problem` values. Each feature exports its checks from
+ * `problems.ts`, and this module runs them for status, doctor, the dashboard, metrics, notifications and `--hook`.
+ * Checks share their reads through `context.read()`. A check that fails leaves its scopes unknown, and nothing in them
+ * is resolved. Agents report a kind with each warning; `status/old-agents.ts` reads the text of earlier ones. The
+ * dashboard follows nodes and services with its own faster sources.
+ */
 import { cmd } from '../../hint.ts';
 import {
   type CheckResult,

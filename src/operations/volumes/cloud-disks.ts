@@ -4,6 +4,15 @@
  * 1. Only a disk that belt has just ordered is formatted.
  * 2. A disk leaves a machine only once the machine has unmounted it, or the cloud reports the machine as off or deleted.
  * 3. Nothing here deletes a disk.
+ *
+ * The record `disks` adds to the data record which disk holds a volume, and `withDiskItems()` applies it to every scan.
+ * A disk's key is the UUID of its file system, and nodes mount it by that through Docker's `local` driver. Service
+ * specifications name a device that does not exist, so Docker cannot create the volume empty where belt has not defined
+ * it.
+ *
+ * This module makes every change but deletion, and asks the cloud who has the disk each time. New data always goes to a
+ * new disk, which becomes current in one write. A failover is a move whose source is off:
+ * `planning/recovery/disk-failover.ts` decides when it is due, and whether the machine may be powered off.
  */
 import { randomBytes } from 'node:crypto';
 import { failureIn, cmd, BeltError } from '../../errors.ts';

@@ -1,6 +1,13 @@
 /**
  * Moves volumes to another node. At every moment, the pin label is either on a node with the complete, current data or
  * on no node, and the services require that label. An interruption can therefore stop a service, but not split its data.
+ *
+ * The agent's sandbox cannot read other users' files, so the shell functions in `templates/volumes/` run as root over
+ * SSH. New data arrives in a directory next to the volume's `_data`, and replaces it in one rename. A move keeps no
+ * record of its progress: `planning/volumes/move.ts` derives it from the pin label, the `belt.stopped` label and where
+ * the data is. The pin label is removed before the target gets data and set after the source has none, so a crash can
+ * stop a service but cannot start it on outdated data. Backups, moves and restores share a lock per volume on its node.
+ * `templates/volumes/changes.sh` decides which files a move compares while the services are stopped.
  */
 import { BeltError, isBeltError } from '../../errors.ts';
 import { type Actions, type Step, StepList } from '../../planning/steps/step.ts';

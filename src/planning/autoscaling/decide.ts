@@ -1,4 +1,22 @@
-/** One autoscaling decision: replica counts, group sizes, and the services that move to new nodes. Pure. */
+/**
+ * One autoscaling decision: replica counts, group sizes, and the services that move to new nodes.
+ *
+ * Each check of the controller makes one decision from its first observation and the agents' metrics. It changes
+ * replica counts directly. For groups it only stores a target in the `autoscaling` record: `withSizes()` puts that in
+ * place of `count`, and the ordinary rounds do the rest. A node counts towards the target until it has left, so only
+ * the check that chose it can remove it. A deployment that lacks capacity releases the lease as it does for a long
+ * migration, and either it or the controller grows the group.
+ *
+ * Tasks that fit on no node grow the cheapest group that can run them, by their reservations, constraints, platforms,
+ * host ports and `max_replicas_per_node`, and the global services. Machines that are starting or being replaced count
+ * as capacity. CPU use outside tasks counts only up to the tasks' own use, so a backup on an idle node adds no machine.
+ *
+ * A service with several tasks on a busy node moves by getting extra replicas until they run, even beyond its `max`.
+ * Docker then removes as many from the fullest nodes. Any other service gets a rolling restart. If the removal of a
+ * node fails or is interrupted, the next check activates the node again and doubles the delay.
+ *
+ * Pure.
+ */
 import { compressNames } from '../../range/compress.ts';
 import type { Group } from '../groups/group.ts';
 import { refusedMs } from '../groups/machines.ts';

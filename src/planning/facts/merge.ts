@@ -1,4 +1,14 @@
-/** The three-way merge of a folder's files, their values at the last synchronization, and the cluster's facts. Pure. */
+/**
+ * The three-way merge of a folder's files, their values at the last synchronization, and the cluster's facts.
+ *
+ * `config/classes.ts` marks each key as a credential, a preference or a fact. Facts are stored in the record `facts`
+ * and cached in `facts.json`, with digests of the files' values at the last synchronization. This module compares the
+ * three, and `ws.settings()` applies the result offline. In `workspace/facts/`, `learnFacts()` updates the cache, every
+ * lease holder calls `publishFacts()`, and guards call `confirmFacts()` first. Changed facts are also copied into the
+ * controller's configuration, which controllers of every release read.
+ *
+ * Pure.
+ */
 import { type Fact, type Facts, type FactValues, isGuard, isSameValue, valueDigest } from './fact.ts';
 import { stricter, weakens } from './stricter.ts';
 

@@ -1,4 +1,12 @@
-/** Judges what a deploy token wants to create or change, by the objects that its references resolve to. Pure. */
+/**
+ * Judges what a deploy token wants to create or change, by the objects that its references resolve to.
+ *
+ * With `BELT_TOKEN`, the same deployment code runs on a temporary cluster folder, with `choice.grant` set. The
+ * decisions are in `planning/tokens/`. The agent applies them to Docker's API in `engine/token-gateway.ts`, and to its
+ * own calls in `node/token-calls.ts`. A new route, record or service field that `deploy` uses must be listed there.
+ *
+ * Pure.
+ */
 import * as v from 'valibot';
 import { guardName } from './variable-configs.ts';
 import { ApiService, STACK_LABEL, ApiSpec } from '../docker/objects.ts';

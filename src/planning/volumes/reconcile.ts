@@ -4,6 +4,11 @@
  *
  * The rules run in a fixed order, and each sees the result of the earlier ones. A second look at the same facts therefore
  * changes nothing.
+ *
+ * `readVolumeView()` reads the record, and then the nodes, tasks and scans. No other code infers which copy is current:
+ * planners ask `rules.ts`. A new current copy is recorded before the pin label moves, and `syncData()` repairs labels
+ * and renames outdated copies under the lease. A backup has the record, or at least the pin labels from which it is
+ * filled in again.
  */
 import {
   type BackupRef,

@@ -1,6 +1,9 @@
 /**
  * A node's side of the mesh: reports its key, receives its address and peers, and maintains the interface. Workers get
  * changes over their sessions; managers and nodes that missed one ask. The last state applies without a leader.
+ *
+ * A node behind NAT keeps its tunnels open. Nodes briefly have the label `belt.refresh` while they switch to a new
+ * `ingress`. The `wg` AppArmor profile of Ubuntu 25.04 and later can stay enforced.
  */
 import { asBeltError, isBeltError } from '../../errors.ts';
 import { pause, type Clock, type Random } from '../../concurrency/clock.ts';

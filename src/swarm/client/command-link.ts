@@ -1,4 +1,19 @@
-/** What the steps of one command share of their contact with the managers: connections, the survey and reads. */
+/**
+ * What the steps of one command share of their contact with the managers: connections, the survey and reads.
+ *
+ * An operation with `readsFirst` in its definition gets a `CommandLink`, by which its steps share one connection to
+ * each manager, a recent survey, and answers.
+ *
+ * - A small request to a manager's engine or image store: `Swarm` relays it over that connection. Older agents, workers
+ *   and streams get a connection of their own.
+ * - Independent reads: `readAhead()` sends them together. The code that needs an answer repeats the read, and finds it.
+ * - Reads that depend on each other: `read-together.ts` has the agent run them in order, each with the caller's rights.
+ * - Waiting for Docker: `swarm.watch()` has the agent repeat such reads, and send each result.
+ *
+ * Answers are shared until the command's next change, and for at most 10 s. Call `link.reads.end()` before a wait, or
+ * before a change that bypasses the agents. Reading the data record discards older answers about nodes and tasks.
+ * `test/e2e/round-trips.e2e.ts` prints each round trip of a command that exceeds its limit.
+ */
 import type { Survey } from '../../planning/swarm/survey.ts';
 import { FRESH_MS, SharedConnections } from './shared-connections.ts';
 import { SharedReads } from './shared-reads.ts';

@@ -1,4 +1,11 @@
-/** Opens a command's connections to machines, along the routes of `planning/network/route.ts`. */
+/**
+ * Opens a command's connections to machines, along the routes of `planning/network/route.ts`.
+ *
+ * A caller is an operator, a token, the controller, an agent or a tunnel's far end. A machine reaches itself on
+ * loopback. `ssh/logins.ts` keeps the logins on existing hosts and bastions until the command ends. Every SSH
+ * connection goes through `MachineConnections`, which takes the pinned key from the inventory. `operations/hosts/`
+ * checks servers that are not machines yet.
+ */
 import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import type { Duplex } from 'node:stream';

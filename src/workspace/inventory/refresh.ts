@@ -1,4 +1,19 @@
-/** The one entry point through which a folder learns which machines other operators have changed. */
+/**
+ * The one entry point through which a folder learns which machines other operators have changed.
+ *
+ * A folder only caches the machines. `runOperation()` calls `refreshInventory()` before each command, and the lease
+ * calls it again. Operations then read `ws.cluster()`. An operation's definition says how much it asks.
+ *
+ * 1. One manager reports the version of the shared records. If the folder has merged that version, nothing else is
+ *    read. A folder that knows no manager first asks up to 20 of its machines, unless their cloud is an emulator.
+ *    Before it destroys or stops a machine or forms a swarm, `ruleOutSwarm()` asks all of them, and warns if one does
+ *    not answer.
+ * 2. Otherwise belt reads the records and the node table from a quorum. It lists the clouds if the managers do not
+ *    answer, if two records disagree, or if the command requires that.
+ * 3. `planning/machines/inventory.ts` decides which machine has each name, and reports which sources answered. Only a
+ *    recorded removal or a successor ends a record, because a machine that a cloud does not list may still run.
+ * 4. The result is stored in the folder. If that is locked or read-only, it holds for the command.
+ */
 import { type BeltError, failureIn } from '../../errors.ts';
 import { mergeFleet } from '../../planning/machines/fleet.ts';
 import type { Reconciliation } from '../../planning/machines/inventory.ts';

@@ -1,4 +1,10 @@
-/** Polls the cluster while a page is open. All pages share one watcher. */
+/**
+ * Polls the cluster while a page is open. All pages share one watcher.
+ *
+ * Load is read from 200 nodes at a time, so one pass over 5,000 takes about two minutes. Volume sizes come from the
+ * nodes' reports, and can be 30 minutes old. The checks of `belt doctor` run only on clusters of up to 500 machines.
+ * Polling stops a few minutes after the page is closed.
+ */
 import { systemClock } from '../../../concurrency/clock.ts';
 import { Waiters } from '../../../concurrency/waiters.ts';
 import { listNodes, type NodeList } from '../../../swarm/client/nodes.ts';

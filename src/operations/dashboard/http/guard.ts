@@ -1,4 +1,9 @@
-/** Decides which requests the dashboard answers. Loopback alone is no protection from other users or web pages. */
+/**
+ * Decides which requests the dashboard answers. Loopback alone is no protection from other users or web pages.
+ *
+ * The browser is started with a single-use code instead of the token, because other users can read its command line. A
+ * content security policy allows only the page's own files.
+ */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 
