@@ -116,7 +116,8 @@ describe.skipIf(skipReason !== null)('the copies on two nodes', { timeout: 1_200
 
   test('latest follows the copy that an operator has chosen', async () => {
     await failOver();
-    await cluster.belt(`start ${former}`);
+    // belt start would set the outdated copy aside at once.
+    await sh('docker', ['start', cluster.container(former)]);
     await eventually(`${former} is back`, isReady(former));
     await cluster.belt(`swarm label --yes ${former} belt.volume.shop_data=true`);
     await expectOnly(cluster, second.rows, [], former);

@@ -43,7 +43,7 @@ export interface ObservedData {
 interface Placement extends VolumeCopy {
   /**
    * - `keep`: the node still has the data.
-   * - `follow`: the data has moved to this node since the backup.
+   * - `follow`: this node has the data, but the services may not be pinned to it.
    * - `choose`: only an operator knows which of `others` has the current data.
    */
   readonly action: 'restore' | 'keep' | 'follow' | 'choose';
@@ -73,17 +73,18 @@ export function decideData(saved: SavedData, observed: ObservedData): CopyDecisi
     const entry = entries.get(volume);
     const home = savedHome(copies, entry, saved.backup.agents.nodes);
     const [first] = copies;
-    if (first?.isOnDisk) return [placeOnDisk(home ?? first, observed)];
+    const witnesses = { ...saved.witnesses, history: observed.history };
+    if (first?.isOnDisk) return [placeOnDisk(home ?? first, entry, witnesses, observed)];
 
     const isIdle = isSetAside(volume) && servicesUsing(volume, workload).length === 0;
     if (home === undefined || home.mount || isIdle || !hasOneHome(volume, workload))
       return copies.map((copy) => placeOwnCopy(copy, observed));
     // The backup may also list outdated copies.
-    return [placeHome(home, entry, { ...saved.witnesses, history: observed.history }, observed)];
+    return [placeHome(home, entry, witnesses, observed)];
   });
 
   return besideMovedData(placements, workload)
-    .filter(({ action, copy }) => !(copy.wasEmpty && action === 'restore'))
+    .filter(({ action, copy }) => !(copy.wasEmpty && !copy.isOnDisk && action === 'restore'))
     .map((placement) => ({
       ...placement,
       replaces:
@@ -185,11 +186,23 @@ function besideMovedData(placements: readonly Placement[], workload: Workload): 
   });
 }
 
-/** The disks are judged once a node can attach them, unless an earlier run has done that. */
-function placeOnDisk(copy: PlannedCopy, observed: ObservedData): Placement {
+/** The disks are judged once a node can attach them, so this only says what happens if none of them counts. */
+function placeOnDisk(
+  copy: PlannedCopy,
+  entry: DataEntry | undefined,
+  witnesses: DataWitnesses,
+  observed: ObservedData,
+): Placement {
   const { volume, node } = copy;
-  if (isAwaited(copy, observed)) return { volume, node, copy, isHome: true, action: 'restore', others: [] };
-  return { volume, node: currentDisk(volume, observed)?.node ?? node, copy, isHome: false, action: 'keep', others: [] };
+  const disk = currentDisk(volume, observed);
+  if (!isAwaited(copy, observed) && (disk !== undefined || !copy.wasOnNode))
+    return { volume, node: disk?.node ?? node, copy, isHome: false, action: 'keep', others: [] };
+
+  const others = holdersOf(volume, observed).map(({ name }) => name);
+  if (!copy.wasOnNode) return { volume, node, copy, isHome: true, action: 'restore', others };
+
+  const onNodes = placeHome(copy, entry, witnesses, observed);
+  return onNodes.action === 'keep' && isAwaited(copy, observed) ? { ...onNodes, action: 'follow' } : onNodes;
 }
 
 /** The entry that keeps a held service stopped, with the command that brings back this copy alone. */

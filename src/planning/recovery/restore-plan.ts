@@ -46,7 +46,10 @@ export interface ObservedRestore {
 }
 
 export interface PlannedCopy extends SavedCopy {
+  /** Whether it was on a disk during the backup, or a later disk may have it. */
   readonly isOnDisk: boolean;
+  /** Whether a node stored it during the backup. The nodes' copies then count if no disk does. */
+  readonly wasOnNode: boolean;
   /** The name of the surviving disk that is used instead of the backup, unless the stamps on the disks name another. */
   readonly survivor: string | null;
   /** The bind mounts on its node that contain it. They are restored first, because its files would count as their data. */
@@ -152,18 +155,20 @@ function planCopies(
   return copies.map((copy) => {
     const { volume, node } = copy;
     const [survivor] = disks.listed.length === 0 ? [] : decideDisk(volume, disks, witnesses).candidates;
-    const isOnDisk = survivor !== undefined || currentDisk(volume, { disks: disks.saved }) !== undefined;
+    const wasOnNode = currentDisk(volume, { disks: disks.saved }) === undefined;
+    const isOnDisk = survivor !== undefined || !wasOnNode;
     const paths = isBindPath(volume) ? (bindMounts.get(node) ?? []).map((one) => one.volume) : [];
 
     // A staged copy of one bind mount could look like data in another.
     const isStaged = copy.backup !== null && copy.isRequired && !isOnDisk && !isBindPath(volume);
     let exposedOn: PlannedCopy['exposedOn'] = null;
     if (hasServices && survivors.has(node)) exposedOn = 'survivor';
-    if (hasServices && node === target.name && !isOnDisk) exposedOn = 'manager';
+    if (hasServices && node === target.name && wasOnNode) exposedOn = 'manager';
 
     return {
       ...copy,
       isOnDisk,
+      wasOnNode,
       survivor: survivor === undefined ? null : diskName(survivor),
       within: paths.filter((path) => path.length < volume.length && isWithin(volume, path)),
       isSentEarly: hasServices && !defersData && isStaged && newNodes.has(node),

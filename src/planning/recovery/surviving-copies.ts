@@ -3,7 +3,7 @@ import { type DataHistory, hasStamp, marksOf } from '../backups/history.ts';
 import { recordedPlace } from '../backups/switches.ts';
 import type { DataHost } from '../volumes/at-risk.ts';
 import { type CopyHost, type DataEntry, isOnMachine } from '../volumes/copies.ts';
-import { hasData } from '../volumes/locate.ts';
+import { hasData, itemOn } from '../volumes/locate.ts';
 import type { VolumeCopy } from '../volumes/restore.ts';
 import { type CopyVerdict, decideCopy, type Survivor } from './decide-copy.ts';
 
@@ -17,8 +17,9 @@ export interface DataWitnesses {
 export type SurvivingHost = DataHost & CopyHost;
 export type SurvivingCopy = Survivor & { readonly node: string };
 
+/** Whether the node has the data in its own storage. */
 export const holdsCopy = (host: DataHost, volume: string): boolean =>
-  host.data.source === 'live' && hasData(host, volume);
+  host.data.source === 'live' && hasData(host, volume) && itemOn(host, volume)?.disk === undefined;
 
 /** `home` is where the backup has the current copy, `entry` is its record, and `holders` have data under that name now. */
 export function decideOnNodes(

@@ -99,7 +99,9 @@ class Explorer {
 
       const running = database(killed);
       const afterKill = await killed.snapshot();
-      const possible = running ? [running] : [current, intended];
+      // A fresh start follows the loss of the former copy.
+      const former = plan.isFresh ? { ...current, disk: undefined } : current;
+      const possible = running ? [running] : [former, intended];
       await this.#end(afterKill, name, possible, { mayWait: running === undefined });
 
       const rerun = afterKill();

@@ -28,15 +28,15 @@ export async function placeVolume(stage: DataStage, volume: string, signal: Abor
 
   const place = async ({ decision }: CopyProgress): Promise<CopyProgress['placed']> => {
     const { node, copy, action } = decision;
-    if (action === 'choose') throw choiceRequired(decision);
-
-    warnOfUnusedCopies(stage, decision);
-    if (action !== 'restore') return { node, backup: null };
-
     const source = { volume, node, open: () => openCopy(ws, stage, copy) };
     const restore = { source, disks: observed.disks, savedAt: plan.witnesses.savedAt, report };
-    const onDisk = copy.isOnDisk ? await data.diskSlot(() => restoreDisk(ws, access, restore)) : null;
-    if (onDisk !== null || copy.wasEmpty) return onDisk ?? { node, backup: null };
+    const onDisk =
+      copy.isOnDisk && action !== 'keep' ? await data.diskSlot(() => restoreDisk(ws, access, restore)) : null;
+    if (onDisk === null && action === 'choose') throw choiceRequired(decision);
+
+    warnOfUnusedCopies(stage, decision);
+    if (onDisk !== null) return onDisk;
+    if (action !== 'restore' || copy.wasEmpty) return { node, backup: null };
     return { node, backup: await data.transfer(node, () => unpack(stage, access, decision)) };
   };
 
@@ -60,15 +60,11 @@ function choiceRequired({ volume, node, others, copy }: CopyDecision): BeltError
   return new BeltError('refused', `belt cannot tell which copy is current. ${choices.join(' ')}`);
 }
 
-function warnOfUnusedCopies({ ws }: DataStage, { volume, others, action, node }: CopyDecision): void {
+function warnOfUnusedCopies({ ws }: DataStage, { volume, others, node }: CopyDecision): void {
   const unused = others.filter((other) => other !== node);
   if (unused.length === 0) return;
 
-  const used = action === 'restore' ? 'its backup' : `the copy on ${node}`;
-  ws.tell(
-    'data_kept',
-    `The ${describeData(volume)} continues from ${used}. The copy on ${compressNames(unused)} is kept, but not used.`,
-  );
+  ws.tell('data_kept', `The copy of ${describeData(volume)} on ${compressNames(unused)} is kept, but not used.`);
 }
 
 /** Returns the restored backup, or null if the node has gained data since the decision. */

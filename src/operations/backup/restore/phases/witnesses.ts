@@ -16,7 +16,7 @@ export async function consultSurvivors(stage: SwarmStage): Promise<void> {
   const { plan, data } = stage;
   const entries = new Map(plan.backup.data?.map((entry) => [entry.name, entry]));
   const copies = plan.copies.filter(
-    ({ volume, isOnDisk, mount }) => !isOnDisk && !mount && !entries.get(volume)?.perNode,
+    ({ volume, wasOnNode, mount }) => wasOnNode && !mount && !entries.get(volume)?.perNode,
   );
   const hosts = copies.length === 0 ? [] : await scanSurvivors(stage, copies);
   data.stamps = await collectStamps(stage, hosts, [...new Set(copies.map(({ volume }) => volume))]);
