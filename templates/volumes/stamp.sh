@@ -14,10 +14,16 @@ read_stamps() {
   for name; do [ ! -f "$stamps/$(key_of "$name")" ] || head -c 8192 "$stamps/$(key_of "$name")" || exit 1; done
 }
 
-# write_disk_stamp KEY TEXT
+# write_disk_stamp KEY VOLUME TEXT: some kernels refuse writes to a mounted device. Requires disk.sh.
 write_disk_stamp() {
-  [ -b "/dev/disk/by-uuid/$1" ] || fail 'its device is missing'
-  printf '%-1023.1023s\n' "$2" | dd of="/dev/disk/by-uuid/$1" bs=1024 count=1 iflag=fullblock conv=nocreat,notrunc,fsync status=none
+  device=/dev/disk/by-uuid/$1
+  [ -b "$device" ] || fail 'its device is missing'
+  sectors=$(printf '%-1023.1023s' "$3")
+  [ "$(head -c 1023 "$device" | tr -d '\000')" != "$sectors" ] || return 0
+
+  [ "$(disk_of "$2")" != "$1" ] || await_idle "$2" 0
+  unmount_disk "$1"
+  printf '%s\n' "$sectors" | dd of="$device" bs=1024 count=1 iflag=fullblock conv=nocreat,notrunc,fsync status=none
 }
 
 # read_disk_stamp KEY: the first line has the time of the last writable mount, which ext4 keeps in its superblock.

@@ -107,7 +107,7 @@ export class CloudDisks {
 
   /** Makes a prepared disk the volume's disk. The services must be stopped. `keepAs` is as in {@link place}. */
   async commit(disk: DiskEntry, node: NodeVolumes, keepAs?: string): Promise<void> {
-    await markUnused(node, disk.key);
+    await markUnused(node, disk);
     await completeDisk(node, disk);
     await this.place(disk, node, keepAs);
   }

@@ -186,8 +186,9 @@ export async function recordFoundSwitches(
   });
 
   const stored = new Set(history.map(({ stamp }) => stamp?.id));
-  const isReachable = ({ stamp }: DataSwitch): boolean =>
-    view.hosts.some(({ name, data }) => name === stamp.place.node && data.source === 'live');
+  // A disk only takes a stamp while no service uses it.
+  const isReachable = ({ stamp: { place } }: DataSwitch): boolean =>
+    place.disk === null && view.hosts.some(({ name, data }) => name === place.node && data.source === 'live');
   await stampCopies(
     ws,
     access,

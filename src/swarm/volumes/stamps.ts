@@ -5,6 +5,7 @@ import { renderShell } from '../../files/template.ts';
 import { DataSwitch } from '../../planning/backups/history.ts';
 import type { DiskReading } from '../../planning/recovery/surviving-disks.ts';
 import type { NodeVolumes } from './node-volumes.ts';
+import type { DiskEntry } from '../../planning/disks/record.ts';
 
 /** A server or a disk can have a stamp of the cluster that it belonged to before. */
 const StoredStamp = v.pipe(
@@ -18,7 +19,10 @@ const UNUSED = 'belt: unused';
 const NAMES_PER_CALL = 100;
 
 const run = (node: NodeVolumes, action: string, words: readonly string[]): Promise<string> =>
-  node.run(action, words, { script: renderShell('volumes/stamp.sh'), timeoutMs: 60_000 });
+  node.run(action, words, {
+    script: renderShell('volumes/disk.sh') + renderShell('volumes/stamp.sh'),
+    timeoutMs: 60_000,
+  });
 
 function parseStamp(text: string, clusterId: string): DataSwitch[] {
   const parsed = v.safeParse(StoredStamp, text);
@@ -34,11 +38,15 @@ export async function writeStamp(node: NodeVolumes, clusterId: string, one: Data
   // A disk has little room, and its key identifies it.
   const place = disk === null ? stamp.place : { ...stamp.place, nodeId: '', machine: null };
   const text = JSON.stringify({ version: 1, cluster: clusterId, ...one, stamp: { ...stamp, place } });
-  await run(node, `stamp ${name}`, disk === null ? ['write_stamp', name, text] : ['write_disk_stamp', disk, text]);
+  await run(
+    node,
+    `stamp ${name}`,
+    disk === null ? ['write_stamp', name, text] : ['write_disk_stamp', disk, name, text],
+  );
 }
 
-export async function markUnused(node: NodeVolumes, disk: string): Promise<void> {
-  await run(node, 'mark the new disk', ['write_disk_stamp', disk, UNUSED]);
+export async function markUnused(node: NodeVolumes, { key, volume }: Pick<DiskEntry, 'key' | 'volume'>): Promise<void> {
+  await run(node, 'mark the new disk', ['write_disk_stamp', key, volume, UNUSED]);
 }
 
 /** The stamps of the node's own copies of `names`. A node can only testify about itself. */

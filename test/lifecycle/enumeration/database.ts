@@ -29,7 +29,9 @@ export function earlierCopy({ world }, current) {
 /** A running worker other than `current`'s node. A disk only moves within its zone. */
 export function spareNode({ world }, current) {
   const isNear = ({ listed }) => listed.region === (current.disk?.region ?? listed.region);
-  const isSpare = (one) => one.isOn && one.name.startsWith('node') && one.name !== current.machine.name && isNear(one);
+  const isDrained = ({ name }) => world.belt.nodes.find((node) => node.name === name)?.availability !== 'active';
+  const isSpare = (one) =>
+    !isDrained(one) && one.isOn && one.name.startsWith('node') && one.name !== current.machine.name && isNear(one);
   return world.machines.find(isSpare)?.name;
 }
 

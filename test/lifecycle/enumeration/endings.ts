@@ -23,7 +23,9 @@ export const ENDINGS = {
     const spare = spareNode(simulation, current);
     const { leader, docker } = simulation.world;
     return (
-      spare && leader && docker.services.length > 0 && {
+      spare &&
+      leader &&
+      docker.services.length > 0 && {
         before: [{ do: 'destroy', node: current.machine.name }, ...loseDisk(current), wait(100)],
         command: `backup restore ${REPLACE} --node ${spare}`,
         accepted: currents.map(({ rows }) => latestRows(simulation, rows)),

@@ -54,8 +54,12 @@ export class DiskShell extends VolumeShell {
     Object.defineProperty(this.machine.paths, MOUNTS + key, { value: disk, configurable: true });
   }
 
-  async write_disk_stamp(key, text) {
-    (await this.#device(key)).stamp = text.slice(0, 1023);
+  async write_disk_stamp(key, _volume, text) {
+    const disk = await this.#device(key);
+    if (disk.stamp === text) return;
+
+    this.#unmount(key);
+    disk.stamp = text.slice(0, 1023);
   }
 
   async read_disk_stamp(key) {
