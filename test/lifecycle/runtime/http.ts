@@ -109,6 +109,8 @@ function request(target, onResponse) {
 
 export function installHttp() {
   http.request = request;
+  // No CA answers here.
+  https.request = request;
   http.createServer = (handler) => new UnixServer(handler);
   net.createServer = http.createServer;
   net.connect = (target) => processes.getStore().io.greet(target);
