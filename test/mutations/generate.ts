@@ -8,7 +8,8 @@ import { Random } from '../sim/random.ts';
 
 export const TARGETS = [
   'src/{planning,swarm}/{volumes,backups}/**/*.ts',
-  'src/planning/recovery/*.ts',
+  'src/planning/{recovery,disks}/*.ts',
+  'src/operations/disks/*.ts',
   'src/operations/{volumes,backup,backup-schedules}/**/*.ts',
   'src/operations/backup-store/{list-backups,formats/*}.ts',
 ];

@@ -82,12 +82,13 @@ async function simulate(history, id) {
   return reply();
 }
 
+const ENUMERATION = Array.from({ length: 6 }, (_, at) => ({ part: [at, 6] }));
 const historyOf = (seed) => generate(seed, 40, { backups: seed % 4 > 0 });
 
 /** The histories that pass without a mutation, each with the mutations that it reaches. */
 async function recordHistories() {
   const regressions = Object.values(JSON.parse(readFileSync('test/lifecycle/regressions.json', 'utf8')));
-  const stored = [...stories().map(([, history]) => history), ...regressions];
+  const stored = [...stories().map(([, history]) => history), ...regressions, ...ENUMERATION];
   const generated = Array.from({ length: count('histories') }, (_, at) => historyOf(count('seed') * 100_000 + at));
   const passed = [];
   for (const history of [...stored, ...generated]) {
@@ -126,20 +127,22 @@ function recordTests() {
   return [...readFileSync('reached.log', 'utf8').matchAll(/^(\d+) (\/.*)/gm)].map(([, id, file]) => [Number(id), file]);
 }
 
-/** A story that only differs from its transcript counts separately, because no rule has called the change wrong. */
+/** A story that only differs from its transcript does not count as a catch, because no rule has called the change wrong. */
 async function judgeBySimulator(id, histories) {
   const reaching = histories.filter(({ reached }) => reached[id]).toSorted((a, b) => b.reached[id] - a.reached[id]);
   const { true: fixed = [], false: others = [] } = Object.groupBy(reaching, ({ history }) => 'isStory' in history);
 
+  let differs = false;
   for (const { history, transcript } of [...fixed, ...others.slice(0, count('tries'))]) {
     const result = await simulate(history, id);
     if (result.rule !== undefined) return `caught (${result.rule})`;
-    if (result.transcript === transcript) continue;
+    if (differs || result.transcript === transcript) continue;
 
     const control = await simulate(history, 0);
     if (control.transcript !== transcript) throw new Error('A transcript changes without a mutation');
-    return 'caught (transcript)';
+    differs = true;
   }
+  if (differs) return 'transcript only';
   return reaching.length === 0 ? 'not reached' : 'passed';
 }
 
@@ -162,11 +165,11 @@ for (const { id, file, line, from, to } of chosen) {
   const simulator = await judgeBySimulator(id, histories);
   const tests = simulator.startsWith('caught') ? 'not run' : judgeByTests(id, reached);
   if (simulator.startsWith('caught')) caught.simulator += 1;
-  if (simulator.endsWith('(transcript)')) caught.transcripts += 1;
+  if (simulator === 'transcript only' && tests !== 'caught') caught.transcripts += 1;
   if (tests === 'caught') caught.tests += 1;
   console.log(`${id}. ${file}:${line}  simulator: ${simulator}, tests: ${tests}\n    ${from}  →  ${to}`);
 }
 worker.kill();
 console.log(
-  `Of ${chosen.length} mutations, the simulator caught ${caught.simulator} (${caught.transcripts} by a transcript), and the unit tests ${caught.tests} more`,
+  `Of ${chosen.length} mutations, the simulator caught ${caught.simulator}, and the unit tests ${caught.tests} more. Another ${caught.transcripts} only change a transcript`,
 );
