@@ -21,9 +21,11 @@ export function regression(
   if (after === undefined) return 'the proxy has not loaded the route';
 
   const { level, seen } = judgeProbe(route, after);
+  if (level !== 'ok') return seen;
+
   // Traefik's own 404 for a route that it has dropped looks like a service's.
   const isLost = (after.status ?? 0) >= 400 && (before.status ?? 0) < 400;
-  if (level !== 'ok' || isLost) return seen;
+  if (isLost) return `the probe got status ${after.status} instead of ${before.status}`;
   return before.certificate !== null && after.certificate === null ? 'the proxy has not loaded its certificate' : null;
 }
 
