@@ -119,7 +119,7 @@ describe.skipIf(skipReason !== null)('a stock server behind a caching resolver',
   test("a server that ends the probe's connections stays deployed, because its image has a health check", async () => {
     const dockerfile = path.join(site.folder, 'db/Dockerfile');
     appendFileSync(dockerfile, 'HEALTHCHECK --interval=2s CMD true\n');
-    const command = ['nc', '-ll', '-p', '8080', '-e', 'head', '-c', '1'];
+    const command = ['nc', '-ll', '-p', '8080', '-e', 'sh', '-c', 'read line'];
     declare({ 'belt.domain': `quiet.${ZONE}:8080` }, { build: 'db', command, stop_grace_period: '1s' });
     expect(await site.tried(`${DEPLOY} quiet`)).toMatchObject({
       code: 0,
