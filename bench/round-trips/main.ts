@@ -1,7 +1,7 @@
 /** Counts the round trips that a user waits for, beside Docker's client on the same manager. See README.md. */
 import { exec } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs, promisify } from 'node:util';
@@ -29,6 +29,7 @@ const folder = values.project ?? mkdtempSync(path.join(tmpdir(), `belt-${CLUSTER
 interface Row {
   readonly belt: string;
   readonly docker?: string;
+  readonly needsOperator?: boolean;
   /** Runs before each timed command. */
   readonly prepare?: () => Promise<unknown>;
 }
@@ -39,12 +40,12 @@ async function changeLayer(): Promise<void> {
 }
 
 const ROWS: Readonly<Record<string, Row>> = {
-  status: { belt: 'swarm status' },
+  status: { belt: 'swarm status', needsOperator: true },
   ls: { belt: 'service ls', docker: 'service ls' },
   logs: { belt: 'service logs web', docker: 'service logs --tail 100 shop_web' },
   unchanged: { belt: DEPLOY, docker: 'stack deploy --resolve-image never -c peer.yaml peer' },
   layer: { belt: DEPLOY, prepare: changeLayer },
-  backup: { belt: 'backup create --yes --to backups' },
+  backup: { belt: 'backup create --yes --to backups', needsOperator: true },
 };
 
 async function shell(command: string, env: Readonly<Record<string, string>> = {}): Promise<string> {
@@ -70,10 +71,21 @@ async function setUp(): Promise<void> {
   writeFileSync(path.join(folder, 'bin/ssh'), `#!/bin/sh\nexec /usr/bin/ssh ${options} "$@"\n`, { mode: 0o755 });
 }
 
+/** belt reaches a cloud's machines directly. A CI runner's token treats them as existing hosts, and uses the tunnel. */
+async function runnerVariables(address: string): Promise<Record<string, string>> {
+  const home = path.join(folder, 'runner');
+  mkdirSync(path.join(home, '.ssh'), { recursive: true, mode: 0o700 });
+  copyFileSync(path.join(folder, '.belt', CLUSTER, 'ssh_key'), path.join(home, '.ssh/id_ed25519'));
+  writeFileSync(path.join(home, '.ssh/known_hosts'), await shell(`ssh-keyscan -t ed25519 ${address}`));
+
+  const { token } = JSON.parse(await shell(belt('stack token runner --stack shop --json')));
+  return { HOME: home, BELT_TOKEN: token, BELT_SSH_PROXY: `root@${address}` };
+}
+
 async function variablesOf(route: string, address: string): Promise<Record<'belt' | 'docker', Record<string, string>>> {
   if (route === 'tunnel') {
     const docker = { DOCKER_HOST: `ssh://root@${address}`, PATH: `${folder}/bin:${process.env['PATH']}` };
-    return { belt: { BELT_SSH_PROXY: 'mg0' }, docker };
+    return { belt: await runnerVariables(address), docker };
   }
   const lines = (await shell(`eval "$(${belt('env mg0')})"; env`)).split('\n');
   const pairs = lines.filter((line) => line.startsWith('DOCKER_')).map((line) => line.split(/=(.*)/));
@@ -111,6 +123,7 @@ try {
     for (const name of values.commands.split(',')) {
       const row = ROWS[name];
       if (row === undefined) throw new Error(`Unknown command '${name}'. Valid names: ${Object.keys(ROWS).join(', ')}`);
+      if (row.needsOperator && route === 'tunnel') continue;
 
       const own = await measure(link, () => shell(belt(row.belt, values.belt), variables.belt), row.prepare);
       const peer = row.docker && (await measure(link, () => shell(`docker ${row.docker}`, variables.docker)));
