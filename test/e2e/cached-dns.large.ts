@@ -15,10 +15,10 @@ import { skipReason, until } from './stage.ts';
 const DEPLOY = 'belt deploy --yes --healthy-for 1s';
 
 /** The server has no nsupdate, so its DNS script hands the arguments to this computer. */
-async function relayDns(knot, host) {
+async function relayDns(knot, host, cwd) {
   const env = { PATH: process.env.PATH, ...knot.access.env };
   const server = createServer((socket) =>
-    socket.once('data', (line) => socket.end(execFileSync(NSUPDATE, String(line).trim().split('|'), { env }))),
+    socket.once('data', (line) => socket.end(execFileSync(NSUPDATE, String(line).trim().split('|'), { env, cwd }))),
   );
   await once(server.listen(0, host), 'listening');
   return {
@@ -77,7 +77,7 @@ describe.skipIf(skipReason !== null)('a stock server behind a caching resolver',
   });
 
   test('a record that belt writes, for a name and its redirect', async () => {
-    await using relay = await relayDns(site.rig.knot, site.servers.network.operator);
+    await using relay = await relayDns(site.rig.knot, site.servers.network.operator, site.operator.home);
     writeFileSync(path.join(site.folder, 'dns.sh'), relay.script, { mode: 0o755 });
     await site.run(`belt dns enable --provider command --zone ${ZONE} --command dns.sh --yes`);
 
