@@ -161,7 +161,8 @@ describe('--onto with a backup from a network migration', () => {
     const backup = { ...moved, agents: { ...moved.agents, nodes }, replaced: [] };
 
     const observed = forecastOnto({ inputs: { backup }, managers: names, doubts: [] }, SURROUNDINGS);
-    const plan = planRestore({ backup, copies: [], hasImages: false, setup: SETUP }, observed);
+    const witnesses = { history: [], savedAt: 0 };
+    const plan = planRestore({ backup, copies: [], witnesses, hasImages: false, setup: SETUP }, observed);
 
     const kept = plan.backup.agents.mesh?.kept;
     const staysInMesh = mesh !== null && docker.startsWith('10.99.');

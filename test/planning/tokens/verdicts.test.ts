@@ -5,7 +5,7 @@ import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { authorize } from '../../../src/swarm-agent/rpc/authorize.ts';
 
 const ALLOWED_CALLS =
-  'node.health node.cluster node.data node.data-reports cluster.nodes certs.list notes.read notes.write journal.begin journal.end volumes.pin node.conflicts node.proxy-probe node.task-listeners node.route-denials'.split(
+  'node.health node.cluster node.data node.data-reports cluster.nodes certs.list notes.read notes.write journal.begin journal.end volumes.pin node.conflicts node.proxy-probe node.task-listeners node.route-denials node.request node.observe'.split(
     ' ',
   );
 

@@ -62,7 +62,7 @@ test.each([
 });
 
 test.each([
-  ['replaces a damaged history', '{', undefined, ['history.json']],
+  ['replaces a damaged history', '{', undefined, ['switches.json', 'history.json']],
   ['keeps the history of a newer release', '{"version":99}', 'state_newer', []],
 ])('a backup %s', async (_, text, code, expected) => {
   const written = [];
