@@ -16,6 +16,8 @@ export interface Archive extends BackupName {
   readonly bytes: number;
   /** False if a restore has abandoned it. */
   readonly isCurrent: boolean;
+  /** Whether a switch shows that its node had the current copy. */
+  readonly wasInUse: boolean;
   /** Whether its run saved the volume on no other node, so that the run's ID selects it. */
   readonly isOnlyCopy: boolean;
 }
@@ -150,9 +152,15 @@ export function chooseArchive(
 
   const node = named ?? currentHome(volume, view)?.name ?? null;
   const entry = view.record.get(volume);
-  if (!isPerNode(volume, view)) return newestBackup(backupsOfHome(own, entry), homeOf(entry)?.node ?? node, true);
-  if (node === null) throw nodeRequired(volume);
-  return newestBackup(own, node, false);
+  if (isPerNode(volume, view)) {
+    if (node === null) throw nodeRequired(volume);
+    return newestBackup(own, node, false);
+  }
+
+  // After a cluster restore, the record lacks the archives that are newer than its backup.
+  const recorded = new Set(backupsOfHome(own, entry));
+  const ofHome = own.filter((one) => one.wasInUse || recorded.has(one));
+  return newestBackup(ofHome, homeOf(entry)?.node ?? node, true);
 }
 
 /** The copy's last backup according to the data record. */

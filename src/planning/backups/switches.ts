@@ -4,6 +4,7 @@ import { copiesIn, type DataCopy, type DataEntry, homeOf } from '../volumes/copi
 import {
   type CopyPlace,
   type DataHistory,
+  type DataMoment,
   type DataSwitch,
   hasStamp,
   marksOf,
@@ -47,6 +48,11 @@ export function lastSwitches(marks: DataHistory): RestoreMark[] {
 export function currentSwitch(name: string, place: CopyPlace, history: DataHistory): DataSwitch | undefined {
   const [last, rival] = lastSwitches(marksOf({ name, node: place.node }, history));
   return last && !rival && hasStamp(last) && isSameCopy(last.stamp.place, place) ? last : undefined;
+}
+
+/** Whether the last switch before that moment had made the node's copy current. An archive has no stamp of its own. */
+export function wasCurrentAt({ name, node, savedAt }: DataMoment, history: DataHistory): boolean {
+  return marksOf({ name, node }, history).find(({ at }) => at <= savedAt)?.stamp?.place.node === node;
 }
 
 /** When a disk stopped being the volume's current one. Undefined if it is current, or has no stamp. */

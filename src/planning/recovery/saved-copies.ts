@@ -5,7 +5,7 @@ import type { WantedData } from '../backups/coverage.ts';
 import { currentLine } from '../backups/history.ts';
 import { type DataVersion, dataVersions, type SavedData } from '../backups/manifest.ts';
 import { type IncludedVolumes, newestBackup } from '../volumes/backups.ts';
-import { copiesIn, type DataEntry, isBindPath } from '../volumes/copies.ts';
+import { copiesIn, type DataEntry, isBindPath, isSetAside } from '../volumes/copies.ts';
 import type { Excluded } from '../volumes/excluded.ts';
 import { isPinned, isVolumeName } from '../volumes/locate.ts';
 import type { VolumeCopy } from '../volumes/restore.ts';
@@ -49,9 +49,11 @@ export function copiesOfFullBackup({ wanted, skipped, archives, isChosen, from }
     ({ volume }) => volume,
   );
   const saved = wanted.map(({ name: volume, node, version }): SavedCopy => {
-    if (version === undefined) return { ...savedCopy({ volume, node }, null, { isRequired: true }), isChosen };
+    if (version === undefined)
+      return { ...savedCopy({ volume, node }, null, { isRequired: !isSetAside(volume) }), isChosen };
 
-    const backup = chooseData(version, newestBackup(current.get(volume) ?? [], version.node, false));
+    const own = (current.get(volume) ?? []).filter((one) => one.wasInUse || one.node === version.node);
+    const backup = chooseData(version, newestBackup(own, version.node, true));
     const selection = from === null ? [] : [isChosen ? version.id : 'latest', '--from', from];
     return { volume, node, backup, isRequired: true, mount: version.mount, isChosen, selection };
   });

@@ -71,7 +71,11 @@ export const OPERATIONS = {
       const command = `swarm remove ${node} --destroy --move-volumes`;
       return isAllOn(simulation) && spare && { command, after: [APPLY] };
     }),
-    moveBy((node, _, simulation, { disk }) => disk && isAllOn(simulation) && { command: `rm ${node}`, after: [APPLY] }),
+    moveBy((node, _, simulation, { disk, machine }) => {
+      // belt refuses to remove a node that has other data.
+      const hasOnlyDisk = disk && Object.keys(machine.volumes).every((name) => name === VOLUME);
+      return hasOnlyDisk && isAllOn(simulation) && { command: `rm ${node}`, after: [APPLY] };
+    }),
   ],
   'fail over': [
     // The controller also reports the nodes that it does not replace, so it may exit with an error.

@@ -7,6 +7,7 @@ const { breaks, edit, lose, ok, powerOff, quiet, refused, run, setUp, start, wai
 const RECOVER = `${RESTORE} --create --timeout 30s`;
 const RESTORE_FIRST = 'backup restore @oldest --volume shop_data --overwrite';
 const LATEST = 'backup restore --volume shop_data --overwrite';
+const ARCHIVE = 'volume backup shop_data --to @bucket';
 const GO_BACK = 'disk use @formerDisk node1';
 const DROP_STAMPS = { do: 'drop-stamps' };
 const DENY_WRITES = breaks('bucket put', 'Access denied', ALWAYS);
@@ -40,6 +41,28 @@ export const SWITCH_STORIES = {
     WRITE,
     lose({ survivors: ['node2'] }),
     ok(RECOVER, 'shop_pages on node2: kept', 'shop_uploads on node2: kept'),
+    rows(2),
+  ],
+  'an archive from before a move counts after the managers were restored': [
+    start('db'),
+    setUp(CREATE, WRITE, ARCHIVE, 'volume move shop_data node2', WRITE),
+    lose({ survivors: ['node1', 'node2'], keepsFolder: true }),
+    setUp(POWER_ON, RECOVER),
+    ok(LATEST),
+    rows(2),
+  ],
+  'a cluster restore takes an archive from after a move': [
+    start('db'),
+    setUp(CREATE, 'volume move shop_data node2', wait(10), WRITE, ARCHIVE),
+    lose({ keepsFolder: true }),
+    ok('backup restore latest --create --timeout 30s'),
+    rows(2),
+  ],
+  'a replaced copy without a backup does not fail a cluster restore': [
+    start('db'),
+    setUp(TWO_BACKUPS, RESTORE_FIRST, wait(10), powerOff('node1'), `${LATEST} --node node2`, WRITE, run(CREATE, 3)),
+    lose(),
+    ok(RECOVER, 'is partial'),
     rows(2),
   ],
   'two branches keep the service stopped until the operator chooses': [

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { BeltError, failureIn } from '../../../errors.ts';
 import type { Archive } from '../../../planning/backups/choose-data.ts';
 import { type DataHistory, isOnLine, mergeHistories } from '../../../planning/backups/history.ts';
+import { wasCurrentAt } from '../../../planning/backups/switches.ts';
 import { timeOfStamp } from '../../../planning/volumes/backups.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { isStoreUrl } from '../store-access.ts';
@@ -41,7 +42,7 @@ export async function listArchives(
   destinations: readonly (string | null)[],
   { volumes, history = [] }: ArchiveSearch = {},
 ): Promise<ArchiveList> {
-  const found: Omit<Archive, 'isCurrent'>[] = [];
+  const found: Omit<Archive, 'isCurrent' | 'wasInUse'>[] = [];
   const histories = [history];
   let isComplete = true;
   for (const to of volumes?.length === 0 ? [] : new Set(destinations))
@@ -64,7 +65,8 @@ export async function listArchives(
   const marks = Map.groupBy(histories.flat(), ({ name }) => name);
   const archives = found.map((one) => {
     const moment = { name: one.volume, node: one.node, savedAt: timeOfStamp(one.stamp) };
-    return { ...one, isCurrent: isOnLine(moment, mergeHistories(marks.get(one.volume) ?? [])) };
+    const own = mergeHistories(marks.get(one.volume) ?? []);
+    return { ...one, isCurrent: isOnLine(moment, own), wasInUse: wasCurrentAt(moment, own) };
   });
   return { archives, isComplete };
 }

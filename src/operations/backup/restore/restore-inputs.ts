@@ -1,7 +1,7 @@
 /** Opens what a restore or a drill reads from a full backup. */
 import { withBackupsOf, latestVersion, dataToRestore, type WantedData } from '../../../planning/backups/coverage.ts';
 import { type CatalogEntry, dataVersions } from '../../../planning/backups/manifest.ts';
-import { describeData } from '../../../planning/volumes/copies.ts';
+import { describeData, isSetAside } from '../../../planning/volumes/copies.ts';
 import { listSome } from '../../../planning/volumes/messages.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { type OpenState, openState } from '../inspect-backups.ts';
@@ -75,6 +75,7 @@ export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
       (version?.savedAt ?? -1) < mark.from;
     if (isElsewhere)
       return `The ${describeData(name)} was last restored from a backup that this destination lacks, so ${version === undefined ? 'its services stay stopped' : `it comes from the older backup ${version.id}`}.`;
+    if (version === undefined && isSetAside(name)) return [];
     if (version === undefined) return `No backup has ${describeData(name)} on ${node}, so its services stay stopped.`;
     return version.id === id ? [] : `The ${describeData(name)} on ${node} comes from backup ${version.id}.`;
   });
