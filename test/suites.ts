@@ -86,7 +86,7 @@ const VITEST = 'scripts/test.ts';
 const ON_ENGINES = ['--config', 'vitest.e2e.config.ts'];
 const deferred = (suffix: string): string[] => DEFERRED.filter((file) => file.endsWith(suffix));
 
-/** What `npm run suite -- NAME` starts. docs/internals/testing.md describes each. */
+/** What `npm run suite -- NAME` starts. docs/internals/testing.md and test/e2e/README.md describe each. */
 export const SUITES: Readonly<Record<string, Suite>> = {
   root: { args: [VITEST, ...ROOT] },
   'deferred:integration': { args: [VITEST, '--built', ...deferred('.test.ts')] },

@@ -1,4 +1,4 @@
-/** `npm run sim:lifecycle`. See docs/internals/simulator.md. */
+/** `npm run sim:lifecycle`. See test/lifecycle/README.md. */
 import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

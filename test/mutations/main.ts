@@ -1,4 +1,4 @@
-/** `npm run suite -- mutations`. See docs/internals/simulator.md. */
+/** `npm run suite -- mutations`. See test/lifecycle/README.md. */
 import { execFileSync, fork, spawnSync } from 'node:child_process';
 import {
   cpSync,

@@ -1,4 +1,12 @@
-/** Everything a bootstrap does to a machine, in order. Read this first; each step is a file beside this one. */
+/**
+ * Everything a bootstrap does to a machine, in order. Read this first; each step is a file beside this one.
+ *
+ * The Node.js runtime is uploaded once per datacenter. That machine serves it to the others on port 2377 under a random
+ * path. Each machine verifies the archive's SHA-256 before it unpacks it, checks the size of the result, and deletes
+ * the archive. If the engine has to be installed, the runtime travels over a second connection meanwhile. The runtime
+ * is compressed with zstd, or with gzip if the machine or the operator's Node.js lacks zstd. One update of the package
+ * index serves all steps.
+ */
 import type { BootstrapStep } from '../step.ts';
 import { agent } from './agent.ts';
 import { certificate } from './certificate.ts';

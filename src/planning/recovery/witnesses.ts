@@ -1,4 +1,18 @@
-/** Decides whether the swarm that a restore or a rebuild replaces may still be running. Pure. */
+/**
+ * Decides whether the swarm that a restore or a rebuild replaces may still be running.
+ *
+ * This module judges the answers for restores and rebuilds. Its verdict is part of the plan. A step that powers off a
+ * machine, or takes a disk or a DNS name, must require a verdict that is verified or overridden.
+ *
+ * A session outlives a dead leader, so belt polls the nodes that report one until their sessions would have expired.
+ * This works with agents of every release. The check is repeated after a long prompt, and after a restore has created
+ * machines.
+ *
+ * Workers also protect themselves. Before a worker turns to managers that it does not know, or leaves for a restore or
+ * `--reset`, it calls its leader, and refuses if the leader answers.
+ *
+ * Pure.
+ */
 import { BeltError, cmd, MANAGER_OF_OTHER_CA } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { spanOf } from '../../range/counted.ts';

@@ -7,6 +7,19 @@
  * Docker's spec is no proof that a role changed (swarmkit puts a demotion off silently while it would cost the quorum),
  * so a transition counts as running until the member list shows it, and the next waits for it. A manager's agent is
  * promoted before its engine and its engine demoted before its agent.
+ *
+ * - Joins. Docker abandons a join after 20 s, so the leader admits engines at the rate at which Docker commits. No
+ *   engine joins while the leader cannot list Docker's nodes, because a failed join erases that engine's swarm state.
+ * - Identity. The agent signs a challenge with its engine's swarm key, and the leader verifies the certificate. If the
+ *   key is unreadable, as under autolock, the leader matches by address, provided that it is unique.
+ * - Promotion. The agent is promoted first, then Docker, one node at a time.
+ * - Demotion. Docker silently defers a demotion that would lose its quorum. belt therefore checks the quorum first,
+ *   waits until Docker lists a worker, and only then demotes the agent. An engine that is killed during its demotion
+ *   can remain an unreachable member of Docker's Raft. `swarm status` prints the commands that remove it.
+ * - Crashes. An engine that dies before it stores its certificate joins again. Its nameless entry in Docker's list is
+ *   removed after a minute. A new leader waits 10 s for the founding engine before it picks another, and never forms a
+ *   swarm beside a locked engine, to avoid creating a second swarm.
+ * - Expired certificates. While Docker has quorum, an engine whose certificate has expired leaves and rejoins.
  */
 import type { Agreed } from '../store/engine-settings.ts';
 import type { EngineNode } from './engine.ts';

@@ -1,4 +1,15 @@
-/** Keeps a manager's blobs in line with the catalog: copies what is missing, and deletes what nothing refers to. */
+/**
+ * Keeps a manager's blobs in line with the catalog: copies what is missing, and deletes what nothing refers to.
+ *
+ * - Upload. The CLI uploads missing blobs to the leader, adds the image to the catalog, and waits for a second copy.
+ * - Indexes. An image for several platforms is one OCI index. Its annotation `belt.blobs` lists all inner blobs.
+ * - Replication. Each manager copies missing blobs from the others when the catalog changes, and every 30 seconds.
+ * - Garbage collection. An unlisted blob is deleted after an hour, because an upload writes its blobs before the
+ *   catalog. A manager deletes nothing while it lacks a listed manifest.
+ * - Pulls. Every agent serves the read-only part of the registry API on `127.0.0.1:2374`, by digest only. It streams
+ *   blobs from a random manager, four at a time, and tries the others on failure. Workers store no blobs, and load this
+ *   code at their first pull.
+ */
 import { setImmediate } from 'node:timers/promises';
 
 import { asBeltError } from '../../errors.ts';

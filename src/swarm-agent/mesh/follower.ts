@@ -4,6 +4,14 @@
  *
  * A node behind NAT keeps its tunnels open. Nodes briefly have the label `belt.refresh` while they switch to a new
  * `ingress`. The `wg` AppArmor profile of Ubuntu 25.04 and later can stay enforced.
+ *
+ * - The subnet is a /16 derived from the cluster ID and checked against every machine's routes. The leader assigns
+ *   addresses, and never reuses one for another node.
+ * - A replacement takes over a dead node's address and swaps the key in one write, which fences the old machine.
+ * - A public key is accepted only from its node's own session. A node cannot choose its endpoint.
+ * - Peers behind NAT get no fixed endpoint, so that WireGuard's roaming keeps the translated port.
+ * - A node joins the agents first, then gets its address, then is acknowledged by the reachable managers. Its engine
+ *   joins last. Membership changes are sent as deltas.
  */
 import { asBeltError, isBeltError } from '../../errors.ts';
 import { pause, type Clock, type Random } from '../../concurrency/clock.ts';

@@ -1,6 +1,15 @@
 /**
  * A manager's side of the metrics relay. Firewalls admit only operators to a worker's agent, so a reader inside the
  * cluster gets a worker's metrics through a manager.
+ *
+ * The collectors in `metrics/` are loaded at the first scrape. They read `/proc` and the cgroup files, and ask the
+ * engine only for its list of tasks. A follower answers for Docker's Swarm state, so that the leader never parses those
+ * lists.
+ *
+ * A reader inside the cluster cannot reach a worker's port, so it asks the leader. The leader sends a request down the
+ * worker's session, and passes the compressed answer on without reading it. Without a leader there is no session. A
+ * worker that was asked in the last ten minutes then pushes its metrics to a manager, for as long as a reader keeps
+ * asking there.
  */
 import type { Clock } from '../../concurrency/clock.ts';
 import { Waiters } from '../../concurrency/waiters.ts';

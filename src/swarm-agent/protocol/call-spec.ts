@@ -17,7 +17,7 @@ export interface CallSpec {
   readonly result: Schema;
   /** The call carries the CA's signature, so it is accepted from a manager that the callee does not know. */
   readonly vouched?: boolean;
-  /** One line for docs/internals/authorization.md. */
+  /** What the call does, in one line. */
   readonly does: string;
 }
 

@@ -2,6 +2,18 @@
  * Idle connections from a worker to the managers that do not lead. In a large cluster, TLS handshakes are most of the
  * cost of a failover, so workers make them in advance and slowly. The connections are ordinary ones: a manager
  * authenticates and counts them, and closes them when a certificate expires or is revoked.
+ *
+ * Workers spread their new sessions over up to 4 s, and a manager answers 50 of them per turn of its event loop.
+ * Otherwise the new leader would miss its Raft heartbeats and lose the next election.
+ *
+ * The election and writes come first. These workers wait up to 0.75 s before their first attempt, and a manager without
+ * a leader holds a request for as long before it refuses. While a write is pending, a manager answers only 5 per turn.
+ * A worker waits 3 ms per node for that answer, because giving up would cost another handshake.
+ *
+ * All workers together open at most about 100 standby connections a second, and wait while the cluster grows. With
+ * 5,000 workers and five managers, all connections are open about ten minutes after the last join. A failover before
+ * then needs the missing handshakes. Every manager of such a cluster holds a connection per worker, and needs about as
+ * much memory as the leader.
  */
 import type { Clock, Random } from '../../concurrency/clock.ts';
 import type { ManagerAddress } from '../../schemas/shapes.ts';

@@ -1,4 +1,12 @@
-/** Bootstraps new machines in the background, each as soon as it is added and independently of the others. */
+/**
+ * Bootstraps new machines in the background, each as soon as it is added and independently of the others.
+ *
+ * `apply`, `restore --create` and `rebuild --create` order all machines first, and bootstrap each in the background as
+ * soon as it is up. The planner of `apply` sees which machines are unfinished and joins the others, so the plan and its
+ * quorum checks are the same as without the pipeline. Finished machines wait up to 3 s for the next one, or 10 s in a
+ * recovery, so that they join together and share the tasks. A restore with volumes waits for every machine, because it
+ * has to know which ones hold data.
+ */
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import { type BootstrapOrder, executeBootstrap } from '../../bootstrap/bootstrap-machines.ts';
 import { Seeds } from '../../bootstrap/seeds.ts';

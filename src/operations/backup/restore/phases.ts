@@ -1,6 +1,25 @@
 /**
  * The order of a cluster restore. The stages run one after the other. Within a stage, a phase starts when the phases in
  * its `after` have ended, or else after all earlier ones. A dry run prints the phases that have a `step`.
+ *
+ * All checks run before any machine is created. belt looks for the old managers while it requests the lease and lists
+ * the clouds' machines. It looks again if a manager answered, a machine has changed, or the result is over 5 s old, and
+ * after a prompt that took as long.
+ *
+ * Before Docker's state is restored, belt reads the stamps on the surviving nodes, and renames a replaced copy on which
+ * Docker would start a task. Docker restarts the first manager's tasks before the drain takes effect, and such a task
+ * can initialize an empty volume. belt therefore marks the empty volumes and bind mounts of that machine and of
+ * surviving workers first. A marked one is restored, and any files in it are kept as `NAME.replaced`. A mark no longer
+ * counts if it is older than the backup, or if the record `restores` no longer awaits that data.
+ *
+ * A surviving worker still receives requests, so belt also renames its empty directory to `DIRECTORY.belt-blocked`.
+ * Docker then rejects every task that mounts it. belt undoes that once the services are stopped. If the restore is
+ * interrupted in between, rerun it or restore that volume; `--abandon` does not rename the directory back. A mount
+ * point is only marked.
+ *
+ * Docker's election takes 10 to 20 s. Meanwhile, belt sends the image layers and named volumes to the new machines. A
+ * volume is activated only after its services are stopped. belt reads `depends_on` from each stack's last release, and
+ * waits as a deployment does.
  */
 import type { PlannedCopy } from '../../../planning/recovery/restore-plan.ts';
 import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';

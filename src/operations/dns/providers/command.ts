@@ -1,4 +1,4 @@
-/** A user's script as a DNS provider. docs/guides/dns.md describes its arguments. */
+/** A user's script as a DNS provider. docs/guides/https.md describes its arguments. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
