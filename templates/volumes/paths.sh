@@ -83,7 +83,7 @@ probe() {
 }
 
 # mark_empty NAME TAKEN ROLE: prints `empty` if it had no data before this engine got a restored swarm. The mark serves a
-# rerun, and lasts until a copy is activated, or until an operator has started a service without one. TAKEN is the
+# rerun, and lasts until a copy is activated or stamped, or until an operator has started a service without one. TAKEN is the
 # backup's time in seconds: an older mark belongs to an earlier disaster, and the cluster has run since.
 mark_empty() {
   mark=$(empty_mark "$1")

@@ -3,8 +3,9 @@
 # which ext4 leaves to a boot loader.
 stamps=$root/belt-stamps
 
-# write_stamp NAME TEXT
+# write_stamp NAME TEXT: the copy is current now, so a later restore must not take its files for those of a stray task.
 write_stamp() {
+  rm -f "$(empty_mark "$1")" || exit 1
   file=$stamps/$(key_of "$1")
   mkdir -p "$stamps" && printf '%s\n' "$2" >"$file.new" && sync "$file.new" && mv "$file.new" "$file" && sync "$stamps"
 }

@@ -15,10 +15,18 @@ import {
   type SwitchRequest,
 } from '../../planning/backups/switches.ts';
 import { currentDisk } from '../../planning/disks/record.ts';
-import { type CopyHost, type DataEntry, describeData, homeOf, withHome } from '../../planning/volumes/copies.ts';
+import {
+  type CopyHost,
+  copiesIn,
+  type DataEntry,
+  describeData,
+  homeOf,
+  withHome,
+} from '../../planning/volumes/copies.ts';
 import { servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
 import { protectedBackups } from '../../planning/volumes/rules.ts';
 import { stoppedIn } from '../../planning/volumes/stopped.ts';
+import { holdsData } from '../../swarm/backups/node-data.ts';
 import { requireAmong } from '../../swarm/client/nodes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { endDataRestores, extendHistory, readDataHistory } from '../../swarm/records/restores.ts';
@@ -79,7 +87,8 @@ export async function switchData(ws: Workspace, access: VolumeAccess, request: S
   let switches: DataSwitch[] = [];
   if (isHome && row !== undefined) {
     await removePins(swarm, nodes, volumes, node);
-    switches = await recordSwitches(swarm, request, await recordHome(swarm, request, copyHostOf(swarm, row)));
+    const gone = await findGoneCopies(access, request);
+    switches = await recordSwitches(swarm, request, await recordHome(swarm, request, copyHostOf(swarm, row), gone));
   }
   if (backup !== undefined)
     for (const volume of volumes)
@@ -98,10 +107,33 @@ export async function switchData(ws: Workspace, access: VolumeAccess, request: S
   return { published };
 }
 
+/**
+ * The chosen volumes whose earlier copy the node no longer has. The record keeps such a copy until the node is scanned,
+ * so an empty start would pass for a return to it. Rejects if the node cannot be asked.
+ */
+async function findGoneCopies(access: VolumeAccess, { volumes, node, origin, before }: Switch): Promise<string[]> {
+  if (origin !== 'chosen' || before?.hosts.find(({ name }) => name === node)?.data.source !== 'report') return [];
+
+  const earlier = volumes.filter((name) =>
+    copiesIn(before.record.get(name), 'superseded').some((copy) => copy.node === node && copy.created),
+  );
+  if (earlier.length === 0) return [];
+
+  await using session = await access.open(node);
+  const gone: string[] = [];
+  for (const name of earlier) if (!(await holdsData(session, name))) gone.push(name);
+  return gone;
+}
+
 type NewHome = Omit<SwitchRequest, 'id'>;
 
 /** Returns the switches to record. Data that the cluster has never had is no switch. */
-async function recordHome(swarm: Swarm, { volumes, origin }: Switch, host: CopyHost): Promise<NewHome[]> {
+async function recordHome(
+  swarm: Swarm,
+  { volumes, origin }: Switch,
+  host: CopyHost,
+  gone: readonly string[],
+): Promise<NewHome[]> {
   const disks = await readDisks(swarm);
   const backup = typeof origin === 'string' ? undefined : origin;
   const source = backup && (backup.isForeign ? { savedAt: 0 } : backup);
@@ -110,7 +142,8 @@ async function recordHome(swarm: Swarm, { volumes, origin }: Switch, host: CopyH
   await editDataRecord(swarm, (record) => {
     homes = volumes.flatMap((name): NewHome[] => {
       const former = record.get(name) ?? { name, perNode: false, copies: [], retained: [] };
-      const entry = withHome(former, host, Date.now(), origin !== 'chosen' && origin !== 'started');
+      const copies = former.copies.filter(({ nodeId }) => nodeId !== host.nodeId || !gone.includes(name));
+      const entry = withHome({ ...former, copies }, host, Date.now(), origin !== 'chosen' && origin !== 'started');
       record.set(name, entry);
 
       const home = homeOf(entry);

@@ -1,5 +1,5 @@
 /** Tells a restored cluster which copies of its data count. */
-import { type BackupRef, type DataCopy, type DataEntry, sinceOn } from '../../planning/volumes/copies.ts';
+import { type BackupRef, type DataCopy, type DataEntry, newCopy, sinceOn } from '../../planning/volumes/copies.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { recordBackups } from './backup-record.ts';
@@ -38,6 +38,22 @@ export async function restoreDataRecord(
     for (const entry of entries)
       if (!record.has(entry.name))
         record.set(entry.name, { ...entry, copies: entry.copies.map((copy) => moved(entry.name, copy)) });
+  });
+}
+
+/** Records the copies on `nodes` that the backup's record lacks. Without a service, they would look like rivals. */
+export async function noteSuperseded(swarm: Swarm, volume: string, nodes: readonly string[]): Promise<void> {
+  if (nodes.length === 0) return;
+
+  const rows = (await swarm.cluster('cluster.nodes', {})).nodes.filter(({ name }) => nodes.includes(name));
+  await editDataRecord(swarm, (record) => {
+    const entry = record.get(volume);
+    if (entry === undefined || entry.perNode) return;
+
+    const added = rows
+      .filter(({ id }) => !entry.copies.some(({ nodeId }) => nodeId === id))
+      .map((row): DataCopy => ({ ...newCopy(copyHostOf(swarm, row), Date.now()), state: 'superseded', created: true }));
+    record.set(volume, { ...entry, copies: [...entry.copies, ...added] });
   });
 }
 

@@ -167,6 +167,7 @@ export class VolumeShell {
   }
 
   write_stamp(name, text) {
+    delete this.machine.emptyMarks?.[name];
     this.#requireSpace();
     this.machine.stamps = { ...this.machine.stamps, [name]: text };
   }

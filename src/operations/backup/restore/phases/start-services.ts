@@ -8,7 +8,7 @@ import type { VolumeCopy } from '../../../../planning/volumes/restore.ts';
 import { stoppedIn } from '../../../../planning/volumes/stopped.ts';
 import { endDataRestores, readRestores } from '../../../../swarm/records/restores.ts';
 import { readReleaseFacts } from '../../../../swarm/stacks/release-facts.ts';
-import { restoreDataRecord } from '../../../../swarm/volumes/restored-data.ts';
+import { noteSuperseded, restoreDataRecord } from '../../../../swarm/volumes/restored-data.ts';
 import { attachVolume, awaitStarted, startService } from '../../../../swarm/volumes/volume-services.ts';
 import { switchData } from '../../../volumes/switch-data.ts';
 import { warnOfMigrations } from '../../../volumes/warn-migrations.ts';
@@ -65,6 +65,8 @@ async function finishCopy(
       session,
     });
   }
+  const unused = decision.others.filter((other) => other !== node);
+  if (isHome) await noteSuperseded(swarm, volume, unused);
   await warnOfGaps(stage, decision, backup);
 
   if (mount && backup !== null && services.length === 0)
