@@ -125,7 +125,7 @@ class Explorer {
 
       let { exit, output } = (await runSteps(simulation, [...before, { belt: command }])) ?? {};
       // A first backup that is killed at its very end leaves its destination unrecorded.
-      if (output?.includes('No backup has') && simulation.ledger.backups.catalog().length === 1)
+      if (exit === 1 && output?.includes('No backup has') && simulation.ledger.backups.catalog().length === 1)
         ({ exit } = (await runSteps(simulation, [{ belt: `${command} --from @bucket` }])) ?? {});
       await runSteps(simulation, [wait(20)]);
       const found = database(simulation);

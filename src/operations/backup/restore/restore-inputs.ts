@@ -76,7 +76,8 @@ export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
     if (isElsewhere)
       return `The ${describeData(name)} was last restored from a backup that this destination lacks, so ${version === undefined ? 'its services stay stopped' : `it comes from the older backup ${version.id}`}.`;
     if (version === undefined && isSetAside(name)) return [];
-    if (version === undefined) return `No backup has ${describeData(name)} on ${node}, so its services stay stopped.`;
+    if (version === undefined)
+      return `No backup has ${describeData(name)} on ${node}. Unless it has survived, its services stay stopped.`;
     return version.id === id ? [] : `The ${describeData(name)} on ${node} comes from backup ${version.id}.`;
   });
   return [
