@@ -25,6 +25,8 @@ export function issue({
   name = 'shop.example.test',
   fromDays = -1,
   toDays = 90,
+  issuerToDays = 90,
+  digest = 'sha256',
   key = P256,
   extensions = [`subjectAltName=DNS:${name}`],
 } = {}) {
@@ -35,10 +37,12 @@ export function issue({
     execSync(
       `touch index
 openssl req -x509 -newkey ${P256} -nodes -subj /CN=root -keyout root.key -out root.crt
-openssl req -x509 -newkey ${P256} -nodes -subj /CN=issuer -CA root.crt -CAkey root.key -keyout issuer.key -out issuer.crt
+openssl req -newkey ${P256} -nodes -subj /CN=issuer -addext basicConstraints=CA:true -keyout issuer.key -out issuer.csr
+openssl ca -batch -notext -config ca.cnf -cert root.crt -keyfile root.key -in issuer.csr -out issuer.crt \\
+  -startdate ${dateIn(-30)} -enddate ${dateIn(issuerToDays)}
 openssl req -newkey ${key} -nodes -subj /CN=${name} ${extensions.map((one) => `-addext ${one}`).join(' ')} -keyout site.key -out site.csr
 openssl ca -batch -notext -config ca.cnf -cert issuer.crt -keyfile issuer.key -in site.csr -out site.crt \\
-  -startdate ${dateIn(fromDays)} -enddate ${dateIn(toDays)}`,
+  -md ${digest} -startdate ${dateIn(fromDays)} -enddate ${dateIn(toDays)}`,
       { cwd: folder, stdio: 'pipe' },
     );
     const [leaf, issuer, root] = ['site', 'issuer', 'root'].map((file) => read(`${file}.crt`));

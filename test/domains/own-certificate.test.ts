@@ -26,6 +26,8 @@ const curve = (name) => ({ key: `ec -pkeyopt ec_paramgen_curve:${name}` });
 test.each([
   [{ fromDays: 1 }, 'not valid before'],
   [{ fromDays: -9, toDays: -1 }, 'expired'],
+  [{ issuerToDays: -1 }, 'its intermediate is only valid'],
+  [{ digest: 'sha1' }, 'SHA-1'],
   [curve('secp256k1'), 'secp256k1'],
   [curve('brainpoolP256r1'), 'brainpool'],
   [{ key: 'rsa:1024' }, '1024 bits'],
@@ -51,6 +53,12 @@ test('accepts a private CA, and only warns of its root', () => {
     const { own } = load(text, key);
     expect(chainWarnings(parseChain(own.chain), Date.now())).toEqual([expect.stringContaining('known root')]);
   }
+});
+
+test('warns of a chain whose other certificate has not issued it', () => {
+  const { leaf, key } = issue();
+  const { own } = load(leaf + issue().issuer, key);
+  expect(chainWarnings(parseChain(own.chain), Date.now())[0]).toContain('no other certificate');
 });
 
 test.each([

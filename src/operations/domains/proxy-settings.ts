@@ -116,6 +116,11 @@ export async function changedProxyKeys(
   return [...changed];
 }
 
+export function warnOfChain(ws: WorkspaceView, { settings, own }: Pick<LoadedProxySettings, 'settings' | 'own'>): void {
+  for (const why of own ? chainWarnings(parseChain(own.chain), ws.ports.now()) : [])
+    ws.tell('domain_problem', `Clients may reject ${settings.certificate}, because ${why}`);
+}
+
 export async function storeProxySettings(
   ws: Workspace,
   swarm: Swarm,
@@ -126,9 +131,7 @@ export async function storeProxySettings(
     protectProject(ws);
   }
 
-  for (const why of own ? chainWarnings(parseChain(own.chain), ws.ports.now()) : [])
-    ws.tell('domain_problem', `Clients may reject ${settings.certificate}, because ${why}`);
-
+  warnOfChain(ws, { settings, own });
   if (own !== undefined) {
     const encrypted = own && (await KeyRing.open(swarm)).encrypt(own);
     await proxyKeysRecord.merge(swarm, (keys) => ({ ...keys, own: encrypted }), ws.signal);

@@ -9,7 +9,7 @@ import { ProxyEntry } from '../../planning/domains/settings.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { planInstallation, installProxy } from './install-proxy.ts';
-import { storeProxySettings, loadProxySettings } from '../domains/proxy-settings.ts';
+import { storeProxySettings, loadProxySettings, warnOfChain } from '../domains/proxy-settings.ts';
 import { parseSection } from '../../config/sections.ts';
 import { pick } from '../../planning/stacks/compose.ts';
 import { targetsOf, readRouteTable } from '../../swarm/domains/routes.ts';
@@ -56,6 +56,8 @@ export function configureProxy(whole: Workspace, changes: ProxyEntry): Promise<P
     const hasCa = 'acme_ca' in given;
     const files = { ...(hasPair && pick(settings, ['certificate', 'key'])), ...(hasCa && pick(settings, ['acme_ca'])) };
     const { own, acmeCa, keyFile } = loadProxySettings(ws, files, ws.ports.cwd, NO_PROXY);
+    if (ws.choice.dryRun) warnOfChain(ws, { settings, own });
+
     await applyProxySettings(ws, swarm, {
       settings,
       keyFile,
