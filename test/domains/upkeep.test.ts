@@ -207,7 +207,7 @@ describe('certificates', () => {
 
   test.each([1, 13, 20, 50, 300])('a record that is created after %i minutes gets its order at once', (minutes) => {
     const createdAt = minutes * 60_000;
-    for (const before of ['missing', 'elsewhere']) {
+    for (const before of ['missing', 'elsewhere', 'partly']) {
       const times = failedOrders(DAY, (now) => (now < createdAt ? before : 'ours'));
       expect(times).toContain(createdAt);
       expect(times.filter((at, index) => times[index + 4] - at < HOUR)).toEqual([]);
@@ -240,7 +240,8 @@ describe('health', () => {
     [[good, { ...good, status: null }], {}, 'error', 'on n1'],
     [[{ ...good, status: 500 }], {}, 'error', '500'],
     [[good], { lookup: { reach: 'missing' } }, 'no-dns', 'a.com A 192.0.2.1'],
-    [[good], { lookup: { reach: 'partly', addresses: ['2001:db8::1'] } }, 'no-dns', '2001:db8::1'],
+    [[good], { lookup: { reach: 'partly', addresses: ['2001:db8::1'] } }, 'no-dns', 'AAAA 2001:db8::1'],
+    [[good], { lookup: { reach: 'elsewhere', addresses: ['2001:db8::1'] } }, 'no-dns', 'AAAA 2001:db8::1'],
     [[good, { ...good, certificate: null }], { orderError: 'CAA' }, 'no-certificate', 'CAA'],
     [[good], { now: 80 * DAY }, 'expiring', '1970-04-01'],
     [[good], { now: 91 * DAY }, 'no-certificate', 'expired'],

@@ -43,7 +43,7 @@ const withEntry = (entries: readonly CertificateEntry[], entry: CertificateEntry
   entry,
 ];
 
-type Order = OrderPlan['orders'][number];
+export type Order = OrderPlan['orders'][number];
 
 const isUntouched = (entries: readonly CertificateEntry[], { host, server, orderedAt }: CertificateEntry): boolean =>
   certificateEntry(entries, host, server).orderedAt.at(-1) === orderedAt.at(-1);

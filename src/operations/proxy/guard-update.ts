@@ -1,7 +1,8 @@
 /** Replaces the proxies one at a time, and stops at the first that loses a route. The release then rolls back. */
 import { pollUntil } from '../../concurrency/poll.ts';
-import { BeltError } from '../../errors.ts';
-import { siteOf } from '../../planning/domains/label.ts';
+import { BeltError, cmd } from '../../errors.ts';
+import { formatCommand } from '../../hint.ts';
+import { PROXY_SERVICE, siteOf } from '../../planning/domains/label.ts';
 import { judgeProbe, type RouteProbe } from '../../planning/domains/probe-verdict.ts';
 import type { ProxyRoute } from '../../planning/domains/routes.ts';
 import { proxyStateRecord } from '../../swarm/domains/records.ts';
@@ -60,7 +61,10 @@ export async function guardProxyUpdate({ ws, swarm, restarting }: ReleaseInput):
         RECOVERY,
         ws.signal,
       );
-      if (loss !== null) throw new BeltError('failed', loss, { machine: node });
+      if (loss === null) return;
+
+      const logs = formatCommand(cmd`belt service logs ${PROXY_SERVICE}`);
+      throw new BeltError('failed', `${loss}. For Traefik's own errors, run ${logs}`, { machine: node });
     },
   };
 }

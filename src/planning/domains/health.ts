@@ -84,6 +84,17 @@ function whyUnconfirmed({ reach, server, addresses, status }: NameLookup): strin
 const orderCause = ({ orderError }: RouteFacts): string =>
   orderError === null ? '' : `. The last order failed: ${orderError}`;
 
+/** Setting an A record leaves the name's other records in place. */
+function recordAdvice(host: string, { reach, addresses }: NameLookup, records: string): string {
+  const stale = addresses
+    .filter((address) => reach === 'partly' || address.includes(':'))
+    .slice(0, 4)
+    .map((address) => `${host} ${address.includes(':') ? 'AAAA' : 'A'} ${address}`)
+    .join(', ');
+  if (reach === 'partly') return `Delete the DNS record: ${stale}`;
+  return `Set the DNS record: ${records}${stale === '' ? '' : `. Delete ${stale}`}`;
+}
+
 function dnsVerdict({ host }: ProxyRoute, facts: RouteFacts): Verdict | null {
   const { lookup, targets, probes, isManaged } = facts;
   const records = targets.map((target) => `${host} ${/^[\d.]+$/.test(target) ? 'A' : 'CNAME'} ${target}`).join(', ');
@@ -104,7 +115,7 @@ function dnsVerdict({ host }: ProxyRoute, facts: RouteFacts): Verdict | null {
         : `where another server answers with status ${lookup.status}`;
     const advice = isManaged
       ? `The controller manages its DNS record, which should be ${records}`
-      : `Set the DNS record: ${records}`;
+      : recordAdvice(host, lookup, records);
     return ['no-dns', `the name resolves to ${found}, ${seen}. ${advice}`];
   }
 

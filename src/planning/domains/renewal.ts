@@ -58,6 +58,9 @@ export function certificateEntry(entries: readonly CertificateEntry[], host: str
 /** Whether belt's own check has seen that the name leads to the proxy. The CA decides in either case. */
 export type Certainty = 'confirmed' | 'unconfirmed';
 
+/** The CA may pick any address of a name, so one that leads elsewhere leaves the name unconfirmed. */
+export const certaintyOf = (reach: string | undefined): Certainty => (reach === 'ours' ? 'confirmed' : 'unconfirmed');
+
 /** The earliest time at which the CA's limits for the name admit an order. */
 export function admittedAt(entry: CertificateEntry, certainty: Certainty = 'confirmed'): number {
   const { orderedAt, issuedAt, limitedUntil = 0 } = entry;
@@ -102,7 +105,7 @@ export interface OrderPlan {
 /** Confirmed names come first. A failed check only slows a name's orders down. */
 export function planOrders(due: readonly CertificateEntry[], facts: OrderFacts): OrderPlan {
   const { entries, reachOf, isManaged, now } = facts;
-  const isConfirmed = ({ host }: CertificateEntry): boolean => reachOf(host) === 'ours' || reachOf(host) === 'partly';
+  const isConfirmed = ({ host }: CertificateEntry): boolean => certaintyOf(reachOf(host)) === 'confirmed';
   const firstWaitMs = ({ host, issued, orderedAt, isUnconfirmed }: CertificateEntry): number => {
     if (issued !== null || orderedAt.length > 0 || isUnconfirmed) return 0;
     if (reachOf(host) === 'missing') return 15 * MINUTE;
