@@ -86,6 +86,8 @@ export interface Taking {
   readonly list: (machines: readonly Machine[]) => Promise<{
     readonly found: readonly Snapshot[];
     readonly down?: ReadonlyMap<string, unknown>;
+    /** By machine: why the cloud has failed to take a snapshot after it accepted the request. */
+    readonly failures?: ReadonlyMap<string, BeltError>;
   }>;
   /** `there`: the cloud has it already, though the list did not show it. Throws `BeltError`. */
   readonly ask: (machine: Machine) => Promise<'asked' | 'there'>;
@@ -129,8 +131,14 @@ async function* arrivals(
   const start = pace.now();
   const isGivenUp = endings(pace);
   for (let poll = 0; waiting.size > 0; poll += 1) {
-    const { found, down } = await list([...waiting.values()]);
+    const { found, down, failures } = await list([...waiting.values()]);
     const listed = new Set(found.map(({ name }) => name));
+    for (const [name, machine] of waiting) {
+      const cause = failures?.get(machine.name);
+      if (cause === undefined) continue;
+      waiting.delete(name);
+      yield failed(machine.name, notCreated(cloud, machine.name, name, cause));
+    }
     for (const [name, machine] of waiting) {
       if (!isGivenUp(name, listed.has(name) || down?.has(machine.region) === true)) continue;
       waiting.delete(name);
@@ -155,9 +163,13 @@ function taken(cloud: string, machine: string, snapshot: Snapshot, wasThere: boo
   const { name, status } = snapshot;
   if (status === 'ready')
     return { name: machine, ok: true, value: snapshot, note: wasThere ? `${name} already exists` : undefined };
+  return { name: machine, ok: false, error: notCreated(cloud, machine, name) };
+}
+
+function notCreated(cloud: string, machine: string, name: string, cause?: BeltError): BeltError {
   const hint = { commands: [cmd`belt snapshot rm ${name}`], text: 'Remove the snapshot, then create it again.' };
-  const error = new BeltError('driver', `${cloud} failed to create the snapshot`, { machine, hint });
-  return { name: machine, ok: false, error };
+  const why = cause === undefined ? '' : `: ${cause.message}`;
+  return new BeltError('driver', `${cloud} failed to create the snapshot${why}`, { machine, hint });
 }
 
 /** A cloud may take a snapshot that fails off its list, without a word. */

@@ -265,6 +265,14 @@ describe('list', () => {
   });
 });
 
+test('a snapshot whose action fails ends with its cause', async () => {
+  const { create, list, snapshots } = await hetznerFixture({ failing: ['create_image'] });
+  await create(['mg0']);
+
+  const [{ error }] = await Array.fromAsync(snapshots.take(CLUSTER, await list(), 'gold', never));
+  expect(error.message).toContain('create_image failed');
+});
+
 test('a snapshot is taken once after a lost reply, and starts a server in another location', async () => {
   const { create, fake, list, snapshots, driver } = await hetznerFixture();
   await create(['mg0']);
