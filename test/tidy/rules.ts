@@ -206,7 +206,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     ],
   ],
   ['src/planning/disks/', ['src/errors.ts']],
-  ['src/planning/docker/', ['src/input/closest.ts']],
+  ['src/planning/docker/', ['src/input/closest.ts', 'src/input/duration.ts']],
   ['src/planning/facts/', ['src/planning/images/']],
   ['src/planning/nodes/', ['src/net/']],
   ['src/planning/autoscaling/', ['src/input/duration.ts', 'src/range/', 'src/planning/']],

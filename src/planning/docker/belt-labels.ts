@@ -1,5 +1,6 @@
 /** Every `belt.` label on a Docker object. The table drives validation, a token's rules and the reference page. Pure. */
 import { closest } from '../../input/closest.ts';
+import { durationMs } from '../../input/duration.ts';
 
 const LABEL_PLACES = {
   service: "a service's deploy.labels",
@@ -21,12 +22,14 @@ export interface BeltLabel {
   readonly places: readonly LabelPlace[];
   readonly syntax: string;
   /** The valid values. Schedules and autoscaling have parsers instead, which refuse the deployment. */
-  readonly pattern?: RegExp;
+  readonly pattern?: Pick<RegExp, 'test'>;
   readonly meaning: string;
 }
 
 const ON_SERVICE = { setBy: 'user', places: ['service', 'container'] } as const;
 const BOOLEAN = { syntax: 'true or false', pattern: /^(true|false)$/ };
+
+export const isDumpTimeout = (text: string): boolean => durationMs(text) > 0 && durationMs(text) <= 86_400_000;
 
 /** Rows for labels that belt sets, from their keys and meanings. */
 const internal = (
@@ -59,7 +62,13 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     pattern: /\S/,
     meaning: 'Runs in the container before each backup',
   },
-  { key: 'belt.backup.timeout', ...ON_SERVICE, syntax: 'a duration up to 24h', meaning: 'Time limit of the dump' },
+  {
+    key: 'belt.backup.timeout',
+    ...ON_SERVICE,
+    syntax: 'a duration up to 24h',
+    pattern: { test: isDumpTimeout },
+    meaning: 'Time limit of the dump',
+  },
   { key: 'belt.backup.pause', ...ON_SERVICE, ...BOOLEAN, meaning: 'Whether a backup pauses the containers' },
   {
     key: 'belt.disk',

@@ -2,10 +2,10 @@
 import { BeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import { durationMs } from '../../input/duration.ts';
+import { isDumpTimeout } from '../../planning/docker/belt-labels.ts';
 import type { Snapshot } from '../../planning/volumes/backups.ts';
 import type { NodeVolumes } from './node-volumes.ts';
 
-const LIMIT_MS_MAX = 86_400_000;
 /** The node ends the command itself. belt only gives up on a node that does not, ms. */
 const GRACE_MS = 60_000;
 
@@ -25,7 +25,7 @@ export async function runDumps(
   for (const dump of dumps) {
     const { volume, service, command, timeout = '1h' } = dump;
     const limitMs = durationMs(timeout);
-    if (!(limitMs > 0 && limitMs <= LIMIT_MS_MAX))
+    if (!isDumpTimeout(timeout))
       throw new BeltError('config', `belt.backup.timeout of service ${service} must be a duration of up to 24h`);
 
     report(`running the dump command of ${service}`);

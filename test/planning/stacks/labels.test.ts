@@ -8,6 +8,8 @@ test.each([
   [{ labels: { 'Belt.data': 'disposable' } }, {}, 'Did you mean belt.data?'],
   [{ labels: { 'belt.data': 'cache' } }, {}, 'Expected disposable'],
   [{ deploy: { labels: { 'belt.backup.pause': 'no' } } }, {}, 'Expected true or false'],
+  [{ labels: { 'belt.backup.timeout': '2d' } }, {}, 'Expected a duration up to 24h'],
+  [{ labels: { 'belt.backup.timeout': 'soon' } }, {}, 'Expected a duration up to 24h'],
   [{ labels: { 'belt.surge': 'allow' } }, {}, "Move it to a service's deploy.labels"],
   [{ labels: { 'belt.volume.db': 'true' } }, {}, "Move it to a node's labels"],
   [{ labels: { 'belt.hold': '1' } }, {}, 'reserved'],
