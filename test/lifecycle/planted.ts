@@ -82,6 +82,6 @@ export const PLANTED = {
   /** An anonymous volume stays anonymous, so each new task gets an empty one. */
   'anonymous-volume': {
     rule: 'wrong-copy',
-    patches: [{ file: 'operations/stacks/release-data.ts', from: '!changing.has(name) || isSkipped', to: 'true' }],
+    patches: [{ file: 'operations/stacks/release-data.ts', from: 'changing.has(name) && !isSkipped', to: 'false' }],
   },
 };
