@@ -20,7 +20,8 @@ test('a rerun skips only the items that have passed on the same clean commit', {
   mkdirSync(cwd);
   for (const name of ['bin', 'scripts']) symlinkSync(path.join(ROOT, name), path.join(cwd, name));
 
-  const env = { ...process.env, BELT_CI_HOME: path.join(folder, 'kept') };
+  // In CI, BELT_TEST_RESULTS names the report of the run that this test is part of.
+  const env = { ...process.env, BELT_CI_HOME: path.join(folder, 'kept'), BELT_TEST_RESULTS: '' };
   const shell = (script) => execFileSync('bash', ['-c', script], { cwd, env, stdio: 'pipe' });
   const linesOf = (name) => readFileSync(path.join(folder, name), 'utf8').trim().split('\n');
   const run = () => {
