@@ -46,7 +46,7 @@ export async function* fanOut<I, O>(
   }
 }
 
-/** Acts on each item, `limit` at once. After a failure it starts no more, and throws when the others have ended. */
+/** Runs `act` for each item, `limit` at a time. A failure skips the remaining items, and throws after the running ones. */
 export async function forEach<T>(items: Iterable<T>, limit: number, act: (item: T) => Promise<unknown>): Promise<void> {
   for await (const _ of fanOut(items, limit, (item) => act(item).then(() => [])));
 }

@@ -81,7 +81,7 @@ export async function switchData(ws: Workspace, access: VolumeAccess, request: S
   const backup = typeof origin === 'string' ? undefined : origin;
 
   const { nodes } = await swarm.cluster('cluster.nodes', {});
-  const [row] = nodes.filter(({ name }) => name === node);
+  const row = nodes.find(({ name }) => name === node);
   requireAmong([node], nodes);
 
   let switches: DataSwitch[] = [];

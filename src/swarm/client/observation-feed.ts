@@ -1,7 +1,7 @@
 /** The observations that a manager sends by itself, for a command that would otherwise poll across the network. */
 import type { Observation } from './relay-client.ts';
 
-/** Passes on each observation until `signal` aborts, and resolves when there are no more. */
+/** Calls `onObservation` for each observation. Resolves when the stream ends or `signal` aborts. */
 export type Subscribe = (onObservation: (observation: Observation) => void, signal: AbortSignal) => Promise<void>;
 
 export class ObservationFeed implements Disposable {

@@ -135,7 +135,7 @@ function splitResponses(reads: NonNullable<ObservationEvent['reads']>, bytes: Bu
   return responses;
 }
 
-/** Passes on each observation, and resolves when there are no more. Any failure only ends them. */
+/** Calls `onObservation` for each observation. Resolves when the stream ends, also after a failure. */
 export async function relayObservations(
   client: CallClient,
   params: { readonly steps: readonly ReadStep[]; readonly everyMs?: number },

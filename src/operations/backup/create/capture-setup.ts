@@ -29,7 +29,7 @@ export async function captureSetup(
   const { sshKey, sshPublicKey } = ws.cluster().files;
   const captured: Partial<ClusterSetup> = {};
   await readAhead(ws, SETUP_READS);
-  // The backup goes on to write, and has to notice then if it has lost its claim.
+  // The backup writes next, and requires fresh reads to detect a lost claim.
   using _observation = { [Symbol.dispose]: () => ws.choice.link?.reads.end() };
 
   for (const { backup } of KINDS) Object.assign(captured, await backup?.capture?.(swarm));
