@@ -72,7 +72,8 @@ async function provideNodes(simulation) {
 function namesLostData(ledger, output) {
   const named = [...ledger.datasets.values()].filter(({ source }) => output.includes(source));
   // belt cannot know that a node was destroyed before its task had started.
-  const wasNeverUsed = named.length === 0 && /copy of .* which is down/.test(output);
+  const wasNeverUsed =
+    named.length === 0 && /copy of .* which is down|is stopped until belt backup restore/.test(output);
   return wasNeverUsed || named.some((dataset) => dataset.isWaived || !ledger.betterCopy(dataset, []));
 }
 

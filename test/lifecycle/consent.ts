@@ -14,7 +14,7 @@ const mentions = (text, name) =>
 export function consentByArguments(process, ledger) {
   const { line, words } = process;
   if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`${pinLabel(source)}=`), words[2]);
-  if (line.startsWith('disk use') && !words.includes('--as')) chooseDisk(words[2], ledger);
+  if (line.startsWith('disk use') && !words.includes('--as')) chooseDisk(process, ledger);
   if (line.startsWith('disk rm') && isForced(process)) giveUpDisk(words[2], ledger);
   if (!line.startsWith('volume rm') || !isForced(process)) return;
 
@@ -30,10 +30,18 @@ const diskNamed = (name, { world }) =>
   disksIn(world).find(({ key, volume }) => key.startsWith(name) || volume === name) ??
   disksIn(world).find(({ key }) => world.machines.some(({ volumes }) => volumes[name]?.key === key));
 
-/** Until the next write, the service may start on the chosen disk, or on the former data if the command fails. */
-function chooseDisk(name, ledger) {
-  const { data } = diskNamed(name, ledger) ?? {};
-  if (data) ledger.datasets.get(data.dataset).accepted.push(data.rows);
+/**
+ * The service may start on the chosen disk, or on the former data if the command fails. The choice lasts until a write
+ * on that disk, or until a write after the command.
+ */
+function chooseDisk(process, ledger) {
+  const { data } = diskNamed(process.words[2], ledger) ?? {};
+  if (!data) return;
+
+  const dataset = ledger.datasets.get(data.dataset);
+  dataset.accepted.push(data.rows);
+  dataset.chosenDisk = { rows: data.rows, isPending: true };
+  process.chosenDisk = dataset.chosenDisk;
 }
 
 function giveUpDisk(name, ledger) {

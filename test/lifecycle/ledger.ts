@@ -163,10 +163,13 @@ export class Ledger {
     if (!this.isCurrent(storage.data))
       this.fail('wrong-copy', `${container.service} accepted a write on the superseded copy on ${machine.name}`);
 
+    const { chosenDisk } = dataset;
+    if (chosenDisk && isSame(chosenDisk.rows, storage.data.rows)) chosenDisk.isPending = false;
+
     const row = ++this.writes;
     this.writtenAt[row] = clock.now;
     storage.data = { ...storage.data, ...(truncates && { isTruncated: true }), rows: [...storage.data.rows, row] };
-    dataset.accepted = [storage.data.rows];
+    dataset.accepted = chosenDisk?.isPending ? [storage.data.rows, chosenDisk.rows] : [storage.data.rows];
     if (isAlone && (dataset.chosenNode ?? machine.name) === machine.name)
       Object.assign(dataset, { isWaived: false, chosenNode: undefined });
     this.protectedRows.set(row, `${mount.Name ?? mount.Source} on ${machine.name}`);
