@@ -33,11 +33,13 @@ test.each([
   ['it had data before', 'touch volumes/db/_data/old', '', ''],
   ['the backup was activated', '', 'mkdir volumes/db/belt-incoming volumes/aside; activate db aside', ''],
   ['its service was started without the backup', '', 'users=task', ''],
+  ['it has become the current copy', '', 'write_stamp db {}', ''],
   ['the backup is newer than the mark', '', 'touch -d @999 belt-empty-*; users=task availability=drain', ''],
 ])('a rerun of a restore knows whether a volume was empty if %s', (_case, before, after, stdout) => {
   const root = mkdtempSync(`${tmpdir()}/belt-paths-`);
   onTestFinished(() => rmSync(root, { recursive: true }));
   const script = `${renderShell('volumes/common.sh', { root })}${renderShell('volumes/paths.sh')}
+    ${renderShell('volumes/stamp.sh')}
     docker() { case $1 in info) echo $swarm ;; ps) echo $users ;; node) echo $availability ;; esac; }
     timeout() { shift; "$@"; }; lock() { :; }; ready() { :; }; sync() { :; }
     cd "$root"; mkdir -p swarm volumes/db/_data; swarm=inactive users= availability=active; ${before}

@@ -78,7 +78,8 @@ export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
     if (version === undefined && isSetAside(name)) return [];
     if (version === undefined)
       return `No backup has ${describeData(name)} on ${node}. Unless it has survived, its services stay stopped.`;
-    return version.id === id ? [] : `The ${describeData(name)} on ${node} comes from backup ${version.id}.`;
+    if (version.id === id) return [];
+    return `Unless it has survived, the ${describeData(name)} on ${node} comes from backup ${version.id}.`;
   });
   return [
     ...(missing.length === 0
