@@ -1,5 +1,5 @@
 /** `belt backup ls`, `show` and `verify`, for every format. They require no running cluster. */
-import { failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { chooseBackup } from '../../planning/backups/choose.ts';
 import { hasRunningBackup, readBackupState } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -69,6 +69,27 @@ export async function showBackup(
   return { ...describeFile(ws, found, await openStateFile(ws, found, { ...choice, isCheck: true })), location };
 }
 
+/** `latest` skips a damaged file, so that a restore can continue. A verification must fail instead. */
+async function requireIntactNewestFile(ws: WorkspaceView, found: AnyEntry, choice: BackupChoice): Promise<void> {
+  const { files } = await listBackupsFor(ws, { ...choice, purpose: 'inspect' });
+  const newest = files.find(({ state }) => state !== 'none');
+  if (newest === undefined || newest.id === found.id) return;
+  if (found.format === 'backup' && newest.takenAt <= found.takenAt) return;
+
+  const result = await openStateFile(ws, newest, { ...choice, isCheck: true }).catch(failureIn);
+  if (!isBeltError(result) || (result.code !== 'state_damaged' && result.reason !== 'not_backup')) return;
+
+  const from = choice.location === undefined ? [] : ['--from', choice.location];
+  const key = choice.identity === undefined ? [] : ['--identity', choice.identity];
+  throw new BeltError('state_damaged', `The newest backup, ${newest.id}, is damaged`, {
+    cause: result,
+    hint: {
+      commands: [cmd`belt backup verify ${[found.id, ...from, ...key]}`],
+      text: `Take a new backup. Until then, a restore uses ${found.id}.`,
+    },
+  });
+}
+
 /** `readsAll` compares every checksum of a full backup, instead of a sample. */
 export async function verifyAnyBackup(
   ws: WorkspaceView,
@@ -76,6 +97,8 @@ export async function verifyAnyBackup(
   { readsAll }: { readonly readsAll: boolean },
 ): Promise<VerifiedBackup> {
   const found = await findBackup(ws, { ...choice, purpose: 'inspect' });
+  if (choice.id === 'latest') await requireIntactNewestFile(ws, found, choice);
+
   if (found.format === 'backup') return verifyEntry(ws, found, { force: choice.force, readsAll });
   return (await verifyFiles(ws, found, choice)).backup;
 }
