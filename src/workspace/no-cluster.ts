@@ -1,8 +1,10 @@
 /** The error for a cluster that was never created. An operator who expects machines is in the wrong directory. */
 import { existsSync } from 'node:fs';
+import path from 'node:path';
 
 import { BeltError, cmd } from '../errors.ts';
 import type { ClusterFiles } from '../state/cluster.ts';
+import { type Home, listClusters } from '../state/find-home.ts';
 
 export function noCluster({ name, files }: { readonly name: string; readonly files: ClusterFiles }): BeltError {
   if (existsSync(files.caCertificate))
@@ -19,4 +21,17 @@ export function noCluster({ name, files }: { readonly name: string; readonly fil
       text: 'Change to the directory that contains .belt, or create machines here. For a server or swarm that you already have, see belt swarm adopt --help.',
     },
   });
+}
+
+/**
+ * For a removal that would succeed without a cluster. Throws {@link noCluster} if a parent directory has a cluster of
+ * that name, whose machines would otherwise be reported as gone.
+ */
+export function refuseShadowedCluster(home: Home, cluster: Parameters<typeof noCluster>[0]): void {
+  let folder = path.dirname(home.folder);
+  while (folder !== path.dirname(folder)) {
+    folder = path.dirname(folder);
+    const parent = { folder: path.join(folder, '.belt'), projectFile: null };
+    if (listClusters(parent).includes(cluster.name)) throw noCluster(cluster);
+  }
 }

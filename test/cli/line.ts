@@ -15,6 +15,8 @@ export interface Result {
 
 export interface Stage extends Disposable {
   readonly folder: string;
+  /** The directory in which commands run. Initially `folder`. */
+  cwd: string;
   readonly cloud: MemoryCloud;
   readonly env: Record<string, string>;
   /** `now` of the lines; changes only when a test changes it. */
@@ -36,6 +38,7 @@ export function stage(cloud = new MemoryCloud()): Stage {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-line-'));
   const made: Stage = {
     folder,
+    cwd: folder,
     cloud,
     env: {},
     nowMs: Date.parse('2026-01-02T03:04:05Z'),
@@ -52,7 +55,7 @@ export function stage(cloud = new MemoryCloud()): Stage {
           void (result[name] += typeof text === 'string' ? text : Buffer.from(text).toString()),
       });
       const ports: Ports = {
-        cwd: folder,
+        cwd: made.cwd,
         env: made.env,
         now: () => made.nowMs,
         signal: made.stop.signal,

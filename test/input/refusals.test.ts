@@ -13,6 +13,19 @@ const run = (fixture, command) => fixture.belt(...command.split(' '));
 const refusal = (text) => ({ exit: 2, stderr: expect.stringMatching(text) });
 
 describe('validation', () => {
+  test("rm in a nested project does not report the parent's machine as gone", async () => {
+    using fixture = project({ 'nested/.belt.yml': 'driver: local\n' });
+    await run(fixture, 'create 512mb node1');
+    fixture.cwd = fixture.at('nested');
+
+    for (const flag of ['--dry-run', '--yes']) {
+      const { exit, stdout, stderr } = await run(fixture, `rm node1 ${flag}`);
+      expect([exit === 0, stdout]).toEqual([false, '']);
+      expect(stderr).toContain(fixture.at('.belt/default'));
+    }
+    expect(fixture.cloud.names()).toEqual(['node1']);
+  });
+
   test('a dangling hook stops rm and its dry run', async () => {
     using fixture = project({ '.belt/hooks/README': '' });
     await run(fixture, 'create 512mb node1');
@@ -97,6 +110,22 @@ describe('suggestions', () => {
     fixture.write('.belt/shop/backups/2026-01-02T03-04-05-000Z.age', sealed);
     const stderr = expect.stringMatching(/warning: [\s\S]*01-04T[\s\S]*01-03T[\s\S]*Using \S+01-02T/);
     expect(await run(fixture, 'swarm backup verify latest')).toMatchObject({ exit: 0, stderr });
+  });
+
+  test.each([
+    ['empty', () => ''],
+    ['truncated', (intact) => intact.subarray(0, -9)],
+  ])('backup verify fails if the newest file is %s, and suggests the older one', async (_damage, damage) => {
+    using fixture = project();
+    await run(fixture, 'cluster new shop');
+    const { sealed } = await backupOf(fixture.at('.belt/shop'), fixture.nowMs);
+    fixture.write('.belt/shop/backups/2026-01-02T03-04-05-000Z.age', sealed);
+    fixture.write('.belt/shop/backups/2026-01-03T00-00-00-000Z.age', damage(sealed));
+
+    const { exit, stderr } = await run(fixture, 'backup verify');
+    expect([exit, stderr]).toEqual([1, expect.stringMatching(/newest backup, 2026-01-03\S+ is damaged/)]);
+    const [, suggested] = /next: belt (backup verify 2026-01-02\S+)/.exec(stderr);
+    expect(await run(fixture, suggested)).toMatchObject({ exit: 0 });
   });
 
   test('a newer export updates the folder, an older one does not, and missing keys are named', async () => {

@@ -22,7 +22,7 @@ import { nonDestroyingDrivers, machinesNamed, selectMachines } from '../../works
 import { refuseProtected } from '../../workspace/protection.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
-import { noCluster } from '../../workspace/no-cluster.ts';
+import { noCluster, refuseShadowedCluster } from '../../workspace/no-cluster.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { mistypedFor } from '../../workspace/unknown-machines.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -47,6 +47,7 @@ async function previewRemove(
   names: readonly string[],
   options: EvacuationOptions,
 ): Promise<Preview> {
+  if (!ws.cluster().exists) refuseShadowedCluster(ws.home, ws.cluster());
   const { machines } = await selectMachines(ws, ws.cluster(), names);
   if (machines.length > 0 && !options.keep) await guardForeignSwarm(ws, names, options);
   const { objections } = await assessRemoval(ws, machines);
@@ -145,7 +146,11 @@ async function confirmRemove(
   options: EvacuationOptions,
 ): Promise<{ readonly present: string[]; readonly outage: Down | undefined }> {
   const cluster = ws.cluster();
-  if (!cluster.exists) ws.tell('no_cluster', noCluster(cluster).message);
+  if (!cluster.exists) {
+    refuseShadowedCluster(ws.home, cluster);
+    ws.tell('no_cluster', noCluster(cluster).message);
+  }
+
   const { machines, outage } = await selectMachines(ws, cluster, names);
   const present = machines.map(({ name }) => name);
   warnAboutTypos(ws, cluster, names, present);
