@@ -144,6 +144,8 @@ function keysIn(schema: unknown): string[] {
 function withSuggestion(problem: ConfigProblem): ConfigProblem {
   const [, section = '', key = ''] = /^(\w+)\..*?([^.]+): unknown key$/.exec(problem.message) ?? [];
   if (!Object.hasOwn(CLUSTER_KEYS, section)) return problem;
+  if (/^\d+$/.test(key))
+    return { ...problem, message: `${problem.message}. Write numbers without a comma, as in 2.5 or 1000.` };
 
   const known = Object.hasOwn(SECTIONS, section) ? keysIn(SECTIONS[section as SectionKey]) : GROUP_KEYS.split(' ');
   const match = closest(key, [...new Set(known)]);

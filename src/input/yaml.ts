@@ -191,6 +191,8 @@ class Resolver {
       const name = textOf(key.node);
       const value = this.resolve(pair.value, name ?? '');
       const report = (message: string): void => void this.problems.push({ offset: offsetOf(pair.key), message });
+      // A key without a value, like the 50 in `{ price: 2,50 }`, is reported at its own position.
+      if (pair.value === null) value.node.range = key.node.range ?? null;
       children.push(key, value);
       if (name === undefined) report('a key must be plain text: quote a value that contains {{ }}');
       else if (isMergeKey(pair.key)) {

@@ -66,6 +66,15 @@ test('converts quoted numbers and booleans, but keeps labels as strings', () => 
   expect(groups['web']).toMatchObject({ count: 3, spot: true, update: { surge: 2 }, labels: { count: '4' } });
 });
 
+test.each([
+  ['limits: { price: 2,50 }', /^f:3:20: limits.50: .*without a comma/],
+  ['  web: { size: 1gb, count: 1,000 }', /^f:3:30: groups.web.000: .*without a comma/],
+  ['  web: { size: 1gb, count: 1, labels: { a } }', /^f:3:41: groups.web.labels.a: /],
+])('reports the position of the key without a value in %j', (line, error) => {
+  const content = `groups:\n  managers: { role: manager, topology: 1/1, size: 1gb }\n${line}\n`;
+  expect(errorsOf(content)).toEqual([expect.stringMatching(error)]);
+});
+
 test('refuses reserved group and label names that would be ignored', () => {
   const groups = 'groups:\n  managers: { role: manager, topology: 1/1, size: 1gb }\n';
   const reason = 'this name is reserved';

@@ -17,7 +17,7 @@ export interface LogQuery {
 
 export const ALL_LINES: LogQuery = { since: EARLIEST, until: LATEST, grep: null, lines: null };
 
-const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.(\d{1,9}))?)?)(Z|[+-]\d\d:?\d\d)?)?$/;
+const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.(\d{1,9}))?)?)(?: ?(Z|[+-]\d\d:?\d\d))?)?$/;
 
 /** `20260301`, with an optional time such as `1430`. As seconds, such a number would be more than seven months. */
 const COMPACT_DATE = /^(20\d\d)(\d\d)(\d\d)(?:(\d\d)(\d\d)(\d\d)?)?$/;
