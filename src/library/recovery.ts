@@ -132,7 +132,7 @@ export function rebuildSwarm(place: Workplace, request: RebuildRequest = {}): Pr
     const rebuilt = await rebuild.rebuildSwarm(ws, await resolveManagers(ws, readRequest(REBUILD, request)));
     const { survivor, reformed, rejoined, replaced, removed, missing, absent: unreachable } = rebuilt;
     const state = {
-      warnings: rebuild.rebuildWarnings(rebuilt),
+      warnings: rebuild.rebuildWarnings(rebuilt, ws.cluster().state.machines),
       services: await checkServices(ws),
       failure: rebuild.rebuildFailure(rebuilt),
     };

@@ -56,5 +56,5 @@ function report(ctx: Context, rebuilt: Rebuilt, services: ServiceHealth | null):
     for (const outcome of replaced) if (outcome.ok) ui.text(`${outcome.name}: ${outcome.value}`);
     showServices(ui, services);
   });
-  for (const warning of rebuildWarnings(rebuilt)) ctx.ui.warn(warning);
+  for (const warning of rebuildWarnings(rebuilt, ctx.cluster().state.machines)) ctx.ui.warn(warning);
 }

@@ -143,13 +143,36 @@ function questionFor({ reform, survivor, survivors }: RebuildPlan, recreationTex
 
 const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 
+type Machines = Readonly<Record<string, { readonly driver: string }>>;
+
+function missingWarning(names: readonly string[], { areOwn }: { readonly areOwn: boolean }): string {
+  const remedy = areOwn
+    ? 'Add new servers with belt swarm add --manager.'
+    : 'Run belt swarm rebuild --create to recreate them.';
+  return `Lost managers were not replaced: ${compressNames(names)}. ${remedy}`;
+}
+
+function absentWarning(names: readonly string[], { areOwn }: { readonly areOwn: boolean }): string {
+  const range = quoted(compressNames(names));
+  const start = areOwn ? 'power them on' : `run belt start ${range}`;
+  const replace = areOwn ? 'belt swarm add --manager with new servers' : 'belt swarm rebuild --create';
+  return `${compressNames(names)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so ${start}. If they are permanently lost, run belt rm ${range}, and then ${replace}.`;
+}
+
 /** The warnings of a rebuild, including those about managers that are still missing. */
-export function rebuildWarnings(rebuilt: Pick<Rebuilt, 'reformed' | 'missing' | 'absent' | 'warnings'>): string[] {
-  const { reformed, missing, absent, warnings } = rebuilt;
-  const gone = `Lost managers were not replaced: ${compressNames(missing)}. Run belt swarm rebuild --create to recreate them, or belt swarm add for your own servers.`;
-  const range = quoted(compressNames(absent));
-  const late = `${compressNames(absent)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so power them on or run belt start ${range}. If they are permanently lost, run belt rm ${range}, and then belt swarm rebuild --create, or belt swarm add for your own servers.`;
-  return [...warnings, ...(missing.length > 0 ? [gone] : []), ...(reformed && absent.length > 0 ? [late] : [])];
+export function rebuildWarnings(
+  rebuilt: Pick<Rebuilt, 'survivor' | 'reformed' | 'missing' | 'absent' | 'warnings'>,
+  machines: Machines,
+): string[] {
+  const { survivor, reformed, missing, absent } = rebuilt;
+  // belt cannot start or create the operator's own servers. A removed machine has no record, so the survivor's counts.
+  const isOwn = (name: string): boolean => (machines[name] ?? machines[survivor])?.driver === 'generic';
+
+  const warnings = [...rebuilt.warnings];
+  for (const [areOwn, names] of Map.groupBy(missing, isOwn)) warnings.push(missingWarning(names, { areOwn }));
+  if (reformed)
+    for (const [areOwn, names] of Map.groupBy(absent, isOwn)) warnings.push(absentWarning(names, { areOwn }));
+  return warnings;
 }
 
 /** The error for an incomplete rebuild, or null if everything recovered. */
