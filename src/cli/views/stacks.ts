@@ -12,6 +12,11 @@ import { isBindPath } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 
 function describeExposure({ address, change, target }: Exposure): string {
+  if (target.includes('://')) {
+    const verb = change === 'stops' ? 'stops, and was redirected to' : 'redirects to';
+    return `URL ${address} ${verb} ${target}`;
+  }
+
   if (address.includes('://')) {
     const verb = { starts: 'starts on', moves: 'moves to', stops: 'stops, and was served by' }[change];
     return `URL ${address} ${verb} ${target}`;
@@ -46,12 +51,18 @@ function summaryOf({ stack, release, isNew, changes, unbuilt }: Deployment): str
   return `Stack ${stack} is unchanged (release ${release}), but ${unbuilt.join(', ')} ${unbuilt.length > 1 ? 'were' : 'was'} not rebuilt`;
 }
 
+function healthOf({ changes, domains = [] }: Deployment): string {
+  const services = counted(changes.filter(({ change }) => change !== 'remove').length, 'service');
+  const failing = domains.filter(({ status }) => status !== 'healthy' && status !== 'stopped').length;
+  if (failing === 0) return `${services} healthy`;
+  return `${services} running, but ${counted(failing, 'URL')} ${failing === 1 ? 'has' : 'have'} a problem`;
+}
+
 export function showDeployment(ctx: Context, deployment: Deployment): void {
-  const { release, changes, ports } = deployment;
+  const { release, ports } = deployment;
   ctx.ui.report(deployment, (ui) => {
     if (release === null) return ui.line('Nothing was changed (--dry-run).');
-    const healthy = `${counted(changes.filter(({ change }) => change !== 'remove').length, 'service')} healthy`;
-    ui.line(`${summaryOf(deployment)}: ${healthy}`);
+    ui.line(`${summaryOf(deployment)}: ${healthOf(deployment)}`);
     const { files, state } = ctx.cluster();
     const manager = agentCache(files).managers[0]?.name ?? '';
     for (const { service, port, protocol, mode, nodes = [manager] } of ports) {

@@ -8,7 +8,7 @@ export interface Exposure {
   /** A URL, or a port such as `5432/tcp`. */
   readonly address: string;
   readonly change: 'starts' | 'moves' | 'stops';
-  /** The service and its port, such as `web:80`. For `stops`, those until now. */
+  /** The service and its port, such as `web:80`, or the URL of a redirect. For `stops`, those until now. */
   readonly target: string;
 }
 

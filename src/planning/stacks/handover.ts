@@ -3,6 +3,7 @@
  * route and the DNS record, until every service of the release is healthy. Pure.
  */
 import { DOMAIN_LABEL, type Domain, domainsIn, formatDomains, siteOf } from '../domains/label.ts';
+import { parseRedirects, REDIRECT_LABEL } from '../domains/route-options.ts';
 import type { StackFile } from './compose.ts';
 import { compareExposure, type Exposure } from './exposure.ts';
 import { type LiveService, type LiveSpec, shortName } from './live.ts';
@@ -35,12 +36,19 @@ export function withoutDomains(spec: LiveSpec, moved: readonly Domain[], proxyId
 
 type Labelled = readonly (readonly [service: string, labels: Readonly<Record<string, string>>])[];
 
-const urlTargets = (services: Labelled): Map<string, string> =>
-  new Map(
-    services.flatMap(([name, labels]) =>
-      domainsIn(labels).map((domain) => [`https://${siteOf(domain)}`, `${name}:${domain.port}`] as const),
-    ),
-  );
+function urlTargets(services: Labelled): Map<string, string> {
+  const targets = new Map<string, string>();
+  for (const [name, labels] of services) {
+    const domains = domainsIn(labels);
+    const redirects = parseRedirects(labels[REDIRECT_LABEL] ?? '', domains).targets;
+    for (const domain of domains) {
+      const redirect = redirects.get(domain.host);
+      const target = redirect === undefined ? `${name}:${domain.port}` : `https://${redirect}`;
+      targets.set(`https://${siteOf(domain)}`, target);
+    }
+  }
+  return targets;
+}
 
 /** `removed` are the services that the release removes. */
 export function urlExposure(live: readonly LiveService[], file: StackFile, removed: readonly string[]): Exposure[] {
