@@ -55,6 +55,7 @@ describe('on DigitalOcean', () => {
       1,
       expect.stringMatching(/: not used by any machine: belt doctor --remove # or keep it for the next create$/m),
     ]);
+    expect(shown.stdout).toMatch(/^unused resource +firewall/m);
     const refused = await belt('doctor --remove');
     expect([refused.exit, refused.stderr]).toEqual([
       5,

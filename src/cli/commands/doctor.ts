@@ -5,6 +5,7 @@
 import { EXIT } from '../../errors.ts';
 import { examine, remedy, selectFindings } from '../../operations/doctor/doctor.ts';
 import { diagnose, failsStrict, NO_DIAGNOSIS } from '../../operations/doctor/advice.ts';
+import { labelOf } from '../../operations/doctor/findings.ts';
 import { subjectOf, fixCommandsOf } from '../../operations/doctor/fix-commands.ts';
 import { fixNodes, fixFindings } from '../../operations/doctor/fix-findings.ts';
 import { counted } from '../../range/counted.ts';
@@ -53,7 +54,7 @@ export const command = defineCommand({
       if (rows.length === 0)
         return ui.text(`Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${verdict}`);
       ui.table(rows, {
-        FINDING: ({ finding }) => finding,
+        FINDING: labelOf,
         NAME: subjectOf,
         DRIVER: ({ driver }) => driver,
         ID: ({ id }) => id,

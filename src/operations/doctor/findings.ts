@@ -33,6 +33,20 @@ export type Finding = { readonly document: FindingDocument } & (
   | { readonly about: 'resource'; readonly resource: CloudResource }
 );
 
+const LABELS: Partial<Record<FindingDocument['finding'], string>> = {
+  'unused part': 'unused resource',
+  'incomplete part': 'incomplete resource',
+  'missing part': 'missing resource',
+  'altered part': 'altered resource',
+  'doubled name': 'duplicate name',
+  'half a manager': 'role mismatch',
+  'silent node': 'unreachable node',
+  'silent swarm': 'unreachable swarm',
+};
+
+/** The finding's name in the table. Scripts depend on the values of `finding`, so those stay in the JSON. */
+export const labelOf = ({ finding }: FindingDocument): string => LABELS[finding] ?? finding;
+
 type Nodes = NodesExamined['nodes'];
 
 /** Finds duplicate, unrecorded and missing machines. */
