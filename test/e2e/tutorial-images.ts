@@ -13,7 +13,8 @@ import { sh } from './stage.ts';
 const START_POSTGRES = `#!/bin/sh
 set -e
 if [ ! -e "$PGDATA/PG_VERSION" ]; then
-  initdb --auth-local=trust --auth-host=scram-sha-256 --pwfile="$POSTGRES_PASSWORD_FILE" --no-locale --no-sync
+  echo "$POSTGRES_PASSWORD" >/var/run/postgresql/password
+  initdb --auth-local=trust --auth-host=scram-sha-256 --pwfile=/var/run/postgresql/password --no-locale --no-sync
   echo 'host all all all scram-sha-256' >>"$PGDATA/pg_hba.conf"
 fi
 exec postgres -h '*' -c shared_buffers=8MB -c jit=off
@@ -22,6 +23,7 @@ exec postgres -h '*' -c shared_buffers=8MB -c jit=off
 function writePostgres(folder) {
   writePostgresContext(folder, ['psql']);
   writeFileSync(path.join(folder, 'root/start'), START_POSTGRES);
+  writeFileSync(path.join(folder, 'root/etc/group'), 'root:x:0:\npostgres:x:70:\n');
   const lines = [
     'USER 0',
     'ENV PGDATA=/var/lib/postgresql/data',
@@ -53,18 +55,19 @@ function writeNode(folder) {
 }
 
 const WRITERS = {
-  'node:24-slim': writeNode,
+  'node:24-alpine': writeNode,
   'postgres:17': writePostgres,
   'nginx:1.28': (folder) => writeWebContext(folder, 'Welcome'),
 };
 
-/** Builds the stand-ins, and returns their names by those of the originals. */
-export async function buildTutorialImages(folder) {
+/** Builds the stand-ins on the engine that `env` selects, and returns their names by those of the originals. */
+export async function buildTutorialImages(folder, env) {
   const names = {};
   for (const [original, write] of Object.entries(WRITERS)) {
     const name = `belt-test-tutorial-${original.split(':')[0]}`;
     write(path.join(folder, name));
-    const { code, stderr } = await sh('docker', ['build', '-qt', name, name], { cwd: folder, timeoutMs: 600_000 });
+    const options = { cwd: folder, env, timeoutMs: 600_000 };
+    const { code, stderr } = await sh('docker', ['build', '-qt', name, name], options);
     expect(code, stderr).toBe(0);
     names[original] = name;
   }

@@ -1,15 +1,13 @@
-/** Follows docs/tutorials/application.md on real engines, with PostgreSQL, Traefik, Pebble, Knot and MinIO. */
-import { cpSync, writeFileSync } from 'node:fs';
+/** Follows docs/tutorials/application.md on stock servers, with Compose, PostgreSQL, Traefik, Pebble, Knot and MinIO. */
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { ZONE } from '../domains/knot.ts';
 import { Reader, sectionsOf, Terminal } from '../tutorial.ts';
-import { startDomainRig } from './domain-rig.ts';
-import { HandMadeSwarm } from './hand-made-swarm.ts';
-import { startMinio } from './minio.ts';
+import { StockSite } from '../vm/stock/site.ts';
 import { asOneSession } from './one-session.ts';
-import { noMesh, sh, skipReason } from './stage.ts';
+import { skipReason } from './stage.ts';
 import { buildTutorialImages } from './tutorial-images.ts';
 
 const SECTIONS = sectionsOf('docs/tutorials/application.md');
@@ -17,49 +15,30 @@ const NAMES = ['shop', 'blog', 'staging'];
 const AGE_KEY = /age1\w{58}/g;
 /** The IDs and times of backups, and whether the colleague's build is another image. */
 const VARYING = /\d{8}-\d{6}|[\d-]{10}T[\d:.]+Z|\d+ images/g;
-const BUILT_IMAGES = ['belt-test-tutorial-shop', 'belt-test-tutorial-staging'];
-const OVERRIDE = {
-  services: {
-    // Other tests on this engine may have an image shop-web.
-    web: { image: 'belt-test-tutorial-$COMPOSE_PROJECT_NAME' },
-    // Without IPVS, a virtual address leads nowhere.
-    db: noMesh === null ? {} : { deploy: { endpoint_mode: 'dnsrr' } },
-  },
-};
-
-/** belt builds an image only if it is missing. */
-const removeBuiltImages = () => sh('docker', ['image', 'rm', '--force', ...BUILT_IMAGES]);
+const PLUGINS = '/usr/local/lib/docker/cli-plugins';
 
 describe.skipIf(skipReason !== null)('the application tutorial', () => {
-  let hosts;
-  let rig;
-  let store;
+  const site = new StockSite();
   let images;
   let reader;
   let you;
   asOneSession();
 
-  const home = (...names) => path.join(hosts.user.folder, ...names);
-  const colleagueHome = (...names) => path.join(hosts.provider.folder, 'colleague', ...names);
-
-  async function succeed(command) {
-    const { code, output } = await you.run(command);
-    expect(code, output).toBe(0);
-    return output;
-  }
+  const home = (...names) => path.join(site.operator.home, ...names);
+  const colleagueHome = (...names) => home('colleague', ...names);
 
   /** Replaces the page's examples, so that no command can reach a stranger's address or domain. */
   function adapt(text) {
     const values = {
       ...images,
-      'https://s3.example.com': store.url,
-      YOUR_KEY_ID: store.env.AWS_ACCESS_KEY_ID,
-      YOUR_SECRET: store.env.AWS_SECRET_ACCESS_KEY,
+      'https://s3.example.com': site.s3.url,
+      YOUR_KEY_ID: site.s3.env.AWS_ACCESS_KEY_ID,
+      YOUR_SECRET: site.s3.env.AWS_SECRET_ACCESS_KEY,
       'example.com': ZONE,
-      '203.0.113.5': hosts.addresses.vps1,
-      '203.0.113.6': hosts.addresses.vps2,
-      '203.0.113.8': hosts.addresses.vps3,
-      '203.0.113.9': hosts.addresses.vps4,
+      '203.0.113.5': site.servers.addressOf(1),
+      '203.0.113.6': site.servers.addressOf(2),
+      '203.0.113.7': site.servers.addressOf(3),
+      '10.0.0.0/24': site.servers.network.privateRange,
       '~/colleague.age': colleagueHome('colleague.age'),
     };
     let adapted = text.replaceAll(AGE_KEY, (example) => reader.transcript.match(AGE_KEY)?.at(-1) ?? example);
@@ -69,56 +48,78 @@ describe.skipIf(skipReason !== null)('the application tutorial', () => {
   }
 
   /** Sets the DNS records, and makes curl follow them and trust Pebble. */
-  async function pointNamesTo(server) {
-    const address = hosts.addresses[server];
-    for (const name of NAMES) await rig.knot.point(name, address);
+  async function pointNamesTo(at) {
+    const address = site.servers.addressOf(at);
+    for (const name of NAMES) await site.rig.knot.point(name, address);
 
-    writeFileSync(home('roots.pem'), rig.tls().ca);
     const options = ['-sS', '--noproxy *', `--connect-to ::${address}:`, `--cacert ${home('roots.pem')}`];
     writeFileSync(home('.curlrc'), options.join('\n'));
   }
 
+  /** OpenSSH ignores $HOME, so `ssh` and `scp` are given the operator's files. */
+  function wrapOpenSsh() {
+    const knownHosts = `-oUserKnownHostsFile=${home('.ssh/known_hosts')} -oStrictHostKeyChecking=accept-new`;
+    for (const program of ['ssh', 'scp']) {
+      const script = `#!/bin/sh\nexec /usr/bin/${program} -F none -i ${site.operator.keyFile} ${knownHosts} "$@"\n`;
+      writeFileSync(home('bin', program), script, { mode: 0o755 });
+    }
+  }
+
+  /** A stock server reaches no mirror or registry, so it gets Compose, buildx and the base images from the operator. */
+  async function installCompose(at) {
+    const plugins = await site.run(`docker info -f '{{range .ClientInfo.Plugins}}{{.Path}} {{end}}'`);
+    for (const inputFile of plugins.trim().split(' ')) {
+      const install = `install -D /dev/stdin ${PLUGINS}/${path.basename(inputFile)}`;
+      await site.servers.run(at, install, { inputFile });
+    }
+
+    const inputFile = home('images.tar');
+    await site.run(`docker save -o ${inputFile} ${images['node:24-alpine']} ${images['postgres:17']}`);
+    await site.servers.run(at, 'docker load', { inputFile, timeoutMs: 600_000 });
+  }
+
   /** What the reader or the internet provides before a section. */
   const BEFORE = {
-    async 'Deploy with HTTPS'() {
-      const { image, acme_server, acme_ca, resolvers } = rig.settings;
-      await succeed(
-        `belt proxy config --image ${image} --acme-server ${acme_server} --acme-ca ${acme_ca} --resolver ${resolvers}`,
-      );
-      writeFileSync(home('shop/compose.override.yaml'), JSON.stringify(OVERRIDE));
-      await removeBuiltImages();
+    // A developer has run the project, so its image exists without belt's label.
+    'Move the project to belt': () => site.run('docker compose build --quiet', you.cwd),
+    'Deploy with HTTPS'() {
+      const { image, acme_server, acme_ca, resolvers } = site.rig.settings;
+      const authority = `--acme-server ${acme_server} --acme-ca ${acme_ca}`;
+      return site.run(`belt proxy config --yes --image ${image} ${authority} --resolver ${resolvers}`, you.cwd);
     },
+    'Add a server': () => site.servers.start(2),
     async 'Add a colleague'() {
-      const isCommitted = (file) => !['.belt', 'db_password.txt'].includes(path.basename(file));
-      cpSync(home('shop'), colleagueHome('shop'), { recursive: true, filter: isCommitted });
-      await removeBuiltImages();
+      const isCommitted = (file) => !/^\.(belt$|env)/.test(path.basename(file));
+      cpSync(you.cwd, colleagueHome('shop'), { recursive: true, filter: isCommitted });
+      writeFileSync(colleagueHome('shop/.env'), 'DB_PASSWORD=other\n');
+
+      await site.run("mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519", colleagueHome());
+      const inputFile = colleagueHome('.ssh/id_ed25519.pub');
+      await site.servers.run(1, 'cat >>/home/admin/.ssh/authorized_keys', { inputFile });
     },
-    async 'Recover on new servers'() {
-      await sh('docker', ['kill', hosts.provider.container('vps1'), hosts.provider.container('vps2')]);
-      await pointNamesTo('vps3');
+    async 'Recover on a new server'() {
+      await Promise.all([1, 2].map((at) => site.servers.destroy(at)));
+      await site.servers.start(3);
+      await pointNamesTo(3);
     },
   };
 
   beforeAll(async () => {
-    hosts = new HandMadeSwarm(['vps1', 'vps2', 'vps3', 'vps4'], 'tutorial-provider');
-    await hosts.createHosts();
-    images = await buildTutorialImages(hosts.provider.folder);
+    await site.open();
+    // The page exports the store's credentials itself, so the terminals do not get those of `startInternet()`.
+    const env = { ...site.operator.env, DOCKER_CONFIG: home('.docker') };
+    await Promise.all([site.servers.start(1), site.startInternet()]);
+    images = await buildTutorialImages(home('images'), env);
+    await installCompose(1);
+    await pointNamesTo(1);
+    wrapOpenSsh();
 
-    const [, gateway] = /via (\S+)/.exec(await hosts.on('vps1', 'ip route show default'));
-    rig = await startDomainRig(hosts.provider.folder, gateway);
-    store = await startMinio(hosts.provider.folder, gateway);
-    await pointNamesTo('vps1');
-
-    you = new Terminal(home(), hosts.user.env);
-    const colleague = new Terminal(colleagueHome('shop'), { ...hosts.user.env, HOME: colleagueHome() });
+    mkdirSync(home('projects'));
+    you = new Terminal(home('projects'), env);
+    const colleague = new Terminal(colleagueHome('shop'), { ...env, HOME: colleagueHome() });
     reader = new Reader({ '': you, colleague }, { adapt, varying: VARYING, log: console.log });
   });
-  afterAll(async () => {
-    await store?.stop();
-    await rig?.stop();
-    await hosts?.close();
-    await removeBuiltImages();
-  });
+  afterAll(() => site.close());
 
   test('prepares only sections that exist', () => {
     expect([...SECTIONS.keys()]).toEqual(expect.arrayContaining(Object.keys(BEFORE)));

@@ -132,14 +132,19 @@ HOME=/run TMPDIR=/dev/shm setsid --wait taskset -c ${cpuOf(at)} chroot . /linux.
     await until(`vps${at} has rebooted`, 300_000, async () => (await bootId()) !== before);
   }
 
-  /** Runs a script as root, without delay and unaffected by `limit ssh`. Returns stdout, and throws if it fails. */
-  async run(at: number, script: string, { timeoutMs = 120_000 } = {}): Promise<string> {
+  /**
+   * Runs a script as root, without delay and unaffected by `limit ssh`. `inputFile` is its stdin. Returns stdout, and
+   * throws if it fails.
+   */
+  async run(at: number, script: string, { timeoutMs = 120_000, inputFile = '/dev/null' } = {}): Promise<string> {
     const options = ['StrictHostKeyChecking=no', 'UserKnownHostsFile=/dev/null', 'ConnectTimeout=20', 'LogLevel=ERROR'];
     const ssh = ['ssh', '-F', 'none', '-b', CONSOLE_ADDRESS, '-i', this.#keyFile, ...options.map((one) => `-o${one}`)];
     const command = `sudo sh -ec '${script.replaceAll("'", `'\\''`)}'`;
     const args = [`--net=${this.network.namespace}`, ...ssh, `admin@${this.network.addressesOf(at).private}`, command];
 
-    const { code, stdout, stderr } = await sh('nsenter', args, { input: '', timeoutMs });
+    const { code, stdout, stderr } = await sh('sh', ['-c', 'exec nsenter "$@" <"$0"', inputFile, ...args], {
+      timeoutMs,
+    });
     if (code !== 0) throw new Error(`vps${at}: exit ${code} from ${script}\n${stdout}${stderr}`);
     return stdout.trimEnd();
   }
