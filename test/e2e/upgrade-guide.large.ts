@@ -1,12 +1,17 @@
-/** Follows docs/guides/upgrading.md from a running cluster of 0.4.0, with a controller, a schedule and Traefik. */
+/** Follows docs/guides/upgrading.md from running clusters of 0.4.0 and 0.5.0, each with a controller and a schedule. */
 import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { connect } from '../../drivers/docker/driver.ts';
 import { ensureImage } from '../../drivers/docker/image.ts';
+import { ZONE } from '../domains/knot.ts';
 import { BELT } from '../program.ts';
 import { releasedProgram } from '../release/released-agent.ts';
+import { sectionsOf } from '../tutorial.ts';
 import { fetchTls, startPebble } from './acme.ts';
+import { DiskCluster } from './disk-cluster.ts';
+import { startDomainRig } from './domain-rig.ts';
+import { startMinio } from './minio.ts';
 import { asOneSession } from './one-session.ts';
 import { awaitCompleteBackup, DESTINATION } from './production/backups.ts';
 import { awaitMembers, balancer } from './production/clients.ts';
@@ -146,5 +151,155 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.4.0', { timeout: 1_800_
     await awaitPage('before');
     expect((await cluster.json('stack ls')).map(({ name }) => name).sort()).toEqual(['site', 'traefik']);
     await awaitCheck(cluster);
+  });
+});
+
+describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_000 }, () => {
+  const LOGS = 's3://backups/logs';
+  const MACHINES = ['mg0', 'node1', 'node2'];
+  const SITE_IMAGE = 'belt-test-upgrade-site';
+  const cluster = new DiskCluster();
+  const section = sectionsOf('docs/guides/upgrading.md').get('From 0.5');
+  /** The guide's commands that have not run yet. */
+  const steps = [...section.matchAll(/`belt ([^`]+)`/g)].map(([, command]) => command);
+  let released;
+  let rig;
+  let address;
+  let deployDatabase;
+  let oldBackup;
+  let oldRows;
+  let tasks;
+  asOneSession();
+
+  const runStep = (flags = '') => cluster.belt(`${steps.shift().replace('RANGE', MACHINES.join())} --yes ${flags}`);
+  const awaitPage = () => eventually('the site answers', async () => (await rig.fetch('shop', address)) === 'shop');
+  const controllerDigest = () => cluster.inside('mg0', 'cat /opt/belt/controller/dist/*.*js | sha256sum');
+
+  /** The running containers, as `SERVICE ID START`. */
+  async function readTasks() {
+    const format = '{{index .Config.Labels "com.docker.swarm.service.name"}} {{.Id}} {{.State.StartedAt}}';
+    const script = `docker ps -qf label=com.docker.swarm.task | xargs -r docker inspect -f '${format}'`;
+    const lists = await Promise.all(MACHINES.map((name) => cluster.inside(name, script)));
+    return lists.join('').trim().split('\n').sort();
+  }
+
+  /** Returns the services whose tasks have stopped or restarted since the last call. */
+  async function restartedServices() {
+    const before = tasks;
+    tasks = await readTasks();
+    return before.filter((task) => !tasks.includes(task)).map((task) => task.split(' ')[0]);
+  }
+
+  /** Makes the site log a line, and waits until the store has it. Returns all stored lines. */
+  async function storeLine(line) {
+    await cluster.belt(`service exec site_web -- sh -c 'echo ${line} >/proc/1/fd/1'`);
+    return eventually(`"${line}" is stored`, async () => {
+      const stored = (await cluster.read(`service logs site_web --lines all --from ${LOGS}`)).map(({ text }) => text);
+      return stored.includes(line) && stored;
+    });
+  }
+
+  beforeAll(async () => {
+    released = await releasedProgram(cluster.folder, '73b2d3bc');
+    cluster.program = released;
+    await cluster.open();
+
+    const [, gateway] = /via (\S+)/.exec(await cluster.inside('mg0', 'ip route show default'));
+    cluster.s3 = await startMinio(cluster.file('minio'), gateway);
+    Object.assign(cluster.env, cluster.s3.env);
+    rig = await startDomainRig(cluster.file('rig'), gateway);
+    address = await cluster.address('mg0');
+    await rig.knot.point('shop', address);
+  }, 1_800_000);
+  afterAll(async () => {
+    await rig?.stop();
+    await cluster.close();
+    await sh('docker', ['image', 'rm', '-f', SITE_IMAGE]);
+  });
+
+  test('0.5.0 runs a controller, a schedule, a domain, a disk and stored logs', async () => {
+    await cluster.belt('controller install --yes --every 10s');
+    deployDatabase = cluster.declare('1gb');
+    await cluster.belt(deployDatabase);
+    await cluster.withWrites();
+    oldRows = [...cluster.rows];
+
+    const web = { build: '.', image: SITE_IMAGE, labels: { 'belt.domain': `shop.${ZONE}` } };
+    writeWebContext(cluster.file('site'), 'shop');
+    cluster.write('site/compose.yaml', { name: 'site', services: { web } });
+    await cluster.apply({ proxy: rig.settings });
+    await cluster.belt(`${DEPLOY} --yes`);
+    await awaitPage();
+
+    await cluster.apply({ logs: { to: LOGS }, backup: { to: DESTINATION, every: '1h' } });
+    oldBackup = (await awaitCompleteBackup(cluster, 0)).id;
+    await storeLine('before');
+    tasks = await readTasks();
+    expect(tasks).toHaveLength(3);
+  });
+
+  test('before the upgrade, the new CLI plans and deploys no change', async () => {
+    cluster.program = BELT;
+    expect(await cluster.json('plan')).toMatchObject({ steps: [], configuration: [], resources: [] });
+    for (const deploy of [deployDatabase, `${DEPLOY} --yes`])
+      expect((await cluster.json(deploy)).changes).toMatchObject([{ change: 'unchanged' }]);
+    expect(await restartedServices()).toEqual([]);
+  });
+
+  test('step 1 upgrades the agents and the controller, and restarts no task', async () => {
+    const oldController = await controllerDigest();
+    await cluster.withWrites(() => runStep('--allow-quorum-loss'));
+    const since = Date.now();
+
+    expect((await cluster.nodes()).map(({ agentStatus }) => agentStatus)).toEqual(Array(3).fill('current'));
+    expect(await controllerDigest()).not.toBe(oldController);
+    await eventually('a check of the controller', async () => {
+      const { checkedAt, problem } = (await cluster.read('swarm status')).controller;
+      return new Date(checkedAt) > since && problem === null;
+    });
+    expect(await storeLine('after')).toEqual(['before', 'after']);
+    await awaitPage();
+    expect(await restartedServices()).toEqual([]);
+  });
+
+  test('step 2 restarts no task, and neither does an apply or the CLI of 0.5.0', async () => {
+    await cluster.withWrites(runStep);
+    await cluster.belt('apply --yes');
+
+    for (const command of ['swarm status', 'backup verify', deployDatabase]) {
+      const { code, stdout, stderr } = await cluster.shell(`${released} ${command}`);
+      expect(code, stdout + stderr).toBe(0);
+    }
+    expect(await restartedServices()).toEqual([]);
+  });
+
+  test('step 3 restarts only the services of that project, and only once', async () => {
+    await runStep('-c site/compose.yaml --healthy-for 1s');
+    await awaitPage();
+    expect(await restartedServices()).toEqual(['site_web']);
+
+    await cluster.belt(`${DEPLOY} --yes`);
+    expect(await restartedServices()).toEqual([]);
+  });
+
+  test('step 4 restarts only the proxy, which keeps its certificate', async () => {
+    await runStep();
+    await awaitPage();
+
+    expect(await restartedServices()).toEqual(['belt-proxy_traefik']);
+    expect(rig.pebble.orders()).toBe(1);
+    expect(steps).toEqual([]);
+    expect((await cluster.json('swarm status')).problems).toEqual([]);
+    await cluster.expectRows();
+  });
+
+  test('a backup of 0.5.0 restores the disk, and the schedule continues', async () => {
+    const since = Date.now();
+    await cluster.belt(`backup restore ${oldBackup} --volume shop_data --overwrite --yes`);
+
+    const newest = cluster.rows.at(-1);
+    cluster.rows = oldRows;
+    expect(await cluster.expectRows()).not.toContain(newest);
+    await awaitCompleteBackup(cluster, since);
   });
 });
