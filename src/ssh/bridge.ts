@@ -31,9 +31,12 @@ export async function openBridge(open: () => Promise<Duplex>): Promise<Bridge> {
 /** How long a local port waits for its one connection, ms. */
 const UNCLAIMED_MS = 30_000;
 
-/** Returns `127.0.0.1:PORT`, where the first connection is piped to `upstream`. The port then closes. */
-export async function bridgeOnce(upstream: Duplex): Promise<string> {
-  const server = createServer({ noDelay: true }).listen(0, '127.0.0.1');
+/**
+ * Returns `127.0.0.1:PORT`, where the first connection is piped to `upstream`. The port then closes. With
+ * `allowHalfOpen`, a client that has ended its input still receives the rest of the output.
+ */
+export async function bridgeOnce(upstream: Duplex, { allowHalfOpen = false } = {}): Promise<string> {
+  const server = createServer({ noDelay: true, allowHalfOpen }).listen(0, '127.0.0.1');
   upstream.on('error', () => {});
   await once(server, 'listening');
 
@@ -60,7 +63,8 @@ async function pipeConnection(socket: Socket, open: () => Promise<Duplex>, socke
     upstream.on('error', () => socket.destroy());
     upstream.once('close', () => {
       sockets.delete(upstream);
-      socket.destroy();
+      // A slow client may not have read the end of the output yet.
+      socket.destroySoon();
     });
     socket.once('close', () => upstream.destroy());
     if (socket.destroyed) upstream.destroy();

@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Duplex } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -118,6 +119,21 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
       const socket = connect(Number(address.split(':')[1]), '127.0.0.1');
       expect(String(await once(socket, 'data'))).toBe('hello');
     }
+    server.close();
+  });
+
+  test('passes the whole input, and the output that follows its end', async () => {
+    const server = createServer({ allowHalfOpen: true }, (socket) => {
+      const chunks = [];
+      socket.on('data', (chunk) => chunks.push(chunk)).on('end', () => socket.end(Buffer.concat(chunks)));
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const upstream = await new Bastion([hop(jumpHost)]).forward('127.0.0.1', (server.address() as AddressInfo).port);
+    const address = await bridgeOnce(upstream, { allowHalfOpen: true });
+
+    const input = Buffer.alloc(8 << 20, 'row');
+    const output = await buffer(connect(Number(address.split(':')[1]), '127.0.0.1').end(input));
+    expect(output.equals(input)).toBe(true);
     server.close();
   });
 

@@ -14,7 +14,7 @@ import { failureIn, isBeltError } from '../../errors.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
-import { SSH_PORT } from '../../net/ports.ts';
+import { ENGINE_PORT, SSH_PORT } from '../../net/ports.ts';
 import type { Peerings } from '../../planning/network/place.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { type Caller, ownHost, type Route, routeTo } from '../../planning/network/route.ts';
@@ -132,7 +132,8 @@ export class Routes {
       if (!route.isTunneled) return hasMoved ? address : joinHostPort(route.host ?? host, port);
 
       const stream = await (hasMoved ? (await this.#forwarder())(host, port) : this.open(machine, port));
-      return (await import('../../ssh/bridge.ts')).bridgeOnce(stream);
+      // Docker's API takes a half-closed connection for the end of a command's stdin, and then sends its output.
+      return (await import('../../ssh/bridge.ts')).bridgeOnce(stream, { allowHalfOpen: port === ENGINE_PORT });
     };
   }
 
