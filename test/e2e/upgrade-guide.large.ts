@@ -173,7 +173,8 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
 
   const runStep = (flags = '') => cluster.belt(`${steps.shift().replace('RANGE', MACHINES.join())} --yes ${flags}`);
   const awaitPage = () => eventually('the site answers', async () => (await rig.fetch('shop', address)) === 'shop');
-  const controllerDigest = () => cluster.inside('mg0', 'cat /opt/belt/controller/dist/*.*js | sha256sum');
+  const controllerDigest = () =>
+    cluster.inside('mg0', "find /opt/belt/controller/ -name '*js' -type f | sort | xargs cat | sha256sum");
 
   /** The running containers, as `SERVICE ID START`. */
   async function readTasks() {
