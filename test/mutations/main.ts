@@ -75,7 +75,9 @@ async function simulate(history, id) {
         .once('exit', () => end({ rule: 'crash' }));
     });
   if (worker?.exitCode !== null) {
-    worker = fork('test/mutations/worker.ts', { execArgv: ['--max-semi-space-size=64'], stdio: 'ignore' });
+    // JSON would turn the `Infinity` of a lasting fault into null.
+    const settings = { execArgv: ['--max-semi-space-size=64'], stdio: 'ignore', serialization: 'advanced' };
+    worker = fork('test/mutations/worker.ts', settings);
     if ((await reply()) !== 'ready') throw new Error('The simulator failed to start');
   }
   worker.send({ history, id, ignore: options.ignore });
