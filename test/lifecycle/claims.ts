@@ -41,6 +41,14 @@ function restoredVolume({ restored: [restored], line, stdout, stderr }, { backup
 /** A global service's writes on a recreated machine go to a new dataset, so the consent on the old one never ends. */
 const hasStartedOver = ({ isPerNode, isWaived }) => isPerNode && isWaived;
 
+/** Whether a machine has replaced the node before the command, and has started a global service's data of its own. */
+const hasSuccessor = ({ volume, node, data }, { startedAt }, ledger) =>
+  ledger.datasets.get(data.dataset).isPerNode &&
+  ledger
+    .copies()
+    .filter(({ machine, name }) => machine.name === node && name === volume)
+    .some((copy) => copy.data.dataset !== data.dataset && Date.parse(copy.machine.listed.createdAt) < startedAt);
+
 function restoredCluster(process, ledger) {
   if (/--folder-only|--without-services/.test(process.line)) return false;
   const { world } = ledger;
@@ -60,10 +68,8 @@ function restoredCluster(process, ledger) {
   const isOmitted = ({ volume, node }) => omitted.includes(`${volume} of ${node}`) || /and \d+ more/.test(omitted);
   const missed = ledger.backups
     .all()
-    .find(
-      (one) =>
-        one.id === id && isWanted(one) && !isBack(one) && !isOmitted(one) && !wasDisturbed(process, world, one.node),
-    );
+    .filter((one) => one.id === id && isWanted(one) && !isBack(one) && !isOmitted(one))
+    .find((one) => !wasDisturbed(process, world, one.node) && !hasSuccessor(one, process, ledger));
   if (missed) return `${missed.volume} of ${missed.node} is not back`;
   return unnamedMigration(process, ledger, id) || falselyHealthy(process, world);
 }
