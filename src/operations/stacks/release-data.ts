@@ -34,7 +34,7 @@ import { validPolicy } from '../../planning/autoscaling/labels.ts';
 import { dataRefusal } from '../../planning/stacks/autoscaled.ts';
 import { mountChanges, mountProblems, type NewVolume, newVolumes } from '../../planning/stacks/data-changes.ts';
 import { compressNames } from '../../range/compress.ts';
-import { describeData } from '../../planning/volumes/copies.ts';
+import { copiesIn, describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { protectedItems } from '../../planning/volumes/at-risk.ts';
 import { withDiskMounts, failoverWarnings, checkDisks } from '../../planning/stacks/disks.ts';
@@ -190,7 +190,7 @@ function reportNewVolume(ws: Workspace, { name, key, unused }: NewVolume): void 
 export async function reportKeptData(ws: Workspace, swarm: Swarm, specs: readonly LiveSpec[]): Promise<void> {
   if (specs.flatMap(mountsOf).length === 0) return;
 
-  const { hosts, workload } = await readVolumeView(
+  const { hosts, workload, record } = await readVolumeView(
     { swarm, signal: ws.signal },
     { scan: ({ status }) => status === 'ready' },
   );
@@ -200,11 +200,15 @@ export async function reportKeptData(ws: Workspace, swarm: Swarm, specs: readonl
       kind !== 'anonymous' && users.some((user) => services.has(user.name)) ? { name, node: host.name } : [],
     ),
   );
-  for (const [name, copies] of Map.groupBy(kept, (copy) => copy.name))
+  for (const [name, copies] of Map.groupBy(kept, (copy) => copy.name)) {
+    // A node that is down may still report a copy that a restore has replaced.
+    const current = copiesIn(record.get(name), 'current');
+    const nodes = (current.length > 0 ? current : copies).map(({ node }) => node);
     ws.tell(
       'data_kept',
-      `The ${describeData(name)} stays on ${compressNames(copies.map(({ node }) => node))}. Another stack only gets that data if it mounts this name.`,
+      `The ${describeData(name)} stays on ${compressNames(nodes)}. Another stack only gets that data if it mounts this name.`,
     );
+  }
 }
 
 /** How long Docker may take to show a new node label, ms. */

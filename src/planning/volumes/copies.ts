@@ -105,9 +105,11 @@ export function withHome(entry: DataEntry, host: CopyHost, now: number, continue
       return { ...copy, state: 'superseded', pinned: false, backup };
     });
   const backup = continues ? (before?.backup ?? own.backup) : restarts ? null : own.backup;
+  // The node may fail before it reports the data that it has received.
+  const created = continues || (own.created && !restarts);
   return {
     ...entry,
-    copies: [{ ...own, state: 'current', created: own.created && !restarts, pinned: true, backup }, ...others],
+    copies: [{ ...own, state: 'current', created, pinned: true, backup }, ...others],
     retained: own.backup === null || own.backup === backup ? entry.retained : [own.backup, ...entry.retained],
   };
 }
