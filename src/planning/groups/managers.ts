@@ -72,21 +72,24 @@ export function healManagers(planner: RoundPlanner): void {
   else planner.list.add('destroy', [observedMember.name], 'will be replaced');
 }
 
-/** Promotes the group's nodes that the topology requires, one after another. */
+/** Promotes the group's nodes that the topology requires: in one step, or one after another while a manager is down. */
 export function promoteManagers(planner: RoundPlanner): void {
   const { managerPlanner } = planner;
   const group = planner.managers;
   if (managerPlanner === null || group === undefined) return;
   const { assigned } = assignPositions(group, planner.of(group), (observedMember) => planner.isVoter(observedMember));
-  for (const observedMember of assigned) {
-    // A dead manager is removed before another one is added.
-    if (managerPlanner.managers.some(({ alive }) => !alive) && managerPlanner.managers.length >= group.count) return;
-    if (planner.isVoter(observedMember) || planner.health(observedMember, group).state !== 'healthy') continue;
-    managerPlanner.promote(
-      { name: observedMember.name, datacenter: observedMember.place, alive: true },
-      'required by the manager topology',
-    );
+  const candidates = assigned
+    .filter((one) => !planner.isVoter(one) && planner.health(one, group).state === 'healthy')
+    .map(({ name, place }) => ({ name, datacenter: place, alive: true }));
+  const why = 'required by the manager topology';
+
+  if (managerPlanner.managers.every(({ alive }) => alive)) {
+    managerPlanner.promoteAll(candidates, why);
+    return;
   }
+  // A dead manager is removed before another one is added.
+  for (const member of candidates)
+    if (managerPlanner.managers.length < group.count) managerPlanner.promote(member, why);
 }
 
 /** Once all required managers are present, removes surplus ones, one at a time and the leader last. */

@@ -91,9 +91,15 @@ export class ManagerPlanner {
   }
 
   promote(member: FleetMember, why: string, duration: RoleDuration = {}): void {
-    this.list.add('promote', [member.name], why, { as: 'manager', ...duration, gains: [member.name] });
-    this.managers = [...this.managers, { ...member, alive: true }];
-    this.#spare = this.#spare.filter(({ name }) => name !== member.name);
+    this.promoteAll([member], why, duration);
+  }
+
+  /** Promotes the members in one step. The leader still adds one voter at a time. */
+  promoteAll(members: readonly FleetMember[], why: string, duration: RoleDuration = {}): void {
+    const names = members.map(({ name }) => name);
+    this.list.add('promote', names, why, { as: 'manager', ...duration, gains: names });
+    this.managers = [...this.managers, ...members.map((member) => ({ ...member, alive: true }))];
+    this.#spare = this.#spare.filter(({ name }) => !names.includes(name));
   }
 
   /** Removes a manager. The leader first transfers leadership, if possible to a manager that is not in `later`. */

@@ -87,6 +87,8 @@ export interface AgentClient {
     params: CallParams<N>,
     options?: AgentCallOptions,
   ): Promise<CallResult<N>>;
+  /** Starts connecting for a later call, which reports any failure. */
+  connect?(agent: AgentEndpoint): void;
   /** Who the agent is, by the certificate of its last connection. Null before the first one. */
   identityOf(agent: AgentEndpoint): CertificateIdentity | null;
   /** The certificate of its last connection, if `identify` kept it. */
@@ -156,6 +158,10 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
         cause: last ?? undefined,
         hint: cmd`belt swarm status`,
       });
+    },
+    connect: (agent) => {
+      const timeouts = { connectMs: options.connectTimeoutMs ?? 3000, handshakeMs: HANDSHAKE_MAX_MS };
+      connections.to(agent, timeouts).catch(() => undefined);
     },
     identityOf: (agent) => connections.identityOf(agent),
     certificateOf: (agent) => {

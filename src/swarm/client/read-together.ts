@@ -8,6 +8,7 @@ import * as v from 'valibot';
 import { CALLS } from '../../swarm-agent/protocol/calls.ts';
 import { type ReadStep, readKey } from '../../swarm-agent/protocol/relay-calls.ts';
 import type { EngineRequest } from './engine-call.ts';
+import type { NodeRow } from './nodes.ts';
 import type { Observation } from './relay-client.ts';
 import type { Swarm } from './swarm.ts';
 
@@ -25,6 +26,15 @@ export function replayEngine(swarm: Pick<Swarm, 'engine'>, observation: Observat
       return response.success ? response.output : swarm.engine(request);
     },
   };
+}
+
+export const READ_NODES = { read: { call: 'cluster.nodes', params: {} } } as const satisfies ReadStep;
+
+/** The response to {@link READ_NODES}. Null if the observation has no valid one. */
+export function nodesIn(observation: Observation | null): readonly NodeRow[] | null {
+  const body = observation?.get(readKey(READ_NODES.read));
+  const list = v.safeParse(v.pipe(Json, CALLS['cluster.nodes'].result), body?.toString());
+  return list.success ? list.output.nodes : null;
 }
 
 export async function readEngineTogether(

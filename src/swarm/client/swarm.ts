@@ -214,6 +214,14 @@ export class Swarm {
     return this.#client.call(agent, call, params, { signal: this.#options.signal, ...options, timeoutMs });
   }
 
+  /** Starts connecting to these agents, so that the handshakes overlap other work. Never fails. */
+  connectAhead(names: readonly string[]): void {
+    for (const name of names) {
+      const machine = this.machine(name);
+      if (machine !== undefined && operatorAddress(machine) !== null) this.#client.connect?.(this.endpoint(name));
+    }
+  }
+
   /** The certificate that a machine's agent showed on its last connection. */
   shownBy(name: string): X509Certificate | undefined {
     return this.#client.certificateOf(this.endpoint(name));
@@ -394,7 +402,7 @@ export class Swarm {
     this.#surveyor.forget();
   }
 
-  /** Has the next call survey the managers again, although nothing is known to have happened to them. */
+  /** Has the next call survey the managers again. Their connections are kept, so none may have stopped or left. */
   renewSurvey(): void {
     this.#surveyor.forget({ keepsLink: true });
   }

@@ -1,8 +1,10 @@
 /** Changes of nodes, one call each, and the wait until a change of role is done. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
-import { requireAmong } from '../client/nodes.ts';
+import { BeltError, failureIn, isBeltError, type Outcome, cmd } from '../../errors.ts';
+import { type NodeRow, requireAmong } from '../client/nodes.ts';
+import type { ObservationFeed } from '../client/observation-feed.ts';
+import { nodesIn, READ_NODES } from '../client/read-together.ts';
 import { compressNames } from '../../range/compress.ts';
 import { RESERVED } from '../../range/names.ts';
 import { judgeLoss, lossOrder } from '../../planning/topology/quorum.ts';
@@ -18,9 +20,10 @@ export type RoleChange = 'promote' | 'demote';
 
 /**
  * Milliseconds between two looks at a node on its way to another role, how long that may take, how long an election in
- * between, and how long the node may be silent: an agent that died is back in a few seconds.
+ * between, and how long the node may be silent: an agent that died is back in a few seconds. A node that the
+ * leader lists as down is asked directly after `graceMs`.
  */
-const LOOK = { everyMs: 150, forMs: 60_000, electMs: 10_000, silentMs: 10_000 } as const;
+const LOOK = { everyMs: 150, forMs: 60_000, electMs: 10_000, silentMs: 10_000, graceMs: 2_000 } as const;
 
 /** Time as the waits see it: monotonic ms. */
 interface Pace {
@@ -74,8 +77,8 @@ async function heardByManagers(swarm: Pick<Swarm, 'cluster'>): Promise<string[]>
 }
 
 /**
- * Changes the roles one node after another, each waited for: Raft takes one at a time. True in an outcome: something
- * changed. Outcomes in the order of `names`.
+ * Changes the roles, and waits for each. Demotions run one after another. Promotions are requested together, and the
+ * leader adds one voter at a time. True in an outcome: something changed. Outcomes in the order of `names`.
  */
 export async function changeRoles(
   swarm: Swarm,
@@ -86,23 +89,46 @@ export async function changeRoles(
   report: Report,
   pace = REAL,
 ): Promise<Outcome<boolean>[]> {
-  if (change === 'demote') await handOverImages(swarm, names, signal, force);
-  const ordered = change === 'promote' ? names : await inOrderOfLoss(swarm, names);
-  const outcomes = await runAll(
-    ordered,
-    async (name) => {
-      const isConfirmed = change === 'demote' && (await swarm.survey()).agreed;
-      const { changed } =
-        change === 'promote'
-          ? await swarm.cluster('nodes.promote', { node: name })
-          : await swarm.cluster('nodes.demote', { node: name, force }, { timeoutMs: 60_000 });
-      await settled(swarm, name, signal, pace);
-      if (isConfirmed) swarm.cache.dropManagers([name]);
-      return changed;
-    },
-    { limit: 1, signal, nameOf: (name) => name, onDone: (_outcome, done, failed) => report({ done, failed }) },
-  );
+  const onDone = (_outcome: unknown, done: number, failed: number): void => report({ done, failed });
+  const options = { signal, nameOf: (name: string) => name, onDone };
+  if (change === 'promote') {
+    if (names.length === 0) return [];
+    const wait = { signal, pace, forMs: LOOK.forMs * names.length };
+    const outcomes = await runAll(names, (name) => promote(swarm, name, wait), { ...options, limit: names.length });
+
+    // The survey stores the new managers in the agent cache.
+    swarm.renewSurvey();
+    swarm.connectAhead(outcomes.flatMap(({ name, ok }) => (ok ? name : [])));
+    if (!signal.aborted) await swarm.survey().catch(failureIn);
+    return outcomes;
+  }
+
+  await handOverImages(swarm, names, signal, force);
+  const demote = async (name: string): Promise<boolean> => {
+    const isConfirmed = (await swarm.survey()).agreed;
+    const { changed } = await swarm.cluster('nodes.demote', { node: name, force }, { timeoutMs: 60_000 });
+    await settled(swarm, name, { signal, pace, forMs: LOOK.forMs });
+    if (isConfirmed) swarm.cache.dropManagers([name]);
+    return changed;
+  };
+  const outcomes = await runAll(await inOrderOfLoss(swarm, names), demote, { ...options, limit: 1 });
   return names.map((name) => outcomes.find((outcome) => outcome.name === name) as Outcome<boolean>);
+}
+
+interface RoleWait {
+  readonly signal: AbortSignal;
+  readonly pace: Pace;
+  /** The time limit, ms. */
+  readonly forMs: number;
+  /** The node lists that a manager sends by itself. Without them, the wait polls. */
+  readonly feed?: ObservationFeed;
+}
+
+async function promote(swarm: Swarm, name: string, wait: RoleWait): Promise<boolean> {
+  const { changed } = await swarm.cluster('nodes.promote', { node: name });
+  using feed = swarm.watch([READ_NODES]);
+  await settled(swarm, name, { ...wait, feed });
+  return changed;
 }
 
 async function inOrderOfLoss(swarm: Swarm, losing: readonly string[]): Promise<string[]> {
@@ -110,40 +136,45 @@ async function inOrderOfLoss(swarm: Swarm, losing: readonly string[]): Promise<s
   return lossOrder({ voters: voters.map(({ name }) => name), reachable, losing });
 }
 
-async function settled(swarm: Swarm, name: string, signal: AbortSignal, pace: Pace): Promise<void> {
-  const deadline = pace.now() + LOOK.forMs;
+async function settled(swarm: Swarm, name: string, { signal, pace, forMs, feed }: RoleWait): Promise<void> {
+  const deadline = pace.now() + forMs;
   let answered = pace.now();
   let heard = pace.now();
-  for (; ; await pace.pause(LOOK.everyMs, signal)) {
+  const poll = async (): Promise<readonly NodeRow[] | null> => {
     swarm.forgetSurvey();
-    // While managers elect a leader, as they do when the leader is demoted, no manager can say how far it is.
-    const nodes = await swarm.cluster('cluster.nodes', {}).then(
-      (list) => list.nodes,
-      (error: unknown) => {
-        if (!isBeltError(error, 'no_quorum') || pace.now() > answered + LOOK.electMs) throw error;
-        return null;
-      },
-    );
+    try {
+      return (await swarm.cluster('cluster.nodes', {})).nodes;
+    } catch (error) {
+      // While managers elect a leader, as they do when the leader is demoted, no manager can say how far it is.
+      if (!isBeltError(error, 'no_quorum') || pace.now() > answered + LOOK.electMs) throw error;
+      return null;
+    }
+  };
+
+  for (; ; await pace.pause(LOOK.everyMs, signal)) {
+    const nodes = nodesIn((await feed?.next(signal)) ?? null) ?? (await poll());
     if (nodes === null) continue;
     answered = pace.now();
     const node = nodes.find((row) => row.name === name);
     if (node === undefined || node.becoming === null) return;
+
     // On its way between session and Raft the leader may not have heard of it for a while: down is who does not answer
     // us either.
-    if (node.status !== 'down' || (await swarm.healths([name]))[0]?.health != null) heard = pace.now();
+    const isOverdue = pace.now() - heard >= LOOK.graceMs;
+    if (node.status !== 'down' || (isOverdue && (await swarm.healths([name]))[0]?.health != null)) heard = pace.now();
     if (pace.now() - heard >= LOOK.silentMs)
       throw new BeltError('unreachable', `${name} is down. It will become a ${node.becoming} when it is back.`, {
         machine: name,
         hint: startHint([name], swarm.driverOf),
       });
-    if (pace.now() > deadline) throw notYet(name, node.becoming);
+    if (pace.now() > deadline) throw notYet(name, node.becoming, forMs);
   }
 }
 
-const notYet = (machine: string, role: string): BeltError =>
+const notYet = (machine: string, role: string, forMs: number): BeltError =>
   new BeltError(
     'timeout',
-    `Timed out waiting for ${machine} to become a ${role} after ${LOOK.forMs / 1000}s. The change continues in the background.`,
+    `Timed out waiting for ${machine} to become a ${role} after ${forMs / 1000}s. The change continues in the background.`,
     {
       machine,
       hint: cmd`belt swarm nodes`,

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 
 import type { BeltError } from '../../../src/errors.ts';
+import { ObservationFeed } from '../../../src/swarm/client/observation-feed.ts';
 import { changeRoles, guardLoss } from '../../../src/swarm/nodes/roles.ts';
 import type { Swarm } from '../../../src/swarm/client/swarm.ts';
 
@@ -15,7 +16,17 @@ async function promote({ downMs, answersFromMs }: { downMs: number; answersFromM
     Promise.resolve(call === 'nodes.promote' ? { changed: true } : { nodes: [{ name: 'node1', ...node() }] });
   const healths = ([machine]: string[]): Promise<unknown> =>
     Promise.resolve([{ machine, health: now >= answersFromMs ? { machine } : null }]);
-  const swarm = { cluster, healths, forgetSurvey: () => undefined, driverOf: () => 'local' } as unknown as Swarm;
+  const swarm = {
+    cluster,
+    healths,
+    // An older manager sends no observations.
+    watch: () => new ObservationFeed(async () => undefined),
+    survey: async () => undefined,
+    forgetSurvey: () => undefined,
+    renewSurvey: () => undefined,
+    connectAhead: () => undefined,
+    driverOf: () => 'local',
+  } as unknown as Swarm;
   const pace = { now: () => now, pause: (ms: number) => Promise.resolve(void (now += ms)) };
   const [outcome] = await changeRoles(
     swarm,
