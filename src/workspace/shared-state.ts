@@ -1,6 +1,7 @@
 /** Shares an operation's changes with other operators: machine records, pinned keys and the controller. */
 import { existsSync } from 'node:fs';
 
+import { together } from '../concurrency/together.ts';
 import { isBeltError } from '../errors.ts';
 import { readInstallation } from '../swarm/controller/record.ts';
 import type { RecordClient } from '../swarm/records/cluster-record.ts';
@@ -41,9 +42,7 @@ export async function recordController(ws: Workspace, isInstalled: boolean): Pro
 export function changeSharer(ws: Workspace, swarm: RecordClient | null): (only?: 'machines') => Promise<void> {
   const before = { machines: ownEntries(ws, 'machines'), hosts: ownEntries(ws, 'hosts') };
   let managers = agentCache(ws.cluster().files).managers;
-  const publish = async (over: RecordClient, only?: 'machines'): Promise<void> => {
-    const client: RecordClient = { cluster: (call, params) => over.cluster(call, params, { timeoutMs: SHARE_MS }) };
-    const machines = [...before.machines, ...before.hosts].map(({ machine }) => machine);
+  const publishMachines = async (client: RecordClient): Promise<void> => {
     for (const list of ['machines', 'hosts'] as const) {
       const after = ownEntries(ws, list);
       if (list === 'hosts' && before.hosts.length + after.length === 0) continue;
@@ -52,10 +51,16 @@ export function changeSharer(ws: Workspace, swarm: RecordClient | null): (only?:
       await updateSharedMachines(client, after, merge, list);
       before[list] = after;
     }
-    if (only !== undefined) return;
+  };
+  const publishOthers = async (client: RecordClient): Promise<void> => {
+    const machines = [...before.machines, ...before.hosts].map(({ machine }) => machine);
     if (managers.length > 1) await recordDepartures(ws, client, managers, machines);
     managers = agentCache(ws.cluster().files).managers;
     await publishFacts(ws, client);
+  };
+  const publish = async (over: RecordClient, only?: 'machines'): Promise<void> => {
+    const client: RecordClient = { cluster: (call, params) => over.cluster(call, params, { timeoutMs: SHARE_MS }) };
+    await together(only === undefined && publishOthers(client), publishMachines(client));
   };
   const isOver = (): boolean => {
     const { files } = ws.cluster();

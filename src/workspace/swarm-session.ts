@@ -39,13 +39,20 @@ export function agentCache(files: ClusterFiles): AgentCache {
   return agentCacheIn(files.folder);
 }
 
-/** Whether the machines have formed a swarm, as far as it is remembered or an agent answers. The cluster must exist. */
-export async function hasSwarm(ctx: WorkspaceView): Promise<boolean> {
+/**
+ * Whether the machines have formed a swarm, as far as it is remembered or an agent answers. The cluster must exist.
+ * Until the command takes the lease, it reuses a recent search that found none, unless `isFresh`.
+ */
+export async function hasSwarm(ctx: WorkspaceView, { isFresh = false } = {}): Promise<boolean> {
   const cluster = ctx.cluster();
   const { managers, bootstrapped } = agentCache(cluster.files);
   if (managers.length > 0) return true;
   if (bootstrapped.length === 0 && Object.keys(cluster.state.hostKeys).length === 0) return false;
-  return withSwarm(ctx, cluster, (swarm) => swarm.formed());
+  if (!isFresh && ctx.choice.leased !== true && ctx.recent.get(ctx, 'noSwarm')) return false;
+
+  const isFormed = await withSwarm(ctx, cluster, (swarm) => swarm.formed());
+  if (!isFormed) ctx.recent.set(ctx, 'noSwarm', true);
+  return isFormed;
 }
 
 /**

@@ -51,7 +51,7 @@ export async function withLease<T>(
   const isToken = ws.choice.grant !== undefined;
   const { files } = ws.cluster();
   if (!allowWithoutQuorum && agentCache(files).managers.length === 0) await refreshInventory(ws);
-  const isFormed = allowWithoutQuorum ? agentCache(files).managers.length > 0 : await hasSwarm(ws);
+  const isFormed = allowWithoutQuorum ? agentCache(files).managers.length > 0 : await hasSwarm(ws, { isFresh: true });
   if (!isFormed) return withLocalLock(ws, action, { waitMs, allowWithoutQuorum });
   using graceful = withGracePeriod(ws);
   return await withSwarm(graceful.ws, ws.cluster(), async (swarm) => {

@@ -189,7 +189,7 @@ function adoptionActions(ws: Workspace, { found, steps }: AdoptionPlan, failed: 
     ),
     init: onMachines('form', 'starting the first manager', async (access, machines, report) => {
       for (const machine of machines)
-        await initSwarm(access, machine, report, isRunning ? { pools: [], mesh: undefined } : undefined);
+        await initSwarm(access, machine, report, isRunning ? { blocks: { pools: [], mesh: undefined } } : {});
     }),
     join: onMachines('join', 'connecting the agents', async (access, machines, report, { as: role = 'worker' }) => {
       const { voters, reachable } = await access.swarm.survey();

@@ -43,6 +43,12 @@ const LEASED_READS: readonly EarlyRead[] = [
   (reader) => reader.cluster('cluster.nodes', {}),
 ];
 
+/** What `apply` reads between its last round and releasing the lease. */
+const CLOSING_READS: readonly EarlyRead[] = [
+  ...recordReads('load-balancers', 'proxy', 'disks', 'machines', 'facts'),
+  (reader) => reader.cluster('cluster.status', {}),
+];
+
 export interface ApplyOptions {
   readonly file?: string | undefined;
   /** The timeout for the whole operation, ms. */
@@ -166,6 +172,8 @@ async function reconcile(
     });
     storeDeclaration();
     await converge({ ...ctx, ws: leased }, options, deadline);
+
+    await readAhead(leased, CLOSING_READS);
     await withSwarm(leased, leased.cluster(), async (swarm) => {
       for (const { afterGroups, input } of runs) await afterGroups?.({ ...input, ws: leased }, swarm);
     });

@@ -62,7 +62,7 @@ export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
     ws.consents.add([clusterClaim(ws.clusterName, clusterPublicKey(files))]);
     if (ws.cluster().state.hasController === true) await updateController(ws);
     await removePrevious(ws, files, old);
-    if (await hasSwarm(ws))
+    if (await hasSwarm(ws, { isFresh: true }))
       await withSwarm(ws, ws.cluster(), (swarm) =>
         keysRecord.update(swarm, (keys) => ({ ...keys, ssh: keyIdsOf(files).ssh })),
       );

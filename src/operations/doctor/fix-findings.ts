@@ -55,7 +55,7 @@ const machinesToDestroy = (findings: readonly Finding[]): Machine[] =>
 
 /** Throws `refused` if one of the machines had data as a node, unless the operator allows the loss. */
 async function refuseDataHolders(ws: Workspace, machines: readonly Machine[]): Promise<void> {
-  if (machines.length === 0 || ws.choice.allowDataLoss || !(await hasSwarm(ws))) return;
+  if (machines.length === 0 || ws.choice.allowDataLoss || !(await hasSwarm(ws, { isFresh: true }))) return;
 
   const record = await withSwarm(ws, ws.cluster(), (swarm) => readDataRecord(lastKnownRecords(swarm)));
   const reasons = machines.flatMap((machine) => {

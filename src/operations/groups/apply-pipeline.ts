@@ -121,7 +121,7 @@ export class ApplyPipeline implements AsyncDisposable {
     const outcomes = pipeline.take(due.flat());
     if (outcomes.length === 0) return;
     // The pipeline's own connection may predate the swarm.
-    await withSwarmAccess(ws, (access) => recordBootstrapped(access, outcomes));
+    await withSwarmAccess(ws, (access) => recordBootstrapped(access, outcomes, { mayHaveSwarm: hasSwarm }));
     if (!hasSwarm) throwBootstrapFailures(outcomes.filter(({ name }) => this.#managers.has(name)));
     const joinFailures = Object.fromEntries(outcomes.flatMap((one) => (one.ok ? [] : [[one.name, one.error.message]])));
     const results = { refused: {}, hadCapacity: [], notCreated: [], joinFailures };

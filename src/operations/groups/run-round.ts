@@ -10,6 +10,7 @@ import { outcomeError, messageWithHint } from '../../machines/outcome-error.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { forget } from '../../state/machine-records.ts';
+import { AuthorityInstaller } from '../../swarm/client/install-authority.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import { fittingTopology } from '../../planning/topology/placement.ts';
@@ -19,7 +20,7 @@ import type { StateStore } from '../../state/store.ts';
 import { machinesNamed } from '../../workspace/machines.ts';
 import { syncServicePorts, syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
-import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
+import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { changeNodes, type PreparedChange, type NodeChangeContext } from '../nodes/change-nodes.ts';
 import { activate } from '../tasks/drain.ts';
@@ -100,7 +101,9 @@ export async function runRound(
   const has = (operation: Step['do']): boolean => steps.some((step) => step.do === operation);
   const { link } = ws.choice;
   link?.reads.end();
-  using _changing = has('init') || has('upgrade') || NODE_STEPS.some(has) ? link?.changingManagers() : undefined;
+  const changesManagers = has('init') || has('upgrade') || NODE_STEPS.some(has);
+  const onlyAdds = has('init') || steps.every((step) => step.do === 'promote');
+  using _changing = changesManagers ? link?.changingManagers({ onlyAdds }) : undefined;
 
   if (has('init')) return await form(ws, observed, { steps, besideJoins: options.besideJoins });
   if (has('upgrade')) return await upgradeEngines(ctx, steps, options, results);
@@ -152,7 +155,18 @@ async function form(ws: Workspace, { members }: ObservedState, round: FormRound)
   // Use the actual datacenters, because a cloud may choose zones itself.
   const machines = names.map((name) => ({ name, datacenter: members.get(name)?.place ?? '' }));
   const topology = fittingTopology(names.length, machines);
-  throwFirst(await formSwarm(ws, { topology, names }, round), 'added as managers');
+  const run = async (installer?: AuthorityInstaller): Promise<void> =>
+    throwFirst(await formSwarm(ws, { topology, names }, { ...round, installer }), 'added as managers');
+
+  // An earlier login could race with the bootstrap's own to replace the machine's temporary host key.
+  const first = ws.cluster().state.machines[names[0] ?? ''];
+  if (first === undefined || ws.choice.prepared?.has(first.id) !== true) return run();
+
+  // The login takes as many round trips as the checks that precede the CA's installation.
+  await withSwarmAccess(ws, async (access) => {
+    await using installer = new AuthorityInstaller(access, first);
+    await run(installer);
+  });
 }
 
 async function create(

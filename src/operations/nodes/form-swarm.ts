@@ -5,6 +5,7 @@ import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Action, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
+import type { AuthorityInstaller } from '../../swarm/client/install-authority.ts';
 import { formWork } from '../../swarm/nodes/form.ts';
 import { type FormPlan, planForm } from '../../planning/swarm/form-plan.ts';
 import type { Joined } from '../../swarm/nodes/join.ts';
@@ -49,6 +50,8 @@ export interface FormRound {
   readonly steps: readonly Step[];
   /** Runs while the other managers join the first one. `joined` settles when they have finished. */
   readonly besideJoins?: ((joined: Promise<unknown>) => Promise<unknown>) | undefined;
+  /** A login on the first manager that is already opening. */
+  readonly installer?: AuthorityInstaller | undefined;
 }
 
 interface Planned extends Preview {
@@ -86,7 +89,7 @@ function form(ws: Workspace, request: FormRequest, round?: FormRound): Promise<O
     if (!plan.begun && hasEngines(access, plan.managers))
       for (const text of networkAdvice(network, plan.managers)) ws.tell('network_kind', text);
     const formed = await ws.during('form', 'forming the swarm', plan.managers.length, async (report) => {
-      const { bootstrap, init, join, end } = formWork(access, plan, report);
+      const { bootstrap, init, join, end } = formWork(access, plan, report, round?.installer);
       const open = async (): Promise<void> => void (await applyRules(ws, store, network));
       // A round has no steps for firewall rules and bootstrapping, so its `init` includes both.
       const prepareAndInit = async (): Promise<void> => {
@@ -119,7 +122,9 @@ function form(ws: Workspace, request: FormRequest, round?: FormRound): Promise<O
       return waits ? confirmManagers({ ...access, report }, outcomes) : outcomes;
     });
     await warnAboutSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
-    if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, request.names);
+    // The workers that have joined beside the managers get no check of their own.
+    const joined = round?.besideJoins === undefined ? request.names : Object.keys(store.state.machines);
+    if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, joined);
     return formed;
   };
   return withSwarmAccess(ws, operation, ws.choice.dryRun ? [] : request.names);

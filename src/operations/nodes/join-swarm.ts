@@ -98,7 +98,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       return runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
     });
     if (hasEngines(access, machines)) {
-      await warnAfterJoin(ws, swarm, request.names);
+      if (request.joiningManagers === undefined) await warnAfterJoin(ws, swarm, request.names);
       await warnOfJoinerConflicts(ws, swarm, machines);
     }
     if (request.role !== 'manager' || !hasEngines(access, machines)) return joined;
@@ -161,13 +161,17 @@ async function planFor(
   if (hasEngines(access, machines))
     await Promise.all([guardJoiners(ws, swarm, machines), refuseLockout(swarm, machines)]);
   if (heirOf !== undefined) await requireAddressTakeover(swarm, names, heirOf);
+
+  const bare = joinersToBootstrap(access, machines).map(({ name }) => name);
+  // A bootstrap would restart the agents, or outlast the connections.
+  if (bare.length === 0 && !ws.choice.dryRun) swarm.connectAhead(names.slice(0, access.limit));
+
   const { workers } = await swarm.cluster('cluster.status', {});
   const newWorkers = role === 'manager' || !hasEngines(access, machines) ? 0 : machines.length;
   const before = survey.voters.length + workers.total;
   await warnAboutSmallManagers(ws, swarm, before + machines.length, before);
   const isLarge = drainsManagers(request.drain, workers.total, workers.total + newWorkers);
   const drains = isLarge ? survey.voters.map(({ name }) => name) : [];
-  const bare = joinersToBootstrap(access, machines).map(({ name }) => name);
   return {
     steps: joinSteps({ names, bare, role, drains, heirOf, why }, survey),
     network: await planPaths(

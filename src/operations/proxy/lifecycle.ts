@@ -82,6 +82,7 @@ export async function applyProxySection(input: ApplyInput, swarm: Swarm): Promis
   const { isEnabled } = await proxyRecord.value(swarm);
   if (!changes.own && !(isEnabled && changes.any)) return;
 
+  ws.choice.link?.reads.end();
   // The session of `apply` has not met the machines that it has created.
   await withSwarm(ws, ws.cluster(), async (current) => {
     const { applyProxySettings } = await import('./manage-proxy.ts');

@@ -60,14 +60,18 @@ export class CommandLink implements Disposable {
     return this.#changes > 0;
   }
 
-  /** Until the result is disposed, each step surveys the managers itself. For steps that change or restart them. */
-  changingManagers(): Disposable {
+  /**
+   * Until the result is disposed, each step surveys the managers itself. For steps that change or restart them. With
+   * `onlyAdds`, the current managers keep running, so their connections stay in use afterwards.
+   */
+  changingManagers({ onlyAdds = false } = {}): Disposable {
     this.#changes += 1;
     this.forgetObservations();
     return {
       [Symbol.dispose]: () => {
         this.#changes -= 1;
-        this.clear();
+        if (onlyAdds) this.forgetObservations();
+        else this.clear();
       },
     };
   }

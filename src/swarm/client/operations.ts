@@ -34,7 +34,7 @@ export async function bootstrapAll(
   const standings = await readRecordedIdentities(swarm, (choice.renew ?? false) !== false);
   const install = access.agents?.install ?? executeBootstrap;
   const outcomes = await install({ ...bootstrapOrder(access, standings, report), machines, ...choice });
-  await recordBootstrapped(access, outcomes, choice.dryRun);
+  await recordBootstrapped(access, outcomes, { dryRun: choice.dryRun });
   return outcomes;
 }
 

@@ -5,11 +5,17 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { recordCertificates } from './record-certificates.ts';
 import type { SwarmAccess } from './access.ts';
 
+interface RecordOptions {
+  readonly dryRun?: boolean | undefined;
+  /** False if the caller has just searched for a swarm and found none. A join records the certificate later. */
+  readonly mayHaveSwarm?: boolean;
+}
+
 /** Pins the keys of bootstrapped agents, and records their certificates and versions in the cluster. */
 export async function recordBootstrapped(
   access: SwarmAccess,
   outcomes: readonly Outcome<Bootstrapped>[],
-  dryRun = false,
+  { dryRun = false, mayHaveSwarm = true }: RecordOptions = {},
 ): Promise<void> {
   const { swarm } = access;
   if (!dryRun) access.onBootstrapped?.(outcomes);
@@ -21,7 +27,7 @@ export async function recordBootstrapped(
   );
   swarm.cache.learnAgents(agents);
   const signed = outcomes.flatMap((one) => (one.ok && one.value.signed !== null ? [one.value.signed] : []));
-  if (signed.length > 0) await recordCertificates(access, signed);
+  if (signed.length > 0 && mayHaveSwarm) await recordCertificates(access, signed);
   // A machine outside the swarm receives the revocation list with any call.
   if (signed.length > 0 && swarm.cache.revoked.length > 0) await swarm.healths(agents.map(({ machine }) => machine));
   if (!dryRun)

@@ -11,13 +11,21 @@ import type { Report } from '../../machines/progress.ts';
 import type { Action } from '../../planning/steps/step.ts';
 import { joinReady, type Joined } from './join.ts';
 import { needBootstrapped, unprepared } from '../client/operations.ts';
-import { handOverAuthority } from '../client/install-authority.ts';
+import { type AuthorityInstaller, handOverAuthority } from '../client/install-authority.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import { chooseBlocks, type Blocks } from '../network/subnets.ts';
 import type { FormPlan } from '../../planning/swarm/form-plan.ts';
 
-/** The actions that make machines managers. `end` returns their outcomes, in the order in which they were named. */
-export function formWork(access: SwarmAccess, { managers, first, begun }: FormPlan, report: Report) {
+/**
+ * The actions that make machines managers. `end` returns their outcomes, in the order in which they were named.
+ * `installer` is a login on the first manager that the caller has already started.
+ */
+export function formWork(
+  access: SwarmAccess,
+  { managers, first, begun }: FormPlan,
+  report: Report,
+  installer?: AuthorityInstaller,
+) {
   const { swarm } = access;
   const formed = new Map<string, Outcome<Joined>>();
   const isThere = (already: boolean): void => {
@@ -31,6 +39,8 @@ export function formWork(access: SwarmAccess, { managers, first, begun }: FormPl
     const request = { machines, role: 'manager', managers: by } as const;
     const joined = await joinReady({ ...access, limit: machines.length }, request, new Map(), report);
     for (const outcome of joined) formed.set(outcome.name, outcome);
+    // The survey at the end asks the new managers.
+    swarm.connectAhead(joined.flatMap(({ name, ok }) => (ok ? name : [])));
     miss(outcomeError(joined, 'added as managers')?.message ?? '');
   };
   const bootstrap = async (): Promise<void> => {
@@ -43,9 +53,13 @@ export function formWork(access: SwarmAccess, { managers, first, begun }: FormPl
     await swarm.recordOwn();
     isThere(true);
   };
-  const init = async (): Promise<void> => isThere((await initSwarm(access, first, report)).already);
+  const init = async (): Promise<void> => {
+    const { already } = await initSwarm(access, first, report, { installer });
+    isThere(already);
+    swarm.connectAhead(managers.map(({ name }) => name));
+  };
   const end = async (): Promise<Outcome<Joined>[]> => {
-    swarm.forgetSurvey();
+    swarm.renewSurvey();
     await swarm.survey();
     return managers.map(({ name }) => formed.get(name) as Outcome<Joined>);
   };
@@ -61,12 +75,18 @@ export const SAYS = {
 /** How long the first manager may take to lead, and its engine to make Docker's swarm, ms. */
 const INIT_MS = 120_000;
 
+interface InitOptions {
+  /** The subnets to use, instead of choosing free ones. */
+  readonly blocks?: Blocks | undefined;
+  readonly installer?: AuthorityInstaller | undefined;
+}
+
 /** Makes the machine, which has its agent, the first manager. A repeat finds it done. */
 export async function initSwarm(
   access: SwarmAccess,
   machine: Machine,
   report: Report,
-  given?: Blocks,
+  { blocks: given, installer }: InitOptions = {},
 ): Promise<{ already: boolean }> {
   const { swarm } = access;
   report({ note: `initializing the swarm on ${machine.name}` });
@@ -76,7 +96,9 @@ export async function initSwarm(
       machine: machine.name,
       hint: cmd`belt swarm promote ${machine.name}`,
     });
-  const [, blocks] = await together(handOverAuthority(access, machine), given ?? chooseBlocks(access));
+
+  const installed = installer?.install() ?? handOverAuthority(access, machine);
+  const [, blocks] = await together(installed, given ?? chooseBlocks(access));
   const founded = await swarm.node(machine.name, 'node.init', blocks, { timeoutMs: INIT_MS });
   const manager = { name: machine.name, id: founded.id, address: agentAddress(machine) };
   swarm.cache.learnManagers([manager], machine.name, { mesh: blocks.mesh !== undefined });

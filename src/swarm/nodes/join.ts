@@ -8,6 +8,7 @@ import { ownAddress } from '../../planning/network/reach.ts';
 import { asBeltError, BeltError, isBeltError, type ErrorCode, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { runAll } from '../../concurrency/run-all.ts';
+import { together } from '../../concurrency/together.ts';
 import type { Report } from '../../machines/progress.ts';
 import { bootstrapAll, unbootstrapped, unprepared } from '../client/operations.ts';
 import type { SwarmAccess } from '../client/access.ts';
@@ -82,12 +83,11 @@ export async function joinReady(
 ): Promise<Outcome<Joined>[]> {
   const { swarm } = access;
   const machines = request.machines.filter(({ name }) => !failed.has(name));
-  const [{ token }, { nodes }] = await Promise.all([
-    swarm.cluster('token.show', { role: request.role }),
-    swarm.cluster('cluster.nodes', {}),
-  ]);
+  const [[{ token }, { nodes }], check] = await together(
+    Promise.all([swarm.cluster('token.show', { role: request.role }), swarm.cluster('cluster.nodes', {})]),
+    preflight(access, { ...request, machines: request.areMembers ? [] : machines }, report),
+  );
   const listed = new Map(nodes.map(({ name, id }) => [name, id]));
-  const check = await preflight(access, { ...request, machines: request.areMembers ? [] : machines }, report);
   report({ done: 0, failed: 0, total: request.machines.length, note: 'joining the swarm' });
   const managersFor = swarm.addressesFor(request.managers);
   const rounds = new Rounds(access, report, (machine) =>
@@ -211,8 +211,8 @@ async function preflight(
   ]);
   return async (machine, managers) => {
     if (!joiners.has(machine)) return [];
-    const warnings = await checkRoutes(swarm, machine.name, blocks, managers);
-    return [...warnings, ...(await tryPorts(machine, managers))];
+    const warnings = await together(checkRoutes(swarm, machine.name, blocks, managers), tryPorts(machine, managers));
+    return warnings.flat();
   };
 }
 

@@ -6,6 +6,8 @@ interface Answers {
   readonly lists: Sweep[];
   /** Every machine was asked for its managers. */
   readonly searched: true;
+  /** The machines that this folder has contacted reported no managers. */
+  readonly noSwarm: true;
 }
 
 interface Asker {
