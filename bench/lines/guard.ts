@@ -38,6 +38,7 @@ async function create(program: string, machines: number): Promise<Cost> {
 
 export async function guard(baseline: string, rounds: number, choice: LiveOptions): Promise<void> {
   const ratios = { '--help': [], create: [], 'swarm join': [] };
+  const memoryRatios = { create: [], 'swarm join': [] };
   for (let round = 0; round < rounds; round += 1) {
     const own = round % 2;
     const programs = [path.resolve(baseline)].toSpliced(own, 0, PROGRAM);
@@ -48,6 +49,10 @@ export async function guard(baseline: string, rounds: number, choice: LiveOption
       costs['swarm join'].push(await measureJoin({ ...choice, cli: program }));
     }
     for (const [name, both] of Object.entries(costs)) ratios[name].push(both[own].wallMs / both[1 - own].wallMs);
+    for (const [name, all] of Object.entries(memoryRatios))
+      all.push(costs[name][own].peakMb / costs[name][1 - own].peakMb);
   }
   for (const [name, all] of Object.entries(ratios)) console.log(`${name}: ${describeRatios(all, 'the baseline')}`);
+  for (const [name, all] of Object.entries(memoryRatios))
+    console.log(`${name}, peak memory: ${describeRatios(all, 'the baseline')}`);
 }
