@@ -1,6 +1,15 @@
 /** Reads images from the Docker Engine on the operator's computer. */
 import { createHash } from 'node:crypto';
-import { createReadStream, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs';
+import {
+  createReadStream,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statfsSync,
+  statSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
@@ -26,6 +35,7 @@ const Inspected = v.pipe(
   v.object({
     Id: Digest,
     RepoDigests: v.nullish(v.array(v.string()), []),
+    Size: v.optional(v.number()),
     Os: v.optional(v.string(), ''),
     Architecture: v.optional(v.string(), ''),
     /** Only in the containerd image store, where one image can have several platforms. */
@@ -142,6 +152,18 @@ export function indexBlob(images: readonly { readonly platform: string; readonly
   );
   const annotations = { [BLOBS_ANNOTATION]: JSON.stringify(inner) };
   return memoryBlob(Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType: INDEX_TYPE, manifests, annotations })));
+}
+
+const EXPORTS_MAX = 8;
+
+/** How many of these images can be exported at the same time, in at most half of the free temporary space. */
+export function exportsAtOnce(images: readonly (readonly LocalImage[])[]): number {
+  const sizeOf = (variants: readonly LocalImage[]): number =>
+    variants.reduce((sum, { Size = Number.POSITIVE_INFINITY }) => sum + Size, 0);
+  const largest = Math.max(1, ...images.map(sizeOf));
+
+  const { bavail, bsize } = statfsSync(tmpdir());
+  return Math.min(EXPORTS_MAX, Math.max(1, Math.floor((bavail * bsize) / 2 / largest)));
 }
 
 /** Exports an image with `docker save`, with an index if it has several platforms. The same image gives the same blobs. */

@@ -2,18 +2,27 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 
+import { forEach } from '../../concurrency/fan-out.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import { imageReference } from '../../planning/images/reference.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { BlobUploads } from '../../swarm/images/blob-uploads.ts';
 import { holdersOf, imageStores, readCatalog, storeStatuses, updateCatalog } from '../../swarm/images/catalog.ts';
 import type { ImageStore } from '../../swarm/images/store-client.ts';
 import { IMAGE_LIMITS, Manifest, type StoredImage } from '../../swarm-agent/protocol/images.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { withEngines } from '../engines/require-engines.ts';
-import { type Blob, findVariants, identityOf, type LocalImage, saveLocalImage } from '../engines/local-image.ts';
+import {
+  type Blob,
+  exportsAtOnce,
+  findVariants,
+  identityOf,
+  type LocalImage,
+  saveLocalImage,
+} from '../engines/local-image.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { isRunnable, platformsOf } from '../../planning/stacks/platforms.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
@@ -62,17 +71,23 @@ export async function uploadImages(
   const [catalog, stores] = await Promise.all([listed ?? readCatalog(swarm), imageStores(swarm, ws.signal)]);
   const statuses = catalog.length === 0 ? [] : await storeStatuses(stores, null, ws.signal);
   const stored = new Map(catalog.filter((one) => holdersOf(statuses, one).length > 0).map((one) => [one.id, one]));
-  const pushed: (PushedImage & StoredImage)[] = [];
+
+  const missing = new Map<string, NamedImage>();
   for (const [name, variants] of images) {
     const id = identityOf(variants);
     const known = stored.get(id);
     if (known) await warnOfUploadedKeys(ws, { name, digest: known.digest }, variants);
-    const { image, uploadedBytes } = known
-      ? { image: known, uploadedBytes: 0 }
-      : await uploadImage(ws, stores, name, variants);
-    stored.set(id, image);
-    pushed.push({ ...image, name, reference: imageReference({ name, digest: image.digest }), uploadedBytes });
+    else if (!missing.has(id)) missing.set(id, { name, variants });
   }
+
+  const uploaded = await uploadMissing(ws, stores, [...missing.values()]);
+  for (const { image } of uploaded.values()) stored.set(image.id, image);
+  const pushed = [...images].flatMap(([name, variants]) => {
+    const image = stored.get(identityOf(variants));
+    const uploadedBytes = uploaded.get(name)?.uploadedBytes ?? 0;
+    return image ? { ...image, name, reference: imageReference({ name, digest: image.digest }), uploadedBytes } : [];
+  });
+
   const copies = await requiredCopies(swarm);
   const isListed = ({ name, digest }: StoredImage): boolean =>
     catalog.findLast((one) => one.name === name)?.digest === digest;
@@ -83,26 +98,50 @@ export async function uploadImages(
   return pushed.map(({ name, reference, uploadedBytes }) => ({ name, reference, uploadedBytes }));
 }
 
-function uploadImage(
+interface NamedImage {
+  readonly name: string;
+  readonly variants: readonly LocalImage[];
+}
+
+interface UploadedImage {
+  readonly image: StoredImage;
+  readonly uploadedBytes: number;
+}
+
+/** Uploads several images at once, so that they share their round trips. Returns the results by name. */
+async function uploadMissing(
   ws: Workspace,
   stores: readonly ImageStore[],
-  name: string,
-  variants: readonly LocalImage[],
-): Promise<{ readonly image: StoredImage; readonly uploadedBytes: number }> {
-  return ws.during('copy', `uploading ${name}`, null, async (report) => {
-    report({ note: 'reading the image' });
-    using saved = await saveLocalImage(ws.ports, name, variants);
-    await refuseImageWithKeys(ws, name, saved.blobs);
-    const uploadedBytes = await uploadBlobs(stores, saved.blobs, ws.signal, (done) =>
-      report({ done, total: saved.blobs.length, note: '' }),
-    );
-    const bytes = saved.blobs.reduce((sum, { size }) => sum + size, 0);
-    const digest = saved.blobs.at(-1)?.digest ?? '';
-    return {
-      image: { name: name.slice(-100), id: identityOf(variants), digest, bytes, pushedAt: ws.ports.now() },
-      uploadedBytes,
+  images: readonly NamedImage[],
+): Promise<Map<string, UploadedImage>> {
+  const uploaded = new Map<string, UploadedImage>();
+  if (images.length === 0) return uploaded;
+
+  const uploads = uploadsTo(stores, ws.signal);
+  const title = images.length === 1 ? `uploading ${images[0]?.name}` : `uploading ${images.length} images`;
+  await ws.during('copy', title, null, (report) => {
+    const blobs = { done: 0, total: 0 };
+    const upload = async ({ name, variants }: NamedImage): Promise<void> => {
+      using saved = await saveLocalImage(ws.ports, name, variants);
+      await refuseImageWithKeys(ws, name, saved.blobs);
+
+      blobs.total += saved.blobs.length;
+      report({ ...blobs, note: '' });
+      const uploadedBytes = await ensureBlobs(uploads, saved.blobs, ws.signal, () => {
+        blobs.done += 1;
+        report(blobs);
+      });
+
+      const bytes = saved.blobs.reduce((sum, { size }) => sum + size, 0);
+      const digest = saved.blobs.at(-1)?.digest ?? '';
+      const image = { name: name.slice(-100), id: identityOf(variants), digest, bytes, pushedAt: ws.ports.now() };
+      uploaded.set(name, { image, uploadedBytes });
     };
+
+    report({ note: images.length === 1 ? 'reading the image' : 'reading the images' });
+    return forEach(images, exportsAtOnce(images.map(({ variants }) => variants)), upload);
   });
+  return uploaded;
 }
 
 const Platform = v.pipe(
@@ -128,35 +167,37 @@ export async function storedPlatforms(ws: Workspace, swarm: Swarm, digest: strin
   return [];
 }
 
-const CHECKS_MAX = 32;
-const UPLOADS_MAX = 4;
-
-/** Uploads the blobs that the first store lacks. Resolves with the number of bytes sent. */
-export async function uploadBlobs(
-  [store]: readonly ImageStore[],
-  blobs: readonly Blob[],
-  signal: AbortSignal,
-  onDone: (done: number) => void = () => undefined,
-): Promise<number> {
+function uploadsTo([store]: readonly ImageStore[], signal: AbortSignal): BlobUploads {
   if (store === undefined)
     throw new BeltError('no_quorum', 'No manager is reachable', { hint: cmd`belt swarm status` });
-  const distinct = [...new Map(blobs.map((blob) => [blob.digest, blob])).values()];
-  const nameOf = ({ digest }: Blob): string => digest;
+  return new BlobUploads(store, signal);
+}
 
-  const checks = await runAll(distinct, ({ digest }) => store.has(digest), { limit: CHECKS_MAX, signal, nameOf });
-  throwFailure(checks);
-  const stored = new Set(checks.flatMap((one) => (one.ok && one.value ? one.name : [])));
-  onDone(stored.size);
-
-  const missing = distinct.filter(({ digest }) => !stored.has(digest));
-  const outcomes = await runAll(missing, ({ digest, size, open }) => store.upload(digest, size, open()), {
-    limit: UPLOADS_MAX,
+/** Resolves with the number of bytes sent. After a failure, it waits for the other blobs and then throws. */
+async function ensureBlobs(
+  uploads: BlobUploads,
+  blobs: readonly Blob[],
+  signal: AbortSignal,
+  onDone: () => void,
+): Promise<number> {
+  const outcomes = await runAll(blobs, (blob) => uploads.ensure(blob), {
+    // `uploads` has the limits.
+    limit: Math.max(1, blobs.length),
     signal,
-    nameOf,
-    onDone: (_outcome, done) => onDone(stored.size + done),
+    nameOf: ({ digest }) => digest,
+    onDone: ({ ok }) => ok && onDone(),
   });
   throwFailure(outcomes);
   return outcomes.reduce((sum, one) => sum + (one.ok ? one.value : 0), 0);
+}
+
+/** Uploads the blobs that the first store lacks. Resolves with the number of bytes sent. */
+export async function uploadBlobs(
+  stores: readonly ImageStore[],
+  blobs: readonly Blob[],
+  signal: AbortSignal,
+): Promise<number> {
+  return ensureBlobs(uploadsTo(stores, signal), blobs, signal, () => undefined);
 }
 
 /** Two copies survive the loss of any one manager. */
