@@ -1,6 +1,7 @@
 /** Reads belt's state, Docker's Swarm state and the cluster's folder for a backup of any format. */
 import { existsSync, readFileSync } from 'node:fs';
 
+import { together } from '../../concurrency/together.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { readUserText } from '../../files/user-text.ts';
 import { operatorKeysIn, portableConfig, withSettings } from '../../config/portable-config.ts';
@@ -57,13 +58,13 @@ export async function captureSwarm(
     quorum,
   });
   const records = quorum ? swarm : lastKnownRecords(swarm);
-  const data = [...(await readDataRecord(records)).values()];
+  const [data, folder] = await together(readDataRecord(records), currentFolder(ws, records));
   const backup = {
     agents,
     docker,
-    data,
+    data: [...data.values()],
     machines: Object.values(ws.cluster().state.machines),
-    folder: await currentFolder(ws, records),
+    folder,
   };
   return { backup, quorum, failure, warnings };
 }
@@ -71,11 +72,10 @@ export async function captureSwarm(
 /** {@link folderOf}, with what a restore requires to find and trust the volume backups. */
 export async function currentFolder(ws: Workspace, records: RecordClient): Promise<ClusterFolder> {
   const cluster = ws.cluster();
-  const { schedule, last } = await readVolumeBackups(records);
+  const [{ schedule, last }] = await together(readVolumeBackups(records), learnFacts(ws, records));
   const volumeDestinations = [...new Set([schedule, ...last].flatMap((one) => one?.to ?? []))].sort().slice(-20);
   const isUnattended = schedule !== null || cluster.state.hasController === true;
 
-  await learnFacts(ws, records);
   const folder = folderOf(ws, cluster);
   const config = withSettings(folder.config, (await ws.settings()).facts?.overrides ?? {});
   const { facts } = readFactsCache(ws);

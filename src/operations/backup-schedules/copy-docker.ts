@@ -1,4 +1,6 @@
 /** Copies Docker's Swarm state from one of the managers. */
+import { HeadStart } from '../../concurrency/head-start.ts';
+import { together } from '../../concurrency/together.ts';
 import { asBeltError, BeltError, isBeltError } from '../../errors.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../swarm/nodes/backup-source.ts';
@@ -37,8 +39,11 @@ export async function copyDocker(
   if (machines.size === 0) return { docker: null, failure: null, warnings: [] };
   let failure: BeltError | null = null;
   try {
-    const managers = dockerManagers(await swarm.engine({ method: 'GET', path: '/nodes' }), machines);
-    const [holds, last] = await Promise.all([countOf(swarm), quorum ? lastSource(swarm) : null]);
+    const [nodes, [holds, last]] = await together(
+      swarm.engine({ method: 'GET', path: '/nodes' }),
+      together(countOf(swarm), quorum ? lastSource(swarm) : null),
+    );
+    const managers = dockerManagers(nodes, machines);
     const sources = rankSources({ managers, leader, last });
     if (cold && sources[0] !== undefined) await confirmStop(ws, swarm, sources[0], canSpare(managers));
     // A busy manager can miss the time limit of the freeze, so the only one gets as many attempts as three would.
@@ -89,8 +94,10 @@ async function copyFrom(
   if (machine === undefined)
     throw new BeltError('unknown_machine', `Machine ${name} not found in the local state`, { machine: name });
   const remote = new RemoteAccess(ws, ws.cluster());
+  const connecting = remote.connect(machine, ws.signal);
+  await using _login = new HeadStart(connecting);
   const act = async (): Promise<FolderCopy> => {
-    await using connection = await remote.connect(machine, ws.signal);
+    const connection = await connecting;
     const copied = await copySwarm(connection, machine, { cold, signal: ws.signal });
     await checkFolder(copied.folder, `the copy of ${name}`);
     return copied;

@@ -3,9 +3,11 @@ import { KINDS } from './kinds.ts';
 import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
 import type { NamedRecord, RecordClient } from '../../swarm/records/cluster-record.ts';
 import { scalingRecord } from '../../swarm/autoscaling/record.ts';
-import { eachOf } from '../../concurrency/fan-out.ts';
+import { eachOf, gather } from '../../concurrency/fan-out.ts';
 
 type SavedRecords = ClusterSetup['records'];
+
+const CONCURRENCY = 16;
 
 const COPIED: readonly NamedRecord[] = [
   scalingRecord,
@@ -19,10 +21,8 @@ export function savedRecords(records: SavedRecords): RecordClient {
   return { cluster: read as RecordClient['cluster'] };
 }
 
-async function copiedNames(source: RecordClient): Promise<string[]> {
-  const names: string[] = [];
-  for (const record of COPIED) names.push(...(await record.storedNames(source)));
-  return names;
+function copiedNames(source: RecordClient): Promise<string[]> {
+  return gather(COPIED, CONCURRENCY, (record) => record.storedNames(source));
 }
 
 export async function captureRecords(swarm: RecordClient): Promise<SavedRecords> {

@@ -2,12 +2,14 @@
  * Crash-consistent restic snapshots without a second copy on the node's disk. The data is saved while it is in use.
  * Whatever changed meanwhile is saved again while its containers are paused.
  */
+import { forEach } from '../../concurrency/fan-out.ts';
+import { together } from '../../concurrency/together.ts';
 import { BeltError, failureIn } from '../../errors.ts';
 import type { Chunks } from '../../files/object-streams.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import type { DataLock } from '../volumes/data-lock.ts';
 import { type ResticRun, runRestic, type ScriptRunner } from './relay.ts';
-import type { Repository } from './repository.ts';
+import type { Repository, RestRequest } from './repository.ts';
 
 export interface SnapshotTarget {
   /** A volume or a path. */
@@ -23,6 +25,8 @@ export interface SnapshotTarget {
 export interface SnapshotOptions {
   readonly tag: string;
   readonly pauses: boolean;
+  /** How many targets a live pass saves at once. Default: 1. */
+  readonly slots?: number;
   readonly report: (note: string) => void;
 }
 
@@ -31,6 +35,8 @@ const LIVE = { passes: 4, kb: 64 * 1024 } as const;
 /** For each attempt, how long one request to the destination may take before the containers are unpaused, ms. */
 const STALL_MS = [5_000, 15_000, 60_000] as const;
 const PAUSE_MS_MAX = 1_800_000;
+/** Any request but restic's connection test, which has a short time limit, and those for `config`. */
+const REPOSITORY_CONTENT = /^\/\w+\//;
 
 export class ResticSnapshot {
   /** The longest pause, ms. */
@@ -59,9 +65,7 @@ export class ResticSnapshot {
   /** Returns the targets that have changed since the last pass began. */
   async #saveLive(targets: readonly SnapshotTarget[]): Promise<SnapshotTarget[]> {
     for (let [pass, before] = [1, Number.POSITIVE_INFINITY]; ; pass += 1) {
-      await this.#lock.mark();
-      for (const target of targets) await this.#save(target);
-      const changes = await this.#lock.changes();
+      const changes = await this.#livePass(targets);
       const kb = [...changes.values()].reduce((sum, one) => sum + one, 0);
       // restic also fails if a file vanishes under it, which the next pass corrects.
       const changed = targets.filter((one) => changes.has(one.source) && mayRepeat(one));
@@ -71,6 +75,28 @@ export class ResticSnapshot {
       if (isSettled || changed.length === 0 || pass === LIVE.passes) return changed;
       before = kb;
     }
+  }
+
+  /**
+   * Returns what has changed while restic was reading. restic starts while the mark is set, because it reads no data
+   * without its key and index. It has read everything when it writes the snapshot, so the changes are listed then.
+   */
+  async #livePass(targets: readonly SnapshotTarget[]): Promise<Map<string, number>> {
+    const marked = this.#lock.mark();
+    const unread = new Set(targets);
+    let changes: Promise<Map<string, number>> | undefined;
+
+    const save = (target: SnapshotTarget): Promise<void> =>
+      this.#save(target, async (request, answer) => {
+        if (REPOSITORY_CONTENT.test(request.path)) await marked;
+        if (writesSnapshot(request) && unread.delete(target) && unread.size === 0) {
+          changes = this.#lock.changes();
+          changes.catch(() => undefined);
+        }
+        return answer();
+      });
+    await together(marked, forEach(targets, this.#options.slots ?? 1, save));
+    return changes ?? this.#lock.changes();
   }
 
   /** The pause starts when restic has derived its key, and ends when it has read everything. False if it was cut short. */
@@ -99,10 +125,10 @@ export class ResticSnapshot {
       isCutShort = true;
       resume().catch(() => undefined);
     };
-    const around: ResticRun['around'] = async ({ method, path }, answer) => {
-      if (path === '/index/') paused ??= pause();
+    const around: ResticRun['around'] = async (request, answer) => {
+      if (request.path === '/index/') paused ??= pause();
       await paused;
-      if (method === 'POST' && path.startsWith('/snapshots/') && queue.length === 0) await resume();
+      if (writesSnapshot(request) && queue.length === 0) await resume();
       const stall = setTimeout(cutShort, stallMs);
       const reply = await answer().finally(() => clearTimeout(stall));
       return reply.body === undefined ? reply : { ...reply, body: watched(reply.body, stallMs, cutShort) };
@@ -117,7 +143,7 @@ export class ResticSnapshot {
     return (await resume()) && !isCutShort;
   }
 
-  async #save(target: SnapshotTarget, around: ResticRun['around'] = (_request, answer) => answer()): Promise<void> {
+  async #save(target: SnapshotTarget, around: NonNullable<ResticRun['around']>): Promise<void> {
     const { source, repository, password, snapshot: parent } = target;
     const { tag, report, pauses } = this.#options;
     const session = { repository, password, access: 'append' } as const;
@@ -146,6 +172,8 @@ export class ResticSnapshot {
     else target.snapshot = written.slice(-64);
   }
 }
+
+const writesSnapshot = ({ method, path }: RestRequest): boolean => method === 'POST' && path.startsWith('/snapshots/');
 
 const mayRepeat = ({ failure }: SnapshotTarget): boolean => failure === undefined || failure.code === 'remote_command';
 

@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -42,7 +43,7 @@ describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through t
   const take = (lock, own = target) =>
     new ResticSnapshot(
       node,
-      { mark() {}, changes: () => new Map(), ...lock },
+      { mark() {}, changes: async () => new Map(), ...lock },
       { tag: 'test', pauses: true, report() {} },
     ).take([own]);
   const extract = (name) =>
@@ -100,6 +101,40 @@ describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through t
     expect(target.failure).toBeUndefined();
     expect(reads.length).toBeLessThan(30);
     rmSync(`${data}/tree`, { recursive: true });
+  });
+
+  test('restic reads nothing before the mark, and everything before the changes are listed', async () => {
+    const { repository } = target;
+    const configRead = Promise.withResolvers();
+    const requests = [];
+    const observed = new Repository(repository.store, repository.files);
+    observed.answer = (request, access) => {
+      requests.push(request.path);
+      if (request.path === '/config') configRead.resolve();
+      return Repository.prototype.answer.call(observed, request, access);
+    };
+    target.repository = observed;
+
+    const mark = async () => {
+      await configRead.promise;
+      // Long enough for restic to ask for its key.
+      await sleep(300);
+      expect(requests.at(-1)).toBe('/config');
+      writeFileSync(`${data}/log`, 'before the mark');
+    };
+    const changes = async () => writeFileSync(`${data}/log`, 'after the pass') ?? new Map();
+    await take({ mark, changes });
+    expect(target.failure).toBeUndefined();
+    await extract('marked');
+    expect(readFileSync(`${folder}/marked/_data/log`, 'utf8')).toBe('before the mark');
+  });
+
+  test('a failed mark fails the pass, and leaves no snapshot', async () => {
+    const lost = new BeltError('timeout', 'lost');
+    const { store, files } = target.repository;
+    const own = { ...target, repository: new Repository(store, files) };
+    await expect(take({ mark: () => Promise.reject(lost) }, own)).rejects.toBe(lost);
+    expect(own.repository.added).toEqual([]);
   });
 
   test('a full store fails the snapshot with its own error', async () => {

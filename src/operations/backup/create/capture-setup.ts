@@ -7,7 +7,7 @@ import type { StoredImage } from '../../../swarm-agent/protocol/images.ts';
 import { ApiService } from '../../../planning/docker/objects.ts';
 import type { ClusterSetup } from '../../backup-store/cluster-setup.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import { type EarlyRead, readAhead, recordReads } from '../../../workspace/read-ahead.ts';
+import { type EarlyRead, readAgain, readAhead, recordReads } from '../../../workspace/read-ahead.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { captureRecords } from '../../resources/copied-records.ts';
 import { readControllerSetup } from '../../controller/ensure-controller.ts';
@@ -20,6 +20,15 @@ const SETUP_READS: readonly EarlyRead[] = [
   captureRecords,
 ];
 
+/**
+ * Sends the reads of {@link captureSetup}, so that they overlap with those of the images. Dispose of the result before
+ * the backup writes, because it requires fresh reads to detect a lost claim.
+ */
+export async function readSetupAhead(ws: Workspace): Promise<Disposable> {
+  await readAhead(ws, SETUP_READS);
+  return { [Symbol.dispose]: () => ws.choice.link?.reads.end() };
+}
+
 export async function captureSetup(
   ws: Workspace,
   swarm: Swarm,
@@ -28,9 +37,8 @@ export async function captureSetup(
 ): Promise<ClusterSetup> {
   const { sshKey, sshPublicKey } = ws.cluster().files;
   const captured: Partial<ClusterSetup> = {};
-  await readAhead(ws, SETUP_READS);
-  // The backup writes next, and requires fresh reads to detect a lost claim.
-  using _observation = { [Symbol.dispose]: () => ws.choice.link?.reads.end() };
+  // The download of a new layer ends the sharing of reads.
+  await readAgain(ws, SETUP_READS);
 
   for (const { backup } of KINDS) Object.assign(captured, await backup?.capture?.(swarm));
 

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import * as v from 'valibot';
 
+import { together } from '../../../concurrency/together.ts';
 import { portableConfig } from '../../../config/portable-config.ts';
 import { cmd, BeltError, isBeltError } from '../../../errors.ts';
 import { missingData } from '../../../planning/backups/coverage.ts';
@@ -15,6 +16,7 @@ import {
   nextBackupId,
   storedFilesOf,
 } from '../../../planning/backups/manifest.ts';
+import { NO_RESTORES } from '../../../planning/recovery/unfinished.ts';
 import { type DataRecord, homeOf } from '../../../planning/volumes/copies.ts';
 import type { VolumeView } from '../../../planning/volumes/locate.ts';
 import { addToHistory, type BackupCatalog, readBackupCatalog, writeManifest } from '../../../swarm/backups/catalog.ts';
@@ -25,7 +27,7 @@ import { noSwarm } from '../../../planning/swarm/survey.ts';
 import { packArchive } from '../../../swarm/recovery/backup-archive.ts';
 import { signerIn, validateRecipients } from '../../../swarm/recovery/backup-keys.ts';
 import { editDataRecord, readDataRecord, saveDataRecord } from '../../../swarm/volumes/data-record.ts';
-import { type ObservedView, readVolumeView } from '../../../swarm/volumes/read-view.ts';
+import { readVolumeView } from '../../../swarm/volumes/read-view.ts';
 import { readRoots } from '../../../workspace/cluster-credentials.ts';
 import { requireCluster } from '../../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../../workspace/propose.ts';
@@ -33,18 +35,21 @@ import { hasSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { captureSwarm, missingCaKey } from '../../backup-schedules/capture-swarm.ts';
 import { type BackupRun, withBackupRun } from '../../backup-schedules/backup-run.ts';
-import { captureSetup } from './capture-setup.ts';
+import { captureSetup, readSetupAhead } from './capture-setup.ts';
 import { rememberLocation, shareKey } from '../../backup-store/destination.ts';
-import { lostImages, saveImages } from '../data/image-layers.ts';
+import type { ClusterSetup } from '../../backup-store/cluster-setup.ts';
+import { lostImages, type SavedImages, saveImages } from '../data/image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from './save-data.ts';
 import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 import { openForWriting, shareDestination, type WriteChoice } from '../../backup-schedules/write-destination.ts';
 import { type ReleaseFacts, savedReleases, stacksUsing } from '../../../planning/backups/migrations.ts';
 import { findEntry } from '../inspect-backups.ts';
-import { readDataHistory } from '../../../swarm/records/restores.ts';
+import { readDataHistory, readRestores } from '../../../swarm/records/restores.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
 import { redact } from '../../../input/secrets.ts';
 import { CommandLink } from '../../../swarm/client/command-link.ts';
+import type { DataHistory } from '../../../planning/backups/history.ts';
+import { EarlySessions } from './early-sessions.ts';
 import { addStamps, stampData } from './stamp-data.ts';
 
 export interface CreateOptions extends WriteChoice {
@@ -99,28 +104,39 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
   propose(ws, stepOn('copy', [ws.clusterName], `back up to ${destination.to}`));
 
   await refreshInventory(ws, 'shared');
+  // No call goes to the managers while the data is saved, and an idle connection would be closed.
+  using _pings = ws.choice.link?.connections.keepOpen();
   return await withBackupRun(ws, destination, 'Backing up', async (run) => {
     await shareKey(destination, options.recipients);
-    const created = await writeFullBackup(run, { isFull: options.full, cold, name, paths, resumeMs: 0 });
-    rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
-    if (run.state.schedule === null) await shareDestination(ws, destination);
-    return created;
+
+    const onWritten = async (): Promise<void> => {
+      rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
+      if (run.state.schedule === null) await shareDestination(ws, destination);
+    };
+    return writeFullBackup(run, { isFull: options.full, cold, name, paths, resumeMs: 0, onWritten });
   });
 }
 
 interface WriteOptions extends Partial<Pick<CreateOptions, 'cold' | 'name' | 'paths'>> {
   readonly isFull: boolean;
   readonly resumeMs: number;
+  /** Runs once the backup exists, while the cluster's records are updated. */
+  readonly onWritten?: () => Promise<void>;
 }
 
 /** If the newest backup is partial and younger than `resumeMs`, only the data that it lacks is saved. */
 export async function writeFullBackup(
   base: BackupRun,
-  { isFull, resumeMs, name, cold = false, paths = [] }: WriteOptions,
+  { isFull, resumeMs, name, cold = false, paths = [], onWritten }: WriteOptions,
 ): Promise<CreatedBackup> {
   const { ws, nodes, destination, startedAt } = base;
-  const [opened, known] = await Promise.all([openCatalog(base, name), readDataHistory(nodes.swarm)]);
+  const knownHistory = readDataHistory(nodes.swarm);
+  knownHistory.catch(() => undefined);
+  const opened = await openCatalog(base, name);
   const [newest] = opened.entries;
+  await using sessions = new EarlySessions(nodes, newest?.manifest);
+  const known = await knownHistory;
+
   const resumed =
     newest && backupCondition(newest) !== 'complete' && Math.abs(startedAt - newest.manifest.takenAt) < resumeMs
       ? newest
@@ -146,18 +162,27 @@ export async function writeFullBackup(
       noteMissing({ draft }, 'node', `Failed to list the data: ${partFailure(ws, error).message}`);
     return null;
   });
-  const history = view === null ? known : await stampData(base, view, known);
+  const [restores, factsBefore] =
+    view === null ? [NO_RESTORES, []] : await together(readRestores(nodes.swarm), readFacts({ ...base, draft }));
+  const history = view === null ? known : await stampData(base, view, known, restores.data);
   const isPublished = history.length === 0 && opened.historyError === null;
   const catalog = isPublished ? opened : { ...opened, history: await addToHistory(destination, history) };
-  const run = { ...base, id, catalog, isFull, paths, draft, now: clockOf(base, catalog) };
+  const run = { ...base, id, catalog, isFull, paths, sessions, draft, now: clockOf(base, catalog) };
 
-  const releases = view === null ? [] : await saveStacks(run, view, resumed);
-  if (view !== null) await addStamps(run, view, history);
+  if (view !== null) {
+    await saveDataRecord(nodes.swarm, view);
+    await saveData(run, view, restores.data, resumed);
+  }
+
+  const reviewed = view === null ? [] : reviewData(run, view, { history, factsBefore });
+  // A cold copy of the state stops a Docker Engine that the review may ask.
+  if (cold) await reviewed;
+  const [releases, rest] = await together(reviewed, saveCluster(run, view, cold));
+
   const {
     name: cluster,
     tag: { clusterId },
   } = ws.cluster();
-  const rest = await saveCluster(run, view, cold);
   const manifest = v.parse(BackupManifest, {
     id,
     name,
@@ -174,14 +199,25 @@ export async function writeFullBackup(
   await writeManifest(destination, manifest);
   const written: CatalogEntry = { manifest, storedAt: startedAt, damage: new Map() };
   const entries = isDamaged ? (await readBackupCatalog(destination)).entries : [written, ...catalog.entries];
-  await editDataRecord(nodes.swarm, (record) => {
+
+  await together(recordBackup(run, manifest, entries), onWritten?.());
+  return { to: destination.to, entry: entries[0] ?? written, verifiedBytes, pausedMs: draft.pausedMs, view };
+}
+
+/** Notes the backup in the data record, and for the cluster's status. */
+async function recordBackup(
+  { nodes: { swarm }, destination: { to }, startedAt }: BackupRun,
+  manifest: BackupManifest,
+  entries: readonly CatalogEntry[],
+): Promise<void> {
+  const copiesNoted = editDataRecord(swarm, (record) => {
     for (const { name, node, nodeId } of manifest.data) {
       const copy = record.get(name)?.copies.find((one) => one.nodeId === nodeId);
-      if (copy !== undefined) copy.backup = { at: startedAt, node, to: destination.to };
+      if (copy !== undefined) copy.backup = { at: startedAt, node, to };
     }
   });
-  await updateBackupState(nodes.swarm, (state) => resultsOf(destination.to, entries, state));
-  return { to: destination.to, entry: entries[0] ?? written, verifiedBytes, pausedMs: draft.pausedMs, view };
+  const resultsNoted = updateBackupState(swarm, (state) => resultsOf(to, entries, state));
+  await together(copiesNoted, resultsNoted);
 }
 
 /** Throws `refused` if a backup has the name. */
@@ -202,24 +238,23 @@ function clockOf({ startedAt, elapsedMs }: BackupRun, { history }: BackupCatalog
   return () => Math.max(startedAt + Math.ceil(elapsedMs()), (history[0]?.at ?? 0) + 1);
 }
 
-/** Saves the data, and returns the releases that it belongs to. */
-async function saveStacks(
+function readFacts({ ws, nodes, draft }: Pick<SaveRun, 'ws' | 'nodes' | 'draft'>): Promise<ReleaseFacts[]> {
+  return readReleaseFacts(nodes.swarm).catch((error: unknown) => {
+    draft.warnings.push(`Failed to read the releases: ${partFailure(ws, error).message}`.slice(0, 1000));
+    return [];
+  });
+}
+
+/** Finds out what has happened while the data was saved. Returns the releases that the data belongs to. */
+async function reviewData(
   run: SaveRun,
-  view: ObservedView,
-  resumed: CatalogEntry | undefined,
+  view: VolumeView,
+  { history, factsBefore }: { readonly history: DataHistory; readonly factsBefore: readonly ReleaseFacts[] },
 ): Promise<SavedRelease[]> {
-  const { ws, nodes, draft } = run;
-  const readFacts = (): Promise<ReleaseFacts[]> =>
-    readReleaseFacts(nodes.swarm).catch((error: unknown) => {
-      draft.warnings.push(`Failed to read the releases: ${partFailure(ws, error).message}`.slice(0, 1000));
-      return [];
-    });
+  const { draft } = run;
+  const [factsAfter] = await together(readFacts(run), together(addStamps(run, view, history), noteLostImages(run)));
 
-  const before = await readFacts();
-  await saveDataRecord(nodes.swarm, view);
-  await saveData(run, view, resumed);
-
-  const releases = savedReleases(before, await readFacts());
+  const releases = savedReleases(factsBefore, factsAfter);
   for (const one of draft.data) {
     const stacks = stacksUsing(one.name, view.workload);
     one.releases ??= releases.filter(({ stack }) => stacks.includes(stack));
@@ -254,7 +289,6 @@ async function saveCluster(
   const { files } = ws.cluster();
   try {
     run.report("saving the cluster's state");
-    if (view !== null) await noteLostImages(run);
     const { backup, failure } = await captureSwarm(ws, swarm, { cold, action: 'backup' });
     const { agents, docker } = backup;
     if (view !== null) dropMovedData(draft, view.record, new Map(backup.data?.map((entry) => [entry.name, entry])));
@@ -263,8 +297,8 @@ async function saveCluster(
       noteMissing(run, 'state', "Docker's Swarm state cannot be restored, because autolock is enabled");
     if (readRoots(files)[0]?.trim() !== agents.root.trim())
       noteMissing(run, 'state', 'The backup lacks the current CA, because a rotation has not finished');
-    const { images, layers } = await saveImages(run);
-    const setup = await captureSetup(ws, swarm, images, docker !== null);
+
+    const { images, layers, setup } = await saveImagesAndSetup(run, { hasDocker: docker !== null });
     // The driver may come from a variable or a flag.
     const driver = `driver: ${(await ws.settings()).driver}`;
     const folder = backup.folder && { ...backup.folder, config: portableConfig([driver, backup.folder.config]) };
@@ -285,6 +319,15 @@ async function saveCluster(
     noteMissing(run, 'state', `Failed to back up the cluster's state: ${failure.message}`);
     return { state: null, layers: [], images: [], nodes: 0, services: null };
   }
+}
+
+async function saveImagesAndSetup(
+  run: SaveRun,
+  { hasDocker }: { readonly hasDocker: boolean },
+): Promise<SavedImages & { readonly setup: ClusterSetup }> {
+  using _reads = await readSetupAhead(run.ws);
+  const saved = await saveImages(run);
+  return { ...saved, setup: await captureSetup(run.ws, run.nodes.swarm, saved.images, hasDocker) };
 }
 
 async function* inSlices(bytes: Uint8Array): AsyncGenerator<Uint8Array> {

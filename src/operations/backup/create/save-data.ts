@@ -1,6 +1,11 @@
 /** Saves the volumes and bind mounts of a backup. A failure affects only its own data. */
-import { eachOf } from '../../../concurrency/fan-out.ts';
+import { isDeepStrictEqual } from 'node:util';
+
+import { eachOf, forEach } from '../../../concurrency/fan-out.ts';
+import { HeadStart } from '../../../concurrency/head-start.ts';
+import { createSlots, type Slots } from '../../../concurrency/slots.ts';
 import { BeltError, failureIn, isBeltError } from '../../../errors.ts';
+import { type Batch, batchesOf, batchOfOne, isSmall } from '../../../planning/backups/batches.ts';
 import {
   coverData,
   type DataSet,
@@ -29,16 +34,18 @@ import { type CheckedFile, repositoryChecks, writeEncrypted } from '../../../swa
 import { DataLock } from '../../../swarm/volumes/data-lock.ts';
 import { packedCopy, withLocalCopy } from '../../../swarm/volumes/local-copy.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
+import { compareNames } from '../../../range/compare-names.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import type { BackupRun } from '../../backup-schedules/backup-run.ts';
 import { marksOf, currentLine } from '../../../planning/backups/history.ts';
-import { readRestores } from '../../../swarm/records/restores.ts';
+import type { DataRestore } from '../../../schemas/restores.ts';
 import { runDumps } from '../../../swarm/volumes/dumps.ts';
-import { describeData } from '../../../planning/volumes/copies.ts';
+import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';
 import { RESTIC_SINCE } from '../../../swarm/volumes/restic-release.ts';
 import { listSome } from '../../../planning/volumes/messages.ts';
-import { skipsBackup } from '../../../planning/volumes/model.ts';
+import { type DataItem, skipsBackup } from '../../../planning/volumes/model.ts';
 import { omissionWarnings } from '../../../planning/volumes/omissions.ts';
+import type { EarlySessions } from './early-sessions.ts';
 
 /** A run that writes a backup. */
 export interface SaveRun extends BackupRun {
@@ -50,6 +57,7 @@ export interface SaveRun extends BackupRun {
   readonly paths: readonly string[];
   /** The leader's time, but later than every restore so far, ms since 1970. */
   readonly now: () => number;
+  readonly sessions: EarlySessions;
   /** Collects the results. */
   readonly draft: BackupDraft;
 }
@@ -67,15 +75,40 @@ export interface BackupDraft extends Pick<BackupManifest, 'data' | 'missing' | '
 type Described = Omit<SavedData, 'content'> &
   Pick<ProbedData, 'hasRawLinks'> & { readonly previous: DataVersion | undefined };
 
+/** The data as the backup found it, and its earlier versions. */
+interface Known {
+  readonly view: VolumeView;
+  readonly versions: readonly DataVersion[];
+}
+
+/** A set of a batch that is being saved. */
+interface SetJob {
+  readonly node: NodeVolumes;
+  readonly set: DataSet;
+  /** How many of its volumes are handled at once. */
+  readonly slots: number;
+  /** The lock of `expected`, which is requested together with the probes. */
+  readonly lock: HeadStart<DataLock>;
+  readonly expected: readonly string[];
+  /** For what only one set of the batch may do at a time. */
+  readonly inTurn: Slots;
+  items: readonly Described[];
+}
+
 /** Each node's uploads pass through this process's memory. */
-const NODE_CONCURRENCY = 2;
+const NODE_CONCURRENCY = { small: 4, large: 2 } as const;
 const DUMP_CONCURRENCY = 8;
 const NEARLY_EMPTY_KB = 8;
 
 /** The data of `resumed`, a partial backup, is not saved again. */
-export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogEntry | undefined): Promise<void> {
+export async function saveData(
+  run: SaveRun,
+  view: VolumeView,
+  restores: readonly DataRestore[],
+  resumed: CatalogEntry | undefined,
+): Promise<void> {
   const { draft, catalog } = run;
-  const { sets, missing, skipped } = coverData(view, (await readRestores(run.nodes.swarm)).data, run.paths);
+  const { sets, missing, skipped } = coverData(view, restores, run.paths);
   const versions = currentLine(dataVersions(catalog.entries), catalog.history);
   draft.missing.push(...missing);
   draft.skipped.push(...skipped);
@@ -89,22 +122,16 @@ export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogE
     if (done.length === volumes.length) draft.data.push(...done);
     return done.length < volumes.length;
   });
-  const saveOn = async (own: readonly DataSet[]): Promise<void> => {
-    for (const set of own)
-      await attempt(run, set, set.volumes, async () => {
-        await using node = await run.nodes.open(set.node);
-        await saveSet(run, node, set, await describeSet(run, node, set, view, versions));
-      });
-  };
 
   // A dump can take hours, so its data only joins the queue when it has finished.
+  const known = { view, versions };
   const plain = due.filter(({ dumps }) => dumps.length === 0);
-  let queue: Promise<unknown> = eachOf([...Map.groupBy(plain, ({ node }) => node).values()], saveOn, NODE_CONCURRENCY);
+  let queue = savePlainSets(run, plain, known);
   queue.catch(() => undefined);
   const dumpFirst = (set: DataSet): Promise<void> =>
     attempt(run, set, set.volumes, async () => {
       await dumpSet(run, set, view);
-      queue = queue.then(() => saveOn([set]));
+      queue = queue.then(() => saveBatch(run, batchOfOne(set), known));
       queue.catch(() => undefined);
     });
   try {
@@ -117,9 +144,65 @@ export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogE
     await queue;
   }
 
+  // The order in which the sets finish is random.
+  draft.data.sort((a, b) => compareNames(a.node, b.node) || compareNames(a.name, b.name));
   draft.warnings.push(...shrinkWarnings(draft.data, versions, view));
   const names = [...new Set(draft.skipped.map(({ name }) => name.slice(0, 200)))];
   if (names.length > 0) draft.warnings.push(`Not backed up, because of belt.backup=false: ${listSome(names)}`);
+}
+
+async function savePlainSets(run: SaveRun, sets: readonly DataSet[], known: Known): Promise<void> {
+  const saveByNode = (batches: readonly Batch[], nodesMax: number): Promise<void> => {
+    const saveInTurn = async (own: readonly Batch[]): Promise<void> => {
+      for (const batch of own) await saveBatch(run, batch, known);
+    };
+    return eachOf([...Map.groupBy(batches, ({ node }) => node).values()], saveInTurn, nodesMax);
+  };
+
+  // The controller is close to the nodes, and may run on a manager with little memory.
+  const small = new Set(run.ws.ports.env['BELT_CONTROLLER'] ? [] : sets.filter(isSmall));
+  const large = sets.filter((set) => !small.has(set));
+  await saveByNode(batchesOf([...small], known.view), NODE_CONCURRENCY.small);
+  await saveByNode(large.map(batchOfOne), NODE_CONCURRENCY.large);
+}
+
+async function saveBatch(run: SaveRun, batch: Batch, known: Known): Promise<void> {
+  try {
+    await using node = await run.sessions.open(batch.node);
+    await saveOnNode(run, node, batch, known);
+  } catch (error) {
+    for (const { set } of batch.shares) noteFailure(run, set, set.volumes, error);
+  }
+}
+
+async function saveOnNode(run: SaveRun, node: NodeVolumes, { shares }: Batch, known: Known): Promise<void> {
+  const inTurn = createSlots(1);
+  const jobs = shares.map(({ set, slots }): SetJob => {
+    const expected = expectedSources(set, known);
+    const lock = new HeadStart(expected.length === 0 ? undefined : DataLock.take(node, expected));
+    return { node, set, slots, lock, expected, inTurn, items: [] };
+  });
+
+  try {
+    await eachOf(jobs, async (job) => {
+      job.items = await describeSet(run, job, known);
+    });
+
+    // A volume can be bound to a path, which may overlap with the data of another set.
+    const mayOverlap = jobs.some(({ items }) => items.some(({ source }) => isBindPath(source)));
+    const save = (job: SetJob): Promise<void> => attempt(run, job.set, job.set.volumes, () => saveSet(run, job));
+    await eachOf(jobs, save, mayOverlap ? 1 : jobs.length);
+  } finally {
+    await eachOf(jobs, ({ lock }) => lock[Symbol.asyncDispose]());
+  }
+}
+
+/** What restic read of this set in the last backup. It predicts the result of the probes. */
+function expectedSources({ host: { nodeId }, volumes }: DataSet, { view, versions }: Known): string[] {
+  return volumes.flatMap((name) => {
+    const last = previousVersion({ name, nodeId, mount: null }, versions, view.record);
+    return last?.nodeId === nodeId && last.content.format === 'restic' ? last.source : [];
+  });
 }
 
 /** The files of a service that is down are still saved, but the backup is partial without the dump. */
@@ -136,22 +219,26 @@ async function dumpSet({ nodes, draft, report }: SaveRun, set: DataSet, { worklo
   }
 }
 
-/** Notes a failure for each of `names` that has no result yet. A full destination ends the whole run. */
 async function attempt(
-  { ws, draft }: SaveRun,
-  { node }: DataSet,
+  run: SaveRun,
+  set: DataSet,
   names: readonly string[],
   act: () => Promise<unknown>,
 ): Promise<void> {
   try {
     await act();
   } catch (error) {
-    const { message } = partFailure(ws, error);
-    const open = names.filter(
-      (name) => ![...draft.data, ...draft.missing].some((one) => one.name === name && one.node === node),
-    );
-    draft.missing.push(...open.map((name) => missingData(name, node, message)));
+    noteFailure(run, set, names, error);
   }
+}
+
+/** Notes a failure for each of `names` that has no result yet. A full destination ends the whole run. */
+function noteFailure({ ws, draft }: SaveRun, { node }: DataSet, names: readonly string[], error: unknown): void {
+  const { message } = partFailure(ws, error);
+  const open = names.filter(
+    (name) => ![...draft.data, ...draft.missing].some((one) => one.name === name && one.node === node),
+  );
+  draft.missing.push(...open.map((name) => missingData(name, node, message)));
 }
 
 /** The failure of one part of a backup. Throws what no part can survive. */
@@ -163,16 +250,14 @@ export function partFailure(ws: WorkspaceView, error: unknown): BeltError {
 
 async function describeSet(
   run: SaveRun,
-  node: NodeVolumes,
-  set: DataSet,
-  view: VolumeView,
-  versions: readonly DataVersion[],
+  { node, set, slots }: SetJob,
+  { view, versions }: Known,
 ): Promise<Described[]> {
   const { nodeId } = set.host;
   const ids = new Set(run.catalog.entries.map(({ manifest }) => manifest.id));
   const described: Described[] = [];
-  for (const item of itemsOf(set.host, view.workload).filter(({ name }) => set.volumes.includes(name)))
-    await attempt(run, set, [item.name], async () => {
+  const describe = (item: DataItem): Promise<void> =>
+    attempt(run, set, [item.name], async () => {
       const {
         name,
         users: [user],
@@ -218,6 +303,9 @@ async function describeSet(
         previous,
       });
     });
+
+  const items = itemsOf(set.host, view.workload).filter(({ name }) => set.volumes.includes(name));
+  await forEach(items, slots, describe);
   return described;
 }
 
@@ -249,20 +337,24 @@ async function whyNoRestic(
   return `${odd.name} has a link whose target is not UTF-8, which requires restic ${RESTIC_SINCE.rawLinks}.`;
 }
 
-async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: readonly Described[]): Promise<void> {
+async function saveSet(run: SaveRun, job: SetJob): Promise<void> {
+  const { node, items, inTurn } = job;
+  const resticProblem = items.length === 0 ? null : await inTurn(() => whyNoRestic(run, node, items));
+
+  const sources = items.map(({ source }) => source);
+  const isAsExpected = resticProblem === null && isDeepStrictEqual(new Set(sources), new Set(job.expected));
+  if (!isAsExpected) await job.lock[Symbol.asyncDispose]();
   if (items.length === 0) return;
-  const resticProblem = await whyNoRestic(run, node, items);
+
+  // An archive requires a second copy on the node's disk.
+  if (resticProblem !== null) return inTurn(() => saveAsArchives(run, job, resticProblem));
+
+  await using lock = await (job.lock.take() ?? DataLock.take(node, sources));
+  await saveWithRestic(run, job, lock);
+}
+
+async function saveAsArchives(run: SaveRun, { node, set, items }: SetJob, resticProblem: string): Promise<void> {
   const volumes = items.map(({ source }) => source);
-  if (resticProblem === null) {
-    await using lock = await DataLock.take(node, volumes);
-    return await saveWithRestic(
-      run,
-      node,
-      new ResticSnapshot(node, lock, { tag: run.id, pauses: set.pauses, report: run.report }),
-      set,
-      items,
-    );
-  }
   run.draft.warnings.push(
     `The data on ${node.name} is saved as full archives, because restic is unavailable. ${resticProblem}`,
   );
@@ -316,13 +408,7 @@ function repositoryFor(
   }
 }
 
-async function saveWithRestic(
-  run: SaveRun,
-  node: NodeVolumes,
-  snapshots: ResticSnapshot,
-  set: DataSet,
-  items: readonly Described[],
-): Promise<void> {
+async function saveWithRestic(run: SaveRun, { node, set, items, slots }: SetJob, lock: DataLock): Promise<void> {
   const { destination, draft } = run;
   const targets: (SnapshotTarget & { readonly item: Described; readonly place: string })[] = [];
   for (const item of items) {
@@ -337,11 +423,14 @@ async function saveWithRestic(
       snapshot: parent,
     });
   }
+
+  const snapshots = new ResticSnapshot(node, lock, { tag: run.id, pauses: set.pauses, slots, report: run.report });
   await snapshots.take(targets);
   const savedAt = run.now();
   draft.pausedMs = Math.max(draft.pausedMs, snapshots.pausedMs);
-  for (const { item, place, repository, snapshot, failure } of targets)
-    await attempt(run, set, [item.name], async () => {
+
+  await forEach(targets, slots, ({ item, place, repository, snapshot, failure }) =>
+    attempt(run, set, [item.name], async () => {
       if (failure !== undefined || snapshot === null) throw failure;
       // The snapshots of earlier passes are inconsistent, and plain restic would offer them.
       for (const file of repository.added)
@@ -349,7 +438,10 @@ async function saveWithRestic(
       await writeInventory(destination, place, repository);
       draft.addedBytes += repository.addedBytes;
       for (const check of repositoryChecks(place, snapshot, repository.files)) draft.checks.push(check);
-      const kb = await savedSize(node, item, repository.addedBytes);
+      // Without a new pack, the snapshot only has files that were stored before the probe measured them.
+      const hasNewData = repository.added.some((file) => file.startsWith('data/'));
+      const kb = hasNewData ? await savedSize(node, item, repository.addedBytes) : item.kb;
       draft.data.push({ ...item, kb, savedAt, content: { format: 'restic', repository: place, snapshot } });
-    });
+    }),
+  );
 }

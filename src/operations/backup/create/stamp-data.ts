@@ -2,17 +2,23 @@
 import { type DataHistory, markKey } from '../../../planning/backups/history.ts';
 import { currentSwitch, recordedPlace } from '../../../planning/backups/switches.ts';
 import type { VolumeView } from '../../../planning/volumes/locate.ts';
-import { readDataHistory, readRestores } from '../../../swarm/records/restores.ts';
+import type { DataRestore } from '../../../schemas/restores.ts';
+import { readDataHistory } from '../../../swarm/records/restores.ts';
 import type { BackupRun } from '../../backup-schedules/backup-run.ts';
 import { recordFoundSwitches } from '../../volumes/switch-data.ts';
 import type { SaveRun } from './save-data.ts';
 
 /** Stamps the current copies that have no stamp yet, and returns the history. `known` was read before `view`. */
-export async function stampData({ ws, nodes }: BackupRun, view: VolumeView, known: DataHistory): Promise<DataHistory> {
+export async function stampData(
+  { ws, nodes }: BackupRun,
+  view: VolumeView,
+  known: DataHistory,
+  restores: readonly DataRestore[],
+): Promise<DataHistory> {
   if (view.record.size === 0) return known;
 
   // The record names the copy that a restore is to fill, and not the one that has the data.
-  const awaited = new Set((await readRestores(nodes.swarm)).data.map(({ volume }) => volume));
+  const awaited = new Set(restores.map(({ volume }) => volume));
   const names = [...view.record.keys()].filter((name) => !awaited.has(name));
   return recordFoundSwitches(ws, nodes, { view, names, known });
 }
