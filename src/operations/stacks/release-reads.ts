@@ -30,7 +30,7 @@ export const planningReads = (stack: string): EarlyRead[] => [
 ];
 
 /** What the removal of old images and the end of the lease depend on. */
-export const FINAL_READS: readonly EarlyRead[] = [readCatalog, ...recordReads('machines', 'facts')];
+export const FINAL_READS: readonly EarlyRead[] = [readCatalog, ...recordReads('machines', 'hosts', 'facts')];
 
 /** What the removal of old releases depends on, and what follows if it removes nothing. */
 export const cleanupReads = (stack: string): EarlyRead[] => [
