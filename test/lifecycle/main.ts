@@ -18,6 +18,7 @@ import { compareTranscript, removeTranscripts, stories, storeTranscript } from '
 import { generateServers } from './server-steps.ts';
 import { diskStories, withDiskSteps } from './disk-steps.ts';
 import { takeoverHistories } from './takeovers.ts';
+import { strandedMoves } from './stranded-moves.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
 
 const { values: options } = parseArgs({
@@ -45,6 +46,7 @@ const { values: options } = parseArgs({
     disks: { type: 'boolean' },
     'disk-stories': { type: 'string' },
     takeovers: { type: 'string' },
+    'stranded-moves': { type: 'boolean' },
     enumerate: { type: 'string' },
     kills: { type: 'string' },
     part: { type: 'string', default: '1/1' },
@@ -72,6 +74,7 @@ function* histories() {
   const isSelected = ([name]) => new RegExp(options.only ?? '').test(name);
   if (options['disk-stories']) return yield* diskStories(count('disk-stories')).filter(isSelected);
   if (options.takeovers) return yield* takeoverHistories(count('takeovers'));
+  if (options['stranded-moves']) return yield* strandedMoves().filter(isSelected);
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
   if (options.images) return yield* Object.entries(IMAGE_STORIES).map(([name, steps]) => [name, { steps }]);

@@ -7,11 +7,12 @@ import { LiveNetwork } from '../../planning/stacks/immutable.ts';
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { refuseModeChange } from '../../planning/stacks/release-changes.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
+import { isStranded } from '../../planning/volumes/move.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { type EngineApi, observeStack, readList } from '../../swarm/stacks/read-stack.ts';
 import { readReleases } from '../../swarm/stacks/releases.ts';
-import { isSourceLost } from '../../swarm/volumes/volume-services.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { compareWithLive } from './existing-stack.ts';
@@ -82,9 +83,11 @@ async function refuseStopped(ws: Workspace, swarm: Swarm, { Name, Labels, TaskTe
     return;
   }
 
-  // A move can be neither finished nor cancelled once its source has left the swarm. The data rules decide then.
-  const volumes = (TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Source }) => Source ?? []);
-  if (stopped.from !== null && (await isSourceLost({ swarm, signal: ws.signal }, stopped.from, volumes))) return;
+  if (stopped.from !== null) {
+    const volumes = (TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Source }) => Source ?? []);
+    const view = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status === 'ready' });
+    if (isStranded(stopped.from, volumes, view)) return;
+  }
 
   throw new BeltError('refused', `Service ${Name} is ${describeStopped(stopped)}`, {
     hint: {

@@ -9,6 +9,7 @@ import type { Service } from '../tasks/workload.ts';
 import { isUsedBy, protectedItems } from './at-risk.ts';
 import {
   currentHome,
+  dockerNodeOf,
   hasData,
   movedName,
   hostsRunning,
@@ -22,7 +23,7 @@ import {
 } from './locate.ts';
 import { requiresPin, namesNode, pinLabel } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
-import { copiesIn } from './copies.ts';
+import { copiesIn, homeOf } from './copies.ts';
 import { isOutdated, whyNoHome, whyNotMoved } from './rules.ts';
 import { currentDisk, type DiskEntry, type WantedDisk } from '../disks/record.ts';
 import { diskHostProblems, isInPlace, holderOf } from './locate-disks.ts';
@@ -201,11 +202,35 @@ function sourceOf({ volume, to }: MoveRequest, set: VolumeSet, view: VolumeView)
     hosts.filter((host) => itemOn(host, volume) !== undefined),
   ];
   const found = candidates.find((some) => some.length > 0) ?? [];
-  if (found[0] === undefined) throw volumeNotFound(volume);
+  if (found[0] === undefined) throw noSource(volume, view);
   if (found.length === 1) return found[0];
   const names = compressNames(found.map(({ name }) => name));
   throw new BeltError('usage', `Volume ${volume} exists on ${names}. Specify the copy to move with --from.`, {
     hint: cmd`belt volume ls ${names}`,
+  });
+}
+
+/** The record can know data that no node reports, such as a copy that a move has brought to a node just before it failed. */
+function noSource(volume: string, view: VolumeView): BeltError {
+  const problem = whyNoHome(volume, view);
+  if (problem === null) return volumeNotFound(volume);
+  return new BeltError('refused', problem.message, { hint: { commands: [problem.next], verbatim: true } });
+}
+
+/**
+ * Whether an interrupted move can be neither finished nor cancelled, so that the data rules decide. Its source is down or
+ * gone, its data is lost, or the data has reached a target that is down.
+ */
+export function isStranded(source: string, volumes: readonly string[], view: VolumeView): boolean {
+  const isUp = (host: VolumeHost): boolean => dockerNodeOf(host, view)?.ready === true;
+  if (!view.hosts.some((host) => host.name === source && isUp(host))) return true;
+
+  return volumes.some((volume) => {
+    // The source's replacement may have the same name.
+    if (homeOf(view.record.get(volume))?.state === 'lost') return true;
+
+    const home = currentHome(volume, view);
+    return home !== undefined && !isUp(home);
   });
 }
 

@@ -12,10 +12,10 @@ import {
   volumesOf,
   type VolumeView,
 } from './locate.ts';
-import { spotProblem } from './move.ts';
+import { isStranded, spotProblem } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
-import { homeOf, isBindPath } from './copies.ts';
+import { isBindPath } from './copies.ts';
 import { formatCommand, type Hint } from '../../hint.ts';
 import { labelCommand } from './rules.ts';
 import { currentDisk, type DiskEntry } from '../disks/record.ts';
@@ -71,12 +71,11 @@ export function planRestore(
   const others = view.hosts.filter(
     (other) => pins && other !== host && other.data.source === 'live' && hasData(other, volume) && isCurrent(other),
   );
-  // The replacement of a move's source can have its name, but the move cannot resume there.
-  const isLost = homeOf(view.record.get(volume))?.state === 'lost';
-  const moving = services.find(
-    ({ labels }) =>
-      !isLost && view.hosts.some(({ name, data }) => name === stoppedIn(labels)?.from && data.source === 'live'),
-  );
+  const moving = services.find((service) => {
+    const source = stoppedIn(service.labels)?.from;
+    const isReachable = view.hosts.some(({ name, data }) => name === source && data.source === 'live');
+    return source != null && isReachable && !isStranded(source, volumesOf(service), view);
+  });
   const isStopped = replaces && services.some(({ labels }) => stoppedIn(labels) !== null);
   const resume =
     isStopped && disk === undefined && !startedEmpty.includes(node)

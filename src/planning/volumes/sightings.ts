@@ -61,6 +61,8 @@ export function evidenceOf(
   const mounted = workload.services.flatMap(({ mounts, disposable }) =>
     disposable ? [] : mounts.map((one) => one.source),
   );
+  const isUp = (node: string): boolean =>
+    hosts.some(({ name, dockerId }) => name === node && ready.has(dockerId ?? ''));
   const evidence = new Map<string, Evidence>();
   for (const name of new Set([...stored.keys(), ...holders.keys(), ...mounted, ...names])) {
     const services = servicesUsing(name, workload);
@@ -78,15 +80,23 @@ export function evidenceOf(
         isRunning: users.has(host),
         recorded: recorded.get(host),
       }));
-    const origins = services.map(({ labels }) => stoppedIn(labels)?.from);
     evidence.set(name, {
       services,
       sightings,
       backups: (backupsOf.get(name) ?? []).map(({ at, node, to }) => ({ at, node, to })),
-      isMoving: [...recorded.keys()].some((host) => origins.includes(host.name)),
+      isMoving: services.some((service) => isMoveUnderWay(service, sightings, isUp)),
     });
   }
   return evidence;
+}
+
+/** A move can no longer end if its source has failed, or if the source has given up the data and the target has failed. */
+function isMoveUnderWay({ labels }: Service, sightings: readonly Sighting[], isUp: (node: string) => boolean): boolean {
+  const stopped = stoppedIn(labels);
+  const source = sightings.find(({ host, recorded }) => recorded !== undefined && host.name === stopped?.from);
+  if (source === undefined || !isUp(source.host.name)) return false;
+  if (source.content !== 'absent' || stopped?.move === undefined) return true;
+  return isUp(stopped.move.to) && source.recorded?.state !== 'lost';
 }
 
 /** The node ID decides first, because this computer's machine records can be outdated. */

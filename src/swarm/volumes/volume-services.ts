@@ -9,10 +9,8 @@ import { quoteMachine } from '../client/agent-errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { type ServiceSpec, updateService } from '../services/service-update.ts';
 import { awaitWorkload, type WaitOptions } from '../tasks/await-tasks.ts';
-import { homeOf } from '../../planning/volumes/copies.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import { endHoldEntry, withoutHold } from './holds.ts';
-import { readVolumeView } from './read-view.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 
 type Cluster = Pick<Swarm, 'cluster' | 'engine'>;
@@ -75,17 +73,6 @@ export async function startService(
     return spec.Mode.Replicated ? withReplicas(free, spec.Mode.Replicated.Replicas || stopped.replicas) : free;
   });
   return isStarted;
-}
-
-/** Whether the source of an interrupted move is gone. Its replacement may have the same name. */
-export async function isSourceLost(
-  access: { readonly swarm: Swarm; readonly signal: AbortSignal },
-  source: string,
-  volumes: readonly string[],
-): Promise<boolean> {
-  const { hosts, record } = await readVolumeView(access, { scan: () => false });
-  if (!hosts.some(({ name }) => name === source)) return true;
-  return volumes.some((volume) => homeOf(record.get(volume))?.state === 'lost');
 }
 
 /** Makes a running service require the pin labels of `volumes`. */
