@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { mergeHistories } from '../../planning/backups/history.ts';
 import { usedUntil } from '../../planning/backups/switches.ts';
-import { isKeyOf } from '../../planning/disks/keys.ts';
+import { diskName, isKeyOf } from '../../planning/disks/keys.ts';
 import { adoptedDisk, currentDisk, type DiskEntry } from '../../planning/disks/record.ts';
 import { STACK_LABEL } from '../../planning/docker/objects.ts';
 import type { Service } from '../../planning/tasks/workload.ts';
@@ -137,7 +137,8 @@ async function switchDisk(
   if (alias !== undefined) await endAlias(access, cloud, alias);
   if (disk.state !== 'current') await cloud.attachComplete(disk, node);
 
-  for (const service of services) await stopService(swarm, service, { pins: [volume] });
+  const reason = { disk: { name: diskName(disk), node: node.name, volume }, pins: [volume] };
+  for (const service of services) await stopService(swarm, service, reason);
   await cloud.place(disk, node);
   const change = { volumes: [volume], node: node.name, origin: 'chosen', before: view, session: node } as const;
   const { published } = await switchData(ws, access, change);

@@ -92,7 +92,7 @@ async function refuseStopped(ws: Workspace, swarm: Swarm, { Name, Labels, TaskTe
   throw new BeltError('refused', `Service ${Name} is ${describeStopped(stopped)}`, {
     hint: {
       commands: [cmd`belt volume ls`],
-      text: stopped.from === null ? 'To deploy without that data, pass --allow-data-loss.' : undefined,
+      text: stopped.from === null && !stopped.disk ? 'To deploy without that data, pass --allow-data-loss.' : undefined,
     },
   });
 }

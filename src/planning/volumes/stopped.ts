@@ -16,6 +16,8 @@ const Stopped = v.object({
   from: v.nullable(v.string()),
   /** The arguments of that move. Earlier releases leave them out. */
   move: v.fallback(v.optional(v.object({ volume: Name, to: Name })), undefined),
+  /** The arguments of the `belt disk use` that has stopped it. */
+  disk: v.fallback(v.optional(v.object({ name: Name, node: Name, volume: Name })), undefined),
   /** The copies that must be restored before it starts. */
   awaits: v.array(v.object({ volume: v.string(), node: v.string() })),
 });
@@ -30,12 +32,14 @@ export function stoppedIn(labels: Readonly<Record<string, string>> | null | unde
 export const wantedReplicas = ({ replicas, labels }: Service): number => replicas || (stoppedIn(labels)?.replicas ?? 0);
 
 /** Why the service is stopped, and what starts it. */
-export function describeStopped({ from, move, awaits: [copy] }: Stopped): string {
+export function describeStopped({ from, move, disk, awaits: [copy] }: Stopped): string {
   if (from !== null && move !== undefined) {
     const command = `belt volume move ${move.volume}`;
     return `stopped to move its volumes off ${from}; if that was interrupted, run ${command} ${move.to}, or ${command} ${from} to cancel`;
   }
   if (from !== null) return `stopped to move its volumes off ${from}; rerun belt volume move if that was interrupted`;
+  if (copy === undefined && disk !== undefined)
+    return `stopped to switch to another disk; if that was interrupted, run belt disk use ${disk.name} ${disk.node} --volume ${disk.volume}`;
   if (copy === undefined) return 'stopped for a restore; rerun the restore if that was interrupted';
   return `stopped until belt backup restore --volume ${copy.volume} has finished`;
 }

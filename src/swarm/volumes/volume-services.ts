@@ -34,7 +34,7 @@ const withRecord = (spec: ServiceSpec, record: Stopped): ServiceSpec => ({
   Labels: { ...spec.Labels, [STOPPED_LABEL]: JSON.stringify(record) },
 });
 
-export interface StopReason extends Partial<Pick<Stopped, 'from' | 'move' | 'awaits'>> {
+export interface StopReason extends Partial<Pick<Stopped, 'from' | 'move' | 'disk' | 'awaits'>> {
   /** The volumes whose pin labels decide from now on where the service runs. */
   readonly pins?: readonly string[];
 }
@@ -42,13 +42,13 @@ export interface StopReason extends Partial<Pick<Stopped, 'from' | 'move' | 'awa
 /** Stops a service, and records how to start it. Does not wait for its containers. Jobs are left alone. */
 export async function stopService(swarm: Cluster, { id, mode, labels }: Service, reason: StopReason): Promise<void> {
   if (mode === 'job') return;
-  const { from = null, move, awaits = [], pins = [] } = reason;
+  const { from = null, move, disk, awaits = [], pins = [] } = reason;
   await updateService(swarm, id, (spec) => {
     refuseNewerJson(spec.Labels?.[STOPPED_LABEL] ?? null, 1, `The service label ${STOPPED_LABEL}`);
     const before = stoppedIn(spec.Labels);
     const replicas = spec.Mode.Replicated?.Replicas || (before?.replicas ?? 0);
     const all = new Map([...(before?.awaits ?? []), ...awaits].map((one) => [`${one.volume} ${one.node}`, one]));
-    const recorded = withRecord(spec, { version: 1, replicas, from, move, awaits: [...all.values()] });
+    const recorded = withRecord(spec, { version: 1, replicas, from, move, disk, awaits: [...all.values()] });
     if (mode === 'global') return withConstraints(recorded, (own) => [...own, NOWHERE]);
     return withPins(withReplicas(recorded, 0), pins);
   });
