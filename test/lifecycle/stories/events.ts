@@ -27,6 +27,11 @@ export const STORY_EVENTS = {
     for (const key of objectsIn(world, matching)) delete world.bucket[key];
     ledger.audit(() => true);
   },
+  /** Leaves the claim of a copy of the cluster that was restored later. */
+  'take-over-destination': ({ world }) => {
+    const [key] = objectsIn(world, '/owners/');
+    world.bucket[key.replace(/owners\/\d+/, `owners/${Date.now() + 1}`)] = world.bucket[key];
+  },
   /** Leaves what belt 0.5 would have written. */
   'drop-stamps': ({ world }) => {
     for (const key of objectsIn(world, 'switches.json')) delete world.bucket[key];

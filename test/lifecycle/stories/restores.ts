@@ -288,6 +288,10 @@ const ONTO = `${RESTORE} --timeout 30s --onto`;
 
 /** These run on the `generic` driver. */
 export const SERVER_STORIES = {
+  'a file of swarm backup cannot be restored onto servers': [
+    setUp('swarm backup', { do: 'rack-servers', count: 3 }),
+    refused('backup restore latest --onto 10.0.0.[4:6]', 2, 'requires a backup of belt backup create'),
+  ],
   'a restore onto as many servers keeps the groups': [
     start('db'),
     setUp(CREATE, { do: 'rack-servers', count: 3 }),

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { createAuthority } from '../../../src/certs/authority.ts';
+import { lastBackupAt } from '../../../src/operations/backup-schedules/stale-backup.ts';
 import { outdatedBackupWarnings } from '../../../src/operations/backup-store/backup-age.ts';
 
 const ROTATED = new Date('2026-01-01T10:00:00.500Z');
@@ -22,4 +23,11 @@ test.each([
   mkdirSync(path.join(folder, 'backups'));
   writeFileSync(path.join(folder, `backups/2026-01-01T${time}Z.age`), '');
   expect(outdatedBackupWarnings({ folder, caCertificate })).toHaveLength(warnings);
+});
+
+test('the newest finished backup in the journal counts', () => {
+  const entry = (state, intendedAt) => ({ action: 'swarm backup', state, intendedAt });
+  const journal = [entry('failed', '2026-03-01'), entry('done', '2026-02-01'), entry('done', '2026-01-01')];
+  const files = { folder: path.join(tmpdir(), 'belt-no-such-folder') };
+  expect(lastBackupAt(files, { journal })).toBe(Date.parse('2026-02-01'));
 });

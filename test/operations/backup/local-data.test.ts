@@ -56,6 +56,10 @@ describe.skipIf(process.getuid() !== 0)('unpacking without root', { timeout: 120
     await expect(unpack({ read: () => [archive.subarray(0, -6)] })).rejects.toMatchObject({ code: 'remote_command' });
   });
 
+  test('refuses data that does not fit on the disk', async () => {
+    await expect(unpack({ kb: 2 ** 50, read: () => [] })).rejects.toMatchObject({ code: 'disk' });
+  });
+
   test('fails for a snapshot of only a link, as a restore would', async () => {
     await expect(unpack(snapshotOf('link'))).rejects.toMatchObject({ code: 'state_damaged' });
   });

@@ -74,3 +74,14 @@ test('only writable host paths with application data are saved ahead of a deploy
   expect(pathsToSave(fileOf(mounts))).toEqual(['/srv/db']);
   expect(pathsToSave(fileOf(mounts, { labels: OFF }))).toEqual([]);
 });
+
+test.each([
+  ['disposable', 'belt.data=disposable'],
+  ['network', 'network storage'],
+])('names a volume that only its node knows to be %s', (ignored, why) => {
+  expect(cover(fileOf([named('data')]), [live('a', volume('shop_data', [], { ignored }))])).toEqual({
+    saved: [],
+    exempt: [{ name: 'shop_data', why }],
+    failures: [],
+  });
+});

@@ -156,13 +156,15 @@ describe('a failover', () => {
   test.each([
     ['one failed node', {}, null],
     ['a partition', { othersSilentMs: 80_000 }, 'heal.breaker'],
+    ['two failed nodes within the breaker', { othersSilentMs: 80_000, maxUnhealthy: 2 }, null],
     ['a paused group', { paused: { workers: {} } }, 'paused'],
     ['a replacement and an earlier failover', earlier('node2'), 'heal.budget'],
     ['a failover whose machine was replaced', earlier('gone'), null],
     ['its own interrupted attempt', earlier('node1'), null],
-  ])('judges powering off after %s', (_title, { othersSilentMs, paused = {}, heals = [], powerOffs = [] }, reason) => {
+  ])('judges powering off after %s', (_title, situation, reason) => {
+    const { othersSilentMs, maxUnhealthy = 1, paused = {}, heals = [], powerOffs = [] } = situation;
     const rows = [row('node1', 90_000), row('node2', othersSilentMs)];
-    const heal = { maxReplacements: 2, windowMs: 3_600_000, maxUnhealthy: 1 };
+    const heal = { maxReplacements: 2, windowMs: 3_600_000, maxUnhealthy };
     const groups = [{ name: 'workers', names: ['node1', 'node2'], heal }];
     const history = { paused, resumed: {}, heals: { workers: heals } };
 

@@ -1,7 +1,7 @@
 /** Which server gets each node and each copy of data. */
 import { expect, test } from 'vitest';
 
-import { relocate } from '../../../src/planning/recovery/relocate.ts';
+import { relocate, relocateNetwork } from '../../../src/planning/recovery/relocate.ts';
 
 const nodes = [
   { name: 'app10', role: 'worker', availability: 'active', labels: { db: 'yes', tier: 'data' } },
@@ -48,4 +48,9 @@ test('an empty copy gives way to the restored one', () => {
 
 test('refuses more servers than nodes', () => {
   expect(() => onto(4)).toThrow(/3 nodes/);
+});
+
+test("a backup without Docker's state or a mesh keeps its network", () => {
+  const saved = { agents: { mesh: null, nodes }, docker: null };
+  expect(relocateNetwork(saved, ['mg0'], '10.0.0.4')).toEqual(saved);
 });

@@ -4,7 +4,9 @@ import { expect, test } from 'vitest';
 import { concerns } from '../../../src/planning/backups/retention.ts';
 import { servicesMounting, withRecordedCopies } from '../../../src/planning/volumes/at-risk.ts';
 import { newCopy, withHome } from '../../../src/planning/volumes/copies.ts';
-import { chooseTargets } from '../../../src/planning/volumes/evacuate.ts';
+import { chooseTargets, withoutPinConstraints } from '../../../src/planning/volumes/evacuate.ts';
+import { pinConstraint } from '../../../src/planning/volumes/pin-label.ts';
+import { describeSwitch } from '../../../src/planning/volumes/rules.ts';
 import { live, node, observed, service, task, volume } from './builders.ts';
 import { judgeImpacts } from '../../../src/planning/volumes/guard.ts';
 
@@ -100,4 +102,29 @@ test.each([
 ])("an item of kind %s with the name of a service's volume has %d users", (kind, count) => {
   const workload = { ...IDLE, services: [service('db', { mounts: [{ kind: 'volume', source: 'pg' }] })] };
   expect(servicesMounting({ kind, name: 'pg' }, workload)).toHaveLength(count);
+});
+
+const hostNamed = (name) => ({ name, nodeId: name, machine: null });
+const ON_A = { name: 'pg', perNode: false, retained: [], copies: [{ ...newCopy(hostNamed('a'), 0), pinned: true }] };
+
+test.each([true, false])('a new home has the only pin, and has data only if it has received some (%s)', (continues) => {
+  expect(withHome(ON_A, hostNamed('b'), 0, continues).copies).toMatchObject([
+    { node: 'b', state: 'current', pinned: true, created: continues },
+    { node: 'a', state: 'superseded', pinned: false },
+  ]);
+});
+
+test('the choice of another copy names the age of the last backup', () => {
+  const copies = [{ ...ON_A.copies[0], backup: { at: 7 * DAY, node: 'a', to: null } }];
+  const view = observed({ hosts: [live('a', volume('pg')), live('b')], workload: IDLE, now: 10 * DAY });
+  const text = describeSwitch('pg', 'b', { ...view, record: new Map([['pg', { ...ON_A, copies }]]) });
+  expect(text).toMatch(/on b \(empty, no backup\) replaces the one on a \(current, last backup 3 ?d\w* ago\)/);
+});
+
+test('a drain ignores only the pins of the volumes that move', () => {
+  const constraints = ['node.role==worker', pinConstraint('pg'), pinConstraint('files')];
+  const workload = { ...IDLE, services: [service('db', { constraints })] };
+
+  expect(withoutPinConstraints(workload, ['pg']).services[0].constraints).toEqual([constraints[0], constraints[2]]);
+  expect(withoutPinConstraints(workload).services[0].constraints).toEqual([constraints[0]]);
 });
