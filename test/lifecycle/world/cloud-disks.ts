@@ -121,7 +121,9 @@ export function loseDisk(world, disk) {
 
 /** The complete disks that no volume shows, in the form of the ledger's copies. */
 export function hiddenCopies(world) {
-  return formerDisks(world).map(({ machine, id, data }) => ({
+  // A node can still have the volume from an earlier use, which shows nothing until the device appears.
+  const late = disksIn(world).filter(({ wasDefined, data, appearsAt }) => wasDefined && data && clock.now < appearsAt);
+  return [...new Set([...formerDisks(world), ...late])].map(({ machine, id, data }) => ({
     machine,
     name: `disk ${id}`,
     data,

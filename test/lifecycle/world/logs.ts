@@ -27,10 +27,14 @@ export class Logs {
     lines.push({ at: clock.now, text: `line-${++this.#count}` }, { at: clock.now, text: `line-${++this.#count}` });
   }
 
-  /** An isolated machine keeps running after its node was removed, but its lines are no longer the cluster's. */
+  /** An isolated machine keeps running after its node or a service was removed, but those lines are not the cluster's. */
   #printRegularly() {
-    const members = new Set(this.#world.belt.nodes.map(({ id }) => id));
-    for (const task of this.tasks.filter(({ machine }) => members.has(machine.nodeId)))
+    const { belt, docker } = this.#world;
+    const members = new Set(belt.nodes.map(({ id }) => id));
+    const isOrphan = ({ machine, container }) =>
+      machine.isIsolated && !docker.services.some(({ Spec }) => Spec.Name === container.service);
+
+    for (const task of this.tasks.filter((one) => members.has(one.machine.nodeId) && !isOrphan(one)))
       if (task.container.state === 'running' && task.machine.containers.includes(task.container)) this.#print(task);
     clock.after(PRINT_MS, () => this.#printRegularly());
   }
