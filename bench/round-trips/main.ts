@@ -6,7 +6,7 @@ import { loadavg, tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 
-import { writeClusterFile, writeShop } from '../../test/round-trips/shop.ts';
+import { createManager, removeManager, writeShop } from '../../test/round-trips/shop.ts';
 import { median } from '../ratios.ts';
 import { SlowLink } from '../slow-link.ts';
 
@@ -49,17 +49,20 @@ const ROWS: Readonly<Record<string, Row>> = {
 };
 
 async function shell(command: string, env: Readonly<Record<string, string>> = {}): Promise<string> {
-  const options = { cwd: folder, timeout: 900_000, env: { ...process.env, ...env } };
+  // The state folder records which cluster uses which server.
+  const own = { XDG_STATE_HOME: path.join(folder, 'state'), ...env };
+  const options = { cwd: folder, timeout: 900_000, env: { ...process.env, ...own } };
   return (await promisify(exec)(`${command} </dev/null`, options)).stdout.trim();
 }
 
 const belt = (command: string, program = BUILT): string => `"${process.execPath}" "${program}" ${command}`;
 
+const beltIn = (command: string, directory: string): Promise<string> => shell(`cd ${directory} && ${belt(command)}`);
+
 async function setUp(): Promise<void> {
-  mkdirSync(folder, { recursive: true });
-  writeClusterFile(folder, CLUSTER);
+  await createManager(folder, CLUSTER, beltIn);
   writeShop(folder, IMAGE);
-  for (const command of ['apply --yes', DEPLOY]) await shell(belt(command));
+  await shell(belt(DEPLOY));
 
   const idle = { image: IMAGE, deploy: { replicas: 0, endpoint_mode: 'dnsrr' } };
   const peer = { version: '3.8', services: { web: idle, api: idle, db: idle } };
@@ -71,7 +74,7 @@ async function setUp(): Promise<void> {
   writeFileSync(path.join(folder, 'bin/ssh'), `#!/bin/sh\nexec /usr/bin/ssh ${options} "$@"\n`, { mode: 0o755 });
 }
 
-/** belt reaches a cloud's machines directly. A CI runner's token treats them as existing hosts, and uses the tunnel. */
+/** A CI runner has a deploy token, and its own SSH key for the tunnel. */
 async function runnerVariables(address: string): Promise<Record<string, string>> {
   const home = path.join(folder, 'runner');
   mkdirSync(path.join(home, '.ssh'), { recursive: true, mode: 0o700 });
@@ -83,10 +86,11 @@ async function runnerVariables(address: string): Promise<Record<string, string>>
 }
 
 async function variablesOf(route: string, address: string): Promise<Record<'belt' | 'docker', Record<string, string>>> {
-  if (route === 'tunnel') {
-    const docker = { DOCKER_HOST: `ssh://root@${address}`, PATH: `${folder}/bin:${process.env['PATH']}` };
-    return { belt: await runnerVariables(address), docker };
-  }
+  const docker = { DOCKER_HOST: `ssh://root@${address}`, PATH: `${folder}/bin:${process.env['PATH']}` };
+  if (route === 'tunnel') return { belt: { BELT_SSH_PROXY: `root@${address}` }, docker };
+  if (route === 'token') return { belt: await runnerVariables(address), docker };
+  if (route !== 'direct') throw new Error(`Unknown path '${route}'. Valid names: direct, tunnel, token`);
+
   const lines = (await shell(`eval "$(${belt('env mg0')})"; env`)).split('\n');
   const pairs = lines.filter((line) => line.startsWith('DOCKER_')).map((line) => line.split(/=(.*)/));
   return { belt: {}, docker: Object.fromEntries(pairs) };
@@ -123,7 +127,7 @@ try {
     for (const name of values.commands.split(',')) {
       const row = ROWS[name];
       if (row === undefined) throw new Error(`Unknown command '${name}'. Valid names: ${Object.keys(ROWS).join(', ')}`);
-      if (row.needsOperator && route === 'tunnel') continue;
+      if (row.needsOperator && route === 'token') continue;
 
       const own = await measure(link, () => shell(belt(row.belt, values.belt), variables.belt), row.prepare);
       const peer = row.docker && (await measure(link, () => shell(`docker ${row.docker}`, variables.docker)));
@@ -133,7 +137,8 @@ try {
   console.log(`load average: ${loadavg().join(', ')}`);
 } finally {
   if (values.project === undefined) {
-    await shell(`${belt(`cluster rm ${CLUSTER} --yes --force`)}; docker image rm --force ${IMAGE} ${IMAGE}-base`);
+    await removeManager(CLUSTER, beltIn);
+    await shell(`docker image rm --force ${IMAGE} ${IMAGE}-base`);
     rmSync(folder, { recursive: true });
   }
 }

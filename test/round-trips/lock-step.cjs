@@ -6,8 +6,12 @@
  * Calls to agents are counted exactly, because their frames are readable. HTTP and SSH connections count as waiting
  * from a write until the next bytes arrive. The command's long timers are slowed down, so that a busy machine adds no
  * renewal, retry or expiry to the count.
+ *
+ * With `BELT_SSH_PROXY`, SSH is only counted until the tunnel is open. The calls inside it are then counted as usual.
+ * The file also has the number of restic processes that belt has served, and in how many groups that did not overlap.
  */
 const { writeFileSync } = require('node:fs');
+const http2 = require('node:http2');
 const { Socket } = require('node:net');
 
 const file = process.env.ROUND_TRIPS_FILE;
@@ -23,6 +27,8 @@ const LOCAL_WORK = /^(FSReq|FileHandle|CloseReq|GetAddrInfo|Immediate)/;
 
 const connections = [];
 const rounds = [];
+const restic = { runs: 0, groups: 0 };
+let isTunnelOpen = false;
 /** What was sent since the last delivery. */
 let sent = [];
 /** The deliveries that are due, each after some more rounds. */
@@ -92,6 +98,8 @@ function watch(socket, target) {
   const name = `${connections.push(target)}`;
   const { emit, push, write } = socket;
   const isCalls = () => socket.alpnProtocol === 'belt/1';
+  const carriesTunnel = () => isTunnelOpen && !socket.encrypted;
+  if (process.env.BELT_SSH_PROXY && socket.encrypted) isTunnelOpen = true;
   const readRequests = frameReader((type, body) => {
     if (type === FRAME.request) send(`${name} ${body.id}`, `#${name} ${describeCall(body)}`, PATIENCE_MS.call);
   });
@@ -106,6 +114,7 @@ function watch(socket, target) {
     return true;
   };
   socket.write = (chunk, ...args) => {
+    if (carriesTunnel()) return write.call(socket, chunk, ...args);
     const line = /^(GET|HEAD|PUT|POST|DELETE) \S+/.exec(chunk.slice(0, 150).toString())?.[0] ?? null;
     if (isCalls()) readRequests(Buffer.from(chunk));
     else if (socket.encrypted) send(name, line && `#${name} ${readable(line)}`, PATIENCE_MS.call);
@@ -113,11 +122,25 @@ function watch(socket, target) {
     return write.call(socket, chunk, ...args);
   };
   socket.push = (chunk) => {
+    if (carriesTunnel()) return push.call(socket, chunk);
     if (isCalls() && chunk !== null) readAnswers(chunk);
     else awaited.delete(name);
     hold(() => socket.destroyed || push.call(socket, chunk));
     return true;
   };
+}
+
+/** belt serves each restic process with an HTTP/2 server of its own. */
+function watchRestic() {
+  const { createServer } = http2;
+  let running = 0;
+  const onSession = (session) => {
+    restic.runs += 1;
+    if (running === 0) restic.groups += 1;
+    running += 1;
+    session.once('close', () => (running -= 1));
+  };
+  http2.createServer = (...args) => createServer(...args).on('session', onSession);
 }
 
 function slowDownTimers() {
@@ -131,6 +154,7 @@ function slowDownTimers() {
 
 if (file !== undefined) {
   slowDownTimers();
+  watchRestic();
   const { connect } = Socket.prototype;
   Socket.prototype.connect = function (...args) {
     const [{ host, port }] = args.flat();
@@ -139,5 +163,5 @@ if (file !== undefined) {
     if (port !== undefined) watch(this, `${host}:${port}`);
     return this;
   };
-  process.on('exit', () => writeFileSync(file, JSON.stringify({ connections, rounds })));
+  process.on('exit', () => writeFileSync(file, JSON.stringify({ connections, rounds, restic })));
 }
