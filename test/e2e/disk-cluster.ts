@@ -8,6 +8,7 @@ import { eventually, ProductionCluster } from './production/cluster.ts';
 export class DiskCluster extends ProductionCluster {
   /** Every row that the database has acknowledged. */
   rows = [];
+  databaseImage = 'belt-test-disk-db';
 
   declareGroups(workers = {}) {
     const heal = { after: '1h', budget: '9/1h', breaker: '100%' };
@@ -40,7 +41,7 @@ export class DiskCluster extends ProductionCluster {
   declare(size, deploy = {}) {
     const db = {
       build: '.',
-      image: 'belt-test-disk-db',
+      image: this.databaseImage,
       ports: [{ target: 5432, published: 5432, mode: 'host' }],
       volumes: ['data:/data'],
       deploy: { endpoint_mode: 'dnsrr', ...deploy },

@@ -158,6 +158,7 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   const LOGS = 's3://backups/logs';
   const MACHINES = ['mg0', 'node1', 'node2'];
   const SITE_IMAGE = 'belt-test-upgrade-site';
+  const DATABASE_IMAGE = 'belt-test-upgrade-db';
   const cluster = new DiskCluster();
   const section = sectionsOf('docs/guides/upgrading.md').get('From 0.5');
   /** The guide's commands that have not run yet. */
@@ -175,13 +176,17 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   const awaitPage = () => eventually('the site answers', async () => (await rig.fetch('shop', address)) === 'shop');
   const controllerDigest = () =>
     cluster.inside('mg0', "find /opt/belt/controller/ -name '*js' -type f | sort | xargs cat | sha256sum");
+  const removeImages = () => sh('docker', ['image', 'rm', '-f', SITE_IMAGE, DATABASE_IMAGE]);
 
-  /** The running containers, as `SERVICE ID START`. */
-  async function readTasks() {
+  /** The containers of the three services, as `SERVICE ID START`. Waits until a replaced one has stopped. */
+  function readTasks() {
     const format = '{{index .Config.Labels "com.docker.swarm.service.name"}} {{.Id}} {{.State.StartedAt}}';
     const script = `docker ps -qf label=com.docker.swarm.task | xargs -r docker inspect -f '${format}'`;
-    const lists = await Promise.all(MACHINES.map((name) => cluster.inside(name, script)));
-    return lists.join('').trim().split('\n').sort();
+    return eventually('each service has one task', async () => {
+      const lists = await Promise.all(MACHINES.map((name) => cluster.inside(name, script)));
+      const running = lists.join('').trim().split('\n');
+      return running.length === 3 && running;
+    });
   }
 
   /** Returns the services whose tasks have stopped or restarted since the last call. */
@@ -203,6 +208,9 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   beforeAll(async () => {
     released = await releasedProgram(cluster.folder, '73b2d3bc');
     cluster.program = released;
+    // 0.5.0 must build the images itself. It would reuse one that a later belt has built, and that belt rebuilds.
+    cluster.databaseImage = DATABASE_IMAGE;
+    await removeImages();
     await cluster.open();
 
     const [, gateway] = /via (\S+)/.exec(await cluster.inside('mg0', 'ip route show default'));
@@ -215,7 +223,7 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   afterAll(async () => {
     await rig?.stop();
     await cluster.close();
-    await sh('docker', ['image', 'rm', '-f', SITE_IMAGE]);
+    await removeImages();
   });
 
   test('0.5.0 runs a controller, a schedule, a domain, a disk and stored logs', async () => {
@@ -236,7 +244,6 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
     oldBackup = (await awaitCompleteBackup(cluster, 0)).id;
     await storeLine('before');
     tasks = await readTasks();
-    expect(tasks).toHaveLength(3);
   });
 
   test('before the upgrade, the new CLI plans and deploys no change', async () => {
