@@ -15,6 +15,7 @@ export function consentByArguments(process, ledger) {
   const { line, words } = process;
   if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`${pinLabel(source)}=`), words[2]);
   if (line.startsWith('disk use') && !words.includes('--as')) chooseDisk(process, ledger);
+  if (line.startsWith('deploy')) ledger.waive((dataset) => choosesOtherVolume(process, dataset, ledger));
   if (line.startsWith('disk rm') && isForced(process)) giveUpDisk(words[2], ledger);
   if (!line.startsWith('volume rm') || !isForced(process)) return;
 
@@ -24,6 +25,14 @@ export function consentByArguments(process, ledger) {
     .copies()
     .filter(({ name, machine, data }) => name === words[2] && !words.includes(machine.name) && ledger.isCurrent(data));
   ledger.waive(({ key, source }) => source === words[2] && !others.some(({ data }) => data.dataset === key));
+}
+
+/** `stack rm` prints that only a mount of the same name gets the data. The new file names another existing volume. */
+function choosesOtherVolume({ compose, servicesAtStart }, { key, service, source }, { world }) {
+  const mount = compose.services[service]?.volumes.find(({ target }) => key.includes(`:${target}`));
+  const name = `${STACK}_${mount?.source}`;
+  const isRemoved = !servicesAtStart.some((one) => one.endsWith(`_${service}`));
+  return isRemoved && compose.name === STACK && name !== source && world.machines.some(({ volumes }) => volumes[name]);
 }
 
 const diskNamed = (name, { world }) =>
@@ -54,6 +63,9 @@ export function consentByWarning(process, text, ledger) {
   const { line, compose } = process;
   const isAccepted = /^(deploy|stack rollback) /.test(line) && (isForced(process) || compose.name !== STACK);
   if (isAccepted || line.startsWith('cluster detach')) ledger.waive(({ source }) => source && mentions(text, source));
+
+  if (text.includes('Only later backups have'))
+    ledger.waive(({ source }) => source && text.includes(`belt backup restore --volume ${source}.`));
 
   const fresh = /Volume [^_]+_(\S+) is new/.exec(text)?.[1];
   if (fresh !== undefined) ledger.waive((dataset) => isNewApplication(process, dataset, fresh));

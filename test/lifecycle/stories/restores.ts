@@ -103,6 +103,15 @@ export const RESTORE_STORIES = {
     ok(`${RESTORE} --create`, 'shop_data on node2: restored'),
     HEALTHY,
   ],
+  'a restore of an earlier backup names the data that only later backups have': [
+    start('files'),
+    setUp(CREATE, edit('db'), DEPLOY, WRITE, CREATE),
+    lose(),
+    ok(`backup restore @oldest ${FROM} --create`, 'Only later backups have volume shop_data'),
+    ok('backup restore --volume shop_data'),
+    ok(DEPLOY, '!starts empty'),
+    HEALTHY,
+  ],
   'services start in the order of their dependencies': [
     setUp(edit('db'), edit('wiki', { after: 'db' }), edit('web', { after: 'wiki' }), DEPLOY, WRITE, CREATE),
     lose(),

@@ -8,7 +8,9 @@ import { type OpenState, openState } from '../inspect-backups.ts';
 import type { BackupChoice, ChosenBackup } from '../../backup-store/list-backups.ts';
 import { spanOf } from '../../../range/counted.ts';
 import { readFactsCache } from '../../../workspace/facts/cache.ts';
-import { changesLine, marksOf } from '../../../planning/backups/history.ts';
+import { cmd } from '../../../errors.ts';
+import { formatCommand } from '../../../hint.ts';
+import { changesLine, currentLine, marksOf } from '../../../planning/backups/history.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
@@ -93,4 +95,18 @@ export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
         ]),
     ...others,
   ];
+}
+
+/** Warns of the data that only later backups have. The restored cluster does not know it, so it would count as new. */
+export function laterData({ entry, wanted, catalog, backup }: RestoreInputs): string[] {
+  const known = new Set([...wanted, ...(backup.data ?? [])].map(({ name }) => name));
+  const later = currentLine(dataVersions(catalog.entries.slice(0, catalog.entries.indexOf(entry))), catalog.history);
+  const names = new Set(later.filter(({ mount }) => mount === null).map(({ name }) => name));
+
+  return [...names]
+    .filter((name) => !known.has(name) && !isSetAside(name))
+    .map(
+      (name) =>
+        `Only later backups have ${describeData(name)}. A deployment starts it empty, unless you first run ${formatCommand(cmd`belt backup restore --volume ${name}`)}.`,
+    );
 }
