@@ -229,11 +229,15 @@ export class Ledger {
     return data;
   }
 
-  /** Only a backup that the operator has named, and that is older than the first write, may be empty. */
-  #restoredEmpty(machine, { volume, readAt }, { line }) {
+  /** A backup may only be empty if nothing was ever written, or if it is named and older than the first write. */
+  #restoredEmpty(machine, { volume, readAt }, process) {
+    const { line } = process;
+    process.hasRestoredEmpty = true;
+
     const datasets = [...this.datasets.values()].filter(({ source }) => source === volume);
     const isEarly = datasets.every(({ accepted }) => accepted.every(([first]) => !(this.writtenAt[first] < readAt)));
-    if (isEarly && /\d{8}-\d{6}/.test(line)) for (const { accepted } of datasets) accepted.push([]);
+    const isUnused = datasets.every(({ accepted }) => accepted.flat().length === 0);
+    if (isUnused || (isEarly && /\d{8}-\d{6}/.test(line))) for (const { accepted } of datasets) accepted.push([]);
     else this.fail('outdated-backup', `An empty backup was restored on ${machine.name}`);
     return null;
   }

@@ -88,10 +88,12 @@ export async function inspectHosts(
     // The copies of a machine that has left the swarm are recorded as lost.
     const expected = own.filter(({ state }) => state !== 'lost' || !nodes.has(name));
     const local = expected.filter((copy) => currentDisk(copy.name, { disks }) === undefined);
+    const found = withRecordedCopies(data.get(name) ?? NO_DATA, local);
     return {
       name,
       dockerId: nodes.get(name)?.dockerId ?? null,
-      data: withDiskItems(name, withRecordedCopies(data.get(name) ?? NO_DATA, local), { disks }),
+      // Without a manager, nothing shows that a node has lost its disk.
+      data: rows.length === 0 ? found : withDiskItems(name, found, { disks }),
       superseded: own.filter(({ state }) => state === 'superseded').map((copy) => copy.name),
     };
   });

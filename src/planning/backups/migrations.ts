@@ -84,11 +84,12 @@ export function isAheadOf(
   { entries, history }: { readonly entries: readonly CatalogEntry[]; readonly history: DataHistory },
 ): boolean {
   const later = dataVersions(entries.filter((one) => one.manifest.id > manifest.id));
-  const [newest] = currentLine(
+  const line = currentLine(
     later.filter(({ name }) => name === volume),
     history,
   );
-  return newest !== undefined && migrationBetween({ ...newest, releases: manifest.releases }, newest) !== null;
+  // A backup during an interrupted restore has the earlier releases again, so the newest one does not decide.
+  return line.some((one) => migrationBetween({ ...one, releases: manifest.releases }, one) !== null);
 }
 
 /** The migrations of one stack that data has, although a rollback has returned to a release from before them. */

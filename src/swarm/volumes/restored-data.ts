@@ -35,9 +35,13 @@ export async function restoreDataRecord(
     };
   };
   await editDataRecord(swarm, (record) => {
-    for (const entry of entries)
-      if (!record.has(entry.name))
+    for (const entry of entries) {
+      const own = record.get(entry.name);
+      if (own === undefined)
         record.set(entry.name, { ...entry, copies: entry.copies.map((copy) => moved(entry.name, copy)) });
+      // A command has created this entry while the restore was interrupted.
+      else if (protectedBackups(own).length === 0) own.retained = protectedBackups(entry);
+    }
   });
 }
 

@@ -1,7 +1,10 @@
 /** Gives a backup the stamps of the data that it saves. */
-import { type DataHistory, markKey } from '../../../planning/backups/history.ts';
+import { type CopyPlace, type DataHistory, markKey, marksOf, type Stamp } from '../../../planning/backups/history.ts';
+import type { SavedData } from '../../../planning/backups/manifest.ts';
 import { currentSwitch, recordedPlace } from '../../../planning/backups/switches.ts';
+import { currentDisk } from '../../../planning/disks/record.ts';
 import type { VolumeView } from '../../../planning/volumes/locate.ts';
+import { holderOf } from '../../../planning/volumes/locate-disks.ts';
 import type { DataRestore } from '../../../schemas/restores.ts';
 import { readDataHistory } from '../../../swarm/records/restores.ts';
 import type { BackupRun } from '../../backup-schedules/backup-run.ts';
@@ -29,10 +32,25 @@ export async function addStamps({ nodes, draft }: SaveRun, view: VolumeView, his
 
   const seen = new Set(history.map(markKey));
   const later = (await readDataHistory(nodes.swarm)).filter((mark) => !seen.has(markKey(mark)));
-  const switched = new Set(later.map(({ name }) => name));
 
-  for (const one of draft.data.filter(({ name }) => !switched.has(name))) {
-    const place = recordedPlace(view.record.get(one.name), view);
-    if (place?.nodeId === one.nodeId) one.stamp ??= currentSwitch(one.name, place, history)?.stamp.id;
+  for (const one of draft.data) {
+    const place = savedPlace(one, view);
+    if (place === undefined) continue;
+
+    const isSwitched = marksOf(one, later).some(({ stamp }) => !isMoveOfDisk(stamp, place));
+    if (!isSwitched) one.stamp ??= currentSwitch(one.name, place, history)?.stamp.id;
   }
 }
+
+/** The current copy, if that was saved. A disk is the same copy on any node, also before the data record names that node. */
+function savedPlace({ name, node, nodeId }: SavedData, view: VolumeView): CopyPlace | undefined {
+  const recorded = recordedPlace(view.record.get(name), view);
+  if (recorded?.nodeId === nodeId) return recorded;
+
+  const disk = currentDisk(name, view);
+  const isHolder = disk !== undefined && holderOf(disk, view)?.nodeId === nodeId;
+  return isHolder ? { node, nodeId, machine: null, since: 0, disk: disk.key } : undefined;
+}
+
+const isMoveOfDisk = (stamp: Stamp | undefined, { disk }: CopyPlace): boolean =>
+  disk !== null && stamp?.how === 'moved' && stamp.place.disk === disk;
