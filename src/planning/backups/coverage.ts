@@ -1,5 +1,5 @@
 /** Decides which data a backup covers, and which version of it a restore uses. Versions are newest first. Pure. */
-import { itemsOf } from '../volumes/at-risk.ts';
+import { itemsOf, withRecordedCopies } from '../volumes/at-risk.ts';
 import { hasDump, requiredSources, type Snapshot, snapshotRules } from '../volumes/backups.ts';
 import {
   isReplacedPath,
@@ -164,12 +164,16 @@ function whyDiskIsMissing(disk: DiskEntry, view: VolumeView): string {
   return `its disk is not attached to a node. ${attach}, or delete the disk.`;
 }
 
-/** Adds the recorded copies that the last report of an unreachable node lacks. A report only has the paths in use. */
+/**
+ * Adds the recorded copies that the last report of an unreachable node lacks. A report only has the paths in use, and
+ * shows a volume as empty until a move or restore has filled it.
+ */
 function withUnreportedCopies(host: VolumeHost, copies: readonly NamedCopy[]): VolumeHost {
   if (host.data.source !== 'report') return host;
 
-  const items = copies
-    .filter(({ name, created }) => created && itemOn(host, name) === undefined)
+  const existing = copies.filter(({ created }) => created);
+  const items = existing
+    .filter(({ name }) => itemOn(host, name) === undefined)
     .map(
       ({ name }): DataItem => ({
         kind: isBindPath(name) ? 'bind' : 'volume',
@@ -179,7 +183,7 @@ function withUnreportedCopies(host: VolumeHost, copies: readonly NamedCopy[]): V
         users: [],
       }),
     );
-  return { ...host, data: { ...host.data, items: [...host.data.items, ...items] } };
+  return { ...host, data: withRecordedCopies({ ...host.data, items: [...host.data.items, ...items] }, existing) };
 }
 
 /**
