@@ -49,6 +49,8 @@ export interface BackupCatalog {
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
 export const REQUEST_CONCURRENCY = 8;
+/** Small manifests are read together, so that the usual number of backups takes one round trip to the store. */
+const SMALL_MANIFESTS = { bytes: 64 * 1024, concurrency: 64, bytesMax: 8 * 1024 * 1024 } as const;
 
 /** The files of a repository after its last change. Without it, only restic could notice that a pack is missing. */
 const Inventory = v.object({ config: v.string(), files: v.array(v.tuple([v.string(), v.number()])) });
@@ -59,8 +61,13 @@ export const inventoryFile = (repository: string): string => `${repository}/inve
 /** Marks a file or a repository as damaged, so that no later backup builds on it. */
 export const damageMarker = (place: string): string => `damaged/${place.replace('/', '_')}`;
 
-async function read<T>({ store, keys }: Destination, name: string, schema: v.GenericSchema<unknown, T>): Promise<T> {
-  return readDocument(keys, name, String(await readWhole(store, name, DOCUMENT_BYTES_MAX)), schema);
+async function read<T>(
+  { store, keys }: Destination,
+  name: string,
+  schema: v.GenericSchema<unknown, T>,
+  bytesMax = DOCUMENT_BYTES_MAX,
+): Promise<T> {
+  return readDocument(keys, name, String(await readWhole(store, name, bytesMax)), schema);
 }
 
 export function writeManifest({ store, keys }: Destination, manifest: BackupManifest): Promise<void> {
@@ -167,17 +174,23 @@ export async function readBackupCatalog(destination: Destination): Promise<Backu
   const found: Omit<CatalogEntry, 'damage'>[] = [];
   const unreadable: BackupCatalog['unreadable'][number][] = [];
   const shareLayers = layerSharer();
+  const manifests = await destination.store.list('catalog');
+  const areSmall = manifests.every(({ bytes }) => bytes <= SMALL_MANIFESTS.bytes);
+  const bytesMax = areSmall ? SMALL_MANIFESTS.bytesMax : DOCUMENT_BYTES_MAX;
+
   const readOne = async ({ name, storedAt }: StoredObject): Promise<void> => {
     const id = name.slice(0, -'.json'.length);
     if (!name.endsWith('.json') || !BACKUP_ID.test(id)) return;
     try {
-      found.push({ manifest: shareLayers(await read(destination, manifestFile(id), BackupManifest)), storedAt });
+      const manifest = await read(destination, manifestFile(id), BackupManifest, bytesMax);
+      found.push({ manifest: shareLayers(manifest), storedAt });
     } catch (error) {
       if (isBeltError(error, 'state_damaged') || isBeltError(error, 'state_newer')) unreadable.push({ id, error });
       else if (!isNotFound(error)) throw error;
     }
   };
-  await eachOf(await destination.store.list('catalog'), readOne, REQUEST_CONCURRENCY);
+  await eachOf(manifests, readOne, areSmall ? SMALL_MANIFESTS.concurrency : REQUEST_CONCURRENCY);
+
   const repositories = [
     ...new Set(found.flatMap(({ manifest }) => resticSnapshotsOf(manifest).map(({ repository }) => repository))),
   ];

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import { directoryFiles } from '../../../src/files/file-store.ts';
+import { readBackupCatalog } from '../../../src/swarm/backups/catalog.ts';
 import { clusterFolders, describeClusters } from '../../../src/swarm/backups/clusters.ts';
 import { markDamage, unmarkRepaired } from '../../../src/swarm/backups/damage-markers.ts';
 
@@ -52,4 +53,23 @@ describe('the clusters in a destination', () => {
       `${folder}/${folderOf('c')}`,
     ]);
   });
+});
+
+test.each([
+  ['small manifests at once', 100, 40],
+  ['large manifests a few at a time', 100_000, 8],
+])('the catalog reads %s', async (_case, bytes, together) => {
+  for (let second = 10; second < 50; second += 1)
+    await store.put(`catalog/20300101-0000${second}.json`, Buffer.alloc(bytes));
+
+  const reads = { open: 0, most: 0 };
+  async function* read(...args) {
+    reads.open += 1;
+    reads.most = Math.max(reads.most, reads.open);
+    yield* store.read(...args);
+    reads.open -= 1;
+  }
+
+  const { unreadable } = await readBackupCatalog({ store: { ...store, read }, keys: {} });
+  expect([unreadable.length, reads.most]).toEqual([40, together]);
 });
