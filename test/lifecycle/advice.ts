@@ -77,6 +77,10 @@ function namesLostData(ledger, output) {
   return wasNeverUsed || named.some((dataset) => dataset.isWaived || !ledger.betterCopy(dataset, []));
 }
 
+/** belt takes a new service for the successor of a removed one that mounted the same path. The operator knows better. */
+const switchesFromRemoved = ({ ledger, edits }, { output }) =>
+  ledger.datasets.values().some(({ service, source }) => !edits[service] && output.includes(`from volume ${source},`));
+
 async function recover(simulation) {
   const { world, ledger, edits } = simulation;
   // Nothing recovers a cluster that has neither a manager nor a backup.
@@ -101,8 +105,9 @@ async function recover(simulation) {
     let belt =
       untried(answer) ?? untried(deployed.output) ?? untried((await simulation.step({ belt: 'swarm status' })).output);
     const hasAbandoned = simulation.trace.some((entry) => entry.belt?.includes('--abandon'));
-    if (deployed.output.includes('--allow-data-loss') && (hasAbandoned || namesLostData(ledger, deployed.output)))
-      belt ??= `${DEPLOY} --allow-data-loss`;
+    const isGivenUp =
+      hasAbandoned || namesLostData(ledger, deployed.output) || switchesFromRemoved(simulation, deployed);
+    if (deployed.output.includes('--allow-data-loss') && isGivenUp) belt ??= `${DEPLOY} --allow-data-loss`;
     if (belt === undefined) break;
     tried.add(belt);
     const { exit, output } = await follow(simulation, belt);

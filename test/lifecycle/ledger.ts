@@ -87,6 +87,10 @@ export class Ledger {
     return isWaived || accepted.some((rows) => isSame(rows, data.rows));
   }
 
+  #isSuperseded(data) {
+    return Boolean(data) && !this.isCurrent(data);
+  }
+
   /** `name` is `SERVICE:DIRECTORY`. */
   #dataset(machine, name) {
     const [service] = name.split(':');
@@ -211,7 +215,10 @@ export class Ledger {
     // A global service's data continues on the machine that a cluster restore has recreated.
     const continued = this.datasets.get(origin.successor) ?? origin;
     if (!isSetAside) this.backups.checkChoice(data, origin, continued, process);
-    if (replaced && !isPrefix(replaced.rows, data.rows) && !process.line.includes('--overwrite'))
+    // A cluster restore sets aside a survivor's copy that an earlier switch has replaced.
+    const mayReplace =
+      process.line.includes('--overwrite') || (isClusterRestore(process) && this.#isSuperseded(replaced));
+    if (replaced && !isPrefix(replaced.rows, data.rows) && !mayReplace)
       this.fail('replaced', `A restore replaced ${show(replaced.rows)} of ${dataset.key} without --overwrite`);
 
     // A cluster restore is no consent to give up data that has survived.

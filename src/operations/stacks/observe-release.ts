@@ -14,11 +14,13 @@ import { type EngineApi, observeStack, readList } from '../../swarm/stacks/read-
 import { readReleases } from '../../swarm/stacks/releases.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { Release } from '../../swarm-agent/protocol/releases.ts';
+import type { Restores } from '../../schemas/restores.ts';
+import { knownRestores } from '../../workspace/unfinished-restore.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { compareWithLive } from './existing-stack.ts';
 import { findTakeover } from './plan-takeover.ts';
 import type { ReleaseRequest } from './release-request.ts';
-import { checkRestores } from './restore-guard.ts';
+import { checkRestores, dataNames } from './restore-guard.ts';
 
 export interface ObservedRelease {
   readonly before: StackObservation;
@@ -26,6 +28,7 @@ export interface ObservedRelease {
   readonly observedAt: number;
   readonly networks: readonly LiveNetwork[];
   readonly releases: readonly Release[];
+  readonly restores: Restores;
   /** The data whose unfinished restore this release ends. */
   readonly abandoned: readonly string[];
   /** The services that stay although the file lacks them. */
@@ -48,12 +51,13 @@ export async function observeRelease(
 ): Promise<ObservedRelease> {
   const { stack, file } = request;
   const observedAt = performance.now();
-  const [before, releases, networks, abandoned] = await Promise.all([
+  const [before, releases, networks, restores] = await Promise.all([
     observeStack(swarm, stack, new Set()),
     readReleases(swarm, stack),
     readLiveNetworks(swarm, stack),
-    checkRestores(ws, swarm, { stack, file }),
+    knownRestores(ws, swarm),
   ]);
+  const abandoned = checkRestores(ws, restores, dataNames(file, stack));
   const live = before.services;
 
   if (resumed !== null && releases.at(-1)?.id !== resumed) {
@@ -69,7 +73,7 @@ export async function observeRelease(
 
   const isFirst = !releases.some(({ status }) => status === 'deployed');
   const project = isFirst ? await findTakeover(ws, swarm, request, { hasServices: live.length > 0 }) : null;
-  return { before, observedAt, networks, releases, abandoned, kept, compared, project };
+  return { before, observedAt, networks, releases, restores, abandoned, kept, compared, project };
 }
 
 /** A deployment would start a service that is waiting for its data. */

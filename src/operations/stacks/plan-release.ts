@@ -28,6 +28,7 @@ import { loadRollouts, planKindReleases } from '../declaration/kind-hooks.ts';
 import type { KindRelease, RolloutPlan } from '../declaration/release-kind.ts';
 import { pauseForJobs, runningJobs } from './long-jobs.ts';
 import { type ObservedRelease, observeRelease } from './observe-release.ts';
+import { checkRestores, dataNames } from './restore-guard.ts';
 import { refuseDisks } from './plan-takeover.ts';
 import { planReleaseData, type ReleaseData } from './release-data.ts';
 import type { ReleaseRequest } from './release-request.ts';
@@ -86,6 +87,11 @@ export async function planRelease(
   const data = await planReleaseData(ws, swarm, dataRequest);
   if (project !== null) refuseDisks(project, [...data.disks.keys()]);
 
+  // The volumes that replace anonymous ones are only known now.
+  const declared = new Set(dataNames(file, stack));
+  const added = dataNames(data.file, stack).filter((name) => !declared.has(name));
+  const abandoned = added.length === 0 ? [] : checkRestores(ws, observed.restores, added);
+
   const rendered = withKeepalives(await serviceSpecs(ws, stack, data.file, written, data.disks), file, live);
   const wanted = new Map([...rendered.services].map(([name, { spec }]) => [name, spec]));
   const restarted = live.flatMap((service) => {
@@ -110,6 +116,7 @@ export async function planRelease(
   const waves = planReleaseWaves(facts, changes);
   return {
     ...observed,
+    abandoned: [...observed.abandoned, ...abandoned],
     request,
     changes,
     data,
