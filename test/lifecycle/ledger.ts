@@ -121,7 +121,8 @@ export class Ledger {
       if (!dataset.accepted.some((one) => isSame(one, rows))) {
         const better = !dataset.isWaived && this.betterCopy(dataset, rows);
         // A global service cannot follow a copy that an operator has moved to another node.
-        const wasMoved = dataset.isPerNode && better?.machine !== undefined && better.machine !== machine;
+        const isElsewhere = better?.machine ? better.machine !== machine : better?.node !== machine.name;
+        const wasMoved = dataset.isPerNode && isElsewhere;
         if (better && !wasMoved)
           this.fail(
             'wrong-copy',
@@ -210,7 +211,8 @@ export class Ledger {
     const hasSuccessor = all.some(
       (one) => id && one.id === id && one.volume === origin.source && one.data.dataset === origin.key,
     );
-    const isFormer = isClusterRestore(process) && saved.volume !== origin.source && hasSuccessor;
+    const usesSuccessor = this.copiesInUse().some((copy) => copy.data.dataset === origin.key);
+    const isFormer = saved.volume !== origin.source && (isClusterRestore(process) ? hasSuccessor : usesSuccessor);
     const isSetAside = isFormer || /^copy|\.(replaced|superseded)/.test(saved.volume);
     // A global service's data continues on the machine that a cluster restore has recreated.
     const continued = this.datasets.get(origin.successor) ?? origin;

@@ -309,11 +309,14 @@ export function versionOfCopy(
 export const isEmptyDirectory = ({ name, kb, isFile }: SavedData): boolean =>
   isBindPath(name) && !isFile && kb <= EMPTY_DIRECTORY_KB;
 
-/** The empty directory of a bind mount that is pinned elsewhere. Files that are found there later are newer data. */
+/**
+ * The empty directory of a bind mount that is pinned elsewhere, or whose lost node had the same name. Files that are
+ * found there later are newer data.
+ */
 function isUnusedDirectory(data: SavedData, record: DataRecord): boolean {
   const entry = record.get(data.name);
   const home = entry?.perNode === false ? homeOf(entry) : undefined;
-  return isEmptyDirectory(data) && home?.pinned === true && home.node !== data.node;
+  return isEmptyDirectory(data) && home?.pinned === true && (home.node !== data.node || home.state === 'lost');
 }
 
 /** Data that a cluster restore must bring to a node. Without a version, its services stay stopped. */

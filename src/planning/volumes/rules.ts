@@ -193,11 +193,15 @@ export function whyNotOn(
     target !== undefined && holders.length === 1 && !isBindPath(volume) && hasOneHome(volume, view.workload);
   const copy =
     target && isBindPath(volume) ? ` Copy the files to ${target.name}, then label it ${pinLabel(volume)}=true.` : '';
+  const message = `The data of ${describeData(volume)} is on ${where}, which does not meet the constraint ${unmet[0]}.${copy}`;
+  if (!isMovable) return { kind: 'misplaced', volume, message, next: cmd`belt swarm nodes` };
+
+  const isDown = holders.some((host) => dockerNodeOf(host, view)?.ready !== true);
   return {
     kind: 'misplaced',
     volume,
-    message: `The data of ${describeData(volume)} is on ${where}, which does not meet the constraint ${unmet[0]}.${copy}`,
-    next: isMovable ? cmd`belt volume move ${volume} ${target.name}` : cmd`belt swarm nodes`,
+    message: isDown ? `${message} ${where} is down. If its machine is lost, run belt apply.` : message,
+    next: isDown ? cmd`belt start ${where}` : cmd`belt volume move ${volume} ${target.name}`,
   };
 }
 
