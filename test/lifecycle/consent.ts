@@ -39,18 +39,10 @@ const diskNamed = (name, { world }) =>
   disksIn(world).find(({ key, volume }) => key.startsWith(name) || volume === name) ??
   disksIn(world).find(({ key }) => world.machines.some(({ volumes }) => volumes[name]?.key === key));
 
-/**
- * The service may start on the chosen disk, or on the former data if the command fails. The choice lasts until a write
- * on that disk, or until a write after the command.
- */
+/** The service may start on the chosen disk, or on the former data if the command fails. */
 function chooseDisk(process, ledger) {
   const { data } = diskNamed(process.words[2], ledger) ?? {};
-  if (!data) return;
-
-  const dataset = ledger.datasets.get(data.dataset);
-  dataset.accepted.push(data.rows);
-  dataset.chosenDisk = { rows: data.rows, isPending: true };
-  process.chosenDisk = dataset.chosenDisk;
+  if (data) ledger.choose(process, ledger.datasets.get(data.dataset), data.rows);
 }
 
 function giveUpDisk(name, ledger) {

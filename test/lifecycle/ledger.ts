@@ -168,13 +168,14 @@ export class Ledger {
     if (!this.isCurrent(storage.data))
       this.fail('wrong-copy', `${container.service} accepted a write on the superseded copy on ${machine.name}`);
 
-    const { chosenDisk } = dataset;
-    if (chosenDisk && isSame(chosenDisk.rows, storage.data.rows)) chosenDisk.isPending = false;
+    const { choice } = dataset;
+    if (choice && isSame(choice.rows, storage.data.rows)) choice.isPending = false;
+    const keepsChoice = choice?.isPending && machine.changedAt >= choice.ifStartedAfter;
 
     const row = ++this.writes;
     this.writtenAt[row] = clock.now;
     storage.data = { ...storage.data, ...(truncates && { isTruncated: true }), rows: [...storage.data.rows, row] };
-    dataset.accepted = chosenDisk?.isPending ? [storage.data.rows, chosenDisk.rows] : [storage.data.rows];
+    dataset.accepted = keepsChoice ? [storage.data.rows, choice.rows] : [storage.data.rows];
     if (isAlone && (dataset.chosenNode ?? machine.name) === machine.name)
       Object.assign(dataset, { isWaived: false, chosenNode: undefined });
     this.protectedRows.set(row, `${mount.Name ?? mount.Source} on ${machine.name}`);
@@ -187,6 +188,16 @@ export class Ledger {
         shortName(service),
         mounts.flatMap((mount) => storageOf(machine, mount).data ?? []),
       );
+  }
+
+  /**
+   * A command is about to switch to `rows`. A write to the former data does not cancel that while the command runs, if
+   * its machine has started after `ifStartedAfter`.
+   */
+  choose(process, dataset, rows, { ifStartedAfter = 0 } = {}) {
+    dataset.accepted = [...dataset.accepted, rows];
+    dataset.choice = { rows, isPending: true, ifStartedAfter };
+    process.choices.push(dataset.choice);
   }
 
   /** The consent lasts until the next write, or with `chosenNode` until the next write on that node. */
@@ -233,7 +244,11 @@ export class Ledger {
       isSetAside ||
       process.words.includes('--as') ||
       (isClusterRestore(process) && this.copiesInUse().some(hasSurvived));
-    if (!isBeside) Object.assign(dataset, { machine, accepted: [...dataset.accepted, data.rows] });
+    if (!isBeside) {
+      dataset.machine = machine;
+      // The node of the former copy can return at any moment.
+      this.choose(process, dataset, data.rows, { ifStartedAfter: process.startedAt });
+    }
     process.restored.push({ dataset, origin, data, machine, isBeside, readAt: saved.readAt });
     return data;
   }

@@ -318,6 +318,7 @@ class Simulation {
       shown: new Set(),
       staged: [],
       restored: [],
+      choices: [],
       hasRival: interrupted !== undefined && !isBackup(interrupted.line),
       beforeChange: () => {
         process.changes += 1;
@@ -359,7 +360,7 @@ class Simulation {
     if (before && before !== world.fingerprint()) ledger.fail('untrue', `belt ${line} changed the cluster`);
     if (exit === 'hung') ledger.fail('hung', `belt ${line} did not end`);
     if (process.stderr.includes('Internal error')) ledger.fail('crash', `belt ${line} printed ${process.stderr}`);
-    if (process.chosenDisk) process.chosenDisk.isPending = false;
+    for (const choice of process.choices) choice.isPending = false;
     if (exit === 0) ledger.settle(process);
     else ledger.leaveUnfinished(process, exit);
     const untrue =
