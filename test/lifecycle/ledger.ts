@@ -240,10 +240,11 @@ export class Ledger {
       !copy.machine.isCutOff &&
       copy.data.dataset === dataset.key &&
       !isPrefix(copy.data.rows, data.rows);
+    const [, alias] = / --as (\S+)/.exec(process.line) ?? [];
     const isBeside =
-      isSetAside ||
-      process.words.includes('--as') ||
-      (isClusterRestore(process) && this.copiesInUse().some(hasSurvived));
+      alias === undefined
+        ? isSetAside || (isClusterRestore(process) && this.copiesInUse().some(hasSurvived))
+        : alias !== origin.source;
     if (!isBeside) {
       dataset.machine = machine;
       // The node of the former copy can return at any moment.

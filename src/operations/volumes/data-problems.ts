@@ -1,6 +1,6 @@
 import { formatCommand } from '../../hint.ts';
 import { homeOf } from '../../planning/volumes/copies.ts';
-import { hostsRunning, servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
+import { hostsRunning, namesOfSource, servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
 import { requiresPin } from '../../planning/volumes/pin-label.ts';
 import { type DataProblem, whyNoHome, whyUnmanaged } from '../../planning/volumes/rules.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -20,8 +20,11 @@ export interface ServiceDataProblem extends Omit<DataProblem, 'next'> {
 }
 
 export function dataProblemsIn(view: VolumeView): ServiceDataProblem[] {
-  const mounted = view.workload.services.flatMap(({ mounts, disposable }) => (disposable ? [] : mounts));
-  return [...new Set(mounted.map(({ source }) => source))].flatMap((volume) => {
+  const mounted = view.workload.services
+    .filter(({ disposable }) => !disposable)
+    .flatMap((service) => service.mounts.flatMap(({ source }) => namesOfSource(source, service, view)));
+
+  return [...new Set(mounted)].flatMap((volume) => {
     const entry = view.record.get(volume);
     const users = servicesUsing(volume, view.workload).filter(
       (one) => entry?.perNode !== true || requiresPin(one, volume),

@@ -426,7 +426,8 @@ export function shrinkWarnings(
       .filter(
         ({ name, ignored }) => ignored === 'empty' && !saved.some((one) => one.name === name && one.node === node),
       )
-      .filter(({ kind }) => kind === 'volume')
+      // A node keeps the definition of a volume whose disk has moved away.
+      .filter(({ kind, disk }) => kind === 'volume' && disk === undefined)
       .map(({ name }) => ({
         name,
         node,

@@ -4,7 +4,15 @@ import * as v from 'valibot';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Service } from '../tasks/workload.ts';
 import { withRecordedCopies, protectedItems } from './at-risk.ts';
-import { hasData, isVolumeName, servicesUsing, type VolumeHost, volumeSets, type VolumeView } from './locate.ts';
+import {
+  hasData,
+  isVolumeName,
+  namesOfSource,
+  servicesUsing,
+  type VolumeHost,
+  volumeSets,
+  type VolumeView,
+} from './locate.ts';
 import { isBindPath, type BackupRef, copiesIn, type DataEntry, homeOf, isSetAside } from './copies.ts';
 import { pinLabel } from './pin-label.ts';
 import { isOutdated, outdatedInUse, protectedBackups, whyNoHome, whyUnmanaged } from './rules.ts';
@@ -41,16 +49,19 @@ export interface BackupPlan {
 }
 
 /** The volumes and paths that services mount, and that no label leaves out of backups. */
-export function requiredSources({ workload, hosts }: VolumeView): string[] {
-  const mounts = workload.services.flatMap((service) =>
-    service.disposable || service.skipsBackup ? [] : service.mounts,
-  );
+export function requiredSources(view: VolumeView): string[] {
+  const { workload, hosts } = view;
+  const names = workload.services
+    .filter(({ disposable, skipsBackup }) => !disposable && !skipsBackup)
+    .flatMap((service) =>
+      service.mounts.flatMap(({ source, skipsBackup }) => (skipsBackup ? [] : namesOfSource(source, service, view))),
+    );
   const labeled = new Set(
     hosts
       .flatMap(({ data }) => ('items' in data ? data.items.filter((item) => item.skipsBackup) : []))
       .map(({ name }) => name),
   );
-  return mounts.flatMap(({ source, skipsBackup }) => (skipsBackup || labeled.has(source) ? [] : source));
+  return names.filter((name) => !labeled.has(name));
 }
 
 /** Plans the backup of `names`, or of all protected named volumes. Copies that `isFresh` accepts are skipped. */

@@ -2,7 +2,8 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { activeTasks, type DockerNode, type Service, type Workload } from '../tasks/workload.ts';
 import { type DataHost, servicesMounting } from './at-risk.ts';
-import { isPinLabel, pinLabel, requiresPin } from './pin-label.ts';
+import { mountsName, TEMPLATE } from './mount-templates.ts';
+import { isPin, isPinLabel, pinLabel, requiresPin } from './pin-label.ts';
 import { satisfiesConstraint } from '../tasks/place.ts';
 import { type CopyHost, type DataCopy, type DataRecord, homeOf, isBindPath } from './copies.ts';
 import { indexed } from './indexed.ts';
@@ -153,4 +154,11 @@ export function eligibleHosts(
   return ranked
     .toSorted((a, b) => Number(a.host.isSpot === true) - Number(b.host.isSpot === true) || a.load - b.load)
     .map(({ host }) => host);
+}
+
+/** The names that a mount's `source` stands for. A template only has those of the data that its service is pinned to. */
+export function namesOfSource(source: string, service: Service, { record, workload }: VolumeView): string[] {
+  if (!source.includes(TEMPLATE)) return [source];
+  if (!service.constraints.some(isPin)) return [];
+  return [...record.keys()].filter((name) => requiresPin(service, name) && mountsName(service, source, name, workload));
 }

@@ -136,7 +136,7 @@ function returnHint(volume: string, home: VolumeHost | undefined, services: read
   const start = isStopped ? `, and then ${formatCommand(labelCommand(home.name, volume))}` : '';
   return {
     commands: [cmd`belt volume ls`],
-    text: `To end an unfinished restore and keep the data on ${home.name}, run belt backup restore --abandon --volume ${volume}${start}.`,
+    text: `If an earlier restore is unfinished, keep the data on ${home.name} with belt backup restore --abandon --volume ${volume}${start}.`,
   };
 }
 

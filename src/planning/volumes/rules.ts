@@ -246,7 +246,7 @@ export function describeSwitch(volume: string, node: string, view: VolumeView): 
 
   const describe = (name: string): string => {
     const { state = 'empty', backup } = entry?.copies.find((copy) => copy.node === name) ?? {};
-    const saved = backup ? `last backup ${spanOf(Math.max(0, view.now - backup.at))} ago` : 'no backup';
+    const saved = backup ? `last backup ${spanOf(Math.max(0, view.now - backup.at))} ago` : 'no backup recorded';
     return `${name} (${state}, ${saved})`;
   };
   const services = servicesUsing(volume, view.workload).map(({ name }) => name);

@@ -114,6 +114,25 @@ export const SWITCH_STORIES = {
     ok(RECOVER, 'kept as /srv/files.replaced-'),
     rows(1),
   ],
+  'latest reports that it continues an interrupted restore of an older backup': [
+    start('db'),
+    TWO_BACKUPS,
+    setUp(story.killed(RESTORE_FIRST), powerOff('node1'), wait(100)),
+    ok('backup restore --volume shop_data --node node2', 'continues the interrupted restore', 'Newer backups exist'),
+    rows(1),
+  ],
+  'after a restore from another volume, a cluster restore warns before it returns to the replaced data': [
+    start('db'),
+    setUp(CREATE, 'backup restore --volume shop_data --as copy', WRITE, CREATE),
+    setUp('backup restore --volume copy --as shop_data --overwrite'),
+    lose(),
+    run(RECOVER, 3, 'last restored from other data', '!with the ID'),
+    ok(`backup restore @newest ${story.FROM} --create`, 'before an operator replaced that data'),
+  ],
+  'a node that has lost a disk in a failover has no shrunken volume': [
+    setUp(ON_DISK, CREATE, powerOff('node1'), 'volume move shop_data node2', POWER_ON),
+    ok(CREATE, '!shrank'),
+  ],
   'a replaced copy without a backup is left to the operator': [
     FAILED_OVER,
     setUp('backup rm @oldest --allow-data-loss'),

@@ -118,7 +118,7 @@ test('the choice of another copy names the age of the last backup', () => {
   const copies = [{ ...ON_A.copies[0], backup: { at: 7 * DAY, node: 'a', to: null } }];
   const view = observed({ hosts: [live('a', volume('pg')), live('b')], workload: IDLE, now: 10 * DAY });
   const text = describeSwitch('pg', 'b', { ...view, record: new Map([['pg', { ...ON_A, copies }]]) });
-  expect(text).toMatch(/on b \(empty, no backup\) replaces the one on a \(current, last backup 3 ?d\w* ago\)/);
+  expect(text).toMatch(/on b \(empty, no backup recorded\) replaces the one on a \(current, last backup 3 ?d\w* ago\)/);
 });
 
 test('a drain ignores only the pins of the volumes that move', () => {

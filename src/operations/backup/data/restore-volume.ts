@@ -12,6 +12,7 @@ import {
   stopService,
 } from '../../../swarm/volumes/volume-services.ts';
 import { withLease } from '../../../workspace/with-lease.ts';
+import type { Restores } from '../../../schemas/restores.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { OpenOptions } from '../../backup-store/backup-files.ts';
 import { resolveLocation } from '../../backup-store/volume-storage.ts';
@@ -120,9 +121,21 @@ function originOf({ node, isForeign }: DataSource, original: string, view: Volum
   return isForeign && !usable.includes(node) ? (usable.at(-1) ?? node) : node;
 }
 
+/** Until an interrupted restore has ended, `latest` means its backup. */
+function warnIfContinued(ws: Workspace, volume: string, backup: DataSource, restores: Restores): void {
+  const { savedAt, newestAt = savedAt } = backup;
+  const isContinued = pendingMarks(restores).some(({ name, from }) => name === volume && from === savedAt);
+  if (!isContinued || newestAt <= savedAt) return;
+
+  ws.tell(
+    'old_backup',
+    `This continues the interrupted restore of the backup of ${new Date(savedAt).toISOString()}. Newer backups exist. To restore one of them, specify its ID from belt backup ls.`,
+  );
+}
+
 function restoreFrom(
   ws: Workspace,
-  request: DataRequest & { readonly original?: string },
+  request: DataRequest & { readonly original?: string; readonly id?: string },
   choose: (ws: Workspace, cluster: ClusterData) => Promise<DataSource>,
 ): Promise<RestoredVolume> {
   const { volume } = request;
@@ -139,6 +152,7 @@ function restoreFrom(
         archiveDestinations: () => archiveDestinations(leased, swarm),
       });
       const savedAt = new Date(backup.savedAt).toISOString();
+      if (request.id === 'latest') warnIfContinued(leased, volume, backup, restores);
 
       const startedEmpty = nodesFoundEmpty(restores, volume);
       const plan = planRestore(

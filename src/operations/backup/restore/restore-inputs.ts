@@ -10,7 +10,7 @@ import { spanOf } from '../../../range/counted.ts';
 import { readFactsCache } from '../../../workspace/facts/cache.ts';
 import { cmd } from '../../../errors.ts';
 import { formatCommand } from '../../../hint.ts';
-import { changesLine, currentLine, marksOf } from '../../../planning/backups/history.ts';
+import { changesLine, currentLine, isOnLine, marksOf } from '../../../planning/backups/history.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
@@ -75,8 +75,9 @@ export function gapsOf({ entry, wanted, catalog }: RestoreInputs): string[] {
       (mark.stamp?.how ?? 'restored') === 'restored' &&
       version?.id !== id &&
       (version?.savedAt ?? -1) < mark.from;
+    const origin = mark?.from === 0 ? 'other data, and has no backup since' : 'a backup that this destination lacks';
     if (isElsewhere)
-      return `The ${describeData(name)} was last restored from a backup that this destination lacks, so ${version === undefined ? 'its services stay stopped' : `it comes from the older backup ${version.id}`}.`;
+      return `The ${describeData(name)} was last restored from ${origin}, so ${version === undefined ? 'its services stay stopped' : `it comes from the older backup ${version.id}`}.`;
     if (version === undefined && isSetAside(name)) return [];
     if (version === undefined)
       return `No backup has ${describeData(name)} on ${node}. Unless it has survived, its services stay stopped.`;
@@ -110,3 +111,11 @@ export function laterData({ entry, wanted, catalog, backup }: RestoreInputs): st
         `Only later backups have ${describeData(name)}. A deployment starts it empty, unless you first run ${formatCommand(cmd`belt backup restore --volume ${name}`)}.`,
     );
 }
+
+/** Warns of the data in a named backup that a restore or another switch has replaced since. */
+export const undoneData = ({ wanted, catalog }: RestoreInputs): string[] =>
+  wanted.flatMap(({ name, node, version }) =>
+    version === undefined || isOnLine(version, catalog.history)
+      ? []
+      : `Backup ${version.id} has ${describeData(name)} on ${node} as it was before an operator replaced that data.`,
+  );

@@ -1,6 +1,6 @@
 /** Turns what the phases of a cluster restore have found into its warnings and its error. */
 import { assert, BeltError, cmd } from '../../../errors.ts';
-import { formatHint, type Hint } from '../../../hint.ts';
+import { formatCommand, formatHint, type Hint } from '../../../hint.ts';
 import { outcomeError } from '../../../machines/outcome-error.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { Restored } from '../../../swarm/recovery/restore.ts';
@@ -22,7 +22,7 @@ export function resultOf(restore: Restore): RestoreResult {
   const warnings = [...findings.warnings];
   if (source.full !== null && nodes.silent.length > 0)
     warnings.push(
-      `${compressNames(nodes.silent)} did not respond. Start the machines, and rerun this restore with the ID ${source.full.entry.manifest.id} to rejoin them before belt apply replaces them.`,
+      `${compressNames(nodes.silent)} did not respond. Start the machines, and run ${formatCommand(cmd`belt ${source.record.resume}`)} to rejoin them before belt apply replaces them.`,
     );
 
   // A file never has the SSH key, so its restore does not promise access.
@@ -30,8 +30,7 @@ export function resultOf(restore: Restore): RestoreResult {
   if (source.full === null && lockedOut !== null)
     warnings.push(`${lockedOut.message} ${formatHint(lockedOut.hint ?? '')}`);
 
-  const failure =
-    source.full === null ? fileFailure(restore, lost) : fullFailure(restore, lost, source.full.entry.manifest.id);
+  const failure = source.full === null ? fileFailure(restore, lost) : fullFailure(restore, lost);
   return { ...nodes, volumes, warnings: [...warnings, ...source.warnings], failure };
 }
 
@@ -64,22 +63,20 @@ function fileFailure({ findings }: Restore, lost: BeltError | null): BeltError |
 }
 
 /** The commands that repair SSH access come first, because the other problems may follow from it. */
-function fullFailure(
-  { request, source, findings, data }: Restore,
-  lost: BeltError | null,
-  id: string,
-): BeltError | null {
+function fullFailure({ source, findings, data }: Restore, lost: BeltError | null): BeltError | null {
   const { lockedOut, failures, health } = findings;
   const problems = [...(lost === null ? [] : [lost.message]), ...failures, ...health.problems];
   if (problems.length === 0) return lockedOut;
 
-  let text = `Fix the cause, and ${request.isNewest ? 'run belt backup restore' : 'rerun the command'} with the ID ${id}.`;
+  // Only this command takes the same data again. The backup's ID would also take what latest has passed over.
+  const resume = cmd`belt ${source.record.resume}`;
+  let text = `Fix the cause, and ${lockedOut === null ? 'continue the restore' : `run ${formatCommand(resume)}`}.`;
   if (data.outcomes.some(({ status }) => status === 'failed'))
     text +=
       ' To use another backup of one volume, add --volume. To start without it, run belt deploy --allow-data-loss.';
   if (lockedOut === null)
     return new BeltError('partly', problems.join('\n'), {
-      hint: { commands: [cmd`belt ${source.record.resume}`], text, verbatim: true },
+      hint: { commands: [resume], text, verbatim: true },
     });
 
   const hint: Hint = { commands: lockedOut.hint?.commands ?? [], text: `${lockedOut.hint?.text} ${text}` };

@@ -32,7 +32,7 @@ import { commonOptions, machineOptions, type RestoreRequest } from './request.ts
 import { sourceOf } from '../data/data-source.ts';
 import { archiveSource, type DataSource } from '../data/restore-copy.ts';
 import { hasSetup, savedGroups } from './restore-groups.ts';
-import { gapsOf, laterData, type RestoreInputs } from './restore-inputs.ts';
+import { gapsOf, laterData, type RestoreInputs, undoneData } from './restore-inputs.ts';
 import { kindsToRestore, restoredCredentials } from './restore-resources.ts';
 
 /** A file of `belt swarm backup`. */
@@ -140,7 +140,7 @@ export async function fullSource(
 ): Promise<RestoreSource> {
   const { backup, destination, entry, setup, digest } = inputs;
   const hasGroups = setup.records['groups'] != null;
-  const gaps = [...gapsOf(inputs), ...laterData(inputs), ...unsavedCopies(backup.data ?? [])];
+  const gaps = [...gapsOf(inputs), ...laterData(inputs), ...undoneData(inputs), ...unsavedCopies(backup.data ?? [])];
 
   const notes = [...gaps, ...olderThanMigrations(inputs), `The restored cluster takes over ${destination.to}.`];
   const credentials = await restoredCredentials(ws, inputs);
