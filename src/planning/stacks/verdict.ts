@@ -59,6 +59,8 @@ interface Progress {
   readonly hasStarted: boolean;
   /** The newest task of a server that has exited with 0, and that Swarm does not restart. */
   readonly exited: LiveTask | undefined;
+  /** Whether Swarm lists a task as running on a node that is down. An update can wait for that task to stop. */
+  readonly awaitsNode: boolean;
 }
 
 /** The parts of a task's specification that Swarm changes only by replacing the task. */
@@ -136,8 +138,9 @@ export class DeploymentWatch {
       .filter(({ progress, leftMs }) => !progress.isReady || leftMs > 0 || isUpdating(progress.service));
     this.remainingMs = Math.max(0, ...waiting.map(({ leftMs }) => leftMs));
     if (waiting.length === 0) return { state: 'healthy' };
-    const notes = waiting.map(({ progress: { service, good, wanted, isReady }, leftMs }) => {
-      const left = leftMs > 0 ? `must stay healthy for ${Math.ceil(leftMs / 1000)}s` : 'is still updating';
+    const notes = waiting.map(({ progress: { service, good, wanted, isReady, awaitsNode }, leftMs }) => {
+      const updating = `is still updating${awaitsNode ? ' (a task is on a node that is down)' : ''}`;
+      const left = leftMs > 0 ? `must stay healthy for ${Math.ceil(leftMs / 1000)}s` : updating;
       return `${shortName(service.Spec)} ${isReady ? left : `has ${good.length} of ${wanted} tasks ready`}`;
     });
     const late = waiting.map(({ progress }) =>
@@ -215,6 +218,7 @@ export class DeploymentWatch {
         !mayExit && staysExited(service.Spec) && !hasHealthCheck(service.Spec)
           ? current.findLast(({ Status }) => Status.State === 'complete')
           : undefined,
+      awaitsNode: tasks.some(({ NodeID, Status }) => Status.State === 'running' && downNodes.has(NodeID ?? '')),
       hasStarted: current.some(
         ({ ID, Status }) => !this.#old.has(ID) && /^(starting|running|complete|failed)$/.test(Status.State),
       ),
@@ -244,7 +248,7 @@ export class DeploymentWatch {
     if (last !== undefined && last === progress.exited && !isReady && starting.length === 0 && !isUpdating(service))
       return this.#exitProblem(service, last);
     if (service.UpdateStatus?.State === 'paused' && !(isReady && this.#unchanged.has(name)))
-      return problemOf(progress, 'failed to update');
+      return pausedUpdate(progress);
     const rejections = failures.filter(({ Status }) => Status.State === 'rejected').length;
     if (rejections >= FAILURES_MAX.rejections && !isReady) return problemOf(progress, 'cannot start');
     if (failures.filter(({ ID }) => !this.#excused.has(ID)).length >= FAILURES_MAX.crashes)
@@ -274,4 +278,15 @@ export class DeploymentWatch {
 
 function problemOf({ service, failures, starting }: Progress, reason: string): ServiceProblem {
   return { service: shortName(service.Spec), reason, task: failures.at(-1) ?? starting[0] ?? null };
+}
+
+/** Swarm also pauses an update if it loses a node with a new task. The next task then shows no cause. */
+function pausedUpdate(progress: Progress): ServiceProblem {
+  const problem = problemOf(progress, 'failed to update');
+  if (progress.failures.length > 0 || problem.task?.Status.Err !== '') return problem;
+  return {
+    ...problem,
+    reason: 'failed to update, because Swarm stopped a new task. Its node may have been down',
+    task: null,
+  };
 }

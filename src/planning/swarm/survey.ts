@@ -240,7 +240,8 @@ export function quorumError(
   const silent = voters.filter((one) => !answered.has(one.name) && machines.isThere(one)).map(({ name }) => name);
   const causes = silent.flatMap((name) => failures?.get(name)?.message ?? []).slice(0, CAUSES_MAX);
   const slow = silent.filter((name) => isSlowResponse(failures?.get(name)));
-  if (completesQuorum(slow.length)) return slowManagers(slow, causes);
+  if (completesQuorum(slow.length))
+    return slowManagers(slow, [...causes, `So far: ${noQuorum(reachable.length, voters.length)}`]);
 
   const unasked = silent.filter((name) => failures?.get(name)?.reason === CONNECT_FAILURE.notForwarded);
   if (completesQuorum(slow.length + unasked.length))

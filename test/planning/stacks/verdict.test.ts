@@ -54,6 +54,17 @@ test.each<[string, LiveService[], LiveTask[], string, string?]>([
   expect([at(0, tasks), at(20, tasks)]).toEqual([first, later]);
 });
 
+test('a paused update does not name a task that is only starting as its cause', () => {
+  expect(watch([updated('paused')])(0, [task('a', 'ready')])).toMatch(/^failed to update, because Swarm stopped/);
+});
+
+test('the progress reports a task on a node that is down', () => {
+  const tasks = [running, task('old', 'running', { image: 'old', NodeID: 'down', Slot: 2 })];
+  const stack = { services: [updated('updating')], tasks, downNodes: new Set(['down']) };
+  const watching = new DeploymentWatch(stack, new Map([['web', 'new']]), { healthyMs: 0, now: 0, changed: ['web'] });
+  expect(watching.observe(stack, 0).note).toBe('web is still updating (a task is on a node that is down)');
+});
+
 test('a restart begins the healthy period again', () => {
   const at = watch([web]);
   const restarted = [task('up', 'failed'), task('next', 'running')];

@@ -147,6 +147,7 @@ test('reports a manager that hangs as a timeout, and advises no restore', async 
   const { open, settle } = simulate({ mg0: Infinity });
   const error = await settle(open().cluster('cluster.nodes', {}));
   expect(error.message).toMatch(/^Timed out waiting for mg0\. mg0 \(10\.0\.\d+\.0:2378\) accepted the connection/);
+  expect(error.message).toMatch(/0 of 1 managers? reachable/);
   expect(error.next).not.toMatch(/restore|rebuild/);
 });
 
