@@ -116,6 +116,7 @@ async function recover(simulation) {
     if (answer.includes('specify their destination with --from'))
       answer = 'belt backup restore latest --from @bucket --create\n';
     if (answer.includes('never received the complete data')) await follow(simulation, `${DEPLOY} --allow-data-loss`);
+    if (answer.includes('the backup anyway, pass --overwrite')) answer = `belt ${belt} --overwrite\n`;
     if (answer.includes('pass --force to accept')) answer = `belt ${belt} --force\n`;
     // A command that was refused may work now.
     if (exit === 0) for (const command of refused.splice(0)) tried.delete(command);

@@ -7,7 +7,7 @@ import type { Step } from '../../planning/steps/step.ts';
 import { currentDisks, currentDisk, type WantedDisk } from '../../planning/disks/record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { awaitStarted, startService, stopService, awaitPins } from '../../swarm/volumes/volume-services.ts';
-import { servicesUsing, type VolumeView, itemOn, currentHome } from '../../planning/volumes/locate.ts';
+import { servicesUsing, type VolumeView, itemOn, currentHome, hasData } from '../../planning/volumes/locate.ts';
 import { diskRefusal, describeDiskChange } from '../../planning/disks/messages.ts';
 import { diskRequestRecord } from '../../swarm/volumes/disk-record.ts';
 import { diskHostProblems, holderOf } from '../../planning/volumes/locate-disks.ts';
@@ -87,7 +87,9 @@ async function unrecordedDisk(
 
   const name = diskName(disk);
   const found = `The cloud already has its disk ${name} in ${disk.region}`;
-  if (!ws.choice.allowDataLoss)
+  // The current data only moves, so no service starts on other data than before.
+  const isMove = view.hosts.some((host) => host.name === node && hasData(host, volume));
+  if (!ws.choice.allowDataLoss && !isMove)
     return `${found}. To use that, run belt disk use ${name} ${node} --volume ${volume}. Otherwise pass --allow-data-loss.`;
   ws.tell('disk_kept', `Volume ${volume} gets a new disk. ${found}, which is kept.`);
   return undefined;
