@@ -14,6 +14,7 @@ import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-recor
 import { copyHostOf } from '../../swarm/volumes/read-view.ts';
 import { isBindPath, isOnMachine } from '../../planning/volumes/copies.ts';
 import { currentDisk } from '../../planning/disks/record.ts';
+import { readRestores } from '../../swarm/records/restores.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
 import { withDiskItems } from '../../planning/volumes/locate-disks.ts';
 
@@ -108,7 +109,17 @@ function unscannedPaths(data: NodeData | undefined, copies: readonly { readonly 
 
 /** The `names` that never were nodes. Asks the managers, because a controller or colleague may have joined them. */
 async function neverJoined(swarm: Swarm, names: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
-  return names.length === 0 || swarm.cache.managers.length === 0 ? names : neverReported(swarm, names, signal);
+  if (names.length === 0 || swarm.cache.managers.length === 0) return names;
+
+  const unreported = await neverReported(swarm, names, signal);
+  if (unreported.length === 0 || (await swarm.survey()).leader === null) return unreported;
+
+  // A restored swarm has no reports from a surviving machine that it has yet to reach.
+  const { cluster, data } = await readRestores(swarm);
+  const isSurvivor = (name: string): boolean =>
+    data.some(({ node }) => node === name) &&
+    Date.parse(swarm.machine(name)?.createdAt ?? '') < (cluster?.startedAt ?? 0);
+  return unreported.filter((name) => !isSurvivor(name));
 }
 
 /** As much of the workload as the managers report. Without quorum, that is the last known list of nodes. */
