@@ -47,7 +47,7 @@ export function checkCloudAction(world, process, { name }) {
 }
 
 /** While the cloud answers at once, a name must mean the machine that has it now. */
-export function checkTarget(world, { line, words: [verb, name], stdout, sawOtherHostKey }, exit) {
+export function checkTarget(world, { line, words: [verb, name], stdout, sawOtherHostKey, sawPowerOn }, exit) {
   const machine = world.named(name);
   if (!world.state.reusesAddresses || world.state.outage !== undefined || machine === undefined) return;
 
@@ -55,5 +55,5 @@ export function checkTarget(world, { line, words: [verb, name], stdout, sawOther
   // The managers may have no record of a machine that was created without them. The pinned key then stops the login.
   if (sawOtherHostKey && machine.wasCreatedWithQuorum) fail('expected the host key of an earlier machine');
   if (exit === 0 && verb === 'ip' && stdout.trim() !== machine.listed.publicIpv4) fail('printed a former address');
-  if (exit === 0 && verb === 'stop' && machine.isOn) fail('left the machine running');
+  if (exit === 0 && verb === 'stop' && machine.isOn && !sawPowerOn) fail('left the machine running');
 }

@@ -325,7 +325,10 @@ class Simulation {
         if (isKilledAtStop && world.docker.services.some(({ Spec }) => Spec.Labels['belt.stopped']))
           process.end('killed');
         for (const { change, step } of [during ?? []].flat())
-          if (change === process.changes && !process.hasEnded) concurrent.push(this.interrupt(process, step));
+          if (change === process.changes && !process.hasEnded) {
+            process.sawPowerOn ||= step.do === 'power-on';
+            concurrent.push(this.interrupt(process, step));
+          }
       },
       onEnd: ended.resolve,
     });
