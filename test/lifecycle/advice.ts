@@ -73,7 +73,8 @@ function namesLostData(ledger, output) {
   const named = [...ledger.datasets.values()].filter(({ source }) => output.includes(source));
   // belt cannot know that a node was destroyed before its task had started.
   const wasNeverUsed =
-    named.length === 0 && /copy of .* which is down|is stopped until belt backup restore/.test(output);
+    named.length === 0 &&
+    /copy of .* which is down|no longer in the swarm|is stopped until belt backup restore/.test(output);
   return wasNeverUsed || named.some((dataset) => dataset.isWaived || !ledger.betterCopy(dataset, []));
 }
 

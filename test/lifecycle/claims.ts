@@ -21,8 +21,12 @@ function falselyHealthy(process, world, isHealthy = () => true) {
   return short && `${short.Spec.Name} is reported as healthy and is not running`;
 }
 
-function restoredVolume({ restored: [restored], hasRestoredEmpty, line, stdout, stderr }, { backups, world }) {
-  if (restored === undefined) return !hasRestoredEmpty && 'nothing was restored';
+function restoredVolume(
+  { restored: [restored], hasRestoredEmpty, line, stdout, stderr },
+  { backups, world, datasets },
+) {
+  const wasUsed = datasets.values().some(({ source }) => line.includes(source));
+  if (restored === undefined) return wasUsed && !hasRestoredEmpty && 'nothing was restored';
   const { machine, dataset, readAt, isBeside } = restored;
   const node = /--node (\S+)/.exec(line)?.[1] ?? machine.name;
   if (node !== machine.name) return `the data is on ${machine.name}`;
