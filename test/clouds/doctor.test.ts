@@ -41,7 +41,7 @@ describe('belt doctor', () => {
     ]).toEqual([
       1,
       [
-        ['doubled name', one.name],
+        ['duplicate name', one.name],
         ['missing machine', two.name],
         ['unknown machine', 'stray'],
       ],
