@@ -116,9 +116,10 @@ async function neverJoined(swarm: Swarm, names: readonly string[], signal: Abort
 
   // A restored swarm has no reports from a surviving machine that it has yet to reach.
   const { cluster, data } = await readRestores(swarm);
+  // A machine of unknown age may be older than the restore.
+  const createdAt = (name: string): number => Date.parse(swarm.machine(name)?.createdAt ?? '') || 0;
   const isSurvivor = (name: string): boolean =>
-    data.some(({ node }) => node === name) &&
-    Date.parse(swarm.machine(name)?.createdAt ?? '') < (cluster?.startedAt ?? 0);
+    data.some(({ node }) => node === name) && createdAt(name) < (cluster?.startedAt ?? 0);
   return unreported.filter((name) => !isSurvivor(name));
 }
 
