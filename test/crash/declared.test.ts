@@ -75,6 +75,7 @@ test('init --from-cluster declares a manually built cluster, with spare names', 
       'swarm form 1/1 mg0',
       'swarm join mg0 web[1:2]',
       'swarm label web[1:2] tier=web',
+      'swarm label mg0 web1 belt.proxy=true',
       'init --from-cluster',
     ])
       await manualSite.done(command);

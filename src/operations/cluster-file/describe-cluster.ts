@@ -14,7 +14,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { GroupState } from '../declaration/group-state.ts';
 import { readDeclared } from '../declaration/declared.ts';
-import { withoutPins } from '../../planning/volumes/pin-label.ts';
+import { beltLabel } from '../../planning/docker/belt-labels.ts';
 import type { ConfigValue } from '../../config/config-file.ts';
 import { inForce } from '../../config/settings.ts';
 import { withoutDriver } from '../../planning/groups/providers.ts';
@@ -27,6 +27,10 @@ export async function showDeclared(ws: Workspace, file?: string): Promise<string
   const declared = await readDeclared(ws, file);
   return formatDeclaration({ ...declared, cluster: declared.ws.clusterName });
 }
+
+/** belt moves its own labels between nodes, so a group that declared one would keep putting it back. */
+const userLabels = (labels: NodeRow['labels']): Record<string, string> =>
+  Object.fromEntries(Object.entries(labels).filter(([key]) => !beltLabel(key)?.places.includes('node')));
 
 /** The settings without which a file for existing hosts would not find them. */
 async function hostSettings(ws: Workspace): Promise<ConfigValue[]> {
@@ -64,7 +68,7 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
         stem(name),
         driverOf(name, machines),
         sizeOf(name, machines),
-        Object.entries(withoutPins(labels)).sort(),
+        Object.entries(userLabels(labels)).sort(),
       ]),
   );
   const all = [...new Set([...nodes, ...machines].map(({ name }) => name))];
@@ -167,7 +171,7 @@ function describe(
   );
   const [first] = rows;
   const same =
-    rows.filter((row) => JSON.stringify(withoutPins(row.labels)) === JSON.stringify(withoutPins(first?.labels ?? {})))
+    rows.filter((row) => JSON.stringify(userLabels(row.labels)) === JSON.stringify(userLabels(first?.labels ?? {})))
       .length === rows.length;
   const kind: Partial<GroupEntry> =
     first?.role === 'manager'
@@ -178,6 +182,6 @@ function describe(
     size: sizes.length > 1 ? sizes : sizeOf(names[0] ?? '', machines),
     regions,
     names: widenedRange(names, all),
-    labels: same ? withoutPins(first?.labels ?? {}) : {},
+    labels: same ? userLabels(first?.labels ?? {}) : {},
   };
 }
