@@ -225,8 +225,11 @@ function successorOf(home: Candidate, candidates: readonly Candidate[], use: Use
   if (next === undefined || isRunning(home)) return undefined;
 
   // A move only activates a verified copy, so one that appeared while a move had stopped the services is complete.
-  const isMoving = !use.isNew && use.services.some(({ labels }) => stoppedIn(labels)?.from === home.copy.node);
-  if (isMoving && next.seen?.content === 'data' && next.seen.recorded === undefined) return next;
+  const isTarget = use.services.some(({ labels }) => {
+    const { from, move } = stoppedIn(labels) ?? {};
+    return from === home.copy.node && (move === undefined || move.to === next.copy.node);
+  });
+  if (!use.isNew && isTarget && next.seen?.content === 'data' && next.seen.recorded === undefined) return next;
 
   const wasMoved = !use.isNew && home.seen !== undefined && itemOn(home.seen.host, movedName(use.name)) !== undefined;
   return isEmpty(home) && (isRunning(next) || wasMoved) ? next : undefined;

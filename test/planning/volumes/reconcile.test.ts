@@ -127,3 +127,14 @@ test('a replacement that reuses the machine ID inherits neither the copy nor its
     ['lost', BACKUP.at],
   ]);
 });
+
+test.each([
+  ['b', 'b'],
+  ['c', 'a'],
+])('during a move to b, a copy that appears on %s leaves %s current', (holder, current) => {
+  const record = { version: 1, replicas: 1, from: 'a', move: { volume: 'pg', to: 'b' }, awaits: [] };
+  const stopped = { ...PINNED, replicas: 0, labels: { 'belt.stopped': JSON.stringify(record) } };
+
+  const view = history(stopped, { a: 'data pin', b: '', c: '' }, { a: 'data down', b: '', c: '', [holder]: 'data' });
+  expect(view.record.get('pg').copies.find(({ state }) => state === 'current').node).toBe(current);
+});
