@@ -112,9 +112,15 @@ async function neverJoined(swarm: Swarm, names: readonly string[], signal: Abort
   if (names.length === 0 || swarm.cache.managers.length === 0) return names;
 
   const unreported = await neverReported(swarm, names, signal);
-  if (unreported.length === 0 || (await swarm.survey()).leader === null) return unreported;
+  if (unreported.length === 0) return unreported;
 
   // A restored swarm has no reports from a surviving machine that it has yet to reach.
+  if ((await swarm.survey()).leader === null) {
+    const record = await readDataRecord(lastKnownRecords(swarm));
+    const holders = new Set([...record.values()].flatMap(({ copies }) => copies.map(({ node }) => node)));
+    return unreported.filter((name) => !holders.has(name));
+  }
+
   const { cluster, data } = await readRestores(swarm);
   // A machine of unknown age may be older than the restore.
   const createdAt = (name: string): number => Date.parse(swarm.machine(name)?.createdAt ?? '') || 0;
