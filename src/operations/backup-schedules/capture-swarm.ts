@@ -12,7 +12,7 @@ import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
-import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
+import { destinationsIn, readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { readRetired } from '../backup-store/backup-trust.ts';
 import { copyDocker, type CopyOptions } from './copy-docker.ts';
@@ -72,9 +72,9 @@ export async function captureSwarm(
 /** {@link folderOf}, with what a restore requires to find and trust the volume backups. */
 export async function currentFolder(ws: Workspace, records: RecordClient): Promise<ClusterFolder> {
   const cluster = ws.cluster();
-  const [{ schedule, last }] = await together(readVolumeBackups(records), learnFacts(ws, records));
-  const volumeDestinations = [...new Set([schedule, ...last].flatMap((one) => one?.to ?? []))].sort().slice(-20);
-  const isUnattended = schedule !== null || cluster.state.hasController === true;
+  const [backups] = await together(readVolumeBackups(records), learnFacts(ws, records));
+  const volumeDestinations = destinationsIn(backups).sort().slice(-20);
+  const isUnattended = backups.schedule !== null || cluster.state.hasController === true;
 
   const folder = folderOf(ws, cluster);
   const config = withSettings(folder.config, (await ws.settings()).facts?.overrides ?? {});

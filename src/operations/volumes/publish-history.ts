@@ -8,7 +8,7 @@ import { requireOwner } from '../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readDataHistory } from '../../swarm/records/restores.ts';
-import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
+import { destinationsIn, readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { STORE_SECRET } from '../backup-store/backup-facts.ts';
 import { openDestination, type OpenDestination, openWriter, type WriterTarget } from '../backup-store/destination.ts';
@@ -18,8 +18,7 @@ import { controllerSecret } from '../controller/controller-secret.ts';
 
 /** Every destination of `belt volume backup` that the cluster or this folder knows. Null is the folder's own. */
 export async function archiveDestinations(ws: WorkspaceView, swarm: Swarm): Promise<(string | null)[]> {
-  const { schedule, last } = await readVolumeBackups(swarm);
-  return [...new Set([null, ...knownDestinations(ws), schedule?.to ?? null, ...last.map(({ to }) => to)])];
+  return [...new Set([null, ...knownDestinations(ws), ...destinationsIn(await readVolumeBackups(swarm))])];
 }
 
 async function markArchives(ws: WorkspaceView, to: string | null, volume: string, history: DataHistory): Promise<void> {

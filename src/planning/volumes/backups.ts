@@ -196,12 +196,31 @@ export function surplusFiles(
   ).map(({ stamp }) => stamp);
   const surplus = [...complete, ...named.filter((one) => !complete.includes(one))];
   const spared = new Set(protectedBackups(entry).map(({ at, node }) => baseName({ stamp: stampOf(at), node })));
-  // The record does not know the nodes that were lost before it was filled in, or their backups in other destinations.
-  if (entry?.perNode === true)
-    for (const [node, own] of Map.groupBy(complete, (one) => one.node))
-      if (!files.includes(baseName({ stamp: current, node }) + MANIFEST_SUFFIX))
-        spared.add(own.map(baseName).toSorted().at(-1) ?? '');
+  if (entry?.perNode === true) {
+    const isSaved = (node: string): boolean => files.includes(baseName({ stamp: current, node }) + MANIFEST_SUFFIX);
+    for (const name of lastOfFormerCopies(complete, entry, isSaved)) spared.add(name);
+  }
+
   return surplus.filter((one) => !kept.includes(one.stamp) && !spared.has(baseName(one))).map(({ file }) => file);
+}
+
+/**
+ * The base names of the last backups of per-node data that this run has not saved: that of an absent node, and that of a
+ * replaced machine with the same name. The record lacks such a backup if its run was interrupted.
+ */
+function lastOfFormerCopies(
+  backups: readonly BackupName[],
+  { copies }: DataEntry,
+  isSaved: (node: string) => boolean,
+): string[] {
+  const newest = (some: readonly BackupName[]): string[] => some.map(baseName).toSorted().slice(-1);
+
+  return [...Map.groupBy(backups, ({ node }) => node)].flatMap(([node, own]) => {
+    const ofPredecessors = copies
+      .filter((copy) => copy.node === node)
+      .flatMap(({ since }) => newest(own.filter(({ stamp }) => stamp < stampOf(since))));
+    return isSaved(node) ? ofPredecessors : [...ofPredecessors, ...newest(own)];
+  });
 }
 
 /** For each node whose newest archive has shrunk to almost nothing, the base name of the last large one. */

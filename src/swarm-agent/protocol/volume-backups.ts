@@ -34,5 +34,7 @@ export const VolumeBackups = v.object({
   schedule: v.nullable(VolumeSchedule),
   /** Newest first. The oldest are stored in pages, so that the record fits into one note without compression. */
   last: v.array(LastBackup),
+  /** The destinations of runs that have not ended. They may have newer backups than `last`. */
+  unfinished: v.optional(v.array(Destination)),
 });
 export type VolumeBackups = v.InferOutput<typeof VolumeBackups>;

@@ -68,6 +68,22 @@ function fitted(record: VolumeBackups): [VolumeBackups, LastBackup[]] {
   return [{ ...record, last }, all.slice(last.length)];
 }
 
+const UNFINISHED_MAX = 5;
+
+/** Every destination that may have a volume's newest backup. */
+export function destinationsIn({ schedule, last, unfinished = [] }: VolumeBackups): string[] {
+  const all = [schedule?.to ?? null, ...last.map(({ to }) => to), ...unfinished];
+  return [...new Set(all.filter((to) => to !== null))];
+}
+
+/** Call this before a run completes its first backup, so that a restore finds it even if the run is interrupted. */
+export function recordDestination(swarm: RecordClient, to: string): Promise<void> {
+  return updateVolumeBackups(swarm, (record) => {
+    if (destinationsIn(record).includes(to)) return record;
+    return { ...record, unfinished: [to, ...(record.unfinished ?? [])].slice(0, UNFINISHED_MAX) };
+  });
+}
+
 /** Replaces the entries that `isOutdated` accepts with `entries`. */
 export function recordBackups(
   swarm: RecordClient,
@@ -76,7 +92,12 @@ export function recordBackups(
 ): Promise<void> {
   const stays = (old: LastBackup): boolean =>
     !isOutdated(old) && !entries.some(({ volume, node }) => volume === old.volume && node === old.node);
-  return updateVolumeBackups(swarm, (record) => ({ ...record, last: [...entries, ...record.last.filter(stays)] }));
+
+  return updateVolumeBackups(swarm, ({ unfinished: before = [], ...record }) => {
+    const last = [...entries, ...record.last.filter(stays)];
+    const unfinished = before.filter((to) => !entries.some((entry) => entry.to === to));
+    return unfinished.length === 0 ? { ...record, last } : { ...record, last, unfinished };
+  });
 }
 
 /** Lets the entries of `volumes` follow them from one node to another, or drops them if `to` is null. */

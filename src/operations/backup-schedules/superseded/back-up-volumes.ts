@@ -15,7 +15,7 @@ import { requireVolumeName, servicesUsing, type VolumeView } from '../../../plan
 import { formatBytes } from '../../../planning/volumes/messages.ts';
 import { signerIn } from '../../../swarm/recovery/backup-keys.ts';
 import { Checksum, encrypt, signManifest } from '../../../swarm/volumes/backup-archive.ts';
-import { recordBackups } from '../../../swarm/volumes/backup-record.ts';
+import { recordBackups, recordDestination } from '../../../swarm/volumes/backup-record.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { folderOf, manifestOf, rememberDestination } from '../../backup-store/volume-storage.ts';
@@ -70,6 +70,8 @@ interface Run extends VolumeBackupRequest {
   readonly signer: BackupSigner;
   readonly at: number;
   readonly report: (note: string) => void;
+  /** Makes the destination known to restores. It is called once the destination has accepted an archive. */
+  readonly noteDestination: () => Promise<void>;
 }
 
 /** A failure of one volume does not stop the others. Takes no lease, so that healing continues meanwhile. */
@@ -86,11 +88,24 @@ export async function backUpVolumes(ws: Workspace, request: VolumeBackupRequest)
           at: Math.max(ws.ports.now(), ((await readDataHistory(access.swarm))[0]?.at ?? 0) + 1),
           signer: signerIn(ws.cluster().files),
           report: (note) => report({ note }),
+          noteDestination: destinationRecorder(ws, access, request.to),
         },
         access,
       ),
     ),
   );
+}
+
+function destinationRecorder(ws: Workspace, { swarm }: VolumeAccess, to: string | null): () => Promise<void> {
+  let isRecorded = false;
+  return async () => {
+    if (isRecorded || to === null) return;
+
+    rememberDestination(ws, to);
+    // The backup is worth completing even if the managers have just failed. The end of the run reports that.
+    await recordDestination(swarm, to).catch(failureIn);
+    isRecorded = true;
+  };
 }
 
 async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupResult> {
@@ -126,7 +141,6 @@ async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupRe
       errors.push(new BeltError(code, `Volume ${what} was not backed up: ${message}`, { cause: error, hint }));
     }
   if (backups.length > 0) {
-    rememberDestination(ws, to);
     const complete = new Set(backups.map(({ volume }) => volume).filter((volume) => !incomplete.has(volume)));
     const entries = backups.map(({ volume, node, bytes }) => ({ volume, node, at, bytes, to }));
     // After a complete run of all volumes, any other entry is about a volume that no longer exists.
@@ -179,7 +193,7 @@ async function backUpSnapshot(run: Run, node: NodeVolumes, snapshot: Snapshot): 
 
 /** The store checks the checksum of every part, so only the end is read back. The manifest comes last. */
 async function upload(
-  { ws, at, to, recipients, report, signer, isIncluded }: Run,
+  { ws, at, to, recipients, report, signer, isIncluded, noteDestination }: Run,
   node: NodeVolumes,
   volume: string,
   labels: Readonly<Record<string, string>>,
@@ -203,6 +217,8 @@ async function upload(
   for await (const _chunk of stored.of(store.read(name, { start: bytes - end.length }))) report(`verifying ${volume}`);
   if (stored.sha256 !== sha256Of(end))
     throw new BeltError('failed', `${store.location}/${name} differs from what was written`);
+
+  await noteDestination();
   if (isIncluded)
     await store.put(
       base + INCLUDED_SUFFIX,
