@@ -6,12 +6,24 @@ address={{address}}
 mesh={{mesh}}
 # A Node.js program if the copied manager had another address.
 readdress={{readdress}}
+# One line for each pin whose services must not start: the constraint, and the label that records why.
+stops={{stops}}
 root=$(timeout 30 docker info --format '{{.DockerRootDir}}' 2>/dev/null | grep '^/') || fail 'Docker is not responding'
 swarm=$root/swarm
 # The marker is stored in the swarm directory, so it is deleted when the engine leaves the swarm.
 mark=$swarm/belt-restored
 IFS= read -r gone
 is_manager() { [ "$(timeout 30 docker info --format '{{.Swarm.ControlAvailable}}' 2>/dev/null)" = true ]; }
+# A surviving worker can reconnect at any moment, and belt may be interrupted before its next request.
+stop_services() {
+  placements=$(docker service ls --filter mode=replicated --format '{{.ID}} {{.Replicas}}' | awk '$2 ~ /\/1$/ { print $1 }' |
+    xargs -r docker service inspect --format '{{.ID}} {{json .Spec.TaskTemplate.Placement}}') || return
+  printf '%s\n' "$stops" | while read -r pin label; do
+    for id in $(printf '%s\n' "$placements" | grep -F "\"$pin\"" | cut -d' ' -f1); do
+      update service update --detach --replicas 0 --label-add "$label" "$id"
+    done
+  done
+}
 if [ "$(cat "$mark" 2>/dev/null)" = "done $name" ] && is_manager; then
   cat >/dev/null
   docker node ls -q
@@ -39,6 +51,8 @@ fi
 force_new_cluster "$@"
 self=$(docker info --format '{{.Swarm.NodeID}}')
 update node update --availability drain "$self"
+# After a failure, belt stops them through the API.
+[ -z "$stops" ] || stop_services
 [ -z "$readdress" ] || store_address
 # Remove the former managers and the lost nodes, so that any that return are no longer members.
 for id in $(docker node ls -q --filter role=manager) $gone; do

@@ -134,5 +134,12 @@ describe.skipIf(skipReason !== null)('the copies on two nodes', { timeout: 1_200
 
     expect(await cluster.belt('backup restore latest --yes --create 2>&1')).toContain('kept as shop_data.superseded');
     await expectOnly(cluster, first.rows, second.rows, former);
+
+    // The script that restores Docker's state stops the service, and only then removes the lost node.
+    const events = await cluster.inside('mg0', 'docker events --since 1h --until 0s --filter scope=swarm');
+    expect(events.match(/name=shop_db, replicas.new=0|node remove/g).slice(0, 2)).toEqual([
+      'name=shop_db, replicas.new=0',
+      'node remove',
+    ]);
   });
 });

@@ -282,11 +282,6 @@ export class Ledger {
   /** Remembers the data that a failed restore had chosen. A cluster restore also awaits what it could not stage. */
   leaveUnfinished(process, exit) {
     const isPartial = exit === 3 && isClusterRestore(process);
-    // A survivor can return to the restored swarm, and start on its copy. That is right if it equals the named backup.
-    if (exit === 'killed' && isClusterRestore(process))
-      for (const { id, data } of this.backups.all())
-        if (process.words.includes(id)) this.datasets.get(data.dataset).accepted.push(data.rows);
-
     const named = this.backups
       .all()
       .filter(

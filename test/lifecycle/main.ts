@@ -19,6 +19,7 @@ import { generateServers } from './server-steps.ts';
 import { diskStories, withDiskSteps } from './disk-steps.ts';
 import { takeoverHistories } from './takeovers.ts';
 import { strandedMoves } from './stranded-moves.ts';
+import { returningSurvivors } from './returning-survivors.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
 
 const { values: options } = parseArgs({
@@ -47,6 +48,7 @@ const { values: options } = parseArgs({
     'disk-stories': { type: 'string' },
     takeovers: { type: 'string' },
     'stranded-moves': { type: 'boolean' },
+    survivors: { type: 'string' },
     enumerate: { type: 'string' },
     kills: { type: 'string' },
     part: { type: 'string', default: '1/1' },
@@ -75,6 +77,7 @@ function* histories() {
   if (options['disk-stories']) return yield* diskStories(count('disk-stories')).filter(isSelected);
   if (options.takeovers) return yield* takeoverHistories(count('takeovers'));
   if (options['stranded-moves']) return yield* strandedMoves().filter(isSelected);
+  if (options.survivors) return yield* returningSurvivors(count('survivors')).filter(isSelected);
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
   if (options.images) return yield* Object.entries(IMAGE_STORIES).map(([name, steps]) => [name, { steps }]);

@@ -38,6 +38,10 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(reportsOf(await launch('--takeovers', '7'))).toBe('');
   });
 
+  test('a node that returns after a killed cluster restore starts nothing on its replaced copy', async () => {
+    expect(reportsOf(await launch('--survivors', '10'))).toBe('');
+  });
+
   test('every drill has its known outcome', async () => {
     expect(reportsOf(await launch('--drills', '--seeds', '12'))).toBe('');
   });

@@ -8,7 +8,7 @@ import type { DataHost } from '../volumes/at-risk.ts';
 import { type DataEntry, type DataRecord, homeOf, isSetAside } from '../volumes/copies.ts';
 import { hasOneHome, isPinned, servicesUsing, type VolumeHost, volumeSet } from '../volumes/locate.ts';
 import type { VolumeCopy } from '../volumes/restore.ts';
-import { wantedReplicas } from '../volumes/stopped.ts';
+import { stoppedIn, wantedReplicas } from '../volumes/stopped.ts';
 import type { PlannedCopy } from './restore-plan.ts';
 import { type DataWitnesses, decideOnNodes, holdsCopy, type SurvivingHost } from './surviving-copies.ts';
 import { isRestoreOf } from './unfinished.ts';
@@ -102,10 +102,16 @@ const isMarked = (copy: VolumeCopy, observed: ObservedData): boolean =>
 
 /** Only a service with one replica can get its anonymous volume back. */
 function usersOf(volume: string, { mount }: PlannedCopy, workload: Workload): Service[] {
-  if (!mount) return servicesUsing(volume, workload);
-  return workload.services.filter(
-    (one) => one.name === mount.user && one.mode === 'replicated' && wantedReplicas(one) === 1,
+  if (mount)
+    return workload.services.filter(
+      (one) => one.name === mount.user && one.mode === 'replicated' && wantedReplicas(one) === 1,
+    );
+
+  // The restore of Docker's state stops services by their pin, which one can require without mounting the volume.
+  const waiting = workload.services.filter(
+    (one) => one.replicas === 0 && stoppedIn(one.labels)?.awaits.some((copy) => copy.volume === volume),
   );
+  return [...new Set([...servicesUsing(volume, workload), ...waiting])];
 }
 
 /** The record comes before the pin label, which an interrupted move or restore can leave on a superseded copy. */

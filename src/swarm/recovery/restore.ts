@@ -6,6 +6,7 @@
 import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Actions } from '../../planning/steps/step.ts';
+import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { agentAddress } from '../client/agent-address.ts';
 import type { Report } from '../../machines/progress.ts';
@@ -38,6 +39,8 @@ const RESTORE_MS = 120_000;
 
 /** Carries out the steps between machines and managers, and keeps what came of them. */
 export class RestoreWork {
+  /** The surviving copies on which Docker must not start a task. Add them before the step `restore`. */
+  readonly doubtful: VolumeCopy[] = [];
   readonly #plan: NodePlan;
   readonly #backup: FullBackup;
   /** Names of workers whose machines were made again: they join anew. */
@@ -84,7 +87,7 @@ export class RestoreWork {
     const { agents } = this.#backup;
     // A follower refuses to resume a restore, and the leader may have changed since an earlier run.
     if ((this.#plan.leader ?? target.name) !== target.name) await swarm.cluster('nodes.lead', { node: target.name });
-    const engines = await seat(access, target, this.#backup, this.#remade, report);
+    const engines = await seat(access, target, this.#backup, { remade: this.#remade, doubtful: this.doubtful }, report);
     report({ note: `restoring the backup on ${target.name}` });
     await handOverAuthority(access, target);
     const docker = engines === null ? {} : { docker: { nodes: engines } };
@@ -170,7 +173,7 @@ async function seat(
   { connections, signal }: SwarmAccess,
   target: Machine,
   { agents, docker, replaced }: FullBackup,
-  remade: readonly string[],
+  { remade, doubtful }: { readonly remade: readonly string[]; readonly doubtful: readonly VolumeCopy[] },
   report: Report,
 ): Promise<string[] | null> {
   if (docker === null) return null;
@@ -181,6 +184,7 @@ async function seat(
     address: docker.facts.address,
     subnet: agents.mesh?.subnet ?? null,
     gone: replaced ?? gone,
+    doubtful,
     isMoved: replaced !== undefined && agents.mesh === null,
   };
   await using connection = await connections.connect(target, signal);

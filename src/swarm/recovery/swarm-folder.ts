@@ -5,6 +5,9 @@ import { asRoot } from '../../bootstrap/login.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { requireCidr } from '../../net/cidr.ts';
+import { pinConstraint } from '../../planning/volumes/pin-label.ts';
+import type { VolumeCopy } from '../../planning/volumes/restore.ts';
+import { STOPPED_LABEL, type Stopped } from '../../planning/volumes/stopped.ts';
 import { LEAD_IN, pastLeadIn } from '../../quote.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import { type FolderCopy, readFolderCopy } from '../../swarm-agent/protocol/encrypted-archive.ts';
@@ -46,6 +49,16 @@ export interface InstallOptions {
   readonly subnet?: string | null;
   /** The Docker IDs of permanently lost nodes. */
   readonly gone: readonly string[];
+  /** The copies that may be outdated. The services that are pinned to them are stopped at once. */
+  readonly doubtful?: readonly VolumeCopy[];
+}
+
+/** The script is one argument, which Linux limits. The restore stops any further services a moment later. */
+const STOPS_MAX = 100;
+
+function stopLine({ volume, node }: VolumeCopy): string {
+  const record: Stopped = { version: 1, replicas: 1, from: null, awaits: [{ volume, node }] };
+  return `${pinConstraint(volume)} ${STOPPED_LABEL}=${JSON.stringify(record)}`;
 }
 
 /**
@@ -55,14 +68,16 @@ export interface InstallOptions {
 export async function putSwarm(
   connection: SshConnection,
   machine: Machine,
-  { folder, address, subnet = null, gone, isMoved = false }: InstallOptions,
+  { folder, address, subnet = null, gone, isMoved = false, doubtful = [] }: InstallOptions,
   signal: AbortSignal,
 ): Promise<string[]> {
   const name = createHash('sha256').update(folder).digest('hex').slice(0, 32);
   const mesh = subnet === null ? '' : `${address}/${requireCidr(subnet).prefix}`;
   const readdress = isMoved ? readTemplate('engine/readdress.mjs') : '';
-  const script =
-    renderShell('engine/swarm-address.sh') + renderShell('engine/put-swarm.sh', { name, address, mesh, readdress });
+  const stops = doubtful.slice(0, STOPS_MAX).map(stopLine).join('\n');
+  const variables = { name, address, mesh, readdress, stops };
+  const script = renderShell('engine/swarm-address.sh') + renderShell('engine/put-swarm.sh', variables);
+
   const command = asRoot(machine, pastLeadIn(script));
   const stdin = Buffer.concat([Buffer.from(`${LEAD_IN}${gone.join(' ')}\n`), folder]);
   const { code, stdout, stderr } = await connection.exec(command, { stdin, signal, timeoutMs: TIMEOUT_MS.put });

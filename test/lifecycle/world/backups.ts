@@ -8,6 +8,7 @@ import { clock } from '../runtime/clock.ts';
 import { LEAD_IN } from '../../../src/quote.ts';
 import { ShellExit } from './shell-exit.ts';
 import { createVolume } from './disks.ts';
+import { putService } from './docker-api.ts';
 import { LOG_PREFIX } from './logs.ts';
 
 /** `state.storeFault` is `down` or `full`. A store that is down has already used up its retries. */
@@ -80,8 +81,15 @@ function restartOwnTasks(world, machine, { nodes, tasks, services }) {
   }
 }
 
+function stopPinnedServices(world, script) {
+  const single = world.docker.services.filter(({ Spec }) => Spec.Mode.Replicated?.Replicas === 1);
+  for (const [, pin, key, record] of script.matchAll(/(node\.labels\.\S+) ([\w.]+)=(\{.*\})/g))
+    for (const { Spec } of single.filter((one) => one.Spec.TaskTemplate.Placement?.Constraints?.includes(pin)))
+      putService(world, { ...Spec, Labels: { ...Spec.Labels, [key]: record }, Mode: { Replicated: { Replicas: 0 } } });
+}
+
 /** `templates/engine/put-swarm.sh`. Surviving workers keep the tasks that the backup knows. */
-export async function putSwarm(world, machine, stdin) {
+export async function putSwarm(world, machine, script, stdin) {
   const packed = stdin.subarray(stdin.indexOf('\n', LEAD_IN.length) + 1);
   if (machine.restoredSwarm === crc32(packed)) return '';
   if (machine.restoredSwarm || machine.dockerId) throw new ShellExit('Docker is already part of a swarm (active)');
@@ -96,5 +104,6 @@ export async function putSwarm(world, machine, stdin) {
   );
   Object.assign(world.docker, saved, { nodes: world.docker.nodes, tasks });
   restartOwnTasks(world, machine, saved);
+  stopPinnedServices(world, script);
   return '';
 }

@@ -21,7 +21,7 @@ const SCRIPTS = {
   'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',
   'bootstrap/generalize.sh': ({ machine }) => Object.assign(machine, { isGeneralized: true }) && '',
   'engine/copy-swarm.sh': ({ world }) => copySwarm(world),
-  'engine/put-swarm.sh': ({ world, machine, stdin }) => putSwarm(world, machine, stdin),
+  'engine/put-swarm.sh': ({ world, machine, script, stdin }) => putSwarm(world, machine, script, stdin),
   'keeper/manage.sh': ({ machine, script, stdin }) =>
     manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin),
 };

@@ -20,6 +20,7 @@ import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
+import { pinConstraint } from '../../../src/planning/volumes/pin-label.ts';
 import type { SshConnection } from '../../../src/ssh/client.ts';
 import { checkFolder } from '../../../src/swarm/recovery/backup-archive.ts';
 import { copySwarm, putSwarm, recoverExpiredSwarm } from '../../../src/swarm/recovery/swarm-folder.ts';
@@ -187,6 +188,30 @@ describe('a restore', () => {
     writeFileSync(path.join(root, 'calls'), '');
     await putSwarm(connection, MACHINE, options, SIGNAL);
     expect(readFileSync(path.join(root, 'calls'), 'utf8')).not.toContain('init');
+  });
+
+  test('stops the running services that are pinned to a doubtful copy', async () => {
+    const { folder } = await copySwarm(connection, MACHINE, FROZEN);
+    const doubtful = [{ volume: "/srv/bob's $files", node: 'node1' }];
+    const placement = JSON.stringify({ Constraints: [pinConstraint(doubtful[0].volume)] });
+    writeFileSync(path.join(root, 'placements'), `db ${placement}\nidle ${placement}\nweb {}\n`);
+    renameSync(path.join(root, 'bin/docker'), path.join(root, 'bin/client'));
+    stub(
+      'docker',
+      `case "$1 $2" in
+  'service ls') printf 'db 0/1 (max 1 per node)\\nidle 0/0\\nweb 1/1\\n' ;;
+  'service inspect') shift 4; for id; do grep "^$id " "$ROOT/placements"; done ;;
+  'service update') printf '%s\\n' "$@" >>"$ROOT/updates" ;;
+  *) client "$@" ;;
+esac`,
+    );
+
+    await putSwarm(connection, MACHINE, { folder, address: '10.0.0.2', gone: [], doubtful }, SIGNAL);
+    expect(readFileSync(path.join(root, 'updates'), 'utf8').trim().split('\n')).toEqual([
+      ...'service update --detach --replicas 0 --label-add'.split(' '),
+      `belt.stopped=${JSON.stringify({ version: 1, replicas: 1, from: null, awaits: doubtful })}`,
+      'db',
+    ]);
   });
 
   test("repeats updates that conflict with the new leader's own", async () => {

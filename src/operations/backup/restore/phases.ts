@@ -7,10 +7,12 @@
  * after a prompt that took as long.
  *
  * Before Docker's state is restored, belt reads the stamps on the surviving nodes, and renames a replaced copy on which
- * Docker would start a task. Docker restarts the first manager's tasks before the drain takes effect, and such a task
- * can initialize an empty volume. belt therefore marks the empty volumes and bind mounts of that machine and of
- * surviving workers first. A marked one is restored, and any files in it are kept as `NAME.replaced`. A mark no longer
- * counts if it is older than the backup, or if the record `restores` no longer awaits that data.
+ * Docker would start a task. The script that restores that state also stops the services of every copy that is in doubt.
+ *
+ * Docker restarts the first manager's tasks before the drain takes effect, and such a task can initialize an empty
+ * volume. belt therefore marks the empty volumes and bind mounts of that machine and of surviving workers first. A
+ * marked one is restored, and any files in it are kept as `NAME.replaced`. A mark no longer counts if it is older than
+ * the backup, or if the record `restores` no longer awaits that data.
  *
  * A surviving worker still receives requests, so belt also renames its empty directory to `DIRECTORY.belt-blocked`.
  * Docker then rejects every task that mounts it. belt undoes that once the services are stopped. If the restore is

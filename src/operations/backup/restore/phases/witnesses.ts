@@ -27,10 +27,23 @@ export async function consultSurvivors(stage: SwarmStage): Promise<void> {
   const witnesses = { ...plan.witnesses, history: mergeHistories(plan.witnesses.history, data.stamps) };
   for (const copy of copies.filter(({ volume, node }) => homeOf(entries.get(volume))?.node === node)) {
     const holders = hosts.filter((host) => holdsCopy(host, copy.volume));
-    const { action, outdated } = decideOnNodes(copy, entries.get(copy.volume), holders, witnesses);
+    const isSilent = plan.silent.includes(copy.node) && !plan.bare.includes(copy.node);
+    if (isSilent) holders.push(silentHost(stage, copy.node));
+    if (!holders.some(({ name }) => name === copy.node)) continue;
+
+    const { action, candidates, outdated } = decideOnNodes(copy, entries.get(copy.volume), holders, witnesses);
+    if (action === 'use' && candidates[0]?.node === copy.node) continue;
+
     const hasSuccessor = action === 'use' || (action === 'restore' && copy.backup !== null);
-    if (hasSuccessor && outdated.some(({ node }) => node === copy.node)) await setAside(stage, copy);
+    if (hasSuccessor && !isSilent && outdated.some(({ node }) => node === copy.node)) await setAside(stage, copy);
+    if (!copy.wasEmpty) stage.work.doubtful.push(copy);
   }
+}
+
+/** An unreachable worker can return with the copy that the backup names. */
+function silentHost({ plan, session }: SwarmStage, name: string): SurvivingHost {
+  const id = plan.backup.agents.nodes.find((node) => node.name === name)?.id ?? '';
+  return { ...copyHostOf(session.access.swarm, { name, id }), dockerId: null, data: { source: 'none' } };
 }
 
 async function scanSurvivors(
