@@ -123,10 +123,7 @@ class Explorer {
       const { before, command, accepted } = planEnding(simulation, currents) || {};
       if (command === undefined) continue;
 
-      let { exit, output } = (await runSteps(simulation, [...before, { belt: command }])) ?? {};
-      // A first backup that is killed at its very end leaves its destination unrecorded.
-      if (exit === 1 && output?.includes('No backup has') && simulation.ledger.backups.catalog().length === 1)
-        ({ exit } = (await runSteps(simulation, [{ belt: `${command} --from @bucket` }])) ?? {});
+      const { exit } = (await runSteps(simulation, [...before, { belt: command }])) ?? {};
       await runSteps(simulation, [wait(20)]);
       const found = database(simulation);
       const isBack = found !== undefined && exit === 0 && accepted.some((rows) => rows && isSame(rows, found.rows));

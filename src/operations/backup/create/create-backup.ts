@@ -49,6 +49,7 @@ import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
 import { redact } from '../../../input/secrets.ts';
 import { CommandLink } from '../../../swarm/client/command-link.ts';
 import type { DataHistory } from '../../../planning/backups/history.ts';
+import { sharedDestination } from '../../backup-store/backup-facts.ts';
 import { EarlySessions } from './early-sessions.ts';
 import { addStamps, stampData } from './stamp-data.ts';
 
@@ -109,17 +110,22 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
   return await withBackupRun(ws, destination, 'Backing up', async (run) => {
     await shareKey(destination, options.recipients);
 
-    const onWritten = async (): Promise<void> => {
+    const recordDestination = async (): Promise<void> => {
       rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
       if (run.state.schedule === null) await shareDestination(ws, destination);
     };
-    return writeFullBackup(run, { isFull: options.full, cold, name, paths, resumeMs: 0, onWritten });
+    // A destination without a backup must not replace one that has some. The first one replaces none.
+    const isFirst = run.state.last === null && sharedDestination(ws) === undefined;
+    const hooks = isFirst ? { beforeWrite: recordDestination } : { onWritten: recordDestination };
+    return writeFullBackup(run, { isFull: options.full, cold, name, paths, resumeMs: 0, ...hooks });
   });
 }
 
 interface WriteOptions extends Partial<Pick<CreateOptions, 'cold' | 'name' | 'paths'>> {
   readonly isFull: boolean;
   readonly resumeMs: number;
+  /** Runs once everything but the manifest is stored. */
+  readonly beforeWrite?: () => Promise<void>;
   /** Runs once the backup exists, while the cluster's records are updated. */
   readonly onWritten?: () => Promise<void>;
 }
@@ -127,7 +133,7 @@ interface WriteOptions extends Partial<Pick<CreateOptions, 'cold' | 'name' | 'pa
 /** If the newest backup is partial and younger than `resumeMs`, only the data that it lacks is saved. */
 export async function writeFullBackup(
   base: BackupRun,
-  { isFull, resumeMs, name, cold = false, paths = [], onWritten }: WriteOptions,
+  { isFull, resumeMs, name, cold = false, paths = [], beforeWrite, onWritten }: WriteOptions,
 ): Promise<CreatedBackup> {
   const { ws, nodes, destination, startedAt } = base;
   const knownHistory = readDataHistory(nodes.swarm);
@@ -195,7 +201,7 @@ export async function writeFullBackup(
     warnings: [...new Set(draft.warnings.map((text) => redact(text)))],
   });
   const { verifiedBytes, isDamaged } = await checkSample(run, manifest);
-  await run.confirm();
+  await together(run.confirm(), beforeWrite?.());
   await writeManifest(destination, manifest);
   const written: CatalogEntry = { manifest, storedAt: startedAt, damage: new Map() };
   const entries = isDamaged ? (await readBackupCatalog(destination)).entries : [written, ...catalog.entries];
