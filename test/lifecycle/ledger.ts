@@ -224,7 +224,7 @@ export class Ledger {
     );
     const usesSuccessor = this.copiesInUse().some((copy) => copy.data.dataset === origin.key);
     const isFormer = saved.volume !== origin.source && (isClusterRestore(process) ? hasSuccessor : usesSuccessor);
-    const isSetAside = isFormer || /^copy|\.(replaced|superseded)/.test(saved.volume);
+    const isSetAside = isFormer || /^copy|\.(moved|replaced|superseded)/.test(saved.volume);
     // A global service's data continues on the machine that a cluster restore has recreated.
     const continued = this.datasets.get(origin.successor) ?? origin;
     if (!isSetAside) this.backups.checkChoice(data, origin, continued, process);

@@ -51,6 +51,15 @@ export const SWITCH_STORIES = {
     ok(LATEST),
     rows(2),
   ],
+  'a restore names the newer copy that a move has left behind': [
+    start('db'),
+    setUp(CREATE, WRITE, 'volume move shop_data node2', WRITE, powerOff('node2')),
+    ok('backup restore --volume shop_data --node node3', 'shop_data.moved on node1 .* newer than this backup'),
+    rows(1),
+    ok('volume backup shop_data.moved'),
+    ok('backup restore --volume shop_data.moved --as shop_data --overwrite'),
+    rows(2),
+  ],
   'a cluster restore takes an archive from after a move': [
     start('db'),
     setUp(CREATE, 'volume move shop_data node2', wait(10), WRITE, ARCHIVE),

@@ -1,7 +1,13 @@
 /** Restores one volume or bind mount into a running swarm. */
 import { BeltError } from '../../../errors.ts';
 import { ARCHIVE_SUFFIX } from '../../../planning/volumes/backups.ts';
-import { type VolumeView, currentHome, requireVolumeName } from '../../../planning/volumes/locate.ts';
+import {
+  type VolumeView,
+  currentHome,
+  itemOn,
+  movedName,
+  requireVolumeName,
+} from '../../../planning/volumes/locate.ts';
 import { planRestore, type RestorePlan, stillWaiting } from '../../../planning/volumes/restore.ts';
 import { withJournalEntry } from '../../../swarm/records/journal.ts';
 import {
@@ -32,7 +38,8 @@ import { foundSwitches, switchData } from '../../volumes/switch-data.ts';
 import { warnOfMigrations } from '../../volumes/warn-migrations.ts';
 import { updateRestores, readRestores, readDataHistory, endDataRestores } from '../../../swarm/records/restores.ts';
 import { nodesFoundEmpty, pendingMarks, isRestoreOf } from '../../../planning/recovery/unfinished.ts';
-import { mergeHistories } from '../../../planning/backups/history.ts';
+import type { HistoryView } from '../../../planning/backups/choose-data.ts';
+import { marksOf, mergeHistories } from '../../../planning/backups/history.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
 import { type ClusterData, type DataChoice, findArchive, findData, type FoundData, noVersion } from './find-data.ts';
 import { omissionWarnings } from '../../../planning/volumes/omissions.ts';
@@ -133,6 +140,21 @@ function warnIfContinued(ws: Workspace, volume: string, backup: DataSource, rest
   );
 }
 
+/** The copy that a move has left behind is disposable, but it can be the newest one once the target is lost. */
+function warnOfMovedCopy(ws: Workspace, volume: string, { savedAt }: DataSource, view: HistoryView): void {
+  const [last, before] = marksOf({ name: volume, node: '' }, view.history);
+  if (last?.stamp?.how !== 'moved' || last.at <= savedAt) return;
+
+  const name = movedName(volume);
+  const source = view.hosts.find((host) => host.name === before?.stamp?.place.node);
+  if (source === undefined || itemOn(source, name) === undefined) return;
+
+  ws.tell(
+    'old_backup',
+    `Volume ${name} on ${source.name} has the data of ${new Date(last.at).toISOString()}, which is newer than this backup. To use it, run belt volume backup ${name} and then belt backup restore --volume ${name} --as ${volume} --overwrite.`,
+  );
+}
+
 function restoreFrom(
   ws: Workspace,
   request: DataRequest & { readonly original?: string; readonly id?: string },
@@ -160,6 +182,7 @@ function restoreFrom(
         view,
       );
       const { node, replaces } = plan;
+      if (!replaces) warnOfMovedCopy(leased, volume, backup, { ...view, history });
       await refuseUnrecordedDisk(leased, swarm, { ...request, node }, view);
       const services = plan.services.map(({ name }) => name);
       let kept = replaces ? ', and keep its current data in another volume' : '';
