@@ -78,10 +78,14 @@ interface ChangeRequest extends ReleaseFacts {
   readonly settingsDigest: (spec: LiveSpec) => string;
 }
 
-/** Whether Swarm has taken a job's task away, as in a failover, before the task could exit by itself. */
+/** The exit code that Docker gives a container which it finds dead after a reboot. */
+const LOST_EXIT_CODE = 255;
+
+/** Whether a failover or a reboot has ended a job's task before the task could exit by itself. */
 function hasLostItsNode(service: LiveService, tasks: readonly LiveTask[]): boolean {
   const own = tasksOfRun(service, tasks).filter(({ NodeID }) => NodeID !== '');
-  const hasExited = ({ Status }: LiveTask): boolean => Status.State === 'complete' || Status.State === 'failed';
+  const hasExited = ({ Status }: LiveTask): boolean =>
+    Status.State === 'complete' || (Status.State === 'failed' && Status.ContainerStatus?.ExitCode !== LOST_EXIT_CODE);
   return own.some((task) => hasEnded(task) || !isWanted(task)) && !own.some(hasExited);
 }
 

@@ -189,9 +189,10 @@ function advance(world, machine, task, service) {
     const Err = createContainer(world, machine, task, service);
     setState(world, task, Err ? 'rejected' : 'ready', { Err });
   } else if (hasEnded(task)) return;
-  else if (container === undefined || container.state === 'exited')
-    setState(world, task, 'failed', { Err: 'task: non-zero exit (1)', ...exited(1) });
-  else if (State === 'ready' && task.DesiredState === 'running') {
+  else if (container === undefined || container.state === 'exited') {
+    const code = container?.exitCode ?? 1;
+    setState(world, task, 'failed', { Err: `task: non-zero exit (${code})`, ...exited(code) });
+  } else if (State === 'ready' && task.DesiredState === 'running') {
     container.state = container.env.includes('CRASH=1') || lacksDevice(machine, container) ? 'exited' : 'running';
     container.startedAt = clock.now;
     world.logs?.started(machine, container);

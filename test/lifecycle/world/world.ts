@@ -113,7 +113,10 @@ export class World {
   /** Switching a machine on also ends its isolation. */
   setPower(machine, isOn) {
     machine.isIsolated = false;
-    if (!isOn) for (const container of machine.containers) container.state = 'exited';
+    for (const container of isOn ? [] : machine.containers) {
+      if (container.state === 'running') container.exitCode = 255;
+      container.state = 'exited';
+    }
     this.#setOnline(machine, isOn);
   }
 
