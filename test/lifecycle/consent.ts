@@ -13,7 +13,8 @@ const mentions = (text, name) =>
 /** Call this when a command starts. */
 export function consentByArguments(process, ledger) {
   const { line, words } = process;
-  if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`${pinLabel(source)}=`), words[2]);
+  const isLabeled = ({ source }) => line.includes(`${pinLabel(source)}=`) || line.includes(`belt.volume.${source}=`);
+  if (line.startsWith('swarm label')) ledger.waive(isLabeled, words[2]);
   if (line.startsWith('disk use') && !words.includes('--as')) chooseDisk(process, ledger);
   if (line.startsWith('deploy')) ledger.waive((dataset) => choosesOtherVolume(process, dataset, ledger));
   if (line.startsWith('disk rm') && isForced(process)) giveUpDisk(words[2], ledger);

@@ -9,7 +9,7 @@ import { LABELS_MAX } from '../../schemas/shapes.ts';
 import { syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { isPinLabel } from '../../planning/volumes/pin-label.ts';
+import { isPinLabel, resolvePinLabel } from '../../planning/volumes/pin-label.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
 import { checkPins, chooseCopies } from '../volumes/sync-data.ts';
@@ -70,8 +70,13 @@ function checkLabelLimit(
 export async function labelNodes(
   ws: Workspace,
   names: readonly string[],
-  labels: Labels,
+  { set, unset }: Labels,
 ): Promise<Outcome<{ readonly changed: boolean }>[]> {
+  const labels: Labels = {
+    set: Object.fromEntries(Object.entries(set).map(([key, value]) => [resolvePinLabel(key), value])),
+    unset: [...new Set([...unset, ...unset.map(resolvePinLabel)])],
+  };
+
   // A pin label decides which copy of some data counts, so it must not change during a move, a restore or healing.
   const movesData = [...Object.keys(labels.set), ...labels.unset].some(isPinLabel) && mayHoldData(ws.cluster(), names);
   const outcomes = await (movesData

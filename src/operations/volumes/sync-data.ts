@@ -1,5 +1,6 @@
 /** Keeps the data record, the pin labels and the nodes' volumes in agreement. Every change requires the lease. */
 import { failureIn } from '../../errors.ts';
+import { pinWarnings } from '../../planning/volumes/chosen-pins.ts';
 import { hostsRunning, servicesUsing } from '../../planning/volumes/locate.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
 import {
@@ -111,6 +112,9 @@ export async function checkPins(ws: Workspace, nodes: readonly string[], labels:
   const problems = pins.flatMap(({ name, node }) => whyNotPin(name, node, view) ?? []);
   refuseDiskProblems(problems, view);
   if (problems.length > 0 && !ws.choice.allowDataLoss) throw startRefusal(problems);
+
+  for (const warning of new Set(nodes.flatMap((node) => pinWarnings(node, labels, view))))
+    ws.tell('stack_warning', warning);
   return pins.flatMap(({ name, node }) => describeSwitch(name, node, view) ?? []);
 }
 

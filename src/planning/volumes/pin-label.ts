@@ -16,6 +16,10 @@ export const pinLabel = (volume: string): string =>
 
 export const isPinLabel = (key: string): boolean => key.startsWith(PREFIX);
 
+/** An operator can name a bind mount by its path, as in `belt.volume./srv/files`. Other keys are unchanged. */
+export const resolvePinLabel = (key: string): string =>
+  key.startsWith(`${PREFIX}/`) ? pinLabel(key.slice(PREFIX.length).replace(/(?<=.)\/$/, '')) : key;
+
 /** The labels that another machine can inherit. Pins and spot labels describe one machine. */
 export function withoutPins(labels: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(Object.entries(labels).filter(([key]) => !isPinLabel(key) && !isSpotLabel(key)));
