@@ -28,6 +28,8 @@ const DataRestore = v.object({
   chosen: v.optional(Time),
   /** Set right before a cluster restore puts the data in place: the moment of that data. */
   placed: v.optional(Time),
+  /** Set if the node has the current data, so that only its services must start. Earlier releases drop this key. */
+  hasSurvived: v.optional(v.boolean()),
   resume: Resume,
 });
 export type DataRestore = v.InferOutput<typeof DataRestore>;

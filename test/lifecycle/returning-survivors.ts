@@ -4,8 +4,13 @@ import { CREATE, DEPLOY, edit, FROM, lose, POWER_ON, powerOff, WRITE, wait } fro
 /** More than the restore makes before it has stopped the services. */
 const CHANGES = 40;
 const DATA = { db: 'shop_data', files: '/srv/files' };
+const VARIANTS = {
+  latest: { backup: 'latest' },
+  'by ID': { backup: '@oldest' },
+  abandoned: { backup: 'latest', isAbandoned: true },
+};
 
-function stepsOf(service, { backup, change }) {
+function stepsOf(service, { backup, change, isAbandoned }) {
   const restore = `backup restore ${backup} ${FROM} --create --timeout 30s`;
   return [
     edit(service),
@@ -22,14 +27,14 @@ function stepsOf(service, { backup, change }) {
     ...POWER_ON,
     wait(100),
     WRITE,
-    { belt: restore },
+    { belt: isAbandoned ? 'backup restore --abandon' : restore },
     { do: 'recover' },
   ];
 }
 
 export function* returningSurvivors(stride) {
   for (const service of Object.keys(DATA))
-    for (const backup of ['latest', '@oldest'])
+    for (const [name, variant] of Object.entries(VARIANTS))
       for (let change = stride; change <= CHANGES; change += stride)
-        yield [`${service}, ${backup}, change ${change}`, { steps: stepsOf(service, { backup, change }) }];
+        yield [`${service}, ${name}, change ${change}`, { steps: stepsOf(service, { ...variant, change }) }];
 }

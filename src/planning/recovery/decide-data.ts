@@ -10,7 +10,13 @@ import { hasOneHome, isPinned, servicesUsing, type VolumeHost, volumeSet } from 
 import type { VolumeCopy } from '../volumes/restore.ts';
 import { stoppedIn, wantedReplicas } from '../volumes/stopped.ts';
 import type { PlannedCopy } from './restore-plan.ts';
-import { type DataWitnesses, decideOnNodes, holdsCopy, type SurvivingHost } from './surviving-copies.ts';
+import {
+  type DataWitnesses,
+  decideOnNodes,
+  holdsCopy,
+  type SurvivingHost,
+  unreachableHome,
+} from './surviving-copies.ts';
 import { isRestoreOf } from './unfinished.ts';
 
 export const copyKey = ({ node, volume }: VolumeCopy): string => `${node} ${volume}`;
@@ -171,6 +177,11 @@ function placeHome(
   if (action === 'use' && used !== undefined)
     return { ...placement, node: used.node, action: used.node === node ? 'keep' : 'follow', others };
 
+  // A copy whose machine is off is not gone. The restore fails there, and keeps that copy once the machine answers.
+  const absent = unreachableHome(copy, observed.hosts, witnesses);
+  if (action === 'restore' && absent !== undefined && !observed.allowDataLoss)
+    return { ...placement, node: absent.name, action: copy.wasEmpty ? 'follow' : 'restore', others };
+
   const all = holders.map(({ name }) => name);
   if (copy.backup === null) return { ...placement, action: all.length > 0 ? 'choose' : 'restore', others: all };
   if (action === 'restore' || observed.allowDataLoss) return { ...placement, action: 'restore', others: all };
@@ -212,11 +223,12 @@ function placeOnDisk(
 }
 
 /** The entry that keeps a held service stopped, with the command that brings back this copy alone. */
-export function awaitedEntry({ volume, node, isHome, copy, replaces }: CopyDecision): DataRestore {
+export function awaitedEntry({ volume, node, isHome, copy, replaces, action }: CopyDecision): DataRestore {
   const entry = { volume, node, isHome, from: null };
   if (copy.survivor) return { ...entry, chosen: undefined, resume: ['disk', 'use', copy.survivor, node] };
 
   const resume = ['backup', 'restore', ...(copy.selection ?? []), '--volume', volume, '--node', node];
   if (replaces || copy.isOnDisk) resume.push('--overwrite');
+  if (action === 'follow' && !copy.wasEmpty) return { ...entry, hasSurvived: true, resume };
   return { ...entry, chosen: copy.isChosen ? copy.backup?.savedAt : undefined, resume };
 }

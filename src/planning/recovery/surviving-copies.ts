@@ -1,5 +1,5 @@
 /** Decides which nodes still have the current copy of a volume after the loss of the managers. Pure. */
-import { type DataHistory, hasStamp, marksOf } from '../backups/history.ts';
+import { type CopyPlace, type DataHistory, hasStamp, marksOf } from '../backups/history.ts';
 import { recordedPlace } from '../backups/switches.ts';
 import type { DataHost } from '../volumes/at-risk.ts';
 import { type CopyHost, type DataEntry, isOnMachine } from '../volumes/copies.ts';
@@ -21,6 +21,22 @@ export type SurvivingCopy = Survivor & { readonly node: string };
 export const holdsCopy = (host: DataHost, volume: string): boolean =>
   host.data.source === 'live' && hasData(host, volume) && itemOn(host, volume)?.disk === undefined;
 
+const isOnHost = (place: CopyPlace, host: CopyHost): boolean =>
+  place.disk === null && (place.nodeId === host.nodeId || isOnMachine(place, host));
+
+/** The machine that got the current copy after the backup, if it still exists but does not answer. */
+export function unreachableHome(
+  { volume, node }: VolumeCopy,
+  hosts: readonly SurvivingHost[],
+  { history, savedAt }: DataWitnesses,
+): SurvivingHost | undefined {
+  const [last] = marksOf({ name: volume, node }, history);
+  if (last === undefined || !hasStamp(last) || last.at <= savedAt) return undefined;
+
+  const { place } = last.stamp;
+  return hosts.find((host) => host.data.source !== 'live' && place.disk === null && isOnMachine(place, host));
+}
+
 /** `home` is where the backup has the current copy, `entry` is its record, and `holders` have data under that name now. */
 export function decideOnNodes(
   home: VolumeCopy,
@@ -32,11 +48,7 @@ export function decideOnNodes(
   const hasHome = holders.some(({ name }) => name === home.node);
 
   const survivors = holders.map((host): SurvivingCopy => {
-    const own = marks
-      .filter(hasStamp)
-      .find(
-        ({ stamp: { place } }) => place.disk === null && (place.nodeId === host.nodeId || isOnMachine(place, host)),
-      );
+    const own = marks.filter(hasStamp).find(({ stamp }) => isOnHost(stamp.place, host));
     if (host.name === home.node) return { node: host.name, switch: own, saved: 'current' };
 
     // Without its rival, such a copy may also be one that belt 0.5 has moved there since.

@@ -4,6 +4,7 @@ import type { Command } from '../../hint.ts';
 import type { RestoreMark } from '../backups/history.ts';
 import type { VolumeCopy } from '../volumes/restore.ts';
 import { describeData } from '../volumes/copies.ts';
+import { pinLabel } from '../volumes/pin-label.ts';
 import type { ClusterRestore, DataRestore, Restores } from '../../schemas/restores.ts';
 
 export const NO_RESTORES: Restores = { version: 1, cluster: null, data: [] };
@@ -44,10 +45,13 @@ export function unfinishedRestores({ cluster, data }: Restores, names?: readonly
   if (cluster?.hasEnded === false) return [unfinishedCluster(cluster)];
   return data
     .filter(({ volume }) => names?.includes(volume) ?? true)
-    .map(({ volume, node, resume }) => ({
+    .map(({ volume, node, resume, hasSurvived }) => ({
       volume,
       message: `The restore of ${describeData(volume)} on ${node} has not finished`,
-      commands: [cmd`belt ${resume}`, cmd`belt backup restore --abandon --volume ${volume}`],
+      commands: [
+        hasSurvived ? cmd`belt swarm label ${node} ${`${pinLabel(volume)}=true`}` : cmd`belt ${resume}`,
+        cmd`belt backup restore --abandon --volume ${volume}`,
+      ],
     }));
 }
 

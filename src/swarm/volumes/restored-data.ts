@@ -1,10 +1,18 @@
 /** Tells a restored cluster which copies of its data count. */
-import { type BackupRef, type DataCopy, type DataEntry, newCopy, sinceOn } from '../../planning/volumes/copies.ts';
+import {
+  type BackupRef,
+  type DataCopy,
+  type DataEntry,
+  newCopy,
+  sinceOn,
+  withHome,
+} from '../../planning/volumes/copies.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { recordBackups } from './backup-record.ts';
 import { readDataRecord, editDataRecord } from './data-record.ts';
 import { copyHostOf } from './read-view.ts';
+import { pinVolumes } from './volume-services.ts';
 import { markRestore } from '../records/restores.ts';
 import { protectedBackups } from '../../planning/volumes/rules.ts';
 
@@ -42,6 +50,20 @@ export async function restoreDataRecord(
       // A command has created this entry while the restore was interrupted.
       else if (protectedBackups(own).length === 0) own.retained = protectedBackups(entry);
     }
+  });
+}
+
+/**
+ * Brings an entry of a backup's record up to date with a switch to `node` that the history already has. Otherwise the
+ * record and the pin label would name the replaced copy until the restore has reached that node.
+ */
+export async function restoreLaterHome(swarm: Swarm, saved: DataEntry, node: string): Promise<void> {
+  const row = (await swarm.cluster('cluster.nodes', {})).nodes.find(({ name }) => name === node);
+  if (row === undefined) return;
+
+  await pinVolumes(swarm, [saved.name], node);
+  await editDataRecord(swarm, (record) => {
+    record.set(saved.name, withHome(record.get(saved.name) ?? saved, copyHostOf(swarm, row), Date.now(), true));
   });
 }
 

@@ -20,6 +20,8 @@ const TWO_BACKUPS = setUp(CREATE, WRITE, WRITE, CREATE);
 const ON_DISK = setUp(edit('db', { disk: 10 }), DEPLOY, WRITE);
 const SECOND_DISK = setUp(ON_DISK, TWO_BACKUPS, RESTORE_FIRST);
 const FAILED_OVER = setUp(start('db'), TWO_BACKUPS, powerOff('node1'), `${RESTORE_FIRST} --node node2`, WRITE);
+const MOVED_AND_OFF = setUp(start('db'), CREATE, 'volume move shop_data node2', WRITE, WRITE, powerOff('node2'));
+const killedAt = (change, belt) => ({ ...run(belt, 'killed'), during: { change, step: { do: 'kill' } } });
 
 export const SWITCH_STORIES = {
   'the stamp on a disk decides if the destination has missed a switch': [
@@ -59,6 +61,63 @@ export const SWITCH_STORIES = {
     ok('volume backup shop_data.moved'),
     ok('backup restore --volume shop_data.moved --as shop_data --overwrite'),
     rows(2),
+  ],
+  'a cluster restore waits for a moved copy whose node is off': [
+    MOVED_AND_OFF,
+    lose({ survivors: ['node2'] }),
+    run(RECOVER, 3, 'shop_data on node2 was not restored'),
+    rows(undefined),
+    POWER_ON,
+    ok(RECOVER, 'shop_data on node2: kept'),
+    rows(3),
+  ],
+  'with --allow-data-loss, a moved copy whose node is off gives way to the backup': [
+    MOVED_AND_OFF,
+    lose({ survivors: ['node2'] }),
+    setUp(run(RECOVER, 3)),
+    ok(`${RECOVER} --allow-data-loss`),
+    rows(1),
+  ],
+  'choosing one of two volumes names the label of the other': [
+    start('wiki'),
+    setUp(CREATE, WRITE, powerOff('node1')),
+    setUp(...['pages', 'uploads'].map((name) => `backup restore --volume shop_${name} --node node2`), POWER_ON),
+    ok('swarm label node1 belt.volume.shop_pages=true', 'belt swarm label node1 belt.volume.shop_uploads=true'),
+    ok('swarm label node1 belt.volume.shop_uploads=true', '!stays stopped'),
+    rows(2),
+  ],
+  'the copy of a bind mount is chosen by its path': [
+    start('files'),
+    setUp(CREATE, WRITE, powerOff('node1'), 'backup restore --volume /srv/files --node node2', POWER_ON),
+    ok('swarm label node1 belt.volume./srv/file=true', 'matches no existing data'),
+    ok('swarm label node1 belt.volume./srv/files=true', '!matches no'),
+    rows(2),
+  ],
+  'after an abandoned restore, the advice keeps the surviving copy': [
+    FAILED_OVER,
+    lose({ survivors: ['node1', 'node2'] }),
+    setUp(killedAt(25, RECOVER), wait(130), 'backup restore --abandon'),
+    ok('swarm status', 'Run: belt swarm label node2 belt.volume.shop_data=true'),
+    ok('swarm label node2 belt.volume.shop_data=true'),
+    ok('swarm status', '!has not finished'),
+    rows(2),
+  ],
+  'after an abandoned restore, the folder knows the destination': [
+    start('db'),
+    setUp(CREATE, lose(), killedAt(16, RECOVER), wait(130), 'backup restore --abandon', 'apply'),
+    ok('backup restore --volume shop_data'),
+    rows(1),
+  ],
+  'a cluster restore warns if the volumes of a service come from different backups': [
+    start('wiki'),
+    setUp(CREATE, WRITE, 'volume backup shop_pages --to @bucket'),
+    lose({ keepsFolder: true }),
+    ok('backup restore latest --create', 'shop_wiki on node1 gets data from different backups'),
+  ],
+  'a migration that a reboot has interrupted runs again': [
+    setUp(ON_DISK, migration(2), DEPLOY, edit('db', { migration: { schema: 3, seconds: 60 } })),
+    setUp({ ...run(DEPLOY, 'killed'), killedAfter: 15 }, powerOff('node1'), POWER_ON, wait(100)),
+    ok(DEPLOY, 'its last run was interrupted'),
   ],
   'a cluster restore takes an archive from after a move': [
     start('db'),

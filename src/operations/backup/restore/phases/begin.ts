@@ -4,6 +4,7 @@ import { forget } from '../../../../state/machine-records.ts';
 import { writeRestoreFile } from '../../../../state/restore-file.ts';
 import { claimDestination } from '../../../../swarm/backups/ownership.ts';
 import { agentCache } from '../../../../workspace/swarm-session.ts';
+import { rememberLocation } from '../../../backup-store/destination.ts';
 import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
 import type { Restore } from '../context.ts';
 
@@ -26,8 +27,11 @@ export async function recordStart({ ws, source, plan, observed }: Restore): Prom
 }
 
 /** A full or read-only store must not prevent a recovery. The claim is repeated, and reported, later. */
-export async function takeOverDestination({ source: { full, record } }: Restore): Promise<void> {
+export async function takeOverDestination({ ws, source: { full, record } }: Restore): Promise<void> {
   if (full === null) return;
+
+  // If the restore is abandoned, this folder must still find the backups of the missing data.
+  rememberLocation(ws, full.destination);
   await claimDestination(full.destination, record.startedAt)
     .then(() => writeRestoreMarker(full.destination, record))
     .catch(failureIn);

@@ -12,7 +12,6 @@ import { readRestores, recordMarks } from '../../../../swarm/records/restores.ts
 import { awaitStarted } from '../../../../swarm/volumes/volume-services.ts';
 import { withSwarm } from '../../../../workspace/swarm-session.ts';
 import { withLease, withLeasedSwarm } from '../../../../workspace/with-lease.ts';
-import { rememberLocation } from '../../../backup-store/destination.ts';
 import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
 import { shareDestination } from '../../../backup-schedules/write-destination.ts';
 import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
@@ -50,7 +49,6 @@ export async function restoreClusterRecords(restore: Restore): Promise<void> {
   const { ws, source } = restore;
   const { destination, catalog, setup } = fullBackupOf(restore);
   const generation = source.record.startedAt;
-  rememberLocation(ws, destination);
   await shareDestination(ws, destination);
 
   await withLeasedSwarm(ws, async (leased, swarm) => {

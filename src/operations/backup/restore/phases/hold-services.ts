@@ -9,6 +9,7 @@ import {
   decideData,
   type ObservedData,
 } from '../../../../planning/recovery/decide-data.ts';
+import { mixedBackupWarnings } from '../../../../planning/recovery/mixed-backups.ts';
 import type { PlannedCopy } from '../../../../planning/recovery/restore-plan.ts';
 import { isRestoreOf } from '../../../../planning/recovery/unfinished.ts';
 import { isBindPath } from '../../../../planning/volumes/copies.ts';
@@ -19,6 +20,7 @@ import { readWorkload } from '../../../../swarm/tasks/read-workload.ts';
 import { readDataRecord } from '../../../../swarm/volumes/data-record.ts';
 import { readDisks } from '../../../../swarm/volumes/disk-record.ts';
 import { readData } from '../../../../swarm/volumes/read-data.ts';
+import { restoreLaterHome } from '../../../../swarm/volumes/restored-data.ts';
 import { stopService } from '../../../../swarm/volumes/volume-services.ts';
 import type { VolumeAccess } from '../../../volumes/volume-access.ts';
 import type { CopyProgress, DataProgress, SwarmStage } from '../context.ts';
@@ -74,6 +76,7 @@ export async function holdServices(stage: SwarmStage): Promise<void> {
   const missing = decisions.filter(({ action }) => action !== 'keep');
   data.workload = observed.workload;
   track(data, decisions);
+  for (const warning of mixedBackupWarnings(decisions)) stage.ws.tell('old_backup', warning);
 
   const awaited = missing.map(awaitedEntry);
   await updateRestores(swarm, ({ cluster, data: entries }) => ({
@@ -85,10 +88,17 @@ export async function holdServices(stage: SwarmStage): Promise<void> {
     for (const service of services)
       await stopService(swarm, service, { awaits: [{ volume, node }], pins: isHome ? [volume] : [] });
 
+  for (const { volume, node } of missing.filter(hasMoved)) {
+    const saved = plan.backup.data?.find(({ name }) => name === volume);
+    if (saved !== undefined) await restoreLaterHome(swarm, saved, node);
+  }
+
   const stopped = missing.flatMap(({ services }) => services);
   data.order = await whileFailing('engine', () => holdDependents(swarm, observed.workload, stopped), ENGINE, signal);
   await unblock(access, data.blocked);
 }
+
+const hasMoved = ({ node, copy }: CopyDecision): boolean => node !== copy.node && !copy.isOnDisk && !copy.wasEmpty;
 
 async function observeData({ ws, plan, data, session, transfers }: SwarmStage): Promise<ObservedData> {
   const { swarm, signal } = session.access;
