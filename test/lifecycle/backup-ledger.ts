@@ -175,6 +175,7 @@ export class BackupLedger {
   removed({ line }) {
     const left = this.all();
     this.holds = this.holds.filter(({ saved, why, until }) => {
+      if (line.startsWith(`backup rm ${saved.id}`)) return false;
       if (left.some(({ data }) => isSame(data.rows, saved.data.rows))) return true;
       if (clock.now < until && !line.startsWith('backup rm'))
         this.#ledger.fail('retention', `belt removed ${saved.place}, which ${why}`);
