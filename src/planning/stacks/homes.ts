@@ -151,7 +151,7 @@ class HomePlanner {
     const getsHome = (name: string): boolean =>
       this.#request.carried.has(name) || (currentDisk(name, view) !== undefined && this.#homeOf(name) === undefined);
     const problemOf = (name: string): DataProblem | null =>
-      (getsHome(name) ? null : whyNoHome(name, view)) ?? (this.#isBlank(name) ? null : misfit(name));
+      (getsHome(name) ? null : whyNoHome(name, view, constraints)) ?? (this.#isBlank(name) ? null : misfit(name));
     const settled = names.filter((name) => problemOf(name) === null && misfit(name) === null);
     const homesOf = (some: readonly string[]): VolumeHost[] => [
       ...new Set(some.flatMap((name) => this.#homeOf(name) ?? [])),
@@ -249,7 +249,7 @@ class HomePlanner {
     const constraints = ownConstraints([use]);
     const others = eligibleHosts(constraints, view).filter((host) => !holders.includes(host));
     const hadHome = entry?.perNode === false && (self.length > 0 || deployed.length === 0);
-    const problem = (hadHome ? whyNoHome(name, view) : null) ?? whyNotOn(name, holders, constraints, view);
+    const problem = (hadHome ? whyNoHome(name, view, constraints) : null) ?? whyNotOn(name, holders, constraints, view);
     const startsEmpty = others.some((host) => !isBindPath(name) || !hasData(host, name));
     if (!use.isGlobal && others.some(({ isSpot }) => isSpot))
       this.#warnings.push(

@@ -5,6 +5,7 @@ import {
   currentHome,
   dockerNodeOf,
   eligibleHosts,
+  preferredHosts,
   isPinned,
   itemOn,
   type VolumeHost,
@@ -62,6 +63,7 @@ export function hostsForDisk({ volume, datacenter, node }: DiskEntry, view: Volu
 export function whyDiskUnavailable(
   disk: DiskEntry,
   view: VolumeView,
+  planned: readonly string[] = [],
 ): { readonly message: string; readonly next: Command } | null {
   const { volume, datacenter } = disk;
   const holder = holderOf(disk, view);
@@ -70,7 +72,7 @@ export function whyDiskUnavailable(
 
   const state = holder === undefined ? 'is not attached to a node' : `is attached to ${holder.name}, which is down`;
   const message = `The disk of volume ${volume} ${state}.`;
-  const [target] = hostsForDisk(disk, view);
+  const [target] = preferredHosts(hostsForDisk(disk, view), planned, view);
   if (target !== undefined) return { message, next: cmd`belt volume move ${volume} ${target.name}` };
   return {
     message: `${message} No running node in ${datacenter} fits its services. If a group has lost a machine there, run belt apply.`,

@@ -156,6 +156,13 @@ export function eligibleHosts(
     .map(({ host }) => host);
 }
 
+/** Those of `hosts` that meet `constraints`, or all of them if none does. */
+export function preferredHosts(hosts: VolumeHost[], constraints: readonly string[], view: VolumeView): VolumeHost[] {
+  const eligible = new Set(eligibleHosts(constraints, view));
+  const preferred = hosts.filter((host) => eligible.has(host));
+  return preferred.length > 0 ? preferred : hosts;
+}
+
 /** The names that a mount's `source` stands for. A template only has those of the data that its service is pinned to. */
 export function namesOfSource(source: string, service: Service, { record, workload }: VolumeView): string[] {
   if (!source.includes(TEMPLATE)) return [source];

@@ -33,6 +33,7 @@ import {
   hostOf,
   hostsRunning,
   isPinned,
+  preferredHosts,
   servicesUsing,
   unmanagedNodes,
   type VolumeHost,
@@ -73,11 +74,14 @@ export function whyUnmanaged(volume: string, view: VolumeView): DataProblem | nu
   return { kind: 'unreachable', volume, message, next: cmd`belt swarm adopt --help` };
 }
 
-/** Why data has no single copy that a service could start on. Null if it has one, or if the data is new. */
-export function whyNoHome(volume: string, view: VolumeView): DataProblem | null {
+/**
+ * Why data has no single copy that a service could start on. Null if it has one, or if the data is new. The suggested
+ * command prefers a node that meets `planned`, the constraints of the file that is being deployed.
+ */
+export function whyNoHome(volume: string, view: VolumeView, planned: readonly string[] = []): DataProblem | null {
   const disk = currentDisk(volume, view);
   if (disk !== undefined) {
-    const problem = whyDiskUnavailable(disk, view);
+    const problem = whyDiskUnavailable(disk, view, planned);
     return problem && { kind: 'unreachable', volume, ...problem };
   }
 
@@ -124,7 +128,7 @@ export function whyNoHome(volume: string, view: VolumeView): DataProblem | null 
     kind: host === undefined ? 'lost' : 'unreachable',
     volume,
     message: `${cause} ${backup}${elsewhere}${restart}${rejoinAdvice(home, view)}${choose}`,
-    next: (home?.backup && restoreCommand(volume, view)) || fallback,
+    next: (home?.backup && restoreCommand(volume, view, planned)) || fallback,
   };
 }
 
@@ -161,10 +165,12 @@ function besideSiblings(volume: string, constraints: readonly string[], view: Vo
 }
 
 /** Restores to a node that can run the volume's services, next to those of their volumes that are already back. */
-function restoreCommand(volume: string, view: VolumeView): Command | undefined {
+function restoreCommand(volume: string, view: VolumeView, planned: readonly string[]): Command | undefined {
   const constraints = servicesUsing(volume, view.workload).flatMap((service) => service.constraints);
   const own = constraints.filter((one) => !isPin(one));
-  const hosts = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
+  const eligible = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
+  const hosts = preferredHosts(eligible, planned, view);
+
   // A removed service's constraints are unknown, and most exclude the managers.
   const worker =
     constraints.length === 0 ? hosts.find((host) => dockerNodeOf(host, view)?.role === 'worker') : undefined;

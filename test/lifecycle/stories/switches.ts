@@ -119,6 +119,11 @@ export const SWITCH_STORIES = {
     setUp({ ...run(DEPLOY, 'killed'), killedAfter: 15 }, powerOff('node1'), POWER_ON, wait(100)),
     ok(DEPLOY, 'its last run was interrupted'),
   ],
+  "the advice for a removed stack's lost data follows the constraints of the file": [
+    setUp(edit('db'), edit('files'), DEPLOY, WRITE, CREATE, 'stack rm shop', powerOff('@files')),
+    edit('files', { role: 'manager' }),
+    run(DEPLOY, 5, 'belt backup restore --volume /srv/files --node mg0'),
+  ],
   'a cluster restore takes an archive from after a move': [
     start('db'),
     setUp(CREATE, 'volume move shop_data node2', wait(10), WRITE, ARCHIVE),
