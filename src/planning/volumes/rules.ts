@@ -165,7 +165,7 @@ function besideSiblings(volume: string, constraints: readonly string[], view: Vo
 }
 
 /** Restores to a node that can run the volume's services, next to those of their volumes that are already back. */
-function restoreCommand(volume: string, view: VolumeView, planned: readonly string[]): Command | undefined {
+function restoreCommand(volume: string, view: VolumeView, planned: readonly string[] = []): Command | undefined {
   const constraints = servicesUsing(volume, view.workload).flatMap((service) => service.constraints);
   const own = constraints.filter((one) => !isPin(one));
   const eligible = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
