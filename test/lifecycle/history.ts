@@ -152,7 +152,8 @@ export function generate(seed, length, { without = [], faults = true, backups = 
       }
     }
   };
-  if (faults && random.chance(0.2)) steps.push({ belt: DEPLOY, adopts: true });
+  // Docker's stack has no pin until this deployment, which must therefore outlast the lease of a killed colleague.
+  if (faults && random.chance(0.2)) steps.push({ belt: DEPLOY.replace('90s', '4m'), adopts: true });
   else add('deploy');
   if (random.chance(0.7)) steps.push(...draw('write'), ...draw(random.pick(['backUp', 'schedule'])));
   while (steps.length < length) add(random.pick(urn));
