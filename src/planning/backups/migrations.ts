@@ -12,6 +12,7 @@ export interface ReleaseFacts {
   readonly status: string;
   /** ms since 1970. */
   readonly startedAt: number;
+  readonly endedAt?: number | undefined;
   /** The migrations that the release started. A failed one may have changed data too. */
   readonly migrations: readonly string[];
   /** For a rollback: the release that it returned to. */
@@ -57,8 +58,13 @@ export function laterMigrations(
 
   const { stack } = oldest;
   const settled = data.releases?.find((one) => one.stack === stack)?.settled ?? Number.POSITIVE_INFINITY;
-  // The numbers start again after `stack rm`, so the time counts too.
-  const isLater = ({ number, startedAt }: ReleaseFacts): boolean => number > settled || startedAt > data.savedAt;
+  const isLater = ({ number, startedAt, endedAt = startedAt }: ReleaseFacts): boolean => {
+    // An archive names no release, and neither does a backup that began before the stack mounted the data.
+    if (!Number.isFinite(settled)) return endedAt > data.savedAt;
+    // The numbers start again after `stack rm`, so the time counts too.
+    return number > settled || startedAt > data.savedAt;
+  };
+
   const migrations = releases
     .filter(isLater)
     .flatMap(({ number, migrations: services }) => services.map((service) => ({ service, release: number })));

@@ -54,6 +54,8 @@ export interface Release extends ReleaseContent {
   readonly stack: string;
   readonly id: string;
   readonly status: ReleaseStatus;
+  /** When Docker stored the status (ISO 8601). */
+  readonly updatedAt?: string | undefined;
   /** The grant of the deploy token that last wrote it, as the agent recorded it. */
   readonly grant?: Grant;
   readonly deployed: DeployedServices;
@@ -64,6 +66,7 @@ export interface Release extends ReleaseContent {
 export const StoredConfig = v.object({
   ID: v.string(),
   Version: v.object({ Index: v.number() }),
+  UpdatedAt: v.optional(v.string()),
   Spec: v.looseObject({
     Name: v.string(),
     Labels: v.nullish(v.record(v.string(), v.string()), {}),
@@ -88,9 +91,10 @@ function describedRollback({ description }: ReleaseContent): number | undefined 
   return number === undefined ? undefined : Number(number);
 }
 
-function parseRelease({ ID: id, Spec: { Name, Labels, Data } }: StoredConfig): Release {
+function parseRelease({ ID: id, UpdatedAt: updatedAt, Spec: { Name, Labels, Data } }: StoredConfig): Release {
   const origin = {
     id,
+    updatedAt,
     stack: Labels[LABEL.stack] ?? '',
     ...(TOKEN_LABEL in Labels && { grant: decodeGrant(Labels[TOKEN_LABEL]) }),
   };

@@ -18,6 +18,7 @@ export async function readReleaseFacts(swarm: EngineApi): Promise<ReleaseFacts[]
     number: release.number,
     status: release.status,
     startedAt: Math.max(0, Date.parse(release.createdAt) || 0),
+    endedAt: Date.parse(release.updatedAt ?? '') || undefined,
     migrations: migrationsOf(release),
     rollbackTo: release.rollbackTo,
   }));
