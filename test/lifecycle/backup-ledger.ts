@@ -136,8 +136,9 @@ export class BackupLedger {
       return;
     }
 
-    // A rerun continues with the backup that the interrupted restore had chosen.
-    if (dataset.unfinished && isSame(dataset.unfinished, rows)) return;
+    // A rerun continues with the backup that the interrupted restore had chosen. The restore of a volume must say so.
+    const mayContinue = isClusterRestore(process) || process.stderr.includes('continues the interrupted restore');
+    if (mayContinue && dataset.unfinished && isSame(dataset.unfinished, rows)) return;
 
     // With --from, belt reads no archives of `volume backup`.
     const candidates = this.all().filter(

@@ -124,6 +124,12 @@ export const SWITCH_STORIES = {
     edit('files', { role: 'manager' }),
     run(DEPLOY, 5, 'belt backup restore --volume /srv/files --node mg0'),
   ],
+  "after a cluster restore, latest finds a colleague's archive": [
+    start('db'),
+    setUp(story.byBob(ok(ARCHIVE)), powerOff('node1'), run(CREATE, 3), lose(), run(RECOVER, 3)),
+    ok('backup restore --volume shop_data'),
+    rows(1),
+  ],
   'a cluster restore takes an archive from after a move': [
     start('db'),
     setUp(CREATE, 'volume move shop_data node2', wait(10), WRITE, ARCHIVE),

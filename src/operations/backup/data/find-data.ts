@@ -87,8 +87,11 @@ export async function findArchive(
   const { volume, location } = choice;
   if (!isVolumeName(volume) || isBindPath(volume) || !clusterExists(ws.home, ws.clusterName)) return undefined;
 
-  const known = async (): Promise<readonly (string | null)[]> =>
-    cluster?.archiveDestinations() ?? [null, ...knownDestinations(ws)];
+  const known = async (): Promise<readonly (string | null)[]> => {
+    if (cluster === null) return [null, ...knownDestinations(ws)];
+    // After a cluster restore, only the data record may know where a colleague has saved the volume.
+    return [...(await cluster.archiveDestinations()), recordedBackup(choice, cluster.view)?.to ?? null];
+  };
   const destinations = location === undefined ? await known() : [resolveLocation(ws, location)];
   const { archives } = await listArchives(ws, destinations, { volumes: [volume], history: cluster?.view.history });
   return chooseArchive(archives, choice, cluster?.view ?? null);

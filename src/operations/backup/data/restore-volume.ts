@@ -78,21 +78,25 @@ export function restoreVolume(ws: Workspace, { backup, ...request }: VolumeResto
   const { volume } = request;
   requireVolumeName(volume);
 
-  return restoreFrom(ws, request, async (leased, cluster) => {
-    if (backup.endsWith(ARCHIVE_SUFFIX))
-      return archiveSource(leased, { file: resolveLocation(leased, backup), volume }, request);
+  return restoreFrom(
+    ws,
+    { ...request, id: backup.endsWith(ARCHIVE_SUFFIX) ? backup : 'latest' },
+    async (leased, cluster) => {
+      if (backup.endsWith(ARCHIVE_SUFFIX))
+        return archiveSource(leased, { file: resolveLocation(leased, backup), volume }, request);
 
-    const choice = { ...request, id: 'latest', node: request.node ?? currentHome(volume, cluster.view)?.name };
-    if (backup === 'latest') {
-      const found = await findData(leased, choice, cluster);
-      if (found === undefined) throw noVolumeBackup(volume);
-      return openFound(leased, found, choice);
-    }
+      const choice = { ...request, id: 'latest', node: request.node ?? currentHome(volume, cluster.view)?.name };
+      if (backup === 'latest') {
+        const found = await findData(leased, choice, cluster);
+        if (found === undefined) throw noVolumeBackup(volume);
+        return openFound(leased, found, choice);
+      }
 
-    const archive = await findArchive(leased, { ...choice, location: backup }, cluster);
-    if (archive === undefined) throw noVolumeBackup(volume, ` in ${backup}`);
-    return archiveSource(leased, archive, request);
-  });
+      const archive = await findArchive(leased, { ...choice, location: backup }, cluster);
+      if (archive === undefined) throw noVolumeBackup(volume, ` in ${backup}`);
+      return archiveSource(leased, archive, request);
+    },
+  );
 }
 
 type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
@@ -132,11 +136,12 @@ function originOf({ node, isForeign }: DataSource, original: string, view: Volum
 function warnIfContinued(ws: Workspace, volume: string, backup: DataSource, restores: Restores): void {
   const { savedAt, newestAt = savedAt } = backup;
   const isContinued = pendingMarks(restores).some(({ name, from }) => name === volume && from === savedAt);
-  if (!isContinued || newestAt <= savedAt) return;
+  if (!isContinued) return;
 
+  const newer = newestAt > savedAt ? ' Newer backups exist.' : '';
   ws.tell(
     'old_backup',
-    `This continues the interrupted restore of the backup of ${new Date(savedAt).toISOString()}. Newer backups exist. To restore one of them, specify its ID from belt backup ls.`,
+    `This continues the interrupted restore of the backup of ${new Date(savedAt).toISOString()}.${newer} To restore another backup, specify its ID from belt backup ls.`,
   );
 }
 
