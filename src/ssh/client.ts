@@ -44,6 +44,8 @@ export interface SshConnectOptions {
   readonly signal?: AbortSignal | undefined;
   /** Opens the connection where the machine is not reached directly. */
   readonly via?: ((host: string, port: number) => Promise<Duplex>) | undefined;
+  /** Never reuses an open login, which keeps working after the server has stopped accepting its key. */
+  readonly forceLogin?: boolean | undefined;
 }
 
 /** A private key that has been read. Opaque outside src/ssh. */

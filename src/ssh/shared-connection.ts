@@ -26,7 +26,9 @@ export async function connectShared(options: SshConnectOptions, sharing: Sharing
     return logIn({ timeoutMs: LOGIN_MS, ...options, via: () => transport });
   };
   const accepts = ({ credential, hostKey }: Login): boolean =>
-    credential === publicKey && (options.hostKey === 'first-sight' || isPinned(options.hostKey.pinned, hostKey));
+    !options.forceLogin &&
+    credential === publicKey &&
+    (options.hostKey === 'first-sight' || isPinned(options.hostKey.pinned, hostKey));
 
   const shared = await acquireLogin({ route, endpoint, accepts, open });
   const connection = connectionOf(shared, machine);

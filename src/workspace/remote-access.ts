@@ -29,17 +29,20 @@ export class RemoteAccess {
   readonly #ctx: Workspace;
   readonly #keyFile: string;
   readonly #key: SshPrivateKey;
+  readonly #forceLogin: boolean;
   readonly #met = new Map<string, HostKey>();
   #state: ClusterView['state'];
   #saidWaiting = false;
   #connections: Promise<MachineConnections> | undefined;
   #refreshed: Promise<void> | undefined;
 
-  constructor(ctx: Workspace, { files, state }: ClusterView) {
+  /** With `forceLogin`, each connection proves that the machine accepts the key now. */
+  constructor(ctx: Workspace, { files, state }: ClusterView, { forceLogin = false } = {}) {
     this.#ctx = ctx;
     this.#state = state;
     this.#keyFile = files.sshKey;
     this.#key = readSshKey(files);
+    this.#forceLogin = forceLogin;
   }
 
   /** Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
@@ -91,7 +94,7 @@ export class RemoteAccess {
       readKey: () => this.#key,
       inventory: () => this.#state,
       now: this.#ctx.ports.now,
-      logIn: routes.logIn,
+      logIn: (machine, options) => routes.logIn(machine, { ...options, forceLogin: this.#forceLogin }),
       onRetry: (error, bootMs) => this.#sayWaiting(error, bootMs),
       onFirstSight: ({ name }, key) => this.#met.set(name, key),
       pin: () => Promise.resolve(),

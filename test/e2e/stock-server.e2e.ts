@@ -1,5 +1,5 @@
 /** The life of a site on a rented server, behind NAT and ufw, up to its restore on another one. */
-import { appendFileSync, mkdirSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -67,6 +67,16 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
 
     expect(results.filter(({ status }) => status !== 200)).toEqual([]);
     expect(new Set(results.map(({ answer }) => answer))).toEqual(new Set(['1\n', '2\n']));
+  });
+
+  test('rotates the SSH key that its tunnel uses', async () => {
+    const publicKey = () => readFileSync(path.join(site.folder, '.belt/default/ssh_key.pub'), 'utf8').split(' ')[1];
+    const previous = publicKey();
+    await site.run('belt ssh-key rotate --yes');
+
+    const authorized = await site.servers.run(0, 'cat /home/admin/.ssh/authorized_keys');
+    expect(authorized).toContain(publicKey());
+    expect(authorized).not.toContain(previous);
   });
 
   test('is back after a reboot', async () => {

@@ -122,6 +122,15 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
     await expect(open({ hostKey: { pinned: [other.publicKey] } })).rejects.toMatchObject({ code: 'host_key_changed' });
   });
 
+  test('logs in again with forceLogin, and keeps the open login', async () => {
+    const { sockets, open } = await begin();
+    await using first = await open();
+    await using _second = await open({ forceLogin: true });
+
+    expect(sockets).toHaveLength(2);
+    expect((await first.exec('true')).code).toBe(0);
+  });
+
   test('connects only once to a bastion whose host key has changed', async () => {
     const { sockets, misled, bastion } = await begin();
     for (let round = 0; round < 3; round += 1)

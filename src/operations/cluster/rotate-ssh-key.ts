@@ -90,7 +90,8 @@ async function authorizeNext(ws: Workspace, current: ClusterFiles, next: Cluster
 }
 
 async function removePrevious(ws: Workspace, current: ClusterFiles, old: ClusterFiles): Promise<void> {
-  const [login, oldLogin] = [loginWith(ws, current), loginWith(ws, old)];
+  const login = loginWith(ws, current);
+  const oldLogin = loginWith(ws, old, { forceLogin: true });
   const isRejected = (error: unknown): boolean | Promise<never> =>
     isBeltError(error, 'ssh_auth') || Promise.reject(error);
   const failure = await onMachines(ws, 'Removing the previous key', async (machine) => {
@@ -125,9 +126,13 @@ function script(
   return renderShell('system/ssh-key.sh', { action, user, old: blobOf(old), new: blobOf(next) });
 }
 
-/** Returns a function that runs a script as root, over a new connection with the key in `files`. */
-function loginWith(ws: Workspace, files: ClusterFiles): (machine: MachineRecord, text: string) => Promise<undefined> {
-  const access = new RemoteAccess(ws, { ...ws.cluster(), files });
+/** Returns a function that runs a script as root, over a connection with the key in `files`. */
+function loginWith(
+  ws: Workspace,
+  files: ClusterFiles,
+  { forceLogin = false } = {},
+): (machine: MachineRecord, text: string) => Promise<undefined> {
+  const access = new RemoteAccess(ws, { ...ws.cluster(), files }, { forceLogin });
   return async (machine, text) => {
     const signal = within(TIMEOUT_MS.machine, ws.signal);
     await using connection = await access.connect(machine, signal, TIMEOUT_MS.connect);
