@@ -83,7 +83,11 @@ const LOST_EXIT_CODE = 255;
 
 /** Whether a failover or a reboot has ended a job's task before the task could exit by itself. */
 function hasLostItsNode(service: LiveService, tasks: readonly LiveTask[]): boolean {
-  const own = tasksOfRun(service, tasks).filter(({ NodeID }) => NodeID !== '');
+  const all = tasksOfRun(service, tasks);
+  // Docker deletes the tasks of a removed node. Only the replacement is left then, which never starts.
+  if (runsOnce(service.Spec) && all.length === 1 && all[0]?.DesiredState === 'ready') return true;
+
+  const own = all.filter(({ NodeID }) => NodeID !== '');
   const hasExited = ({ Status }: LiveTask): boolean =>
     Status.State === 'complete' || (Status.State === 'failed' && Status.ContainerStatus?.ExitCode !== LOST_EXIT_CODE);
   return own.some((task) => hasEnded(task) || !isWanted(task)) && !own.some(hasExited);
