@@ -22,6 +22,7 @@ const COMPOSE = `services:
     environment: { STACK: '\${COMPOSE_PROJECT_NAME}' }
     labels: { belt.domain: '\${DOMAIN}' }
 `;
+const WITH_PORT = COMPOSE.replace(/labels: .*/, 'ports: [{ published: 80, target: 8080, mode: host }]');
 
 describe.skipIf(skipReason !== null)('domains on one server', () => {
   let hosts;
@@ -40,6 +41,8 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
     expect(result.code, result.stderr).toBe(0);
     return result;
   };
+  const writeCompose = (text) => writeFileSync(path.join(user.folder, 'site/compose.yaml'), text);
+  const fetchPort = async () => (await user.shell(`curl -s --noproxy '*' http://${address}`)).stdout;
   const problems = async () =>
     JSON.parse((await user.tried('swarm status --json')).stdout).problems.map(({ id }) => id);
 
@@ -50,13 +53,11 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
     address = hosts.addresses.vps;
 
     const [, gateway] = /via (\S+)/.exec(await hosts.on('vps', 'ip route show default'));
-    [rig] = await Promise.all([
-      startDomainRig(hosts.provider.folder, gateway),
-      user.belt(`swarm adopt --yes root@${address}`),
-    ]);
+    rig = await startDomainRig(hosts.provider.folder, gateway);
+    await user.belt(`swarm adopt --yes root@${address}`);
     appendFileSync(path.join(user.folder, 'belt.cluster.yml'), `proxy: ${JSON.stringify(rig.settings)}\n`);
     writeWebContext(path.join(user.folder, 'site'), '');
-    writeFileSync(path.join(user.folder, 'site/compose.yaml'), COMPOSE);
+    writeCompose(COMPOSE);
   });
   afterAll(async () => {
     if (hosts)
@@ -80,11 +81,46 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
     await hosts.on('vps', 'systemctl stop other');
   });
 
-  test('one label gives a trusted URL', async () => {
+  test('a service gets port 80 back if the proxy does not start', async () => {
+    writeCompose(WITH_PORT);
+    await deployed('shop', '');
+
+    writeCompose(COMPOSE);
+    const { acme_server, acme_ca, resolvers } = rig.settings;
+    await user.shell(`printf 'FROM belt-test-site\\nENTRYPOINT ["/missing"]' | docker build -qt belt-test-no-proxy -`);
+    await user.belt(
+      `proxy config --image belt-test-no-proxy --acme-server ${acme_server} --acme-ca ${acme_ca} --resolver ${resolvers}`,
+    );
+    const { stderr } = await deploy('shop', 'shop.example.test:8080');
+
+    expect(stderr).toMatch(/Failed to deploy stack belt-proxy.*Rolled back to release 1/s);
+    expect(await until('port 80 answers', 60_000, fetchPort)).toBe('shop');
+    await user.belt(`proxy config --image ${rig.settings.image}`);
+  });
+
+  test('one label in place of the port gives a trusted URL', async () => {
     await rig.knot.point('shop', address);
     const { stdout } = await deployed('shop', 'https://Shop.Example.test.:8080');
 
     expect(stdout).toMatch(/^https:\/\/shop\.example\.test$/m);
+    expect(await rig.fetch('shop', address)).toBe('shop');
+  });
+
+  test('a failed return to port 80 starts the proxy again', async () => {
+    writeCompose(WITH_PORT.replace('exec httpd', 'exit 1; httpd'));
+    const { stderr } = await deploy('shop', '');
+    writeCompose(COMPOSE);
+
+    expect(stderr).toContain('Rolled back to release 3');
+    expect(await until('a trusted answer', 60_000, () => rig.fetch('shop', address))).toBe('shop');
+  });
+
+  test('rollbacks pass port 80 to the service, and back to the proxy', async () => {
+    await user.belt('stack rollback shop --yes --healthy-for 1s');
+    expect(await fetchPort()).toBe('shop');
+    expect(await user.belt('stack ls')).not.toContain('belt-proxy');
+
+    await user.belt('stack rollback shop --yes --healthy-for 1s');
     expect(await rig.fetch('shop', address)).toBe('shop');
   });
 
@@ -96,6 +132,11 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
 
     await rig.knot.point('blog', address);
     expect(await until('a trusted answer', 120_000, () => rig.fetch('blog', address))).toBe('blog');
+  });
+
+  test('refuses port 80 while another stack has a domain', async () => {
+    const { stderr } = await user.tried('stack rollback shop --dry-run');
+    expect(stderr).toContain('publishes port 80, which the proxy requires');
   });
 
   test("refuses a staging copy with production's name", async () => {

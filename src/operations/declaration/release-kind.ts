@@ -45,13 +45,15 @@ export interface ReleaseReport {
 
 /** The functions are in the order in which a deployment calls them. */
 export interface KindRelease {
-  /** What `prepare` does. */
+  /** What `prepare` and `vacate` do. */
   readonly steps: readonly Step[];
   readonly exposure?: readonly Exposure[];
   /** Notes for the plan, by service. */
   readonly notes?: ReadonlyMap<string, string>;
   /** Runs before the release is recorded. Returns `changed` if the release must be planned again. */
   readonly prepare?: () => Promise<'changed' | 'unchanged'>;
+  /** Stops something of the kind's own that has what a service requires. `settle` restores it after a failure. */
+  readonly vacate?: () => Promise<void>;
   /** The specification that a service has until `handOver`. */
   readonly interim?: (spec: LiveSpec) => LiveSpec;
   /** Makes belt update a global service with a host port node by node, and runs after each. Throws to roll back. */
@@ -62,6 +64,8 @@ export interface KindRelease {
   readonly handOver?: (services: readonly LiveService[]) => Promise<void>;
   /** Returns the reasons to roll the release back. */
   readonly verify?: () => Promise<readonly string[]>;
+  /** Runs before a failed release returns the services to these specifications. */
+  readonly beforeUndo?: (earlier: readonly LiveSpec[]) => Promise<void>;
   /** Runs after the services have changed, whether or not the release has succeeded. */
   readonly settle?: () => Promise<void>;
   /** Runs after a successful release, without the lease. */

@@ -2,7 +2,7 @@
 import type { BalancerEntry } from '../../planning/load-balancers/specification.ts';
 import { cmd, BeltError } from '../../errors.ts';
 import type { NodeRow } from '../../schemas/shapes.ts';
-import { PROXY_SERVICE, PROXY_PORTS, PROXY } from '../../planning/domains/label.ts';
+import { DOMAIN_LABEL, PROXY_SERVICE, PROXY_PORTS, PROXY } from '../../planning/domains/label.ts';
 import { PROXY_LABEL } from '../../planning/domains/proxy-nodes.ts';
 import { contains, requireCidr } from '../../net/cidr.ts';
 import type { ProxyPlacement } from './placement.ts';
@@ -12,7 +12,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { balancersRecord } from '../load-balancers/declared.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { OwnedClaim } from '../../planning/servers/claims.ts';
-import { describeHolder, remedyOf } from '../../planning/servers/verdict.ts';
+import { describeHolder, type NodeConflict, remedyOf } from '../../planning/servers/verdict.ts';
 import { findServerConflicts } from '../servers/find-conflicts.ts';
 import { placeProxies } from './placement.ts';
 import { quotation } from '../../hint.ts';
@@ -56,6 +56,8 @@ export function proxyVariables(
 
 export interface ProxyPlan {
   readonly nodes: readonly string[];
+  /** Those of the nodes that accept tasks now. */
+  readonly active: readonly string[];
   readonly variables: Readonly<Record<string, string>>;
 }
 
@@ -80,13 +82,17 @@ async function requireProxyAgents(
   return outcomes.flatMap((one) => (one.ok && one.value.loaded !== null ? one.name : []));
 }
 
-async function refuseServicesOnPorts(swarm: Swarm, nodes: readonly NodeRow[]): Promise<void> {
+async function refuseServicesOnPorts(
+  swarm: Swarm,
+  nodes: readonly NodeRow[],
+  yielding: readonly string[],
+): Promise<void> {
   for (const service of await readLiveServices(swarm, null)) {
     const { Name } = service.Spec;
     const ports = service.Endpoint.Ports.filter(
       ({ PublishedPort = 0, Protocol }) => Protocol === 'tcp' && PROXY_PORTS.includes(PublishedPort),
     );
-    if (ports.length === 0 || Name === PROXY_SERVICE) continue;
+    if (ports.length === 0 || Name === PROXY_SERVICE || yielding.includes(Name)) continue;
 
     const hosts = (await readLiveTasks(swarm, [service])).filter(({ DesiredState }) => DesiredState === 'running');
     const isElsewhere = !hosts.some(({ NodeID }) => nodes.some(({ dockerId }) => dockerId === NodeID));
@@ -103,34 +109,45 @@ async function refuseServicesOnPorts(swarm: Swarm, nodes: readonly NodeRow[]): P
       {
         hint: {
           commands: [cmd`belt docker service update ${removals} ${Name}`],
-          text: 'Free the ports, which interrupts that service, or select other nodes with belt proxy config --nodes.',
+          text: `That command interrupts the service. Instead, you can deploy its stack with ${DOMAIN_LABEL} in place of the ports, or select other nodes with belt proxy config --nodes.`,
         },
       },
     );
   }
 }
 
-/** On a node that cannot be checked, Docker itself refuses to bind a port that is in use. */
-async function refuseProgramsOnPorts(ws: WorkspaceView, swarm: Swarm, nodes: readonly NodeRow[]): Promise<void> {
-  if (nodes.length === 0) return;
+/** What listens on the proxy's ports on these nodes. */
+export async function findPortHolders(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  nodes: readonly string[],
+): Promise<readonly NodeConflict[]> {
   const claims = PROXY_PORTS.map(
     (port): OwnedClaim => ({ kind: 'port', name: `${port}/tcp`, owner: PROXY_SERVICE, constraints: [] }),
   );
-  const { conflicts } = await findServerConflicts(ws, swarm, claims, { nodes: nodes.map(({ name }) => name) });
+  return (await findServerConflicts(ws, swarm, claims, { nodes })).conflicts;
+}
+
+/** On a node that cannot be checked, Docker itself refuses to bind a port that is in use. */
+async function refuseProgramsOnPorts(ws: WorkspaceView, swarm: Swarm, nodes: readonly NodeRow[]): Promise<void> {
+  if (nodes.length === 0) return;
+  const names = nodes.map(({ name }) => name);
+  const conflicts = await findPortHolders(ws, swarm, names);
   const conflict = conflicts.find(({ holder }) => holder.kind !== 'task' && holder.kind !== 'docker');
   if (conflict === undefined) return;
 
   const { node, claim, holder } = conflict;
   const port = Number.parseInt(claim.name, 10);
+  const text =
+    holder.project === undefined
+      ? 'Stop that program, or select other nodes with belt proxy config --nodes.'
+      : `That command stops the container. To keep its site, deploy project ${holder.project} with its ports first, and then replace them with ${DOMAIN_LABEL}.`;
   throw new BeltError(
     'refused',
     `The proxy requires port ${port} on ${node}, but ${describeHolder(holder)} listens there. Nothing was changed.`,
     {
       machine: node,
-      hint: {
-        commands: [remedyOf(conflict)],
-        text: 'Stop that program, or select other nodes with belt proxy config --nodes.',
-      },
+      hint: { commands: [remedyOf(conflict)], text },
     },
   );
 }
@@ -149,7 +166,12 @@ function warnOfUntrustedBalancer(ws: WorkspaceView, swarm: Swarm, nodes: readonl
 }
 
 /** Changes nothing. Throws `refused`. */
-export async function planProxy(ws: WorkspaceView, swarm: Swarm, proxy: StoredProxy): Promise<ProxyPlan> {
+export async function planProxy(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  proxy: StoredProxy,
+  { yielding = [] }: { readonly yielding?: readonly string[] } = {},
+): Promise<ProxyPlan> {
   const placement = await placeProxies(swarm, proxy);
   const usable = placement.chosen.filter(({ status, availability }) => status === 'ready' && availability === 'active');
   if (usable.length === 0) {
@@ -160,10 +182,14 @@ export async function planProxy(ws: WorkspaceView, swarm: Swarm, proxy: StoredPr
   const serving = await requireProxyAgents(ws, swarm, placement);
   const exists = (await readLiveServices(swarm, PROXY)).length > 0;
   const added = usable.filter(({ name, labels }) => !serving.includes(name) && !(exists && PROXY_LABEL in labels));
-  await refuseServicesOnPorts(swarm, usable);
+  await refuseServicesOnPorts(swarm, usable, yielding);
   await refuseProgramsOnPorts(ws, swarm, added);
 
   const balancers = Object.values((await balancersRecord.value(swarm)).declared).map(({ entry }) => entry);
   if (usesProxyProtocol(balancers) && !proxy.settings?.trusted_ips?.length) warnOfUntrustedBalancer(ws, swarm, usable);
-  return { nodes: placement.chosen.map(({ name }) => name), variables: proxyVariables(proxy, balancers) };
+  return {
+    nodes: placement.chosen.map(({ name }) => name),
+    active: usable.map(({ name }) => name),
+    variables: proxyVariables(proxy, balancers),
+  };
 }

@@ -11,6 +11,9 @@ import type { Step } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { deployBuiltIn } from '../stacks/deploy-stack.ts';
+import { pullBuiltIn } from '../stacks/pull-images.ts';
+import type { ComposeRequest } from '../stacks/run-compose.ts';
+import type { Deployment } from '../stacks/run-release.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
 import { filtered } from '../../planning/docker/objects.ts';
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
@@ -41,20 +44,21 @@ export interface ProxyInstallation extends ProxyPlan {
 
 const DOMAIN_PURPOSE = 'update routes and request certificates';
 
-/** Throws `refused` and `config`. */
+/** `yielding` names the services that will free the ports. Throws `refused` and `config`. */
 export async function planInstallation(
   ws: Workspace,
   swarm: Swarm,
   given: LoadedProxySettings | null,
-  { isUpdate = false } = {},
+  { isUpdate = false, yielding = [] }: { readonly isUpdate?: boolean; readonly yielding?: readonly string[] } = {},
 ): Promise<ProxyInstallation> {
   const stored = await proxyRecord.value(swarm);
   const settings = given ?? (await unappliedProxySettings(ws, stored));
-  const plan = await planProxy(ws, swarm, {
+  const wanted = {
     ...stored,
     settings: settings?.settings ?? stored.settings,
     deployed: isUpdate ? null : stored.deployed,
-  });
+  };
+  const plan = await planProxy(ws, swarm, wanted, { yielding });
   const closed = await closedProxyPorts(ws);
 
   const managers = (await readInstallation(swarm)) === null ? (await swarm.survey()).reachable : [];
@@ -82,10 +86,16 @@ async function ensureProxyNetwork(ws: Workspace, swarm: Swarm): Promise<void> {
 }
 
 /** Requires the lease. The question about the controller precedes every change. Safe to rerun. */
-export async function installProxy(
+export async function installProxy(ws: Workspace, swarm: Swarm, installation: ProxyInstallation): Promise<Deployment> {
+  await prepareProxy(ws, swarm, installation);
+  return startProxy(ws, swarm, installation);
+}
+
+/** The part of the installation that works while a service still has the ports. */
+export async function prepareProxy(
   ws: Workspace,
   swarm: Swarm,
-  { settings, closed, variables, isUpdate }: ProxyInstallation,
+  { settings, closed, isUpdate }: ProxyInstallation,
 ): Promise<void> {
   const isFirst = (await proxyRecord.value(swarm)).deployed === null;
   // A controller of an earlier release lacks the duties, or the routes that this release's settings require.
@@ -95,29 +105,44 @@ export async function installProxy(
   if (settings !== null) await storeProxySettings(ws, swarm, settings);
   await openProxyPorts(ws, closed, { isFirst });
   await ensureProxyNetwork(ws, swarm);
+}
+
+const proxyProject = (): ComposeRequest => ({
+  name: PROXY,
+  files: [path.join(templateFolder(), 'proxy', 'compose.yaml')],
+  envFiles: [],
+  profiles: [],
+});
+
+function withVariables(ws: Workspace, variables: ProxyPlan['variables']): Workspace {
+  const inherited = Object.entries(ws.ports.env).filter(([name]) => !/^(TRAEFIK|COMPOSE)_/.test(name));
+  const env = { ...Object.fromEntries(inherited), ...variables };
+  return new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents);
+}
+
+export const pullProxy = (ws: Workspace, swarm: Swarm, { variables, active }: ProxyPlan): Promise<void> =>
+  pullBuiltIn(withVariables(ws, variables), swarm, proxyProject(), active);
+
+/** Deploys the proxy's stack, and waits until it has loaded the routes. */
+export async function startProxy(
+  ws: Workspace,
+  swarm: Swarm,
+  { variables, isUpdate }: ProxyInstallation,
+  { timeoutMs }: { readonly timeoutMs?: number } = {},
+): Promise<Deployment> {
   await recordBalancers(ws, swarm);
   await proxyRecord.update(swarm, (proxy) => ({ ...proxy, isEnabled: true }));
   const [failure] = (await syncProxies(ws, swarm)) ?? [];
   if (failure !== undefined) throw failure;
 
-  const inherited = Object.entries(ws.ports.env).filter(([name]) => !/^(TRAEFIK|COMPOSE)_/.test(name));
-  const env = { ...Object.fromEntries(inherited), ...variables };
-  await deployBuiltIn(
-    new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents),
-    {
-      name: PROXY,
-      files: [path.join(templateFolder(), 'proxy', 'compose.yaml')],
-      envFiles: [],
-      profiles: [],
-    },
-    { pull: isUpdate },
-  );
+  const deployment = await deployBuiltIn(withVariables(ws, variables), proxyProject(), { pull: isUpdate, timeoutMs });
   await awaitServing(ws, swarm);
   await proxyRecord.update(swarm, (proxy, now) => ({
     ...proxy,
     deployed: variables,
-    ...((isFirst || isUpdate) && { updatedAt: now }),
+    ...((proxy.deployed === null || isUpdate) && { updatedAt: now }),
   }));
+  return deployment;
 }
 
 async function awaitServing(ws: Workspace, swarm: Swarm): Promise<void> {

@@ -6,6 +6,7 @@ import type { LoadedProxySettings } from '../domains/proxy-settings.ts';
 import { proxyStateRecord, proxyRecord, domainsRecord, NO_PROXY, NO_DOMAINS } from '../../swarm/domains/records.ts';
 import { PROXY_LABEL } from '../../planning/domains/proxy-nodes.ts';
 import { ProxyEntry } from '../../planning/domains/settings.ts';
+import type { NodeRow } from '../../schemas/shapes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { planInstallation, installProxy } from './install-proxy.ts';
@@ -112,7 +113,7 @@ export function disableProxy(whole: Workspace): Promise<void> {
       });
 
     await removeStack(ws, PROXY);
-    const nodes = (await swarm.cluster('cluster.nodes', {})).nodes.filter(({ labels }) => PROXY_LABEL in labels);
+    const nodes = await labelledNodes(swarm);
     propose(
       ws,
       stepOn(
@@ -122,9 +123,17 @@ export function disableProxy(whole: Workspace): Promise<void> {
       ),
     );
 
-    await proxyRecord.update(swarm, (proxy) => ({ ...proxy, isEnabled: false, deployed: null }));
-    await domainsRecord.merge(swarm, () => NO_DOMAINS, ws.signal);
-    await proxyStateRecord.merge(swarm, (state) => ({ ...state, nodes: [], balancers: [] }), ws.signal);
-    for (const node of nodes) await releaseProxyNode(swarm, node);
+    await forgetProxy(ws, swarm);
   });
+}
+
+const labelledNodes = async (swarm: Swarm): Promise<NodeRow[]> =>
+  (await swarm.cluster('cluster.nodes', {})).nodes.filter(({ labels }) => PROXY_LABEL in labels);
+
+/** Disables a proxy whose service is gone, and deletes its routes and keys from the nodes. */
+export async function forgetProxy(ws: Workspace, swarm: Swarm): Promise<void> {
+  await proxyRecord.update(swarm, (proxy) => ({ ...proxy, isEnabled: false, deployed: null }));
+  await domainsRecord.merge(swarm, () => NO_DOMAINS, ws.signal);
+  await proxyStateRecord.merge(swarm, (state) => ({ ...state, nodes: [], balancers: [] }), ws.signal);
+  for (const node of await labelledNodes(swarm)) await releaseProxyNode(swarm, node);
 }

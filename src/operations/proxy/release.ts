@@ -11,7 +11,7 @@ import { movingDomains, urlExposure, withHeldDomains, withoutDomains } from '../
 import { LiveNetwork } from '../../planning/stacks/immutable.ts';
 import { isRouted, routingGap } from '../../planning/stacks/routed.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
-import type { StackFile } from '../../planning/stacks/compose.ts';
+import type { StackFile, StackService } from '../../planning/stacks/compose.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { describeDomainProblem } from '../domains/problems.ts';
@@ -21,6 +21,9 @@ import { isPin } from '../../planning/volumes/pin-label.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
 import { readList, readLiveServices } from '../../swarm/stacks/read-stack.ts';
+import { hasProxyPorts, withHeldPorts } from '../../planning/stacks/proxy-ports.ts';
+import { readRouteTable } from '../../swarm/domains/routes.ts';
+import { stepOn } from '../../workspace/propose.ts';
 import { routedHosts } from '../../planning/domains/routes.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 
@@ -30,6 +33,7 @@ const CERTIFICATE_MS = 60_000;
 
 const checks = () => import('../domains/check-domains.ts');
 const installer = () => import('./install-proxy.ts');
+const portHandover = () => import('./port-handover.ts');
 
 const hasDomains = ({ services }: StackFile): boolean =>
   Object.values(services).some(({ deploy }) => DOMAIN_LABEL in deploy.labels);
@@ -75,24 +79,57 @@ async function refuseForToken(swarm: Swarm, wanted: readonly LiveSpec[]): Promis
     );
 }
 
-/** The routing mesh would take the port on every node, and every site's requests with it. */
-async function refuseProxyPorts(swarm: Swarm, file: StackFile): Promise<void> {
-  for (const [name, { ports, deploy }] of Object.entries(file.services)) {
-    const isPlaced = deploy.placement?.constraints?.some((one) => !isPin(one));
-    const port = ports.find(
-      ({ published = 0, protocol, mode }) =>
-        protocol === 'tcp' && PROXY_PORTS.includes(published) && !(mode === 'host' && isPlaced),
-    );
-    if (port === undefined || !(hasDomains(file) || (await readProxy(swarm)).isEnabled)) continue;
+const proxyPortsOf = ({ ports }: StackService): StackService['ports'] =>
+  ports.filter(({ published = 0, protocol }) => protocol === 'tcp' && PROXY_PORTS.includes(published));
 
-    throw new BeltError(
-      'refused',
-      `Service ${name} publishes port ${port.published}, which the proxy requires. No service was changed.`,
-      {
-        hint: `Remove the port. A service with ${DOMAIN_LABEL} receives its requests from the proxy.`,
-      },
-    );
+/** A port that the proxy cannot share. The routing mesh takes it on every node, and every site's requests with it. */
+function contestedPort({ services }: StackFile): { readonly name: string; readonly port: number | undefined } | null {
+  for (const [name, service] of Object.entries(services)) {
+    const isPlaced = service.deploy.placement?.constraints?.some((one) => !isPin(one));
+    const port = proxyPortsOf(service).find(({ mode }) => !(mode === 'host' && isPlaced));
+    if (port !== undefined) return { name, port: port.published };
   }
+  return null;
+}
+
+/** Whether the release trades the cluster's last domains for the proxy's ports. Throws `refused` for any other claim. */
+async function replacesProxy({ ws, swarm, stack, file, removed }: ReleaseInput): Promise<boolean> {
+  const contested = contestedPort(file);
+  if (contested === null) return false;
+
+  const message = `Service ${contested.name} publishes port ${contested.port}, which the proxy requires. No service was changed.`;
+  const hint = `Remove the port. A service with ${DOMAIN_LABEL} receives its requests from the proxy.`;
+  if (hasDomains(file)) throw new BeltError('refused', message, { hint });
+
+  const { isEnabled, deployed } = await readProxy(swarm);
+  if (!isEnabled) return false;
+  if (ws.choice.grant !== undefined) throw new BeltError('refused', message, { hint });
+
+  const { routes } = await readRouteTable(swarm);
+  if (routes.length === 0 && deployed !== null)
+    throw new BeltError('refused', message, {
+      hint: { commands: [cmd`belt proxy disable`], text: 'No service has a domain, so you can remove the proxy.' },
+    });
+
+  const own = [...Object.keys(file.services), ...removed].map((name) => `${stack}_${name}`);
+  if (routes.some(({ service }) => !own.includes(service))) throw new BeltError('refused', message, { hint });
+  return true;
+}
+
+/** The deployed services that the release takes ports 80 and 443 from. */
+function yieldingServices({ file, live, removed }: ReleaseInput): LiveService[] {
+  return live.filter(({ Spec }) => {
+    const next = file.services[shortName(Spec)];
+    const yields = next === undefined ? removed.includes(shortName(Spec)) : proxyPortsOf(next).length === 0;
+    return yields && hasProxyPorts(Spec);
+  });
+}
+
+/** Whether a rollback to `earlier` requires the proxy's ports, and leaves no domain in the cluster. */
+async function undoReplacesProxy({ ws, swarm, stack }: ReleaseInput, earlier: readonly LiveSpec[]): Promise<boolean> {
+  if (ws.choice.grant !== undefined || !earlier.some(hasProxyPorts) || earlier.some(isRouted)) return false;
+  if (!(await readProxy(swarm)).isEnabled) return false;
+  return (await readRouteTable(swarm)).routes.every((route) => route.stack === stack);
 }
 
 /** Agents of earlier releases deny a token this record. */
@@ -102,16 +139,20 @@ const readProxy = (swarm: Swarm): Promise<StoredProxy> =>
     .catch((error: unknown) => (isBeltError(error, 'forbidden') ? NO_PROXY : Promise.reject(error)));
 
 /** Returns the installation of the proxy, if the release requires one. Throws `refused` and `forbidden`. */
-async function planProxyFor({ ws, swarm, file, wanted }: ReleaseInput): Promise<ProxyInstallation | null> {
-  await refuseProxyPorts(swarm, file);
+async function planProxyFor(input: ReleaseInput): Promise<ProxyInstallation | null> {
+  const { ws, swarm, file, wanted } = input;
   await refuseClashes(ws, swarm, [...wanted.values()].filter(hasClaims));
   if (!hasDomains(file)) return null;
 
+  const yielding = yieldingServices(input).map(({ Spec }) => Spec.Name);
   const { deployed } = await readProxy(swarm);
   if (ws.choice.grant !== undefined) {
     if (deployed !== null) return null;
     throw new BeltError('forbidden', `${DOMAIN_LABEL} requires the proxy, which a deploy token cannot install`, {
-      hint: { commands: [cmd`belt proxy enable`], text: 'Run this once as an operator.' },
+      hint: {
+        commands: [yielding.length > 0 ? cmd`belt deploy ${input.stack}` : cmd`belt proxy enable`],
+        text: 'Run this once as an operator.',
+      },
     });
   }
 
@@ -129,7 +170,7 @@ async function planProxyFor({ ws, swarm, file, wanted }: ReleaseInput): Promise<
       `A controller of an earlier release ignores ${OPTION_LABELS.join(' and ')}. Run: belt controller install`,
     );
   if (deployed !== null && services.length > 0 && controller !== null) return null;
-  return (await installer()).planInstallation(ws, swarm, null);
+  return (await installer()).planInstallation(ws, swarm, null, { yielding });
 }
 
 /** Saves the wait for the controller, which does this for a token, and repeats it after a failure. */
@@ -221,11 +262,24 @@ async function handOver({ ws, swarm, file }: ReleaseInput, services: readonly Li
   await publishRoutes(ws, swarm);
 }
 
+/** The part of a release that publishes the proxy's ports instead of its domains. */
+function planProxyRemoval(input: ReleaseInput): KindRelease {
+  const { live, file, removed } = input;
+  return {
+    steps: stepOn('suspend', [PROXY], 'remove the proxy, whose ports the stack takes over'),
+    exposure: urlExposure(live, file, removed),
+    vacate: async () => (await portHandover()).takePortsFromProxy(input),
+    settle: async () => (await portHandover()).settleProxy(input),
+  };
+}
+
 /** Throws `refused` and `forbidden`. */
 export async function planDomainRelease(input: ReleaseInput): Promise<KindRelease | null> {
   const { ws, swarm, stack, file, live, wanted, restarting, removed, deadline } = input;
   if (stack === PROXY) return (await import('./guard-update.ts')).guardProxyUpdate(input);
+  const isReplacement = await replacesProxy(input);
   const installation = await planProxyFor(input);
+  if (isReplacement) return planProxyRemoval(input);
   if (!hasDomains(file) && !live.some(({ Spec }) => isRouted(Spec))) return null;
 
   const notes = new Map<string, string>();
@@ -238,21 +292,37 @@ export async function planDomainRelease(input: ReleaseInput): Promise<KindReleas
     if (gap) notes.set(name, gap);
   }
 
+  // These services keep their ports until the release is healthy, and only then does the proxy start.
+  const holders = installation === null ? [] : yieldingServices(input);
+  for (const { Spec } of holders) notes.set(shortName(Spec), 'is unreachable while the proxy takes over its port');
+  const handingOver = live.filter((one) => holders.includes(one) || movingDomains(one.Spec, file).length > 0);
+
   let domains: DomainHealth[] = [];
+  let isProxyRemoved = false;
   return {
     steps: installation?.steps ?? [],
     exposure: urlExposure(live, file, removed),
     notes,
     prepare: async () => {
-      if (installation !== null) await (await installer()).installProxy(ws, swarm, installation);
+      if (installation === null) return 'unchanged';
+      const { prepareProxy, pullProxy, startProxy } = await installer();
+      await prepareProxy(ws, swarm, installation);
+      if (holders.length === 0) await startProxy(ws, swarm, installation);
+      else await pullProxy(ws, swarm, installation);
       return 'unchanged';
     },
     interim: (spec) => {
-      const deployed = live.find(({ Spec }) => Spec.Name === spec.Name)?.Spec;
-      return withHeldDomains(spec, deployed === undefined ? [] : movingDomains(deployed, file));
+      const deployed = live.find(({ Spec }) => Spec.Name === spec.Name);
+      if (deployed === undefined) return spec;
+      const held = withHeldDomains(spec, movingDomains(deployed.Spec, file));
+      return holders.includes(deployed) ? withHeldPorts(held, deployed.Spec) : held;
     },
-    handsOver: live.filter(({ Spec }) => movingDomains(Spec, file).length > 0).map(({ Spec }) => shortName(Spec)),
-    handOver: (services) => handOver(input, services),
+    handsOver: handingOver.map(({ Spec }) => shortName(Spec)),
+    handOver: async (services) => {
+      if (installation !== null && holders.length > 0)
+        await (await portHandover()).passPortsToProxy(input, holders, installation);
+      await handOver(input, services);
+    },
     verify: async () => {
       domains = await awaitRoutes(input);
       const unreachable = domains.filter(({ status }) => status === 'unreachable');
@@ -263,7 +333,11 @@ export async function planDomainRelease(input: ReleaseInput): Promise<KindReleas
       for (const domain of unreachable.slice(0, 20)) reasons.push(await explainUnreachable(swarm, domain));
       return reasons;
     },
-    settle: () => publishRoutes(ws, swarm),
+    beforeUndo: async (earlier) => {
+      isProxyRemoved = await undoReplacesProxy(input, earlier);
+      if (isProxyRemoved) await (await portHandover()).takePortsFromProxy(input);
+    },
+    settle: async () => (isProxyRemoved ? (await portHandover()).settleProxy(input) : publishRoutes(ws, swarm)),
     finish: async (unleased) => ({ domains: await finishDomains(unleased, stack, domains, deadline) }),
   };
 }

@@ -220,14 +220,18 @@ export function deployStack(
 }
 
 /** Deploys one of belt's own projects. */
-export const deployBuiltIn = (ws: Workspace, compose: ComposeRequest, { pull = false } = {}): Promise<Deployment> =>
+export const deployBuiltIn = (
+  ws: Workspace,
+  compose: ComposeRequest,
+  { pull, timeoutMs }: { readonly pull: boolean; readonly timeoutMs: number | undefined },
+): Promise<Deployment> =>
   deployStack(ws, compose, {
     pull,
     build: false,
     isBuiltIn: true,
     rollback: true,
     healthyMs: 2_000,
-    timeoutMs: undefined,
+    timeoutMs,
     onPlan: () => undefined,
   });
 

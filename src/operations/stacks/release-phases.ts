@@ -61,6 +61,12 @@ export function releasePhases({ request, changes, data, waves, kinds, takeover }
       isNeeded: data.carries.length > 0 && waves.length > 0,
       run: (run) => run.remountWaiting(),
     },
+    {
+      id: 'vacate',
+      title: 'free what the services require',
+      isNeeded: kinds.some(({ vacate }) => vacate !== undefined),
+      run: (run) => run.vacate(),
+    },
     ...waves.flatMap(wavePhases),
     {
       id: 'migrations',

@@ -99,6 +99,11 @@ export class ReleaseRun {
     }
   }
 
+  async vacate(): Promise<void> {
+    this.hasStopped = true;
+    for (const kind of this.#planned.kinds) await kind.vacate?.();
+  }
+
   async awaitNeeds(needs: ReadonlyMap<string, Need>): Promise<void> {
     const open = new Map([...needs].filter(([name]) => !this.#completed.has(name)));
     if (open.size === 0) return;

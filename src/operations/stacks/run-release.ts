@@ -243,7 +243,7 @@ async function runPhases(
 async function failure(
   ws: Workspace,
   swarm: Swarm,
-  { request: { stack }, takeover }: PlannedRelease,
+  { request: { stack }, takeover, kinds }: PlannedRelease,
   options: ReleaseOptions & RecordedRelease & { readonly problems: readonly string[] },
 ): Promise<BeltError> {
   const { release, current, rollback, deadline } = options;
@@ -253,7 +253,7 @@ async function failure(
       hint: cmd`belt stack ps ${stack}`,
     });
 
-  const failed = { release, current, takeover, deadline };
+  const failed = { release, current, takeover, kinds, deadline };
   const outcome = await (rollback ? undoRelease(ws, swarm, failed) : leaveFailed(swarm, failed)).catch(
     (error: unknown) => {
       if (isInterrupted(ws)) ws.signal.throwIfAborted();

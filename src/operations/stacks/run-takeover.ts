@@ -13,11 +13,10 @@ import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import { beginTakeover, endTakeover, readTakeover } from '../../swarm/stacks/takeover-record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { runDockerOn } from '../engines/docker-stack.ts';
 import { startProject, stopProject } from '../servers/compose-containers.ts';
 import { nodeEngine } from '../servers/node-engine.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
-import { messagesIn } from './run-compose.ts';
+import { pullImages } from './pull-images.ts';
 import { removeStackNetworks } from './remove-networks.ts';
 import type { RenderedStack } from './render-stack.ts';
 
@@ -38,17 +37,7 @@ async function prepareNode(
   { services }: RenderedStack,
 ): Promise<void> {
   const images = new Set([...services.values()].map(({ spec }) => spec.TaskTemplate.ContainerSpec.Image));
-  for (const image of images) {
-    if ((await nodeEngine(swarm, node).get(`/images/${encodeURI(image)}/json`)) !== null) continue;
-    const { code, stderr } = await ws.during('copy', `pulling ${image.split('@')[0]} on ${node}`, null, () =>
-      runDockerOn(ws, swarm, node, ['pull', '--quiet', '--', image]),
-    );
-    if (code !== 0)
-      throw new BeltError('failed', `Failed to pull ${image} on ${node}: ${messagesIn(stderr).at(-1)}`, {
-        machine: node,
-        hint: { rerun: true },
-      });
-  }
+  await pullImages(ws, swarm, node, images);
 
   // Anonymous volumes are renamed over SSH.
   if (carries.length > 0)

@@ -25,6 +25,7 @@ import type { Release } from '../../swarm-agent/protocol/releases.ts';
 import type { Deadline } from '../../workspace/deadline.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { beforeRemoval, loadRollouts } from '../declaration/kind-hooks.ts';
+import type { KindRelease } from '../declaration/release-kind.ts';
 import { awaitStack } from './await-stack.ts';
 import { runningJobs } from './long-jobs.ts';
 import { removeOldReleases } from './record-release.ts';
@@ -37,6 +38,7 @@ export interface FailedRelease {
   /** The last successful release. */
   readonly current: Release | undefined;
   readonly takeover: Takeover | null;
+  readonly kinds: readonly KindRelease[];
   readonly deadline: Deadline;
 }
 
@@ -70,13 +72,16 @@ export async function undoRelease(ws: Workspace, swarm: Swarm, failed: FailedRel
     return `Compose project ${release.stack} runs again on ${takeover.node}.`;
   }
 
+  const earlier = Object.values(release.undo).filter((spec) => spec !== null);
+  for (const kind of failed.kinds) await kind.beforeUndo?.(earlier);
+
   const problems = await restoreServices(ws, swarm, failed);
   await removeOldReleases(ws, swarm, release.stack);
 
   if (problems.length > 0)
     return `Rolled back, but the earlier services are not healthy yet:${problems.map((problem) => `\n  ${problem}`).join('')}`;
   if (current !== undefined) return `Rolled back to release ${current.number}.`;
-  if (Object.values(release.undo).some((spec) => spec !== null)) return 'Rolled back.';
+  if (earlier.length > 0) return 'Rolled back.';
   return 'Rolled back by removing the new services. Volumes were kept.';
 }
 
