@@ -124,6 +124,13 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
     expect(await rig.fetch('shop', address)).toBe('shop');
   });
 
+  test('an update of the proxy reports a restart with the same image', async () => {
+    await hosts.on('vps', 'docker service update -q --env-rm TRAEFIK_LOG_NOCOLOR belt-proxy_traefik');
+
+    expect(await user.belt('proxy update')).toContain('Restarted the proxy');
+    expect(await user.belt('proxy update')).toContain('up to date');
+  });
+
   test('prints a missing record, and orders the certificate once it exists', async () => {
     const { stderr } = await deployed('blog', 'blog.example.test:8080');
     expect(stderr).toContain(`blog.example.test A ${address}`);

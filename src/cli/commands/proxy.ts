@@ -56,10 +56,12 @@ export const update = defineCommand({
   examples: ['belt proxy update'],
   async run(ctx) {
     const result = await updateProxy(ctx);
-    const { previous, image } = result;
-    ctx.ui.report(result, (ui) =>
-      ui.line(`The proxy ${image === previous ? 'is up to date with' : 'now runs'} ${image}`),
-    );
+    const { previous, image, restarted } = result;
+    ctx.ui.report(result, (ui) => {
+      if (image !== previous) ui.line(`The proxy now runs ${image}`);
+      else if (restarted) ui.line(`Restarted the proxy with new settings. It still runs ${image}`);
+      else ui.line(`The proxy is up to date with ${image}`);
+    });
   },
 });
 

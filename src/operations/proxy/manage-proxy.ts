@@ -83,8 +83,16 @@ export function enableProxy(whole: Workspace): Promise<{ nodes: readonly string[
   });
 }
 
-/** Returns the image before and afterwards. Throws `refused` without a proxy, and `failed` after a rollback. */
-export function updateProxy(whole: Workspace): Promise<{ previous: string | null; image: string | null }> {
+export interface ProxyUpdate {
+  /** The image before and afterwards. */
+  readonly previous: string | null;
+  readonly image: string | null;
+  /** New settings restart the proxy even if its image stays. */
+  readonly restarted: boolean;
+}
+
+/** Throws `refused` without a proxy, and `failed` after a rollback. */
+export function updateProxy(whole: Workspace): Promise<ProxyUpdate> {
   requireEngines(whole);
   return withLeasedSwarm(whole, async (ws, swarm) => {
     if (!(await proxyRecord.value(swarm)).isEnabled)
@@ -97,8 +105,8 @@ export function updateProxy(whole: Workspace): Promise<{ previous: string | null
     const why = `update the proxy to the newest ${installation.variables['PROXY_IMAGE']}, one node at a time`;
     propose(ws, stepOn('update', installation.nodes, why));
 
-    await installProxy(ws, swarm, installation);
-    return { previous, image: await runningImage() };
+    const { changes } = await installProxy(ws, swarm, installation);
+    return { previous, image: await runningImage(), restarted: changes.some(({ restarts }) => restarts) };
   });
 }
 
