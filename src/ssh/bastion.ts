@@ -1,5 +1,6 @@
 /** Forwards connections over one bastion login with the user's keys. The bastion itself is not trusted. */
 import type { Duplex } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, CONNECT_FAILURE, isBeltError, SILENT_BASTION } from '../errors.ts';
 import { joinHostPort } from '../net/addresses.ts';
@@ -170,6 +171,18 @@ function reasonOf({ reason }: Error & { readonly reason?: unknown }, host: strin
   return reason === 2 && host === '127.0.0.1' ? CONNECT_FAILURE.refused : undefined;
 }
 
+/**
+ * Whether the server responds, after it has had time to act on earlier requests. Behind an upload or after a stall,
+ * sshd reads a forwarding request together with the first check, and answers the check while it is still connecting.
+ */
+async function respondsAfterCatchingUp(login: SharedLogin): Promise<boolean> {
+  const askedAt = performance.now();
+  if (!(await login.verify())) return false;
+
+  await sleep(Math.min(FORWARD_MS, performance.now() - askedAt), undefined, { ref: false });
+  return login.isOpen() && login.verify();
+}
+
 /** Opens a forwarded connection, and releases `login` when that closes or fails. */
 async function channelThrough(login: SharedLogin, by: Hop, host: string, port: number): Promise<Duplex> {
   const failure = (why: string, cause?: Error): BeltError =>
@@ -185,7 +198,7 @@ async function channelThrough(login: SharedLogin, by: Hop, host: string, port: n
   const waitMs = Math.max(FORWARD_MS, loginTimes.get(login.client) ?? 0);
   const late = Promise.withResolvers<never>();
   const giveUp = async (): Promise<void> => {
-    const responds = await login.verify();
+    const responds = await respondsAfterCatchingUp(login);
     late.reject(failure(responds ? 'timed out' : 'the SSH server stopped responding'));
   };
   const timer = setTimeout(() => void giveUp(), waitMs);

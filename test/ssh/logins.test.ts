@@ -1,6 +1,8 @@
 /** Shared logins on a real OpenSSH server. A relay counts the connections, and can delay or cut them. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import { Duplex } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
@@ -12,6 +14,13 @@ import { hasLogin, holdLogins } from '../../src/ssh/logins.ts';
 import { connectShared } from '../../src/ssh/shared-connection.ts';
 import { SSHD_MISSING, startSshd } from './sshd.ts';
 
+/** Passes data on in small pieces, so that two replies never arrive together. */
+const trickle = () =>
+  Duplex.from(async function* (chunks) {
+    for await (const chunk of chunks)
+      for (let at = 0; at < chunk.length; at += 16) yield await sleep(10, chunk.subarray(at, at + 16));
+  });
+
 describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () => {
   const key = generateSshKeyPair('test');
   let sshd;
@@ -22,10 +31,12 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
 
   async function begin({ delayMs = 0 } = {}) {
     const sockets = [];
+    const upstreams = [];
     const relay = createServer((socket) => {
       sockets.push(socket.on('error', () => {}));
       setTimeout(() => {
         const upstream = connect(sshd.port, sshd.host).on('error', () => {});
+        upstreams.push(upstream);
         socket
           .once('close', () => upstream.destroy())
           .pipe(upstream)
@@ -46,6 +57,7 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
     const own = { agent: null, identityFiles: [], identitiesOnly: true, ownKey: loadPrivateKey(key.privateKey) };
     return {
       sockets,
+      upstreams,
       held,
       endpoint,
       bastion: new Bastion([{ ...target, ...own, hostKeys }]),
@@ -111,6 +123,18 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
     await using connection = await open();
     expect((await connection.exec('true')).code).toBe(0);
     expect(sockets).toHaveLength(1);
+  });
+
+  test('opens a tunnel whose request is held up for 5 s, as behind an upload', async () => {
+    const { sockets, upstreams, bastion } = await begin();
+    await bastion.logIn();
+    upstreams[0].cork();
+    setTimeout(() => upstreams[0].uncork(), 5_000);
+    upstreams[0].unpipe().pipe(trickle()).pipe(sockets[0].setNoDelay());
+
+    const channel = await bastion.forward(sshd.host, sshd.port);
+    expect(String(await once(channel, 'data'))).toMatch(/^SSH-/);
+    channel.destroy();
   });
 
   test('does not reuse a login for another key or another pinned host key', async () => {
