@@ -105,9 +105,20 @@ export function mergeFacts(input: MergeInput): Merged {
 
     overrides[key] = value;
     const isChanged = valueDigest(own) !== (baseDigest(input, key) ?? valueDigest(null));
-    if ((isChanged || key in input.requested) && !(key in edits)) ignored.push(key);
+    const isIntended = (isChanged && !isOldImport(input, key)) || key in input.requested;
+    if (isIntended && !(key in edits)) ignored.push(key);
   }
   return { edits, overrides, ignored };
+}
+
+/**
+ * Whether the value came with an export, and the cluster has replaced it since. The operator has not chosen it, and
+ * advice to publish it would undo a colleague's change, such as a new server in `generic.hosts`.
+ */
+function isOldImport({ files, facts, base }: MergeInput, key: string): boolean {
+  const file = files[key];
+  if (base !== undefined || file?.origin !== 'config' || isGuard(key)) return false;
+  return facts[key]?.former.includes(valueDigest(file.value)) ?? false;
 }
 
 /** The base that the files become. The `unsettled` keys are decided again, as at a first synchronization. */

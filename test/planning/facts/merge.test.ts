@@ -57,6 +57,16 @@ test.each([
   ['more keys at the upgrade', { ...trust, cluster: [[team]], file: [team, second] }],
 ])('the cluster wins over %s', (_, input) => expect(published(input)).toBeUndefined());
 
+test.each([
+  ['an imported value that the cluster has replaced', { value: 'a', origin: 'config' }, []],
+  ['an imported value that the cluster never had', { value: 'c', origin: 'config' }, ['region']],
+  ['an old value in a project file', { value: 'a', origin: 'project' }, ['region']],
+])('the first comparison of %s', (_, file, reported) => {
+  const input = { files: { region: file }, base: undefined, facts: history('region', ['a', 'b']) };
+  const merged = mergeFacts({ ...input, present: ['config', 'project'], requested: {}, operator: 'bob' });
+  expect(merged).toEqual({ edits: {}, overrides: { region: 'b' }, ignored: reported });
+});
+
 const rule = (images, key = 'a.pub') => ({ images, key });
 const hub = rule('docker.io/acme/*');
 const KEY = 'trust-key:a.pub';
