@@ -11,7 +11,7 @@ export const command = defineCommand({
   options: { ...LIST, all: { alias: 'a', ...flag('Also show empty, disposable and network volumes') } },
   examples: ['belt volume ls', "belt volume ls --all 'node[1:3]'", 'belt volume ls --sort bytes- --json'],
   async run(ctx, args) {
-    const { volumes, unknown } = await listVolumes(ctx, args.ranges.length === 0 ? null : ctx.names(args.ranges));
+    const { volumes, incomplete } = await listVolumes(ctx, args.ranges.length === 0 ? null : ctx.names(args.ranges));
     const shown = volumes.filter(({ status }) => args.all || status === 'protected');
     const hidden = volumes.length - shown.length;
     await showList(ctx, args, shown, {
@@ -27,6 +27,6 @@ export const command = defineCommand({
       wide: { REPORTED: ({ reportedAt }) => reportedAt, BACKUP: ({ backupAt }) => backupAt },
     });
     if (hidden > 0) ctx.ui.note(`Not shown: ${hidden} empty, disposable or network volumes. Use --all to list them.`);
-    return unknown.length === 0 ? EXIT.done : EXIT.partly;
+    return incomplete.length === 0 ? EXIT.done : EXIT.partly;
   },
 });

@@ -40,8 +40,8 @@ export interface VolumeRow {
 
 export interface VolumeList {
   readonly volumes: readonly VolumeRow[];
-  /** Machines that are unreachable and have no report. */
-  readonly unknown: readonly string[];
+  /** Machines whose volumes are missing from the list, entirely or in part. */
+  readonly incomplete: readonly string[];
 }
 
 const PROBLEMS_MAX = 20;
@@ -113,5 +113,7 @@ export async function listVolumes(ws: WorkspaceView, names: readonly string[] | 
       : omitted;
   });
   if (problems.length > 0) ws.tell('agent_problem', listSome(problems, 0, ' '));
-  return { volumes, unknown: hosts.filter(({ data }) => data.source === 'unknown').map(({ name }) => name) };
+
+  const incomplete = hosts.filter(({ data }) => data.source === 'unknown' || ('omitted' in data && data.omitted > 0));
+  return { volumes, incomplete: incomplete.map(({ name }) => name) };
 }

@@ -146,6 +146,14 @@ export const VOLUME_STORIES = {
     run(CREATE, 3, 'may have data'),
     run('volume backup --to @bucket', 3, 'may have volumes'),
   ],
+  'a list from a shortened report is incomplete': [
+    assume({ reportedItems: 0 }),
+    start('db'),
+    ok('volume ls'),
+    powerOff('node1'),
+    run('volume ls', 3, 'node1 has 1 more'),
+    refused('rm node1', 5),
+  ],
   'data is listed and protected without quorum': [
     start('db'),
     setUp(CREATE),

@@ -3,6 +3,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 
 import { BeltError } from '../../../src/errors.ts';
 import { bindCandidate, candidatesOf } from '../../../src/planning/volumes/engine-lists.ts';
+import { limitScan } from '../../../src/planning/volumes/model.ts';
 import { clock } from '../runtime/clock.ts';
 import { files } from '../runtime/files.ts';
 import { containerList, volumeList } from './disks.ts';
@@ -94,9 +95,10 @@ function scan(machine, paths) {
 
 /** An agent reports again only if more than the sizes has changed. */
 export function sendReports(world) {
-  const contentOf = ({ items }) => JSON.stringify(items.map((item) => ({ ...item, bytes: 0 })));
+  const contentOf = ({ items, omitted }) => JSON.stringify([items.map((item) => ({ ...item, bytes: 0 })), omitted]);
   for (const machine of world.machines.filter((one) => one.isOn && nodeOn(world, one))) {
-    const [last, now] = [world.belt.reports[machine.name], scan(machine, [])];
+    const last = world.belt.reports[machine.name];
+    const now = limitScan(scan(machine, []), world.state.reportedItems ?? Number.POSITIVE_INFINITY);
     if (last === undefined || last.at < machine.changedAt || contentOf(last) !== contentOf(now))
       world.belt.reports[machine.name] = { name: machine.name, at: clock.now, ...now };
   }
