@@ -138,7 +138,8 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const problems = mountProblems(stack, file, mounts, view);
   const offersDisks = (node: string): boolean =>
     findDriver(swarm.driverOf(node) ?? '', ws.ports.env)?.disks !== undefined;
-  const wanted = { stack, uses, starting, carried, allowDataLoss, problems, disks, offersDisks };
+  const isToken = ws.choice.grant !== undefined;
+  const wanted = { stack, uses, starting, carried, allowDataLoss, isToken, problems, disks, offersDisks };
   const { pinned, labels, warnings } = planHomes(wanted, view);
 
   const fresh = names.filter((name) => added.includes(name) && !carried.has(name));

@@ -40,6 +40,8 @@ export interface HomeRequest {
   /** Volume → node, for the volumes that receive the data of an anonymous one. */
   readonly carried: ReadonlyMap<string, string>;
   readonly allowDataLoss: boolean;
+  /** Whether a deploy token runs the release. */
+  readonly isToken?: boolean;
   /** The volumes that are on disks, or will be. */
   readonly disks?: ReadonlyMap<string, unknown>;
   /** Whether a node's driver has disks. */
@@ -77,6 +79,7 @@ class HomePlanner {
   readonly #labels = new Map<string, string>();
   readonly #warnings: string[] = [];
   readonly #problems: DataProblem[] = [];
+  #wouldMovePin = false;
 
   constructor(request: HomeRequest, view: VolumeView) {
     [this.#request, this.#view] = [request, view];
@@ -93,9 +96,15 @@ class HomePlanner {
       this.#place(group);
     for (const use of uses.filter(({ service }) => starting.has(service)))
       for (const name of use.names) if (!use.isSingle || !pinnable.has(name)) this.#checkUnpinned(use, name);
-    if (this.#problems.length > 0 && !allowDataLoss) throw startRefusal(this.#problems);
+    if (this.#problems.length > 0 && !allowDataLoss) throw this.#refusal();
     const accepted = this.#problems.map(({ message }) => `Continuing because of --allow-data-loss: ${message}`);
     return { pinned: this.#pinned, labels: this.#labels, warnings: [...new Set([...accepted, ...this.#warnings])] };
+  }
+
+  /** The managers refuse to move a pin for a deploy token, so `--allow-data-loss` would not help it. */
+  #refusal(): BeltError {
+    if (this.#request.isToken !== true || !this.#wouldMovePin) return startRefusal(this.#problems);
+    return startRefusal(this.#problems, 'Ask an operator, because a deploy token cannot move data or its pin.');
   }
 
   #isShared(name: string): boolean {
@@ -170,6 +179,7 @@ class HomePlanner {
     }
     refuseDiskProblems(problems, view);
     this.#problems.push(...problems);
+    this.#wouldMovePin ||= problems.some(({ volume }) => view.hosts.some((host) => isPinned(host, volume)));
     if (problems.length > 0 && !this.#request.allowDataLoss) return;
     const node = homes[0] ?? homesOf(settled)[0] ?? this.#choose(group);
     for (const name of names) {

@@ -262,11 +262,14 @@ export function describeSwitch(volume: string, node: string, view: VolumeView): 
 }
 
 /** The error for a plan that would start services without their data. */
-export function startRefusal(problems: readonly DataProblem[]): BeltError {
+export function startRefusal(
+  problems: readonly DataProblem[],
+  advice = 'To continue anyway, pass --allow-data-loss.',
+): BeltError {
   return new BeltError('refused', listSome([...new Set(problems.map(({ message }) => message))], 0, '\n'), {
     hint: {
       commands: problems.slice(0, 1).map(({ next }) => next),
-      text: 'To continue anyway, pass --allow-data-loss.',
+      text: advice,
       verbatim: true,
     },
   });

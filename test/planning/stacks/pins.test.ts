@@ -47,7 +47,7 @@ const bind = { volumes: [{ type: 'bind', source: '/srv/db', target: '/data' }] }
 const path = (more = {}) => ({ items: [volume('/srv/db', [], { kind: 'bind', ...more })] });
 
 /** `a` and `b` describe the nodes. `deployed` has the constraints of the deployed service, which runs on `on`. */
-function plan({ a = {}, b = {}, file = {}, deployed = null, on = null, allowDataLoss = false }) {
+function plan({ a = {}, b = {}, file = {}, deployed = null, on = null, allowDataLoss = false, isToken = false }) {
   const specs = Object.entries({ a, b });
   const hosts = specs.map(([name, { items = [], docker: _, ...own }]) => ({ ...live(name, ...items), ...own }));
   const mounts = [{ kind: 'volume', source: 'shop_data' }];
@@ -57,7 +57,7 @@ function plan({ a = {}, b = {}, file = {}, deployed = null, on = null, allowData
     tasks: on ? [task('shop_web', on)] : [],
   };
   const uses = dataUses(pin(file).file);
-  const request = { stack: 'shop', uses, starting: new Set(['web']), carried: new Map(), allowDataLoss };
+  const request = { stack: 'shop', uses, starting: new Set(['web']), carried: new Map(), allowDataLoss, isToken };
   return planHomes(request, observed({ hosts, workload, names: uses.flatMap(({ names }) => names) }));
 }
 
@@ -103,4 +103,12 @@ test('new data avoids spot machines, and existing or labelled data stays on them
   expect(() => plan({ a: spot, b: spot })).toThrow(/a is a spot machine/);
   expect(plan({ a: { ...spot, ...home }, b: spot })).toEqual(plan({ a: home }));
   expect(plan({ a: { ...spot, labels: home.labels }, b: spot })).toEqual(plan({ a: { labels: home.labels } }));
+});
+
+test.each([
+  ['an operator', { a: home, b: ssd, file: onSsd }, /--allow-data-loss/],
+  ['a token whose pin would move', { a: home, b: ssd, file: onSsd, isToken: true }, /Ask an operator/],
+  ['a token whose pinned node is gone', { deployed: [PIN], isToken: true }, /--allow-data-loss/],
+])('a refusal gives %s advice that works', (_what, situation, advice) => {
+  expect(() => plan(situation)).toThrow(expect.objectContaining({ next: expect.stringMatching(advice) }));
 });
