@@ -192,9 +192,11 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
   });
 
   test("belt 0.5.0 refuses to deploy the stack from a checkout's .env", async () => {
-    // That release requires the server in known_hosts, and logs in too often for `limit ssh`.
-    await site.run(`ssh-keyscan -t ed25519 ${site.servers.addressOf(1)} >>~/.ssh/known_hosts`);
-    await site.servers.run(1, `ufw prepend allow from ${site.servers.network.operator}`);
+    // That release's tunnel does not reach a server behind NAT, so it gets a direct connection.
+    const { network } = site.servers;
+    await network.admit(['2376/tcp', '2378/tcp'], network.operator);
+    await site.servers.run(at, `ufw prepend allow from ${network.operator}`);
+    await site.run('belt cluster update ssh_proxy=', colleague);
     const released = await releasedProgram(site.operator.home, '73b2d3bc');
 
     expect((await site.tried(`${released} deploy --yes`, colleague)).stderr).toContain('belt-release-shop-0');
