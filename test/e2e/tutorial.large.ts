@@ -22,6 +22,8 @@ describe.skipIf(skipReason !== null)('the application tutorial', () => {
   let images;
   let reader;
   let you;
+  /** The number of the server that is the manager. */
+  let manager = 1;
   asOneSession();
 
   const home = (...names) => path.join(site.operator.home, ...names);
@@ -99,6 +101,7 @@ describe.skipIf(skipReason !== null)('the application tutorial', () => {
     },
     async 'Recover on a new server'() {
       await Promise.all([1, 2].map((at) => site.servers.destroy(at)));
+      manager = 3;
       await site.servers.start(3);
       await pointNamesTo(3);
     },
@@ -127,7 +130,8 @@ describe.skipIf(skipReason !== null)('the application tutorial', () => {
 
   for (const [heading, text] of SECTIONS)
     if (text.includes('```'))
-      test(heading, async () => {
+      test(heading, async ({ onTestFailed }) => {
+        onTestFailed(() => site.printLogs(manager));
         await BEFORE[heading]?.();
         await reader.follow(text);
       });
