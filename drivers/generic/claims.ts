@@ -72,20 +72,32 @@ export class Claims {
   }
 
   /**
-   * Claims lie in the user's own folder, and a cluster's files may have come from another computer: what these record
-   * and no other cluster has is claimed here too. `network`: of hosts that have none.
+   * Claims the recorded hosts that have no claim here, because a cluster's files may have come from another computer.
+   * `network` applies to hosts that have none.
+   *
+   * Returns the hosts that another cluster claimed before this one got them, as after a server was reinstalled. Those
+   * belong to this cluster. Their claims stay, because only the other cluster's folder may release them.
    */
-  async takeRecorded(machines: readonly Machine[], cluster: ClusterTag, network: string, nowMs: number): Promise<void> {
+  async takeRecorded(
+    machines: readonly Machine[],
+    cluster: ClusterTag,
+    network: string,
+    nowMs: number,
+  ): Promise<Claim[]> {
     const claims = machines.length === 0 ? null : await this.all();
     const ours = [...(claims?.values() ?? [])].filter(({ clusterId }) => clusterId === cluster.clusterId);
     const claimTimes = new Map(ours.map(({ name, claimedAt }) => [name, Date.parse(claimedAt)]));
+    const inherited: Claim[] = [];
 
     for (const machine of machines) {
       const listens = splitHostPort(machine.id);
-      if (claims?.has(machine.id) === true || listens === null) continue;
+      const existing = claims?.get(machine.id);
+      const createdMs = Date.parse(machine.createdAt ?? '');
+      if (existing?.clusterId === cluster.clusterId || listens === null) continue;
       // Another folder has replaced this server. Claiming it again would give the cluster two hosts with one name.
-      if ((claimTimes.get(machine.name) ?? 0) > Date.parse(machine.createdAt ?? '')) continue;
-      await this.take(machine.id, {
+      if ((claimTimes.get(machine.name) ?? 0) > createdMs) continue;
+
+      const claim = {
         name: machine.name,
         cluster: cluster.cluster,
         clusterId: cluster.clusterId,
@@ -99,8 +111,11 @@ export class Claims {
         memoryMb: machine.memoryMb,
         tags: { ...machine.tags },
         claimedAt: machine.createdAt ?? new Date(nowMs).toISOString(),
-      });
+      };
+      if (existing === undefined) await this.take(machine.id, claim);
+      else if (Date.parse(existing.claimedAt) < createdMs) inherited.push(claim);
     }
+    return inherited;
   }
 
   /**

@@ -220,10 +220,11 @@ class GenericDriver implements Driver {
   async list(cluster: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
     const { recorded = [], network } = this.#options;
     const ours = recorded.filter(({ id }) => !this.#released.has(id));
-    if (cluster.clusterId !== null) await this.#claims.takeRecorded(ours, cluster, network, this.#now());
+    const inherited =
+      cluster.clusterId === null ? [] : await this.#claims.takeRecorded(ours, cluster, network, this.#now());
     const isWanted = (claim: Claim): boolean =>
       cluster.clusterId === null ? claim.cluster === cluster.cluster : claim.clusterId === cluster.clusterId;
-    const claims = [...(await this.#claims.all()).values()].filter(isWanted);
+    const claims = [...(await this.#claims.all()).values(), ...inherited].filter(isWanted);
     const machines: Machine[] = [];
     const look = async (claim: Claim): Promise<Machine[]> => {
       const host = this.#hostOf(hostId(claim), claim.name);

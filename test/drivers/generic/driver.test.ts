@@ -220,6 +220,22 @@ describe('hosts that exist already', () => {
     expect(await driver([at(1)]).list({ cluster: 'site', clusterId: 'f'.repeat(32) }, never)).toHaveLength(1);
   });
 
+  test("an imported cluster keeps a host despite an older cluster's claim", async () => {
+    await create(driver([at(0)]), order(['a']));
+    const [machine] = await driver([at(0)]).list(CLUSTER, never);
+    rmSync(home, { recursive: true });
+    const former = { cluster: 'site', clusterId: 'f'.repeat(32) };
+    await create(driver([at(0)]), order(['x'], former));
+
+    const recorded = [{ ...machine, createdAt: new Date(Date.now() + 60_000).toISOString() }];
+    const here = createDriver({ ...v.parse(GenericOptions, { home, timeout: 2 }), recorded });
+    expect(await here.list(CLUSTER, never)).toMatchObject([{ name: 'a', id: machine.id, status: 'active' }]);
+
+    await here.destroy([machine.id], never);
+    expect(await here.list(CLUSTER, never)).toEqual([]);
+    expect(await driver([at(0)]).list(former, never)).toMatchObject([{ name: 'x' }]);
+  });
+
   test('an outdated folder lists only the successor of a replaced server, at its own address', async () => {
     const outdated = [{ ...at(0), port: hosts.port, name: 'a' }];
     await create(driver(outdated), order(['a']));
