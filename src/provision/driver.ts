@@ -15,6 +15,8 @@ export type WayTo = (name: string) => Promise<Dial | null>;
 
 /** How a driver checks the SSH servers of existing hosts. */
 export interface HostAccess {
+  /** The command's environment, which locates the user's claims on hosts. */
+  readonly env: Readonly<Record<string, string | undefined>>;
   readonly wayTo: WayTo;
   /** Whether the server at `host:port` responds on a login that this command has open. */
   readonly hasLogin: (endpoint: string) => Promise<boolean>;

@@ -327,6 +327,7 @@ export class Workspace {
     if (registered === undefined) throw unknownDriver(name, driverNames(this.ports.env));
     const options = await this.#allowedOptions(name, settings);
     const access: HostAccess = {
+      env: this.ports.env,
       wayTo: async (machine) => (await (await import('./access/routes.ts')).routesOf(this)).toHost(machine),
       hasLogin: async (endpoint) => (await import('../ssh/logins.ts')).hasLogin(endpoint),
     };

@@ -1,5 +1,6 @@
 /** The configuration of other tools, and what belt leaves in the user's environment. */
 import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createTcpServer } from 'node:net';
 import * as v from 'valibot';
@@ -127,13 +128,13 @@ test('a host that is listed by its alias is adopted, and found again', async () 
     '.belt.yml': 'generic:\n  hosts: [db]\n',
     'home/.ssh/config': `Host db\n  HostName 127.0.0.1\n  Port ${port}\n  User admin\n`,
   });
-  vi.stubEnv('XDG_STATE_HOME', fixture.at('state'));
   try {
     expect((await fixture.belt('create', 'any', 'db1')).exit).toBe(0);
     const listed = JSON.parse((await fixture.belt('ls', '--json')).stdout);
     expect(listed).toMatchObject([{ name: 'db1', status: 'active', id: `127.0.0.1:${port}` }]);
+    // The claim follows the command's environment, not that of the process.
+    expect(readdirSync(fixture.at('home/.local/state/belt/generic'))).toEqual([`127.0.0.1_${port}.json`]);
   } finally {
-    vi.unstubAllEnvs();
     host.close();
   }
 });
