@@ -39,7 +39,9 @@ describe.skipIf(skipReason !== null)('adoption', () => {
     await user.belt(adopt());
     expect(await user.nodes()).toMatchObject([{ name: 'alpha', role: 'manager', availability: 'active' }]);
     expect(JSON.parse(await user.belt('service ls --json'))).toEqual([]);
-    expect((await user.tried('swarm upgrade alpha --reboot --dry-run')).stderr).toMatch(/downtime.*--force/s);
+    expect((await user.tried('swarm upgrade alpha --reboot --dry-run')).stderr).toMatch(
+      /downtime.*--allow-quorum-loss/s,
+    );
 
     // The manager of another swarm cannot join, so removing the cluster does not erase that swarm.
     await swarm.on(
