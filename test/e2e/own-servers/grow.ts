@@ -17,7 +17,9 @@ export function grow(site) {
     const request = { hosts: site.login('vps2') };
     expect((await previewAddServers(place, request)).steps).toContainEqual(expect.objectContaining({ do: 'join' }));
 
-    await site.killAt(add, [/pinned SSH/, /Bootstrapping/, /rejoin/]);
+    // The migration promotes the worker while it moves the only manager.
+    const isPromoted = async () => (await site.on('vps2', 'docker info -f {{.Swarm.ControlAvailable}}')) === 'true';
+    await site.killAt(add, [/pinned SSH/, /Bootstrapping/, isPromoted]);
     expect(await addServers(place, request)).toMatchObject({ added: ['vps2'] });
     expect(await site.json('swarm status')).toMatchObject({ network: { kind: 'mesh' } });
     await site.expectMatchingFile();

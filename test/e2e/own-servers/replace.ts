@@ -36,7 +36,8 @@ export function replace(site) {
 
   test('restores three managers on one new server, despite kills', async () => {
     await sh('docker', ['kill', ...['vps1', 'vps2', 'vps3'].map((name) => site.provider.container(name))]);
-    const heir = await restoreOnSpare(site, 'safe', [/pinned SSH/, /Restoring the swarm/, /Swarm state/]);
+    const hasSwarmState = () => site.on('spare', 'docker service ls -q');
+    const heir = await restoreOnSpare(site, 'safe', [/pinned SSH/, /Restoring the swarm/, hasSwarmState]);
     expect(await site.cat('/run/secrets/password', heir)).toBe('second');
     await heir.shown('vps1', 1, 1);
     await heir.belt('controller status');

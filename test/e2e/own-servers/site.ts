@@ -7,6 +7,7 @@ import { expect } from 'vitest';
 import { HandMadeSwarm } from '../hand-made-swarm.ts';
 import { Session } from '../session.ts';
 import { writeWebContext } from '../stack-images.ts';
+import { until } from '../stage.ts';
 
 const COMPOSE = `name: site
 services:
@@ -43,12 +44,22 @@ export class Site extends HandMadeSwarm {
     await this.user.belt('deploy --healthy-for 1s');
   }
 
-  /** Runs the command once for each pattern, and kills it when its progress matches. */
-  async killAt(command, patterns, user = this.user) {
-    for (const pattern of patterns) {
+  /**
+   * Runs the command once for each trigger, and kills it when its output matches a pattern or a check passes. Progress
+   * is printed only every five seconds, so a shorter step requires a check.
+   */
+  async killAt(command, triggers, user = this.user) {
+    for (const trigger of triggers) {
       const child = user.begin(command);
-      child.stderr?.on('data', (text) => pattern.test(String(text)) && child.kill('SIGKILL'));
-      expect(await once(child, 'exit'), String(pattern)).toEqual([null, 'SIGKILL']);
+      const exit = once(child, 'exit');
+
+      if (trigger instanceof RegExp) {
+        child.stderr?.on('data', (text) => trigger.test(String(text)) && child.kill('SIGKILL'));
+      } else {
+        await until(String(trigger), 600_000, async () => child.exitCode !== null || trigger());
+        child.kill('SIGKILL');
+      }
+      expect(await exit, String(trigger)).toEqual([null, 'SIGKILL']);
     }
   }
 
