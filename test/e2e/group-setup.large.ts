@@ -57,7 +57,7 @@ groups:
     write('web.sh', 'echo "waiting for the disk"\nsleep 600\n');
     const { code, stderr } = await apply();
     expect(code).toBe(5);
-    expect(stderr).toContain('script web.sh timed out (setup_timeout): "waiting for the disk"');
+    expect(stderr).toContain("script web.sh timed out (setup_timeout): 'waiting for the disk'");
     expect(await nodes()).toEqual(['mg1', 'web1']);
     declare('5m');
     write('web.sh', `${STATE}test -d /etc/belt && touch /etc/web/fixed\n`);
