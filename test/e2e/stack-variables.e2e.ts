@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { on } from '../../src/library/call.ts';
 import { readEnvFiles } from '../../src/operations/stacks/compose-probe.ts';
 import { loadProject, projectName } from '../../src/operations/stacks/load-project.ts';
+import { buildStack } from '../../src/operations/stacks/stack-file.ts';
 import { projectCommit } from '../../src/operations/stacks/project-commit.ts';
 import { unescaped } from '../../src/planning/stacks/compose.ts';
 import { EMPTY_STORE, editStore } from '../../src/planning/variables/store.ts';
@@ -89,6 +90,18 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
       "the stack's stored variables",
       '../shared.env',
     ]);
+  });
+
+  test('names a variable that only the local .env has, in the warning and in a refusal', async () => {
+    write('.env', 'DOMAIN=shop.test');
+    write('compose.yaml', { services: { web: { image: 'web', labels: { 'belt.domain': '${DOMAIN}:3000' } } } });
+
+    const { loaded } = await load({ PASSWORD: 'live' });
+    expect(loaded.warnings).toEqual([expect.stringMatching(/"DOMAIN".*stored variables instead of \.env/)]);
+    await expect(run((ws) => buildStack(ws, loaded, null))).rejects.toMatchObject({
+      code: 'config',
+      message: expect.stringMatching(/belt\.domain.*\n.*not set: DOMAIN\n.*stored variables instead of \.env/),
+    });
   });
 
   test('replaces a .env above the Compose file, and warns of one that it cannot replace', async () => {

@@ -87,7 +87,8 @@ async function askOverride(
   return undefined;
 }
 
-function withStoredHint(stack: string, error: unknown): unknown {
+/** Adds to a `config` error that the local `.env` was not read. */
+export function withStoredHint(stack: string, error: unknown): unknown {
   if (!isBeltError(error, 'config')) return error;
   const message = `${error.message}\nStack ${stack} uses its stored variables instead of .env.`;
   return new BeltError('config', message, { cause: error, hint: cmd`belt stack env ls --stack ${stack}` });

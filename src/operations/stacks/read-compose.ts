@@ -33,6 +33,8 @@ export interface LoadedProject extends Pick<ConvertOptions, 'read' | 'isLocal' |
   readonly project: ComposeProject;
   /** Compose's own warnings, such as unset variables. */
   readonly warnings: readonly string[];
+  /** The variables that the Compose files use, and that Compose has replaced with an empty string. */
+  readonly unset: readonly string[];
 }
 
 /** It is part of the names of services and release records. */
@@ -147,7 +149,7 @@ export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Pro
   const project = parseProject(run.stdout);
   checkStackName(project.name);
   const objects = [...Object.values(project.configs), ...Object.values(project.secrets)];
-  const [written, variables, warnings] = await Promise.all([
+  const [written, variables, { warnings, unset }] = await Promise.all([
     bindSources(project).length > 0 ? config('--no-path-resolution') : null,
     readVariables(
       ws,
@@ -164,6 +166,7 @@ export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Pro
     project,
     folder,
     warnings,
+    unset,
     read: (root) => storedDotEnv(request, root) ?? screenLocalFiles(ws.home, root, readLocalFiles(root)),
     isLocal: (source) => !absolute.has(source) || (folder !== '/' && `${source}/`.startsWith(`${folder}/`)),
     variables,
@@ -177,21 +180,31 @@ function storedDotEnv({ stored }: ComposeRequest, file: string): LocalFiles | nu
 }
 
 /** An unset "variable" that no Compose file mentions may be the rest of a password, so its name is not repeated. */
-async function composeWarnings(ws: WorkspaceView, request: ComposeRequest, { stderr }: DockerRun): Promise<string[]> {
+async function composeWarnings(
+  ws: WorkspaceView,
+  request: ComposeRequest,
+  { stderr }: DockerRun,
+): Promise<Pick<LoadedProject, 'warnings' | 'unset'>> {
   const lines = messagesIn(stderr).filter((line) => !/`version` is obsolete/.test(line));
-  const unset = (line: string): string | undefined => /"(\w+)" variable is not set/.exec(line)?.[1];
-  if (!lines.some(unset)) return lines;
+  const unsetIn = (line: string): string | undefined => /"(\w+)" variable is not set/.exec(line)?.[1];
+  if (!lines.some(unsetIn)) return { warnings: lines, unset: [] };
+
   const files = (await composeFiles(ws, request)).map((file) => path.resolve(ws.ports.cwd, file));
   const texts = files
     .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile())
     .map((file) => readFileSync(file, 'utf8'));
   const isMentioned = (name: string): boolean =>
     [request.stdin ?? '', ...texts].some((text) => new RegExp(`\\$\\{?${name}\\b`).test(text));
-  const general =
-    'An env file or included file has a $ that Compose reads as a variable that is not set. In an env file, put such a value in single quotes. docker compose config names the variable.';
-  return [
-    ...new Set(lines.map((line) => (unset(line) === undefined || isMentioned(unset(line) ?? '') ? line : general))),
-  ];
+
+  const warningOf = (line: string): string => {
+    const name = unsetIn(line);
+    if (name === undefined) return line;
+    if (!isMentioned(name))
+      return 'An env file or included file has a $ that Compose reads as a variable that is not set. In an env file, put such a value in single quotes. docker compose config names the variable.';
+    return request.stored === undefined ? line : `${line} The stack uses its stored variables instead of .env.`;
+  };
+  const unset = lines.flatMap((line) => unsetIn(line) ?? []).filter(isMentioned);
+  return { warnings: [...new Set(lines.map(warningOf))], unset: [...new Set(unset)] };
 }
 
 /** The services of all profiles. Throws `config` if Compose rejects one of them. */

@@ -11,7 +11,7 @@ import { pinServices } from '../../planning/stacks/pins.ts';
 import type { StackStore } from '../../planning/variables/store.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { loadProject } from './load-project.ts';
+import { loadProject, withStoredHint } from './load-project.ts';
 import type { LoadedProject } from './read-compose.ts';
 import type { ComposeRequest } from './run-compose.ts';
 import { readStore } from '../../swarm/stacks/variables.ts';
@@ -31,6 +31,17 @@ export interface BuiltStack {
 
 export const shortDigest = (content: string | Uint8Array): string =>
   createHash('sha256').update(content).digest('hex').slice(0, 16);
+
+/** An empty variable often causes an invalid value, and a refused deployment prints no warnings. */
+function refusalOf({ project, request, unset }: LoadedProject, refusals: readonly string[]): unknown {
+  const reasons = refusals.length === 1 ? ` ${refusals[0]}` : refusals.map((reason) => `\n  ${reason}`).join('');
+  const empty = unset.length === 0 ? '' : `\nVariables that are not set: ${unset.join(', ')}`;
+  const error = new BeltError('config', `Cannot deploy stack ${project.name}:${reasons}${empty}`, {
+    hint: cmd`belt stack config --help`,
+  });
+
+  return unset.length > 0 && request.stored !== undefined ? withStoredHint(project.name, error) : error;
+}
 
 /** Without `key`, the names of secrets end in a placeholder. Throws `config` with every reason not to deploy. */
 export async function buildStack(
@@ -55,12 +66,8 @@ export async function buildStack(
     const schedule = (await import('./job-schedule.ts')).parseSchedule(service.deploy.labels[SCHEDULE_LABEL] ?? '');
     if (typeof schedule === 'string') refusals.push(`Service ${name} has an invalid ${SCHEDULE_LABEL}: ${schedule}`);
   }
-  if (refusals.length > 0) {
-    const reasons = refusals.length === 1 ? ` ${refusals[0]}` : refusals.map((reason) => `\n  ${reason}`).join('');
-    throw new BeltError('config', `Cannot deploy stack ${loaded.project.name}:${reasons}`, {
-      hint: cmd`belt stack config --help`,
-    });
-  }
+  if (refusals.length > 0) throw refusalOf(loaded, refusals);
+
   const pins = pinServices(file);
   return {
     file: pins.file,
