@@ -104,6 +104,18 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
     });
   });
 
+  test('mentions the stored variables in an error only if they may be its cause', async () => {
+    const messageFor = (web) => {
+      write('compose.yaml', { services: { web } });
+      return load({ PASSWORD: 'live' }).catch(({ message }) => message);
+    };
+    write('.env', 'TAG=1');
+
+    expect(await messageFor({ image: 'web:${TAG:?}' })).toContain('stored variables');
+    expect(await messageFor({ image: 'web:${OTHER:?}' })).toContain('stored variables');
+    expect(await messageFor({ image: 'web', helthcheck: {} })).toMatch(/helthcheck[^\n]*$/);
+  });
+
   test('replaces a .env above the Compose file, and warns of one that it cannot replace', async () => {
     write('.env', 'PASSWORD=dev');
     write('api/.env', 'API=dev');

@@ -87,6 +87,10 @@ async function askOverride(
   return undefined;
 }
 
+/** An error that also occurs with the local `.env` has another cause, unless both sources lack the same variable. */
+const mayConcernVariables = ({ message }: BeltError, local: LoadedProject | BeltError): boolean =>
+  !isBeltError(local) || local.message !== message || /(required|environment) variable/.test(message);
+
 /** Adds to a `config` error that the local `.env` was not read. */
 export function withStoredHint(stack: string, error: unknown): unknown {
   if (!isBeltError(error, 'config')) return error;
@@ -143,9 +147,8 @@ export async function loadProject(
   if (chosen.stored !== undefined) {
     warnOfLocalEnvFiles(ws, envFiles);
     await refuseUnsafeValues(ws, chosen, { ...facts, folder, unparsed: written.unparsed });
-    const loaded = await readCompose(ws, chosen).catch((error: unknown) =>
-      Promise.reject(withStoredHint(stack, error)),
-    );
+    const loaded = await readCompose(ws, chosen).catch(failureIn);
+    if (isBeltError(loaded)) throw mayConcernVariables(loaded, local) ? withStoredHint(stack, loaded) : loaded;
     return { ...facts, loaded };
   }
 
