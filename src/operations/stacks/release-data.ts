@@ -32,7 +32,13 @@ import { isJob } from '../../planning/docker/objects.ts';
 import { awaitPins } from '../../swarm/volumes/volume-services.ts';
 import { validPolicy } from '../../planning/autoscaling/labels.ts';
 import { dataRefusal } from '../../planning/stacks/autoscaled.ts';
-import { mountChanges, mountProblems, type NewVolume, newVolumes } from '../../planning/stacks/data-changes.ts';
+import {
+  mountChanges,
+  mountProblems,
+  movedMountWarnings,
+  type NewVolume,
+  newVolumes,
+} from '../../planning/stacks/data-changes.ts';
 import { compressNames } from '../../range/compress.ts';
 import { copiesIn, describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
@@ -106,6 +112,8 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const dropped = [...specs]
     .flatMap(([service, spec]) => (changing.has(service) ? mountsOf(spec).map(({ Source }) => cleanPath(Source)) : []))
     .filter((name) => name !== '' && !names.includes(name) && !isMounted(file, name));
+  for (const warning of movedMountWarnings(file, [...specs.values()])) ws.tell('stack_warning', warning);
+
   const mounts = mountChanges(file, [...specs.values()]);
   const added = mounts.added.map(({ name }) => name);
   const remounted = [...added, ...mounts.switched.map(({ former }) => former)];

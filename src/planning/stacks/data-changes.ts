@@ -1,11 +1,13 @@
-/** Compares the mounts of a release with those of the whole cluster: second writers, switches and new volumes. Pure. */
+/** Compares the mounts of a release with those of the whole cluster: second writers, switches, moves and new volumes. */
+import { posix } from 'node:path';
+
 import { cmd } from '../../errors.ts';
 import { hasData, itemOn, servicesUsing, type VolumeView } from '../volumes/locate.ts';
 import { type DataProblem, whyNoHome } from '../volumes/rules.ts';
 import type { Service } from '../tasks/workload.ts';
 import { type LiveSpec, shortName } from './live.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
-import { unescaped, type StackFile } from './compose.ts';
+import { extensionOf, unescaped, type StackFile } from './compose.ts';
 import { isSystemPath, cleanPath } from '../volumes/storage-kinds.ts';
 import { compressNames } from '../../range/compress.ts';
 import { dependsOnService } from '../volumes/copied-mounts.ts';
@@ -31,10 +33,11 @@ export interface MountChanges {
   readonly switched: readonly (WritableMount & { readonly former: string })[];
 }
 
-function wantedMounts({ services, volumes }: StackFile): WritableMount[] {
+function wantedMounts({ services, volumes }: StackFile, { withReadOnly = false } = {}): WritableMount[] {
   return Object.entries(services).flatMap(([service, { volumes: mounts }]) =>
     mounts.flatMap(({ type, source = '', target, read_only: isReadOnly }) => {
-      if (isReadOnly || source === '' || (type !== 'volume' && (type !== 'bind' || isSystemPath(source)))) return [];
+      if (isReadOnly && !withReadOnly) return [];
+      if (source === '' || (type !== 'volume' && (type !== 'bind' || isSystemPath(source)))) return [];
       const name = type === 'bind' ? cleanPath(unescaped(source)) : (volumes[source]?.name ?? source);
       return { service, name, target: cleanPath(unescaped(String(target))) };
     }),
@@ -66,6 +69,42 @@ export function mountChanges(file: StackFile, specs: readonly LiveSpec[]): Mount
     return before.some(isSame) ? [] : before.map(({ name }) => ({ ...mount, former: name }));
   });
   return { added: wanted.filter(({ name }) => !deployed.some((one) => one.name === name)), switched };
+}
+
+/**
+ * Warns of each path at which a service loses data that the stack still mounts, as after a typo in the target. This is
+ * no refusal, because an application may have changed its data directory, and the data stays intact.
+ */
+export function movedMountWarnings(file: StackFile, specs: readonly LiveSpec[]): string[] {
+  const wanted = wantedMounts(file, { withReadOnly: true });
+
+  return specs.flatMap((spec) =>
+    mountsOf(spec).flatMap(({ Source, Target, ReadOnly, VolumeOptions }) => {
+      const service = shortName(spec);
+      const name = cleanPath(Source);
+      const target = cleanPath(Target);
+      if (ReadOnly || !Object.hasOwn(file.services, service) || !wanted.some((one) => one.name === name)) return [];
+
+      const own = wanted.filter((one) => one.service === service);
+      const successor = own.find((one) => one.target === target);
+      if (successor === undefined) {
+        const moved = own.find((one) => one.name === name);
+        const elsewhere = moved === undefined ? '' : `, but at ${moved.target}`;
+        return `Service ${service} no longer mounts ${describeData(name)} at ${target}${elsewhere}. If it still uses ${target}, it starts without its data, and what it writes there is lost.`;
+      }
+
+      const before = posix.resolve('/', String(VolumeOptions?.['Subpath'] ?? ''));
+      const after = subpathOf(file, successor);
+      if (successor.name !== name || before === after) return [];
+      return `Service ${service} mounts the subpath ${after} of ${describeData(name)} at ${target} instead of ${before}, so it starts with other data.`;
+    }),
+  );
+}
+
+function subpathOf({ services }: StackFile, { service, target }: WritableMount): string {
+  const subpaths = Object.entries(extensionOf(services[service]).extras?.['volumes.volume.subpath'] ?? {});
+  const [, subpath = ''] = subpaths.find(([path]) => cleanPath(path) === target) ?? [];
+  return posix.resolve('/', unescaped(subpath));
 }
 
 const nodesWith = (name: string, { hosts, workload }: VolumeView): string[] =>

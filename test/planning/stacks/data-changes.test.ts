@@ -1,6 +1,12 @@
 import { expect, test } from 'vitest';
 
-import { mountChanges, mountProblems, newVolumes } from '../../../src/planning/stacks/data-changes.ts';
+import { extended } from '../../../src/planning/stacks/compose.ts';
+import {
+  mountChanges,
+  mountProblems,
+  movedMountWarnings,
+  newVolumes,
+} from '../../../src/planning/stacks/data-changes.ts';
 
 const STACK = 'com.docker.stack.namespace';
 const kindOf = (name) => (name.startsWith('/') ? 'bind' : 'volume');
@@ -67,6 +73,44 @@ test.each([
 ])('a switch to %s is refused, unless the old volume is empty', (_, file) => {
   expect(refused(file, [deployed('shop_data')], viewWith([]))).toEqual(['shop_data']);
   expect(refused(file, [deployed('shop_data')], viewWith([], 'empty'))).toEqual([]);
+});
+
+test.each(['shop_data', '/srv/db'])('another target for %s causes a warning with both paths', (name) => {
+  expect(movedMountWarnings(fileWith(name, { target: '/date' }), [deployed(name)])).toEqual([
+    expect.stringMatching(`^Service db no longer mounts .*${name} at /data, but at /date\\.`),
+  ]);
+});
+
+test('a service that loses a volume causes a warning, although another service keeps the volume', () => {
+  const file = fileWith('shop_data', { service: 'dump', read_only: true });
+  file.services.db = { volumes: [{ type: 'tmpfs', target: '/data' }] };
+
+  expect(movedMountWarnings(file, [deployed('shop_data')])).toEqual([
+    expect.stringContaining('Service db no longer mounts volume shop_data at /data. '),
+  ]);
+});
+
+test.each([
+  [undefined, 'pg', 1],
+  ['pg', undefined, 1],
+  ['pg', 'pg17', 1],
+  ['pg', './pg/', 0],
+])('a change of the subpath from %s to %s causes %d warnings', (Subpath, subpath, count) => {
+  const file = fileWith('shop_data');
+  file.services.db = extended(file.services.db, {
+    extras: subpath && { 'volumes.volume.subpath': { '/data': subpath } },
+  });
+
+  expect(movedMountWarnings(file, [deployed('shop_data', { VolumeOptions: { Subpath } })])).toHaveLength(count);
+});
+
+test.each([
+  ['has a trailing slash', fileWith('shop_data', { target: '/data/' })],
+  ['becomes read-only', fileWith('shop_data', { read_only: true })],
+  ['moves to a renamed service', fileWith('shop_data', { service: 'postgres' })],
+  ['gets another volume, which is refused instead', fileWith('store_data')],
+])('a mount that %s has not moved', (_, file) => {
+  expect(movedMountWarnings(file, [deployed('shop_data')])).toEqual([]);
 });
 
 test('a new volume names unused data with the same key', () => {
