@@ -67,6 +67,19 @@ describe.skipIf(skipReason !== null)('logs', { timeout: 900_000 }, () => {
     expect(found).toEqual([lines[159], lines[169]]);
   });
 
+  test('live: a damaged log file is a failure, and no line of the service', async () => {
+    await createService('torn', '--constraint node.role==manager --log-driver json-file', 'echo intact; sleep 99999');
+    await eventually('the task runs', async () => (await cluster.tried('service logs torn')).stdout.includes('intact'));
+    const file = '$(docker inspect -f {{.LogPath}} $(docker ps -qf name=torn))';
+    await cluster.inside('mg0', `{ head -c 64 /dev/zero; echo; } >>${file}`);
+
+    const { code, stdout, stderr } = await cluster.tried('service logs torn --since 1h');
+    expect(stdout).toMatch(/^torn\S+ \| intact\n$/);
+    expect(stderr).toContain('Error grabbing logs');
+    expect(code).not.toBe(0);
+    await cluster.inside('mg0', 'docker service rm torn');
+  });
+
   test('live: following continues after the history, and escapes control characters', async () => {
     await createService('tick', '', 'for i in $(seq 9999); do printf "\\033[2J\\377 $i\\n"; sleep 1; done');
     const following = cluster.begin('service logs -f --since 1h tick');
@@ -166,8 +179,10 @@ describe.skipIf(skipReason !== null)('logs', { timeout: 900_000 }, () => {
     // Only the rotation during the outage, and the engine's restart, may lose lines.
     const jumps = lines.flatMap((line, at) => (numbers[at + 1] > numbers[at] + 1 ? [[line, lines[at + 1]]] : []));
     expect(jumps.map((pair) => pair.map(({ text }) => text).join('-')).join()).toMatch(/^300-\d+(,1300-1401)?$/);
-    for (const [before, after] of jumps)
-      expect(gaps.some(({ id, time }) => id === before.id && time >= before.time && time < after.time)).toBe(true);
+    for (const [before, after] of jumps) {
+      const isBetween = ({ id, time }) => id === before.id && time >= before.time && time < after.time;
+      expect(gaps.some(isBetween), JSON.stringify({ before, after, gaps })).toBe(true);
+    }
   });
 
   test('result: the key alone reads the logs, with belt or with age, gzip and jq', async () => {

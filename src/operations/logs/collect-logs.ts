@@ -8,7 +8,7 @@
  */
 import { eachOf } from '../../concurrency/fan-out.ts';
 import { asBeltError, type BeltError, isBeltError } from '../../errors.ts';
-import { UNAVAILABLE } from '../../swarm/services/engine-stream.ts';
+import { DAMAGED, UNAVAILABLE } from '../../swarm/services/engine-stream.ts';
 import { gapIn, type LineBatches, type LogLine, type LogOrigin, later, logTime } from './log-line.ts';
 import { type LogWriter, ObjectBuffer, putGap } from './log-objects.ts';
 import { rotationGap, type Position, type Positions, readPositions, writePositions } from './positions.ts';
@@ -157,12 +157,17 @@ class Collector {
     }
     if (last !== undefined) Object.assign(position, { time: last, completeAt: last });
 
-    if (ending === 'complete') {
+    if (ending === 'complete' && before.time !== null && first === undefined) {
+      // Even the last stored line is gone. The position stays, so that the gap begins there when the log continues or ends.
+      const end = logTime(position.triedAt + SKEW_MS);
+      if (log.isFinal) await this.#gap(log, position.completeAt, end, 'the log was emptied before it was read');
+      position.isDone = log.isFinal;
+    } else if (ending === 'complete') {
       position.completeAt = later(position.completeAt, logTime(position.triedAt - SKEW_MS));
       position.isDone = log.isFinal;
     } else if (ending === 'limited') {
       this.behind[log.source] = `${log.task} exceeds its share of ${this.#options.sourceBytes >> 20} MiB per minute`;
-    } else if (ending.reason === UNAVAILABLE) {
+    } else if (ending.reason === UNAVAILABLE || (ending.reason === DAMAGED && log.isFinal)) {
       await this.#gap(log, position.completeAt, logTime(position.triedAt + SKEW_MS), ending.message);
       position.isDone = true;
     } else {

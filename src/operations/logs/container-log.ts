@@ -1,11 +1,15 @@
 /** Reads a container's log from the engine of its node. */
 import type { Readable } from 'node:stream';
 
+import { BeltError } from '../../errors.ts';
 import { noteSpent } from '../../files/spent-buffers.ts';
 import type { LiveTask } from '../../planning/stacks/live.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import {
+  DAMAGED,
   engineFailure,
+  type Frame,
   frameSplitter,
   type OutputStream,
   openEngineStream,
@@ -109,6 +113,8 @@ async function openLog(...args: Parameters<typeof openEngineStream>): Promise<Re
   return response;
 }
 
+const isOutput = (frame: Frame): frame is readonly [OutputStream, Buffer] => frame[0] !== 'engine';
+
 /** Throws `unreachable` and `engine`. */
 export async function* readContainerLog(
   swarm: Pick<Swarm, 'connect'> & Partial<Pick<Swarm, 'relay'>>,
@@ -125,8 +131,14 @@ export async function* readContainerLog(
   const splitter = new LineSplitter();
   const complete = lineSequence({ task: name, id: task.ID, node });
   try {
-    for await (const chunk of follow ? response : unlessStalled(response))
-      yield splitter.push(splitFrames(chunk)).map(complete);
+    for await (const chunk of follow ? response : unlessStalled(response)) {
+      const frames = splitFrames(chunk);
+      yield splitter.push(frames.filter(isOutput)).map(complete);
+
+      const [, failure] = frames.find((frame) => !isOutput(frame)) ?? [];
+      if (failure === undefined) continue;
+      throw new BeltError('engine', quoteMachine(node, String(failure).trim()), { machine: node, reason: DAMAGED });
+    }
     if (!wholeLines) yield splitter.end().map(complete);
   } catch (error) {
     throw engineFailure(node, error, signal);

@@ -26,6 +26,8 @@ export function engineFailure(machine: string, error: unknown, signal: AbortSign
 
 /** The `reason` if the container is gone, or if its log driver cannot be read. */
 export const UNAVAILABLE = 'unavailable';
+/** The `reason` if the engine fails within a log, for example in a file that a power loss has torn. */
+export const DAMAGED = 'damaged';
 
 /** The error for a response of status 400 or higher. */
 export async function engineRejection(
@@ -82,16 +84,21 @@ export async function relayEngineStream(
   }
 }
 
+/** `engine` has an error that occurred after the status was sent, such as that of a damaged log file. */
+type FrameStream = OutputStream | 'engine';
+export type Frame = readonly [FrameStream, Buffer];
+
+const FRAME_STREAMS: Readonly<Record<number, FrameStream>> = { 1: 'stdout', 3: 'engine' };
 const HEADER_BYTES = 8;
 const EMPTY = Buffer.alloc(0);
 
 /** Returns a function that splits Docker's multiplexed stream. A container with a terminal has one raw stream instead. */
-export function frameSplitter(isTerminal: boolean): (received: Buffer) => (readonly [OutputStream, Buffer])[] {
+export function frameSplitter(isTerminal: boolean): (received: Buffer) => Frame[] {
   let header: Buffer = EMPTY;
-  let frame: { stream: OutputStream; left: number } = { stream: 'stdout', left: isTerminal ? Infinity : 0 };
+  let frame: { stream: FrameStream; left: number } = { stream: 'stdout', left: isTerminal ? Infinity : 0 };
 
   return (received) => {
-    const pieces: (readonly [OutputStream, Buffer])[] = [];
+    const pieces: Frame[] = [];
     for (let at = 0; at < received.length; ) {
       const part = received.subarray(at, at + (frame.left > 0 ? frame.left : HEADER_BYTES - header.length));
       at += part.length;
@@ -103,7 +110,7 @@ export function frameSplitter(isTerminal: boolean): (received: Buffer) => (reado
 
       header = header.length === 0 ? part : Buffer.concat([header, part]);
       if (header.length < HEADER_BYTES) continue;
-      frame = { stream: header[0] === 1 ? 'stdout' : 'stderr', left: header.readUInt32BE(4) };
+      frame = { stream: FRAME_STREAMS[header.readUInt8(0)] ?? 'stderr', left: header.readUInt32BE(4) };
       header = EMPTY;
     }
     return pieces;
@@ -115,5 +122,6 @@ export async function* demultiplex(
   isTerminal: boolean,
 ): AsyncIterable<readonly [OutputStream, Buffer]> {
   const split = frameSplitter(isTerminal);
-  for await (const chunk of source) yield* split(chunk);
+  for await (const chunk of source)
+    for (const [stream, piece] of split(chunk)) yield [stream === 'engine' ? 'stderr' : stream, piece];
 }

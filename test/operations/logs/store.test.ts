@@ -98,6 +98,32 @@ test.each([
   expect(numbers(0, 20).filter(isInGap((await rig.search()).gaps))).toEqual(missing);
 });
 
+test.each([
+  ['ends', [log(0, 0, { isFinal: true })]],
+  ['is removed', []],
+  ['continues', [log(30, 31)]],
+])('the unread lines of an emptied log lie in a gap when it %s', async (_, logs) => {
+  const rig = new Rig();
+  await rig.collect(10, [log(0, 10)]);
+  await rig.collect(20, [log(0, 0)]);
+  await rig.collect(30, logs);
+  expect(numbers(0, 30).filter(isInGap((await rig.search()).gaps))).toEqual(numbers(10, 30));
+});
+
+test('a damaged log is retried while its task runs, and then ends in a gap', async () => {
+  async function* read(since) {
+    yield* log(0, 10).read(since);
+    throw new BeltError('engine', 'invalid character', { reason: 'damaged' });
+  }
+  const rig = new Rig();
+  expect(await rig.collect(20, [log(0, 0, { read })])).toEqual({ 'services/web': 'invalid character' });
+  expect(await rig.collect(30, [log(0, 0, { read, isFinal: true })])).toEqual({});
+
+  const { texts, gaps } = await rig.search();
+  expect(texts).toEqual(numbers(0, 10));
+  expect(numbers(10, 30).every(isInGap(gaps))).toBe(true);
+});
+
 test('a gap does not count towards --lines', async () => {
   const rig = new Rig();
   await rig.collect(10, [log(0, 10)]);
