@@ -68,10 +68,12 @@ describe.skipIf(skipReason !== null)('logs', { timeout: 900_000 }, () => {
   });
 
   test('live: a damaged log file is a failure, and no line of the service', async () => {
-    await createService('torn', '--constraint node.role==manager --log-driver json-file', 'echo intact; sleep 99999');
-    await eventually('the task runs', async () => (await cluster.tried('service logs torn')).stdout.includes('intact'));
-    const file = '$(docker inspect -f {{.LogPath}} $(docker ps -qf name=torn))';
-    await cluster.inside('mg0', `{ head -c 64 /dev/zero; echo; } >>${file}`);
+    const flags = '--constraint node.role==manager --log-driver json-file';
+    await createService('torn', flags, 'echo intact; echo lost; sleep 99999');
+    await eventually('the task runs', async () => (await cluster.tried('service logs torn')).stdout.includes('lost'));
+    const zeroSecondLine = `file=$(docker inspect -f {{.LogPath}} $(docker ps -qf name=torn))
+      dd if=/dev/zero of=$file bs=1 count=20 seek=$(head -1 $file | wc -c) conv=notrunc`;
+    await cluster.inside('mg0', zeroSecondLine);
 
     const { code, stdout, stderr } = await cluster.tried('service logs torn --since 1h');
     expect(stdout).toMatch(/^torn\S+ \| intact\n$/);
