@@ -5,6 +5,7 @@ import { within } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
 import { type LiveService, shortName } from '../../planning/stacks/live.ts';
+import { startsNewTasksFirst } from '../../planning/stacks/routed.ts';
 import type { DeploymentWatch, ServiceProblem, StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
@@ -121,7 +122,9 @@ async function explain(
   const describe = (problem: ServiceProblem): Promise<string[]> => {
     const { Spec } = services.find((service) => shortName(service.Spec) === problem.service) ?? {};
     const constraints = Spec?.TaskTemplate.Placement?.Constraints ?? [];
-    return diagnose(swarm, problem, { node: names.get(problem.task?.NodeID ?? ''), constraints, signal: ws.signal });
+    const node = names.get(problem.task?.NodeID ?? '');
+    const startsFirst = Spec !== undefined && startsNewTasksFirst(Spec);
+    return diagnose(swarm, problem, { node, constraints, startsFirst, signal: ws.signal });
   };
   const outcomes = await runAll(problems.slice(0, DIAGNOSED_MAX), describe, {
     limit: DIAGNOSED_MAX,

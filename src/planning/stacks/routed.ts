@@ -167,6 +167,8 @@ export const isRoutingField = (key: string): boolean =>
 
 const orderOf = (config: unknown): string | undefined => (config as { Order?: string } | undefined)?.Order || undefined;
 
+export const startsNewTasksFirst = (spec: LiveSpec): boolean => orderOf(spec['UpdateConfig']) === 'start-first';
+
 /** Why a new task cannot run beside the old one, or null. */
 function whyStopFirst(spec: LiveSpec): string | null {
   const { ContainerSpec, Placement } = spec.TaskTemplate;
@@ -200,6 +202,6 @@ export function routingGap(live: LiveSpec, wanted: LiveSpec, { restarts }: { res
 
   const update = wanted['UpdateConfig'] as { Parallelism?: number } | undefined;
   const atOnce = update === undefined ? 1 : update.Parallelism || Number.POSITIVE_INFINITY;
-  if (!restarts || orderOf(update) === 'start-first' || (live.Mode.Replicated?.Replicas ?? 1) > atOnce) return null;
+  if (!restarts || startsNewTasksFirst(wanted) || (live.Mode.Replicated?.Replicas ?? 1) > atOnce) return null;
   return `requests wait while it restarts, because ${whyStopFirst(wanted) ?? 'its order is stop-first'}`;
 }

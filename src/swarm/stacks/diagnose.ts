@@ -11,6 +11,9 @@ import { demultiplex, openEngineStream } from '../services/engine-stream.ts';
 import { quotation } from '../../hint.ts';
 
 const UNHEALTHY = 'the health check failed';
+/** Docker reports such a task as running for a moment, and a start-first update may act on that. */
+const STOPPED_PREDECESSOR =
+  'The container exited with 0, so Docker may have stopped the old task too. To prevent that, exit with 143 after SIGTERM.';
 const DIAGNOSIS_MS = 8_000;
 const LOG = { lines: 10, characters: 4_000, width: 300 } as const;
 
@@ -31,11 +34,19 @@ const oneLine = (text: string): string =>
     .trim()
     .slice(0, 2 * LOG.width);
 
+interface DiagnosisContext {
+  readonly node: string | undefined;
+  readonly constraints: readonly string[];
+  /** Whether the task was to replace another one, which keeps running until then. */
+  readonly startsFirst?: boolean;
+  readonly signal: AbortSignal;
+}
+
 /** Describes a problem in a few lines. Never rejects: what a node does not answer in time is left out. */
 export async function diagnose(
   swarm: Swarm,
   { service, reason, task }: ServiceProblem,
-  context: { readonly node: string | undefined; readonly constraints: readonly string[]; readonly signal: AbortSignal },
+  context: DiagnosisContext,
 ): Promise<string[]> {
   const { node, constraints } = context;
   const signal = within(DIAGNOSIS_MS, context.signal);
@@ -64,6 +75,7 @@ export async function diagnose(
   return [
     ...(wasUnhealthy ? [`${title}: ${UNHEALTHY}`] : lines),
     ...(details.success ? stateLines(details.output) : []),
+    ...(wasUnhealthy && context.startsFirst ? [STOPPED_PREDECESSOR] : []),
     ...(log.length === 0 ? [] : ['Last log lines:', ...log.map((line) => `| ${line}`)]),
   ];
 }

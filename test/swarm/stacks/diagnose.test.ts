@@ -15,3 +15,17 @@ test.each([
   const lines = await diagnose({}, { service: 'web', reason: 'failed', task }, context);
   expect(lines.join().includes('upgrade --agent node1')).toBe(suggests);
 });
+
+test.each([
+  ['complete', true, true],
+  ['complete', false, false],
+  ['failed', true, false],
+])('an unhealthy task in state %s with start-first %s may stop the old task: %s', async (State, startsFirst, warns) => {
+  const container = { State: { Health: { Log: [{ ExitCode: 1, Output: '' }] } }, HostConfig: {} };
+  const swarm = { endpoint: () => ({}), engineOn: async () => container, connect: () => Promise.reject(new Error()) };
+  const task = { Status: { State, Err: '', ContainerStatus: { ContainerID: 'c' } }, Spec: { ContainerSpec: {} } };
+  const context = { node: 'node1', constraints: [], startsFirst, signal: new AbortController().signal };
+
+  const lines = await diagnose(swarm, { service: 'web', reason: 'failed', task }, context);
+  expect(lines.join().includes('may have stopped the old task')).toBe(warns);
+});
