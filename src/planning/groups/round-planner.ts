@@ -204,7 +204,12 @@ export class RoundPlanner {
     // A new leader has not heard from every node yet, and tasks may still run there. The last stage reports these.
     if (observedMember.node?.status === 'unknown' && observedMember.machine !== 'gone') return false;
     if (!this.#mustStay(observedMember)) return true;
-    this.wait(group, `${riskOf(observedMember)} Pass --force to destroy it anyway.`, null, 'belt apply --force');
+    this.wait(
+      group,
+      `${riskOf(observedMember)} Move the data first (see belt volume move --help), or pass --force to destroy it anyway.`,
+      null,
+      'belt apply --force',
+    );
     return false;
   }
 
