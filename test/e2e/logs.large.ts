@@ -67,21 +67,6 @@ describe.skipIf(skipReason !== null)('logs', { timeout: 900_000 }, () => {
     expect(found).toEqual([lines[159], lines[169]]);
   });
 
-  test('live: a damaged log file is a failure, and no line of the service', async () => {
-    const flags = '--constraint node.role==manager --log-driver json-file';
-    await createService('torn', flags, 'echo intact; echo lost; sleep 99999');
-    await eventually('the task runs', async () => (await cluster.tried('service logs torn')).stdout.includes('lost'));
-    const zeroSecondLine = `file=$(docker inspect -f {{.LogPath}} $(docker ps -qf name=torn))
-      dd if=/dev/zero of=$file bs=1 count=20 seek=$(head -1 $file | wc -c) conv=notrunc`;
-    await cluster.inside('mg0', zeroSecondLine);
-
-    const { code, stdout, stderr } = await cluster.tried('service logs torn --since 1h');
-    expect(stdout).toMatch(/^torn\S+ \| intact\n$/);
-    expect(stderr).toContain('Error grabbing logs');
-    expect(code).not.toBe(0);
-    await cluster.inside('mg0', 'docker service rm torn');
-  });
-
   test('live: following continues after the history, and escapes control characters', async () => {
     await createService('tick', '', 'for i in $(seq 9999); do printf "\\033[2J\\377 $i\\n"; sleep 1; done');
     const following = cluster.begin('service logs -f --since 1h tick');

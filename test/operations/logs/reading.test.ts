@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import { selectsTask } from '../../../src/operations/engines/find-service.ts';
+import { readContainerLog } from '../../../src/operations/logs/container-log.ts';
 import { lineSequence, logTime } from '../../../src/operations/logs/log-line.ts';
 import { ALL_LINES, parseLogQuery, readLogQuery } from '../../../src/operations/logs/log-query.ts';
 import { mergeLogs } from '../../../src/operations/logs/merge-logs.ts';
@@ -66,6 +67,21 @@ test('lines with equal or falling times keep their order', () => {
   const lines = ['999999999', '999999999', '000000000'].map((ns) => ({ time: `2030-01-01T00:00:00.${ns}Z` }));
   const times = lines.map(lineSequence({})).map(({ time }) => time.slice(17));
   expect(times).toEqual(['00.999999999Z', '01.000000000Z', '01.000000001Z']);
+});
+
+test("the engine's error within a log is a failure, and no line of the service", async () => {
+  const frame = (stream, text) => Buffer.from([stream, 0, 0, 0, 0, 0, 0, text.length, ...Buffer.from(text)]);
+  const body = Buffer.concat([frame(1, `${logTime(NOW)} intact\n`), frame(3, 'Error grabbing logs: invalid\n')]);
+  const swarm = { relay: async () => ({ status: 200, body }) };
+  const container = { name: 'web.1', node: 'node1', path: '', task: { ID: 'a', Spec: { ContainerSpec: {} } } };
+
+  const texts = [];
+  const read = async () => {
+    for await (const lines of readContainerLog(swarm, container, { tail: 10, signal: new AbortController().signal }))
+      texts.push(...lines.map(({ text }) => text));
+  };
+  await expect(read()).rejects.toMatchObject({ code: 'engine', reason: 'damaged', machine: 'node1' });
+  expect(texts).toEqual(['intact']);
 });
 
 test('merges overlapping parts in order, with each line once', async () => {
