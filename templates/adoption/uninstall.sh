@@ -12,6 +12,13 @@ for unit in belt-agent.service belt-mesh.service; do
 done
 ip link delete dev belt0 2>/dev/null || :
 nft delete table inet belt 2>/dev/null || :
+# The routes of the proxy for domains are in memory. Without the agent, systemd must restore them after a reboot.
+if [ -e /run/belt-proxy/routes.yml ]; then
+  install -d -m 700 /var/lib/belt-proxy
+  install -m 600 /run/belt-proxy/routes.yml /var/lib/belt-proxy/routes.yml
+  mkdir -p /etc/tmpfiles.d
+  echo 'C /run/belt-proxy - - - - /var/lib/belt-proxy' >/etc/tmpfiles.d/belt-proxy.conf
+fi
 keep_limits={{keep_limits}}
 [ -n "$keep_limits" ] || rm -f /etc/sysctl.d/60-belt.conf
 rm -rf /var/lib/belt /var/cache/belt /var/cache/belt-restic /opt/belt /etc/belt

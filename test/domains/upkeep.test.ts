@@ -1,5 +1,5 @@
 /** The decisions behind proxies, records, certificates and their health. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
@@ -23,7 +23,7 @@ import {
   withOrderFailed,
 } from '../../src/planning/domains/renewal.ts';
 import { planRecreate } from '../../src/planning/recovery/recreate-plan.ts';
-import { AgentFiles } from '../../src/swarm-agent/identity/files.ts';
+import { AgentFiles, writeText } from '../../src/swarm-agent/identity/files.ts';
 import { loadProxyConfig, saveProxyConfig } from '../../src/swarm-agent/proxy/config-files.ts';
 
 const HOUR = 3_600_000;
@@ -59,6 +59,17 @@ describe('proxy nodes', () => {
 
     writeFileSync(files.paths.proxy, 'damaged');
     expect(loadProxyConfig(files)).toBeNull();
+  });
+
+  test('drop the routes that a detached cluster has left for the next boot', () => {
+    const root = mkdtempSync(path.join(tmpdir(), 'belt-proxy-'));
+    onTestFinished(() => rmSync(root, { recursive: true }));
+    const files = new AgentFiles(root);
+    const left = [path.join(files.paths.detachedRoutes, 'routes.yml'), files.paths.detachedRoutesRule];
+    for (const file of left) writeText(file, 'earlier');
+
+    saveProxyConfig(files, packProxyConfig({ routes: [], certificates: [], thumbprint: '' }, 1_000));
+    expect(left.filter(existsSync)).toEqual([]);
   });
 });
 

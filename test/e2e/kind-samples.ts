@@ -52,7 +52,7 @@ export const SAMPLES = {
       );
       expect(cluster.rig.pebble.orders()).toBe(1);
     },
-    detached: 'no certificate is renewed',
+    detached: 'certificates are no longer renewed',
   },
 
   'DNS records': {

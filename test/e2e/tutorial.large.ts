@@ -7,7 +7,7 @@ import { ZONE } from '../domains/knot.ts';
 import { Reader, sectionsOf, Terminal } from '../tutorial.ts';
 import { StockSite } from '../vm/stock/site.ts';
 import { asOneSession } from './one-session.ts';
-import { skipReason } from './stage.ts';
+import { skipReason, until } from './stage.ts';
 import { buildTutorialImages } from './tutorial-images.ts';
 
 const SECTIONS = sectionsOf('docs/tutorials/application.md');
@@ -135,4 +135,14 @@ describe.skipIf(skipReason !== null)('the application tutorial', () => {
         await BEFORE[heading]?.();
         await reader.follow(text);
       });
+
+  test('the shop still answers after a detached server reboots', async ({ onTestFailed }) => {
+    onTestFailed(() => site.printLogs(manager));
+    await site.servers.run(manager, 'sync');
+    await site.servers.kill(manager);
+    await site.servers.start(manager);
+
+    const answers = async () => (await you.run(`curl -m 20 https://shop.${ZONE}`)).output.includes('Orders: tea');
+    await until('the shop answers', 600_000, answers);
+  });
 });

@@ -27,6 +27,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
 import { unfinishedIn, describeUnfinished } from '../../swarm/records/unfinished.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
+import { readStoreIndex, stacksWithValues } from '../../swarm/stacks/variables.ts';
 import { readWorkload } from '../../swarm/tasks/read-workload.ts';
 import { waitingHolds, settleHolds } from '../../swarm/volumes/holds.ts';
 import { readSshKey } from '../../workspace/access/ssh-key.ts';
@@ -105,6 +106,10 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
   const cpus = new Map(workload.nodes.map(({ id, arch }) => [id, arch]));
   const { record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status === 'ready' });
   const warnings = [...detachWarnings(view), ...forgottenData(record)];
+  for (const stack of stacksWithValues(await readStoreIndex(swarm)))
+    warnings.push(
+      `Only belt can read the stored variables of stack ${stack}. To save them, run: belt stack env ls --show-values --stack ${stack}`,
+    );
   for (const { detach } of KINDS) warnings.push(...((await detach?.(ws, swarm)) ?? []));
 
   return {

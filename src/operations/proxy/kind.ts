@@ -38,10 +38,15 @@ export const domainRoutes: ResourceKind = {
     pending: async (ws, swarm) => (await lifecycle()).unservedDomains(ws, swarm),
   },
   removal: null,
-  detach: async (_ws, swarm) =>
-    (await proxyRecord.value(swarm)).isEnabled
-      ? ['The proxy keeps its routes only until its node reboots, and no certificate is renewed. Replace it first.']
-      : [],
+  async detach(_ws, swarm) {
+    if (!(await proxyRecord.value(swarm)).isEnabled) return [];
+
+    const ends = (await certificatesRecord.read(swarm)).flatMap(({ issued }) => issued?.notAfter ?? []);
+    const deadline = ends.length === 0 ? 'they expire' : new Date(Math.min(...ends)).toISOString().slice(0, 10);
+    return [
+      `The proxy keeps its routes, but its certificates are no longer renewed. Replace it before ${deadline}. To free its ports, run: docker stack rm belt-proxy`,
+    ];
+  },
   release: async () => ({ plan: (await import('./release.ts')).planDomainRelease }),
   beforeRemoval: null,
   duties: [

@@ -73,6 +73,9 @@ export function agentPaths(root: string) {
     proxy: join(state, 'proxy'),
     proxyKey: join(state, 'pki/proxy.key'),
     proxyRoutes: join(root, '/run/belt-proxy/routes.yml'),
+    /** What restores the routes at boot on a host that belt has left. See templates/adoption/uninstall.sh. */
+    detachedRoutes: join(root, '/var/lib/belt-proxy'),
+    detachedRoutesRule: join(root, '/etc/tmpfiles.d/belt-proxy.conf'),
     pid: join(state, 'agent.pid'),
   } as const;
 }
@@ -220,6 +223,12 @@ export class AgentFiles {
 
   wipeProxy(): void {
     for (const path of [this.paths.proxy, this.paths.proxyKey, this.paths.proxyRoutes]) this.remove(path);
+    this.wipeDetachedRoutes();
+  }
+
+  wipeDetachedRoutes(): void {
+    this.remove(this.paths.detachedRoutesRule);
+    this.remove(this.paths.detachedRoutes);
   }
 
   /** Reads a file whose format is at version 1. */

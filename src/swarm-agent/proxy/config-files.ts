@@ -50,4 +50,6 @@ export function saveProxyConfig(files: AgentFiles, config: ProxyConfig): void {
   // Traefik comes first, so that a full disk does not withhold a renewed certificate.
   publish(files, config);
   writeText(files.paths.proxy, sealerOf(files).seal(PURPOSE, JSON.stringify(config)));
+  // On a host that was adopted again, the earlier cluster's routes would replace these at the next boot.
+  files.wipeDetachedRoutes();
 }

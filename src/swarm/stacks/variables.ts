@@ -36,6 +36,13 @@ function revisionsOf(index: StoreIndex, stack: string): Config[] {
 const guardOf = (index: StoreIndex, stack: string): Config | undefined =>
   index.find(({ Spec }) => Spec.Name === guardName(stack));
 
+/** The stacks that have values, and not only answers. */
+export const stacksWithValues = (index: StoreIndex): string[] =>
+  index.flatMap(({ Spec }) => {
+    const stack = Spec.Labels[VARIABLES_LABEL] ?? '';
+    return Spec.Name === guardName(stack) ? stack : [];
+  });
+
 const sealerOf = (key: Buffer): Sealer => createSealer(createHmac('sha256', key).update('stack variables').digest());
 
 /** Throws `state_newer` if the stack has variables that cannot be read. */
