@@ -77,13 +77,18 @@ export function mountChanges(file: StackFile, specs: readonly LiveSpec[]): Mount
  */
 export function movedMountWarnings(file: StackFile, specs: readonly LiveSpec[]): string[] {
   const wanted = wantedMounts(file, { withReadOnly: true });
+  // A pre_start step gets the mounts of its service only later.
+  const staying = specs.filter((spec) => {
+    const service = shortName(spec);
+    return Object.hasOwn(file.services, service) && extensionOf(file.services[service]).owner === undefined;
+  });
 
-  return specs.flatMap((spec) =>
+  return staying.flatMap((spec) =>
     mountsOf(spec).flatMap(({ Source, Target, ReadOnly, VolumeOptions }) => {
       const service = shortName(spec);
       const name = cleanPath(Source);
       const target = cleanPath(Target);
-      if (ReadOnly || !Object.hasOwn(file.services, service) || !wanted.some((one) => one.name === name)) return [];
+      if (ReadOnly || !wanted.some((one) => one.name === name)) return [];
 
       const own = wanted.filter((one) => one.service === service);
       const successor = own.find((one) => one.target === target);

@@ -113,6 +113,13 @@ test.each([
   expect(movedMountWarnings(file, [deployed('shop_data')])).toEqual([]);
 });
 
+test('a pre_start step keeps the mounts of its service', () => {
+  const file = fileWith('shop_data');
+  file.services.step = extended({ volumes: [] }, { owner: 'db' });
+
+  expect(movedMountWarnings(file, [{ ...deployed('shop_data'), Name: 'store_step' }])).toEqual([]);
+});
+
 test('a new volume names unused data with the same key', () => {
   const unusedWith = (services) =>
     newVolumes('shop', fileWith('store_data'), ['store_data'], viewWith(services))[0].unused;
