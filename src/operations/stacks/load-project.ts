@@ -87,9 +87,9 @@ async function askOverride(
   return undefined;
 }
 
-/** An error that also occurs with the local `.env` has another cause, unless both sources lack the same variable. */
-const mayConcernVariables = ({ message }: BeltError, local: LoadedProject | BeltError): boolean =>
-  !isBeltError(local) || local.message !== message || /(required|environment) variable/.test(message);
+/** Whether the files require a variable that has no value. */
+const lacksVariable = ({ mentioned }: VariableUsage, values: Values): boolean =>
+  [...mentioned].some(([name, { isOptional }]) => !isOptional && !values.has(name));
 
 /** Adds to a `config` error that the local `.env` was not read. */
 export function withStoredHint(stack: string, error: unknown): unknown {
@@ -148,8 +148,10 @@ export async function loadProject(
     warnOfLocalEnvFiles(ws, envFiles);
     await refuseUnsafeValues(ws, chosen, { ...facts, folder, unparsed: written.unparsed });
     const loaded = await readCompose(ws, chosen).catch(failureIn);
-    if (isBeltError(loaded)) throw mayConcernVariables(loaded, local) ? withStoredHint(stack, loaded) : loaded;
-    return { ...facts, loaded };
+    if (!isBeltError(loaded)) return { ...facts, loaded };
+
+    // A project that also fails with the local .env, although no variable is missing, has another fault.
+    throw isBeltError(local) && !lacksVariable(usage, chosen.stored.values) ? loaded : withStoredHint(stack, loaded);
   }
 
   warnOfSharedDotEnv(ws, request, usage, folder);

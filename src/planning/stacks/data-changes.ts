@@ -1,6 +1,4 @@
 /** Compares the mounts of a release with those of the whole cluster: second writers, switches, moves and new volumes. */
-import { posix } from 'node:path';
-
 import { cmd } from '../../errors.ts';
 import { hasData, itemOn, servicesUsing, type VolumeView } from '../volumes/locate.ts';
 import { type DataProblem, whyNoHome } from '../volumes/rules.ts';
@@ -98,7 +96,7 @@ export function movedMountWarnings(file: StackFile, specs: readonly LiveSpec[]):
         return `Service ${service} no longer mounts ${describeData(name)} at ${target}${elsewhere}. If it still uses ${target}, it starts without its data, and what it writes there is lost.`;
       }
 
-      const before = posix.resolve('/', String(VolumeOptions?.['Subpath'] ?? ''));
+      const before = normalSubpath(String(VolumeOptions?.['Subpath'] ?? ''));
       const after = subpathOf(file, successor);
       if (successor.name !== name || before === after) return [];
       return `Service ${service} mounts the subpath ${after} of ${describeData(name)} at ${target} instead of ${before}, so it starts with other data.`;
@@ -106,10 +104,16 @@ export function movedMountWarnings(file: StackFile, specs: readonly LiveSpec[]):
   );
 }
 
+/** `./pg/` becomes `/pg`. */
+function normalSubpath(subpath: string): string {
+  const names = subpath.split('/').filter((name) => name !== '' && name !== '.');
+  return `/${names.join('/')}`;
+}
+
 function subpathOf({ services }: StackFile, { service, target }: WritableMount): string {
   const subpaths = Object.entries(extensionOf(services[service]).extras?.['volumes.volume.subpath'] ?? {});
   const [, subpath = ''] = subpaths.find(([path]) => cleanPath(path) === target) ?? [];
-  return posix.resolve('/', unescaped(subpath));
+  return normalSubpath(unescaped(subpath));
 }
 
 const nodesWith = (name: string, { hosts, workload }: VolumeView): string[] =>
