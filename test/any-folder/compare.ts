@@ -59,6 +59,9 @@ export function compareFolders({ driver, settings = '', env = {}, deploy }) {
     switchTo(null);
     await site.done('cluster import alice.age --yes');
     save('imported');
+
+    // `volume restore latest` reads a directory that another folder has chosen. Consent is stored outside the folder.
+    if (deploy) await site.done('cluster config --trust --yes');
   }, 900_000);
 
   afterAll(async () => {

@@ -150,7 +150,7 @@ export const ROWS = {
   'volume ls': run('', ENGINE),
   'volume move': plan('shop_data node3', ENGINE),
   'volume backup': plan('', ENGINE),
-  'volume restore': plan('shop_data BACKUPS --overwrite', ENGINE),
+  'volume restore': plan('shop_data latest --overwrite', ENGINE),
   'volume rm': plan('shop_data --node node1', { ...ENGINE, exit: 5 }),
   'disk ls': run(),
   'disk use': plan('shop_data node1', { exit: 1 }),
