@@ -51,12 +51,8 @@ export const command = defineCommand({
   },
 });
 
-function show(
-  ui: Ui,
-  { status, problems, storage, services, volumeBackups, backups, controller, isEngineStopped }: SwarmReport,
-  now: number,
-  isWide: boolean,
-): void {
+function show(ui: Ui, report: SwarmReport, now: number, isWide: boolean): void {
+  const { status, storage, services, volumeBackups, backups, controller } = report;
   for (const line of statusLines(status, now)) ui.text(line);
   if (backups !== null) ui.text(backupsLine(backups, now));
   for (const line of volumeBackups === null ? [] : volumeBackupLines(volumeBackups, now)) ui.text(line);
@@ -78,17 +74,17 @@ function show(
     'DISK LEFT': { figure: ({ name }) => bytesText(storage[name]?.free) },
     ...(isWide ? raft : {}),
   });
-  showProblems(ui, { status, problems, isEngineStopped });
+  showProblems(ui, report);
 }
 
 /** Services are listed above the table, and the leader's warnings name the unreachable managers. */
-function showProblems(ui: Ui, report: Pick<SwarmReport, 'status' | 'problems' | 'isEngineStopped'>): void {
-  const { status, problems, isEngineStopped } = report;
+function showProblems(ui: Ui, { status, problems, awaitedWorkers, isEngineStopped }: SwarmReport): void {
   for (const warning of status.warnings) ui.warn(warning);
 
   const down = problems.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
   const workers = down.filter((name) => !status.managers.some((manager) => manager.name === name));
   if (workers.length > 0) ui.warn(`Unreachable workers: ${compressNames(workers)}. Run: belt doctor`);
+  if (awaitedWorkers.length > 0) ui.warn(`The new leader has not heard from ${compressNames(awaitedWorkers)} yet`);
 
   const shown = ['swarm', 'node', 'service'];
   if (!isEngineStopped) shown.push('docker');

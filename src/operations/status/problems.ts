@@ -4,6 +4,7 @@ import { shellLine, type CheckResult, type Problem, warning } from '../../planni
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import type { AgentProblem } from '../../schemas/agent-problem.ts';
 import { OTHER } from '../../planning/problems/former-ids.ts';
+import { readAbsentWorkers } from './absent-workers.ts';
 import { fromOldAgent } from './old-agents.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
@@ -83,16 +84,14 @@ const agentCheck: ProblemCheck = {
 
 const nodeCheck: ProblemCheck = {
   scopes: ['node'],
-  async run({ swarm, status: { workers, managers } }) {
-    const nodes = workers.ready < workers.total ? (await swarm.cluster('cluster.nodes', {})).nodes : [];
-    const down = [
-      ...managers.filter(({ status }) => status === 'unreachable'),
-      ...nodes.filter(({ role, status }) => role === 'worker' && status !== 'ready'),
-    ];
+  async run({ read, status: { managers } }) {
+    const { down, unknown } = await read(readAbsentWorkers);
+    const unreachable = managers.flatMap(({ name, status }) => (status === 'unreachable' ? name : []));
     return {
-      problems: down.map(({ name }) =>
+      problems: [...unreachable, ...down].map((name) =>
         warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
       ),
+      unknown: unknown.map((name) => `node/${name}`),
     };
   },
 };

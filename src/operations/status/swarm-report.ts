@@ -15,6 +15,7 @@ import { isInScope, type Problem, problemLine } from '../../planning/problems/pr
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
 import { isEngineStopped, readServices } from '../engines/problems.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
+import { awaitWorkers, readAbsentWorkers } from './absent-workers.ts';
 import { findProblems } from './find-problems.ts';
 import { problemsOfAgents, readManagerHealths } from './problems.ts';
 import { readBackups, readVolumeBackups } from '../backup-schedules/problems.ts';
@@ -29,6 +30,8 @@ export interface SwarmReport {
   readonly status: CallResult<'cluster.status'>;
   readonly warnings: readonly string[];
   readonly problems: readonly Problem[];
+  /** The workers that a new leader has not heard from, and that may still reconnect. */
+  readonly awaitedWorkers: readonly string[];
   /** The disk space of each manager that reports it, by name. */
   readonly storage: Readonly<Record<string, Storage>>;
   /** Null if no node has an engine. */
@@ -43,15 +46,17 @@ export interface SwarmReport {
   readonly controller: ControllerStatus | null;
 }
 
-function withStatus<T>(ws: WorkspaceView, act: (context: CheckContext) => Promise<T>): Promise<T> {
+function withStatus<T>(ws: WorkspaceView, act: (look: () => Promise<CheckContext>) => Promise<T>): Promise<T> {
   const cluster = ws.cluster();
-  return withSwarm(ws, cluster, async (swarm) => {
+  return withSwarm(ws, cluster, (swarm) => {
     swarm.followManagers();
-    const status = await swarm.cluster('cluster.status', {}).catch(async (error: unknown) => {
-      const answers = await swarm.healths(Object.keys(cluster.state.machines));
-      throw expiredCertificatesError(ws, answers) ?? withStoppedManagerProblems(answers, error);
+    return act(async () => {
+      const status = await swarm.cluster('cluster.status', {}).catch(async (error: unknown) => {
+        const answers = await swarm.healths(Object.keys(cluster.state.machines));
+        throw expiredCertificatesError(ws, answers) ?? withStoppedManagerProblems(answers, error);
+      });
+      return checkContext({ ws, swarm, status, isThorough: false });
     });
-    return act(checkContext({ ws, swarm, status, isThorough: false }));
   });
 }
 
@@ -64,7 +69,8 @@ async function readSummary({ status, read }: CheckContext): Promise<Summary> {
 
 /** Throws `no_quorum` if the managers have lost quorum. */
 export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
-  return withStatus(ws, async (context) => {
+  return withStatus(ws, async (look) => {
+    const context = await awaitWorkers(look, ws.signal);
     const { status, read } = context;
     const { problems } = await findProblems(context);
 
@@ -76,6 +82,7 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
       ...(await readSummary(context)),
       isEngineStopped: isEngineStopped(await read(readServices)),
       problems,
+      awaitedWorkers: (await read(readAbsentWorkers).catch(() => null))?.unknown ?? [],
       warnings: [...status.warnings, ...problems.filter(({ id }) => !isInScope(id, NOT_WARNINGS)).map(problemLine)],
       volumeBackups: await read(readVolumeBackups).catch(() => null),
       backups: await read(readBackups).catch(() => null),
@@ -128,7 +135,7 @@ export async function watchSwarm(
   const unlinked = ws.with({ link: undefined });
   for (let last = summarizeSwarm(initial); ; ) {
     await sleep(POLL_MS, undefined, { signal: ws.signal });
-    const now = await withStatus(unlinked, readSummary).then(
+    const now = await withStatus(unlinked, (look) => look().then(readSummary)).then(
       summarizeSwarm,
       (error: unknown) => failureIn(error).message,
     );

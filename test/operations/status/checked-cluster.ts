@@ -7,17 +7,10 @@ import { checkContext } from '../../../src/workspace/problem-check.ts';
 const STATUS = { workers: { ready: 0, total: 0 }, managers: [], warnings: [], engines: null, backup: null };
 
 /** A record that is an error cannot be read. */
-export function observe({
-  status = {},
-  records = {},
-  services = [],
-  data = [],
-  healths = [],
-
-  now = 0,
-}) {
+export function observe({ status = {}, records = {}, services = [], data = [], healths = [], nodes = [], now = 0 }) {
   const cluster = async (call, { name }) => {
     if (call === 'cluster.journal') return { entries: [] };
+    if (call === 'cluster.nodes') return { nodes };
     if (records[name] instanceof Error) throw records[name];
     return { text: name in records ? JSON.stringify(records[name]) : null, revision: 1, now };
   };

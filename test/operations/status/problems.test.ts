@@ -54,6 +54,15 @@ const partial = (last) => backups({ last, problem: 'partial', partialAt: NOW });
 const FAILING = backups({ problem: 'access denied' });
 const WORKING = backups({ last: lacking() });
 
+test('an election neither reports nor resolves a worker that the new leader has not heard from', async () => {
+  const workers = (...statuses) => ({
+    status: { workers: { ready: statuses.filter((one) => one === 'ready').length, total: statuses.length } },
+    nodes: statuses.map((status, index) => ({ name: `node${index + 1}`, role: 'worker', status })),
+  });
+  const states = [workers('down', 'ready'), workers('unknown', 'unknown'), workers('down', 'ready'), workers('ready')];
+  expect(await noticesOf(states)).toEqual(['+node/node1', '', '', '-node/node1']);
+});
+
 test('each job has its own notice, which only a successful run or its removal resolves', async () => {
   const states = [{ a: 'exit 2', b: null }, { a: 'exit 3', b: 'exit 2' }, { a: undefined, b: null }, {}];
   expect(await noticesOf(states.map(jobs))).toEqual(['+job/a', '+job/b', '-job/b', '-job/a']);
