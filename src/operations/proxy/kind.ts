@@ -41,7 +41,8 @@ export const domainRoutes: ResourceKind = {
   async detach(_ws, swarm) {
     if (!(await proxyRecord.value(swarm)).isEnabled) return [];
 
-    const ends = (await certificatesRecord.read(swarm)).flatMap(({ issued }) => issued?.notAfter ?? []);
+    const [sites, { own }] = await Promise.all([certificatesRecord.read(swarm), proxyKeysRecord.value(swarm)]);
+    const ends = [own, ...sites.map(({ issued }) => issued)].flatMap((certificate) => certificate?.notAfter ?? []);
     const deadline = ends.length === 0 ? 'they expire' : new Date(Math.min(...ends)).toISOString().slice(0, 10);
     return [
       `The proxy keeps its routes, but its certificates are no longer renewed. Replace it before ${deadline}. To free its ports, run: docker stack rm belt-proxy`,
