@@ -120,10 +120,11 @@ async function explain(
   names: ReadonlyMap<string, string>,
 ): Promise<string[]> {
   const describe = (problem: ServiceProblem): Promise<string[]> => {
-    const { Spec } = services.find((service) => shortName(service.Spec) === problem.service) ?? {};
+    const { Spec, UpdateStatus } = services.find((service) => shortName(service.Spec) === problem.service) ?? {};
     const constraints = Spec?.TaskTemplate.Placement?.Constraints ?? [];
     const node = names.get(problem.task?.NodeID ?? '');
-    const startsFirst = Spec !== undefined && startsNewTasksFirst(Spec);
+    // A new service has no update status, and no old task.
+    const startsFirst = Spec !== undefined && UpdateStatus != null && startsNewTasksFirst(Spec);
     return diagnose(swarm, problem, { node, constraints, startsFirst, signal: ws.signal });
   };
   const outcomes = await runAll(problems.slice(0, DIAGNOSED_MAX), describe, {

@@ -70,3 +70,35 @@ test.each([
   await awaitStack(ws, swarm, 'shop', { observe: () => verdict }, { deadline: 0, title: '' });
   expect(events.at(-1)).toMatchObject({ event: 'end', ...expected });
 });
+
+test.each([
+  [undefined, false],
+  [{ State: 'updating' }, true],
+])(
+  'an unhealthy task that exits with 0 during update %j may have stopped an old one: %s',
+  async (UpdateStatus, warns) => {
+    const ws = {
+      signal: new AbortController().signal,
+      ports: Date,
+      during: (_kind, _title, _total, act) => act(vi.fn()),
+    };
+    const swarm = {
+      ...withoutServices,
+      cluster: async () => ({ nodes: [{ dockerId: 'node1', name: 'node1', status: 'ready' }] }),
+      endpoint: () => null,
+      engineOn: async () => ({ State: { Health: { Log: [{ ExitCode: 1, Output: '' }] } }, HostConfig: {} }),
+    };
+    const web = liveService('web', { UpdateStatus });
+    const services = [{ ...web, Spec: { ...web.Spec, UpdateConfig: { Order: 'start-first' } } }];
+    const known = { before: { services, tasks: [] }, observedAt: performance.now() };
+    const task = {
+      ...liveTask('a', 'complete'),
+      Status: { State: 'complete', Err: '', ContainerStatus: { ContainerID: 'c' } },
+    };
+    const watch = { observe: () => ({ state: 'failed', problems: [{ service: 'web', reason: 'failed', task }] }) };
+
+    const report = (await awaitStack(ws, swarm, 'shop', watch, { deadline: 0, title: '', known })).problems.join();
+    expect(report).toContain('the health check failed');
+    expect(report.includes('may have stopped the old task')).toBe(warns);
+  },
+);
