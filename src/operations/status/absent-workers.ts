@@ -31,7 +31,10 @@ export async function awaitWorkers(
 ): Promise<CheckContext> {
   const lookAtWorkers = async (): Promise<{ context: CheckContext; isKnown: boolean }> => {
     const context = await look();
-    return { context, isKnown: await knowsAllWorkers(context) };
+    const isKnown = await knowsAllWorkers(context);
+    // The next look would otherwise get the same answers.
+    if (!isKnown) context.ws.choice.link?.reads.end();
+    return { context, isKnown };
   };
   const { context } = await pollUntil(lookAtWorkers, ({ isKnown }) => isKnown, { ...RECONNECTION, pace }, signal);
   return context;

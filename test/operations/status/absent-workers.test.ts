@@ -2,19 +2,24 @@ import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import { awaitWorkers } from '../../../src/operations/status/absent-workers.ts';
+import { CommandLink } from '../../../src/swarm/client/command-link.ts';
 import { checkContext } from '../../../src/workspace/problem-check.ts';
 
 /** Each look has the leader's count of ready workers, and its next answer about both. The last look repeats. */
 async function awaited(...looks) {
   let now = 0;
   const pace = { now: () => now, sleep: async (ms) => void (now += ms) };
+  using link = new CommandLink();
+  link.reads.begin();
   const look = async () => {
-    const [ready, statuses] = looks.length > 1 ? looks.shift() : looks[0];
+    // A command gets its first answers again for as long as it shares its reads.
+    if (!link.reads.isOpen && looks.length > 1) looks.shift();
+    const [ready, statuses] = looks[0];
     const cluster = async () => {
       if (statuses instanceof Error) throw statuses;
       return { nodes: statuses.map((status, index) => ({ name: `node${index}`, role: 'worker', status })) };
     };
-    const ws = { home: { folder: '/nowhere' }, clusterName: 'shop' };
+    const ws = { home: { folder: '/nowhere' }, clusterName: 'shop', choice: { link } };
     return checkContext({ ws, swarm: { cluster }, status: { workers: { ready, total: 2 } }, isThorough: false });
   };
   const { status } = await awaitWorkers(look, new AbortController().signal, pace);
