@@ -193,7 +193,8 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
           victim === DOCKERD
             ? ((await session.dockerNodes('mg0')).find((row) => / Leader$/.test(row))?.split(' ')[0] ?? '')
             : ((await session.nodes()).find((node) => node.managerStatus === 'leader')?.name ?? '');
-        await killedDuring(line, leader, victim, roleIs(role));
+        // node1 may be the leader, and its engine stops answering about nodes as soon as it is demoted.
+        await killedDuring(line, leader, victim, `${roleIs(role)} || ${MOMENT.worksOnly}`);
         await agreed(managers, workers);
       }
     });
