@@ -100,7 +100,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
   const MANAGERS = ['mg0', 'mg1', 'mg2'];
 
   /** Runs the line with somebody in wait; says how the first try ended. The second must end well. */
-  async function killedDuring(line: string, machine: string, victim: Victim, moment: string): Promise<void> {
+  async function killedDuring(line: string, machine: string, victim: Victim, moment: string, repair?): Promise<void> {
     await lieInWait(machine, victim, moment);
     const started = Date.now();
     const first = await session.tried(line);
@@ -120,6 +120,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         ).stdout,
       );
     expect(killed.code, `${victim.unit} of ${machine} was not there to be killed`).toBe(0);
+    await repair?.();
     await belt(line);
   }
 
@@ -163,10 +164,14 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       const commands = await until('node1 is out of Raft, or belt prints the repair', 2 * MINUTES, async () => {
         if ((await session.dockerNodes('mg0')).some((row) => /^node1 Ready Active\s*$/.test(row))) return [];
         const { stderr } = await session.tried('swarm status');
-        return /unreachable manager\. Run: belt (.+) && belt (.+)/.exec(stderr)?.slice(1);
+        return /Stop Docker there with (.+), and only then run: (.+)/.exec(stderr)?.slice(1);
       });
       console.log(`Repair: ${commands.join(', ') || 'not needed'}`);
-      for (const command of commands) await belt(command);
+      if (commands.length === 0) return;
+
+      await session.on('node1', commands[0]);
+      for (const command of commands[1].split(' && ')) await belt(command.replace(/^belt /, ''));
+      expect(await session.on('node1', 'journalctl --unit docker --no-pager')).not.toContain('level=panic');
     }
 
     test.each([
@@ -175,8 +180,9 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
     ])('%s is killed when %s, and on the way back', async (_what, _when, victim, up, down) => {
       await killedDuring('swarm promote node1', 'node1', victim, up);
       await agreed([...MANAGERS, 'node1'], []);
-      await killedDuring('swarm demote node1', 'node1', victim, down);
-      if (victim === DOCKERD) await repairLeftoverMember();
+      // A demotion cannot finish while Docker still counts the engine, so the repair comes before the rerun.
+      const repair = victim === DOCKERD ? repairLeftoverMember : undefined;
+      await killedDuring('swarm demote node1', 'node1', victim, down, repair);
       await agreed(MANAGERS, ['node1']);
     });
 

@@ -28,7 +28,6 @@ const REMEDIES = new Map<string, (node: string) => Command>([
   ['locked', (node) => cmd`belt --host ${node} docker swarm unlock`],
   ['autolock', () => cmd`belt swarm unlock-key --keep`],
   ['promoted', (node) => cmd`belt swarm promote ${node}`],
-  ['former-manager', (node) => cmd`belt swarm promote ${node} && belt swarm demote ${node}`],
   ['rejoining', (node) => cmd`belt swarm leave ${node}`],
   ['unmanaged', () => cmd`belt swarm adopt --help`],
 ]);

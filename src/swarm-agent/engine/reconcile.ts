@@ -143,7 +143,8 @@ export function mayDemote(target: EngineNode, docker: readonly EngineNode[]): bo
 
 /**
  * An engine that is killed during its demotion can rejoin Docker's Raft with its old certificate, and then stop its
- * manager. Docker considers that demotion complete, so only another promotion and demotion removes the member.
+ * manager. Docker considers that demotion complete, so only another promotion and demotion removes the member. The
+ * engine must be stopped meanwhile: it would rejoin as that member with an empty log, and panic on every start.
  */
 function isLeftoverMember(node: EngineNode, docker: readonly EngineNode[]): boolean {
   const isRunningWorker = node.role === 'worker' && node.state === 'ready';
@@ -242,7 +243,7 @@ function decideNode(node: BeltNode, engine: EngineNode, view: View, draft: Draft
     draft.warnings.push(
       agentProblem(
         'former-manager',
-        `Docker still counts worker ${node.name} as an unreachable manager. Run: belt swarm promote ${node.name} && belt swarm demote ${node.name}`,
+        `Docker still counts worker ${node.name} as an unreachable manager. Stop Docker there with systemctl stop docker.socket docker, and only then run: belt docker node promote ${engine.id} && belt docker node demote ${engine.id} && belt bootstrap ${node.name}`,
         node.name,
       ),
     );

@@ -177,7 +177,7 @@ const notYet = (machine: string, role: string, forMs: number): BeltError =>
     `Timed out waiting for ${machine} to become a ${role} after ${forMs / 1000}s. The change continues in the background.`,
     {
       machine,
-      hint: cmd`belt swarm nodes`,
+      hint: cmd`belt swarm status`,
     },
   );
 

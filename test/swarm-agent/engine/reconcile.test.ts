@@ -84,7 +84,12 @@ const withLeftoverMember = (role) =>
 
 const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
   ['a node that is only just joining is no news', view([], [ghost]), [], []],
-  ["reports a worker that remains in Docker's Raft", withLeftoverMember('worker'), [], [/promote n && .* demote n/]],
+  [
+    "reports a worker that remains in Docker's Raft",
+    withLeftoverMember('worker'),
+    [],
+    [/Stop Docker there.*docker node promote \S+ && .* node demote \S+ && belt bootstrap n$/],
+  ],
   [
     "promotes a worker that remains in Docker's Raft",
     withLeftoverMember('manager'),
