@@ -165,6 +165,10 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         if ((await session.dockerNodes('mg0')).some((row) => /^node1 Ready Active\s*$/.test(row))) return [];
         const { stderr } = await session.tried('swarm status');
         return /Stop Docker there with (.+), and only then run: (.+)/.exec(stderr)?.slice(1);
+      }).catch(async (error) => {
+        console.log(await session.dockerNodes('mg0'));
+        console.log(await session.on('node1', 'journalctl --unit docker --no-pager --lines 200'));
+        throw error;
       });
       console.log(`Repair: ${commands.join(', ') || 'not needed'}`);
       if (commands.length === 0) return;
