@@ -222,7 +222,7 @@ export class Ledger {
     const hasSuccessor = all.some(
       (one) => id && one.id === id && one.volume === origin.source && one.data.dataset === origin.key,
     );
-    const usesSuccessor = this.copiesInUse().some((copy) => copy.data.dataset === origin.key);
+    const usesSuccessor = this.#isMounted(origin) || this.copiesInUse().some(({ data }) => data.dataset === origin.key);
     const isFormer = saved.volume !== origin.source && (isClusterRestore(process) ? hasSuccessor : usesSuccessor);
     const isSetAside = isFormer || /^copy|\.(moved|replaced|superseded)/.test(saved.volume);
     // A global service's data continues on the machine that a cluster restore has recreated.
@@ -252,6 +252,15 @@ export class Ledger {
     }
     process.restored.push({ dataset, origin, data, machine, isBeside, readAt: saved.readAt });
     return data;
+  }
+
+  /** Whether the deployed service still names the dataset's volume, even if its node is lost. */
+  #isMounted({ service, source }) {
+    return this.world.docker.services.some(
+      ({ Spec }) =>
+        Spec.Name.endsWith(`_${service}`) &&
+        Spec.TaskTemplate.ContainerSpec.Mounts?.some(({ Source }) => Source === source),
+    );
   }
 
   /** A backup may only be empty if nothing was ever written, or if it is named and older than the first write. */
