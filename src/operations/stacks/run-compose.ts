@@ -44,7 +44,8 @@ export async function runCompose(
   ];
   const run = (env: Ports['env']): Promise<DockerRun> =>
     runDocker({ ...ports, env }, ['compose', ...project, ...args], { input: stdin, ...options });
-  if (mirror === null) return run(ports.env);
+  // Without `await`, the overrides would be removed before Compose reads them.
+  if (mirror === null) return await run(ports.env);
 
   // `${PWD}/.env` must find the stored variables too.
   const { code, stdout, stderr } = await run({ ...ports.env, PWD: path.join(mirror.root, ports.cwd) });
