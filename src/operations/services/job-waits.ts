@@ -10,6 +10,11 @@ import { readWorkload } from '../../swarm/tasks/read-workload.ts';
 import { runningJobs } from '../stacks/long-jobs.ts';
 import { stacksUsing } from '../../planning/backups/migrations.ts';
 
+export interface Caller {
+  /** The caller's own lease proves that no deployment has it. */
+  readonly holdsLease: boolean;
+}
+
 async function isRestoring(swarm: Swarm, stack: string): Promise<boolean> {
   const { cluster, data } = await readRestores(swarm);
   if (cluster?.hasEnded === false) return true;
@@ -20,18 +25,18 @@ async function isRestoring(swarm: Swarm, stack: string): Promise<boolean> {
 }
 
 /** A killed deployment stays `deploying`. It only counts while a command or its migration is still running. */
-async function isMigrating(swarm: Swarm, stack: string): Promise<boolean> {
+async function isMigrating(swarm: Swarm, stack: string, { holdsLease }: Caller): Promise<boolean> {
   const last = (await readReleases(swarm, stack)).at(-1);
   const migrations = last?.status === 'deploying' ? migrationsOf(last) : [];
   if (migrations.length === 0) return false;
-  if (await isLeaseHeld(swarm)) return true;
+  if (!holdsLease && (await isLeaseHeld(swarm))) return true;
 
   const observed = await observeStack(swarm, stack, (await readNodeNames(swarm)).down);
   return runningJobs(observed, migrations).length > 0;
 }
 
 /** The job's due time is kept, so it starts at the first check afterwards. */
-export async function waitsForStack(swarm: Swarm, { Labels }: ApiSpec): Promise<boolean> {
+export async function waitsForStack(swarm: Swarm, { Labels }: ApiSpec, caller: Caller): Promise<boolean> {
   const stack = Labels[STACK_LABEL];
-  return stack !== undefined && ((await isRestoring(swarm, stack)) || (await isMigrating(swarm, stack)));
+  return stack !== undefined && ((await isRestoring(swarm, stack)) || (await isMigrating(swarm, stack, caller)));
 }

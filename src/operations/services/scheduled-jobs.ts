@@ -28,7 +28,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
-import { waitsForStack } from './job-waits.ts';
+import { type Caller, waitsForStack } from './job-waits.ts';
 import { redact } from '../../input/secrets.ts';
 
 /** Records the runs that have ended, and starts those that are due. Returns what could not be done, or null. */
@@ -83,10 +83,11 @@ export class ScheduledJob {
     const next = this.#state === null ? { state: { after: now }, starts: false } : whenIdle(schedule, this.#state, now);
     if (isFree && next !== null) {
       if (!next.starts) await this.#claim(next.state);
-      else if (!Spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source }) => Source)) await this.#start(next.state);
+      else if (!Spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source }) => Source))
+        await this.#start(next.state, { holdsLease: false });
       // The lease keeps a run from starting while its volume is moved or restored.
       else
-        await withLease(ws, () => this.#start(next.state)).catch((error: unknown) => {
+        await withLease(ws, () => this.#start(next.state, { holdsLease: true })).catch((error: unknown) => {
           if (!isBeltError(error, 'locked')) throw error;
         });
     }
@@ -104,8 +105,8 @@ export class ScheduledJob {
     return exists ? claimed : null;
   }
 
-  async #start(state: ScheduleState): Promise<void> {
-    if (await waitsForStack(this.#swarm, this.#job.Spec)) return;
+  async #start(state: ScheduleState, caller: Caller): Promise<void> {
+    if (await waitsForStack(this.#swarm, this.#job.Spec, caller)) return;
 
     const spec = await this.#claim(state);
     if (spec === null) return;

@@ -24,13 +24,14 @@ db.Spec.TaskTemplate.ContainerSpec.Mounts = [{ Type: 'volume', Source: 'shop_dat
 const migrate = liveService('migrate', { Mode: { ReplicatedJob: { TotalCompletions: 1 } } });
 const stack = db.Spec.Labels[STACK];
 
-function waits({ restores = restoring(), configs = [], tasks = [] }) {
+function waits({ restores = restoring(), configs = [], tasks = [], lease = null, holdsLease = false }) {
+  const notes = { restores, lease };
   const lists = { services: [db, migrate], configs, tasks, nodes: [] };
   const swarm = {
     engine: async ({ path }) => lists[/\w+/.exec(path)[0]],
-    cluster: async (_call, { name }) => ({ text: name === 'restores' ? JSON.stringify(restores) : null, nodes: [] }),
+    cluster: async (_call, { name }) => ({ text: notes[name] ? JSON.stringify(notes[name]) : null, nodes: [] }),
   };
-  return waitsForStack(swarm, { Labels: { [STACK]: stack } });
+  return waitsForStack(swarm, { Labels: { [STACK]: stack } }, { holdsLease });
 }
 
 test.each([
@@ -61,6 +62,12 @@ test('a job waits for a running migration, but not for a killed deployment whose
 
   expect(await waits({ configs, tasks: [task('running')] })).toBe(true);
   expect(await waits({ configs, tasks: [task('complete')] })).toBe(false);
+
+  // A job that mounts data starts under the lease.
+  const lease = { who: 'alice', command: 'deploy', since: '', hostname: '', pid: 1, startTime: '', free: false };
+  expect(await waits({ configs, tasks: [task('complete')], lease })).toBe(true);
+  expect(await waits({ configs, tasks: [task('complete')], lease, holdsLease: true })).toBe(false);
+  expect(await waits({ configs, tasks: [task('running')], lease, holdsLease: true })).toBe(true);
 });
 
 test("a token sees the restores that hold it up, without other stacks' data or the destination", async () => {
