@@ -8,7 +8,7 @@ import { stage } from '../../cli/line.ts';
 
 test.each([
   ['without stored variables', null],
-  ['with stored variables', { PORT: '80' }],
+  ['with stored variables', new Map([['PORT', '80']])],
 ])("belt's overrides exist until Compose has ended, %s", async (_, values) => {
   using fixture = stage();
   const { folder } = fixture;
