@@ -46,6 +46,12 @@ export function checkCloudAction(world, process, { name }) {
     world.observer.fail('wrong-machine', `belt ${process.line} changed ${name} in the cloud`);
 }
 
+/** Call this when a backup is restored. The records of later machines are lost, and only their cloud can name them. */
+export function forgetMachinesAfter(world, takenAt) {
+  if (cloudAnswers(world)) return;
+  for (const machine of world.machines) if (machine.listed.createdAt > takenAt) machine.isRecordLost = true;
+}
+
 /** While the cloud answers at once, a name must mean the machine that has it now. */
 export function checkTarget(world, { line, words: [verb, name], stdout, sawOtherHostKey, sawPowerOn }, exit) {
   const machine = world.named(name);
@@ -53,7 +59,8 @@ export function checkTarget(world, { line, words: [verb, name], stdout, sawOther
 
   const fail = (what) => world.observer.fail('wrong-machine', `belt ${line} ${what}`);
   // The managers may have no record of a machine that was created without them. The pinned key then stops the login.
-  if (sawOtherHostKey && machine.wasCreatedWithQuorum) fail('expected the host key of an earlier machine');
+  const isKnown = machine.wasCreatedWithQuorum && !machine.isRecordLost;
+  if (sawOtherHostKey && isKnown) fail('expected the host key of an earlier machine');
   if (exit === 0 && verb === 'ip' && stdout.trim() !== machine.listed.publicIpv4) fail('printed a former address');
   if (exit === 0 && verb === 'stop' && machine.isOn && !sawPowerOn) fail('left the machine running');
 }

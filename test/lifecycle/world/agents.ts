@@ -11,6 +11,7 @@ import { enforceConstraints } from './scheduler.ts';
 import { LAG_MS } from './world.ts';
 import { nodeMetrics } from './load.ts';
 import { pinLabel } from '../../../src/planning/volumes/pin-label.ts';
+import { forgetMachinesAfter } from '../machine-rules.ts';
 import { controllerActivity } from './controller.ts';
 import { conflictsOn } from './compose.ts';
 import { dockerApi } from './docker-api.ts';
@@ -271,6 +272,7 @@ export const AGENT_CALLS = {
     for (const other of world.machines)
       other.isStranger = nodeOn(world, other)?.role === 'worker' && !nodes.some(({ id }) => id === other.nodeId);
     world.observer.backups.forgetMigrationsAfter(Date.parse(takenAt));
+    forgetMachinesAfter(world, takenAt);
     Object.assign(world.belt, { nodes, notes: {}, journal: [], reports: {}, schedule: null, restoredFrom: takenAt });
     return join(world, machine, 'manager', docker ? 'drain' : 'active');
   },
