@@ -32,6 +32,8 @@ const DRILLS = {
     run('volume ls node99', 1),
     run('backup restore --volume missing', 1),
     run('backup restore --volume %db', 5, '--overwrite'),
+    // If an earlier drill has restored the cluster from the latest backup, the command would only repeat that restore.
+    CREATE,
     run('backup restore latest --create', 5),
   ],
   undo: [
