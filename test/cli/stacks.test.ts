@@ -91,6 +91,20 @@ describe('stack init', () => {
     ]);
   });
 
+  test("extends the .dockerignore that belt wrote for a cluster, but not a user's", async () => {
+    using fixture = stage();
+    const file = path.join(fixture.folder, '.dockerignore');
+    await fixture.belt('create', '512mb', 'mg0');
+    const own = readFileSync(file, 'utf8');
+
+    writeFileSync(file, `${own}logs\n`);
+    expect((await fixture.belt('stack', 'init', 'hello', '.')).stderr).toContain('already contains .dockerignore');
+
+    writeFileSync(file, own);
+    expect((await fixture.belt('stack', 'init', 'hello', '.')).exit).toBe(0);
+    expect(readFileSync(file, 'utf8')).toBe(`*\n!runtime\n!*.mjs\n${own}`);
+  });
+
   test('suggests the closest template', async () => {
     using fixture = stage();
     expect((await fixture.belt('stack', 'init', 'wordpres')).stderr).toContain('next: belt stack init wordpress');

@@ -1,6 +1,15 @@
 /** `belt stack init`: copies a Compose project from `templates/stacks`. */
 import { randomBytes } from 'node:crypto';
-import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
 
 import { hostRuntime } from '../../bootstrap/runtime-program.ts';
@@ -8,6 +17,9 @@ import { BeltError } from '../../errors.ts';
 import { templateFolder } from '../../files/template.ts';
 import { closest } from '../../input/closest.ts';
 import { programOutput } from '../../concurrency/subprocess.ts';
+import { hasOnlyOwnLines } from '../../planning/images/dockerignore.ts';
+
+const IGNORE = '.dockerignore';
 
 /** Writes the template to `folder`, with random secrets. Throws `usage` for an unknown template or an existing file. */
 export async function initStack(
@@ -27,11 +39,15 @@ export async function initStack(
   const hasRuntime = template === 'hello' && platform === 'linux';
   const generated = [...(secrets.length > 0 ? ['secrets'] : []), ...(hasRuntime ? ['runtime'] : [])];
   const files = [...readdirSync(source), ...generated].toSorted();
-  const existing = files.filter((file) => existsSync(path.join(folder, file)));
+
+  const ownPatterns = files.includes(IGNORE) ? readOwnPatterns(path.join(folder, IGNORE)) : null;
+  const isExtended = (file: string): boolean => file === IGNORE && ownPatterns !== null;
+  const existing = files.filter((file) => existsSync(path.join(folder, file)) && !isExtended(file));
   if (existing.length > 0)
     throw new BeltError('usage', `${folder} already contains ${existing.join(', ')}. Nothing was written.`, {
       hint: 'Specify another DIR.',
     });
+
   if (hasRuntime) await copyRuntime(path.join(folder, 'runtime'));
   for (const name of generated) {
     mkdirSync(path.join(folder, name), { recursive: true, mode: name === 'secrets' ? 0o700 : 0o755 });
@@ -39,9 +55,21 @@ export async function initStack(
   }
   for (const file of secrets)
     writeFileSync(path.join(folder, file), randomBytes(24).toString('base64url'), { mode: 0o600 });
-  cpSync(source, folder, { recursive: true });
+
+  cpSync(source, folder, { recursive: true, filter: (file) => !isExtended(path.relative(source, file)) });
+  // The last matching line wins, so belt's patterns follow the template's exceptions.
+  if (ownPatterns !== null)
+    writeFileSync(path.join(folder, IGNORE), readFileSync(path.join(source, IGNORE), 'utf8') + ownPatterns);
   if (template === 'hello' && !hasRuntime) useBaseImage(path.join(folder, 'Dockerfile'));
   return { files };
+}
+
+/** The text of the `.dockerignore` that belt writes into a cluster's project. Null if there is none, or a user edited it. */
+function readOwnPatterns(file: string): string | null {
+  if (!lstatSync(file, { throwIfNoEntry: false })?.isFile()) return null;
+
+  const text = readFileSync(file, 'utf8');
+  return hasOnlyOwnLines(text) ? text : null;
 }
 
 /** Copies the agents' Node.js and the libraries that it loads, which is all that an image needs to run it. */

@@ -18,6 +18,10 @@ export const coversPath = (pattern: string, file: string): boolean =>
 export const markedPatterns = (text: string): string[] =>
   linesOf(text).filter((line, at, lines) => lines[at - 1] === MARK && line !== BELT_FOLDERS && /^[^!#]/.test(line));
 
+/** Whether belt has written every line. */
+export const hasOnlyOwnLines = (text: string): boolean =>
+  linesOf(text).every((line, at, lines) => line === '' || line === MARK || lines[at - 1] === MARK);
+
 /** The last matching line wins, so only the patterns after the last exception (`!`) are certain to apply. */
 export function missingPatterns(text: string, patterns: readonly string[]): string[] {
   const lines = linesOf(text);
