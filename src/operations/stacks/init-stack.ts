@@ -15,6 +15,7 @@ import path from 'node:path';
 import { hostRuntime } from '../../bootstrap/runtime-program.ts';
 import { BeltError } from '../../errors.ts';
 import { templateFolder } from '../../files/template.ts';
+import { readUserText, writeUserText } from '../../files/user-text.ts';
 import { closest } from '../../input/closest.ts';
 import { programOutput } from '../../concurrency/subprocess.ts';
 import { hasOnlyOwnLines } from '../../planning/images/dockerignore.ts';
@@ -59,16 +60,16 @@ export async function initStack(
   cpSync(source, folder, { recursive: true, filter: (file) => !isExtended(path.relative(source, file)) });
   // The last matching line wins, so belt's patterns follow the template's exceptions.
   if (ownPatterns !== null)
-    writeFileSync(path.join(folder, IGNORE), readFileSync(path.join(source, IGNORE), 'utf8') + ownPatterns);
+    writeUserText(path.join(folder, IGNORE), readFileSync(path.join(source, IGNORE), 'utf8') + ownPatterns);
   if (template === 'hello' && !hasRuntime) useBaseImage(path.join(folder, 'Dockerfile'));
   return { files };
 }
 
-/** The text of the `.dockerignore` that belt writes into a cluster's project. Null if there is none, or a user edited it. */
+/** The text of the `.dockerignore` that belt wrote for a cluster. Null if there is none, or a user has edited it. */
 function readOwnPatterns(file: string): string | null {
   if (!lstatSync(file, { throwIfNoEntry: false })?.isFile()) return null;
 
-  const text = readFileSync(file, 'utf8');
+  const text = readUserText(file);
   return hasOnlyOwnLines(text) ? text : null;
 }
 
