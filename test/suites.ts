@@ -52,11 +52,38 @@ const DEFERRED = [
   'test/clouds/parts.test.ts',
   'test/clouds/several-clouds.test.ts',
   'test/clouds/snapshots.test.ts',
+  'test/clouds/ec2-session.test.ts',
+  // Smaller forms of `.ci/full stress` and of the benchmarks at the clouds' limits.
+  'test/clouds/at-limits.test.ts',
+  'test/clouds/declared-at-limits.test.ts',
+  'test/clouds/crash.test.ts',
+  'test/clouds/progress.test.ts',
+  'test/soak/certs-soak.test.ts',
+  // Real processes that are killed at seeded moments. CI kills these commands in the simulator.
+  'test/crash/create.test.ts',
+  'test/crash/declared.test.ts',
+  'test/crash/recovery.test.ts',
+  'test/crash/swarm.test.ts',
+  // Checks the simulator itself.
+  'test/lifecycle/planted.test.ts',
+  // CI runs the controller and scheduled backups in the long-lived cluster, and unattended years in the simulator.
+  'test/sessions/local-controller.test.ts',
+  'test/sessions/local-schedule.test.ts',
+  'test/sessions/local-unattended.test.ts',
+  // Rare situations that each require their own cluster. CI runs the ordinary upgrade, rebuild and restore.
+  'test/sessions/local-expired.test.ts',
+  'test/sessions/local-temporary-managers.test.ts',
+  'test/sessions/reused-addresses.test.ts',
   // CI runs these commands on the fakes, and bootstraps real hosts in swarm.e2e.ts and adoption.e2e.ts.
   'test/e2e/book.e2e.ts',
   'test/e2e/generic.e2e.ts',
-  // The data guards on their own cluster. CI runs the long-lived cluster's data chapter, volumes.e2e.ts and the simulator.
+  // The data guards and killed moves on their own clusters. CI runs the long-lived cluster and the simulator.
   'test/e2e/data-safety.e2e.ts',
+  'test/e2e/volumes.e2e.ts',
+  // CI runs the docker driver in driver.e2e.ts, and in every other end-to-end file.
+  'test/e2e/driver-conformance.e2e.ts',
+  // The round trips of the daily commands. CI counts those that build a swarm, in local-round-trips.test.ts.
+  'test/e2e/round-trips.e2e.ts',
   // The edge cases of domains. CI runs a domain with Traefik and Pebble in stock-server.e2e.ts, and the plans in
   // test/domains and the simulator.
   'test/e2e/domains.e2e.ts',

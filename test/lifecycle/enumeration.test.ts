@@ -26,13 +26,15 @@ async function commandsThatChangeData() {
 
 const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
 
-test('every history of two operations keeps its rows, and no command that changes data is left out', async () => {
-  const summary = await launch('--enumerate', '2');
-  expect(reportsOf(summary)).toBe('');
+// `.ci/full sim` runs every history of up to three operations.
+test('every operation and a sample of pairs keep their rows, and no command that changes data is left out', async () => {
+  const summaries = [await launch('--enumerate', '1'), await launch('--enumerate', '2', '--part', '3/11')];
+  expect(summaries.map(reportsOf)).toEqual(['', '']);
 
-  const covered = Object.keys(summary.commands).flatMap((path) => [path, ...(SAME_AS[path] ?? [])]);
+  const paths = summaries.flatMap(({ commands }) => Object.keys(commands));
+  const covered = paths.flatMap((path) => [path, ...(SAME_AS[path] ?? [])]);
   expect((await commandsThatChangeData()).filter((path) => !covered.includes(path))).toEqual([]);
-}, 1_200_000);
+}, 600_000);
 
 test('a killed operation loses no rows', async () => {
   const only = 'a restore while the node is off on a disk, go back';

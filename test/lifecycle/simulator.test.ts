@@ -2,7 +2,6 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 
 import { launch } from './launch.ts';
-import { PLANTED } from './planted.ts';
 
 const REGRESSIONS = fileURLToPath(new URL('regressions.json', import.meta.url));
 const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
@@ -87,11 +86,5 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(reportsOf(summary)).toBe('');
     for (const command of ['backup restore', 'swarm rebuild'])
       expect(Object.keys(summary.commands[command])).toEqual(expect.arrayContaining(['0', '5']));
-  });
-
-  test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule, firstSeed = 1 }) => {
-    expect((await launch('--no-shrink', '--plant', name, '--seed', String(firstSeed))).failures).toMatchObject([
-      { rule },
-    ]);
   });
 });
