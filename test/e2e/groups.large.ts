@@ -12,7 +12,7 @@ import { addUpgradeRepository } from './upgrade-packages.ts';
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
-import { Client, SERVE, serveImages, taskNodes } from './web-load.ts';
+import { Client, serveImages, taskNodes, WEB_SERVER } from './web-load.ts';
 
 const MINUTES = 60_000;
 const [TOPOLOGY = '', COUNT = ''] = (process.env['BELT_E2E_GROUPS'] ?? '3/3+4').split('+');
@@ -82,11 +82,7 @@ groups:
     serving = serveImages(session, () => isDone);
     await session.docker('mg0', 'network create -d overlay --attachable n');
     const create = 'service create --detach --no-resolve-image --constraint node.labels.tier==web --restart-delay 1s';
-    const health = `--health-cmd 'busybox wget -q -O /dev/null http://127.0.0.1:8080/' --health-interval 1s`;
-    await session.docker(
-      'mg0',
-      `${create} ${health} --endpoint-mode dnsrr --network n --name web --replicas 4 --stop-grace-period 20s web:1 sh -c "${SERVE.replaceAll('$', '\\$')}"`,
-    );
+    await session.docker('mg0', `${create} --endpoint-mode dnsrr --network n --name web --replicas 4 ${WEB_SERVER}`);
     await session.docker('mg0', `${create} --name everywhere --mode global web:1 sleep 100000`);
     await until('both services run', 3 * MINUTES, async () => {
       const running = await Promise.all(['web', 'everywhere'].map((service) => taskNodes(session, service)));

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RELEASE, releasedAgent } from '../release/released-agent.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
-import { Client, SERVE, serveImages, taskNodes } from './web-load.ts';
+import { Client, serveImages, taskNodes, WEB_SERVER } from './web-load.ts';
 
 const MINUTES = 60_000;
 const ALL = "'mg[0:2],node[1:3]'";
@@ -39,7 +39,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await session.shown('mg0', 3, 6);
     await session.docker('mg0', 'network create -d overlay --attachable n');
     const create = 'service create --detach --no-resolve-image --endpoint-mode dnsrr --network n --name web';
-    await session.docker('mg0', `${create} --replicas 2 web:1 sh -c "${SERVE.replaceAll('$', '\\$')}"`);
+    await session.docker('mg0', `${create} --replicas 2 ${WEB_SERVER}`);
     await until('web runs', 2 * MINUTES, async () => (await taskNodes(session, 'web')).length === 2);
     await client.start();
     await until('the client gets a response', MINUTES, async () => (await client.readResults()).includes('ok'));

@@ -12,7 +12,7 @@ import { asOneSession } from './one-session.ts';
 import { addUpgradeRepository } from './upgrade-packages.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
-import { Client, SERVE, serveImages, taskNodes as runs } from './web-load.ts';
+import { Client, serveImages, taskNodes as runs, WEB_SERVER } from './web-load.ts';
 
 const MINUTES = 60_000;
 const [TOPOLOGY = '', COUNT = ''] = (process.env['BELT_E2E_SIZE'] ?? '3/3+3').split('+');
@@ -115,9 +115,8 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     await belt(`swarm join mg0 ${NODES.join(' ')} eye`);
     await addUpgradeRepository(session, [...MG, ...NODES]);
     await session.docker('mg0', 'network create -d overlay --attachable n');
-    const create =
-      'service create --detach --no-resolve-image --endpoint-mode dnsrr --network n --stop-grace-period 20s';
-    const serve = `--constraint node.hostname!=eye web:1 sh -c "${SERVE.replaceAll('$', '\\$')}"`;
+    const create = 'service create --detach --no-resolve-image --endpoint-mode dnsrr --network n';
+    const serve = `--constraint node.hostname!=eye ${WEB_SERVER}`;
     await session.docker('mg0', `${create} --name web --replicas 2 ${serve}`);
     await session.docker('mg0', `${create} --name everywhere --mode global ${serve}`);
     await until(

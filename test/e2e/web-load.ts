@@ -6,8 +6,19 @@ import { sh } from './stage.ts';
 export const WEB_TAR = `d=$(mktemp -d) && mkdir -p $d/bin $d/www && cp /bin/busybox $d/bin/ && echo hello >$d/www/index.html &&
   for a in sh httpd sleep cat; do ln -s busybox $d/bin/$a; done && tar -C $d -c .`;
 
-/** Keeps serving for 5 s after SIGTERM, as a server should while it is being removed from DNS. */
-export const SERVE = `httpd -f -p 8080 -h /www & pid=$!; trap 'sleep 5; kill $pid; exit 0' TERM; wait $pid`;
+/**
+ * After SIGTERM, serves until no client has sent a request for 5 s. Docker removes a stopping task from DNS by gossip,
+ * which sometimes misses a node. That node keeps the address until a full synchronization, which runs every 30 s.
+ */
+const SERVE = `httpd -f -v -p 8080 -h /www 2>>/requests & pid=$!
+  drain() { : >/requests; sleep 5; ! busybox grep -qvF 127.0.0.1 /requests || drain; }
+  trap 'drain; kill $pid; exit 0' TERM; wait $pid`;
+
+/** Without a health check, Docker adds a task to DNS before it listens. */
+const HEALTH = `--health-cmd 'busybox wget -q -O /dev/null http://127.0.0.1:8080/' --health-interval 2s`;
+
+/** The last arguments of `docker service create` for the web service. */
+export const WEB_SERVER = `${HEALTH} --stop-grace-period 70s web:1 sh -c "${SERVE.replaceAll('$', '\\$')}"`;
 
 /** Resolves the name for every request and never retries. */
 const REQUEST_LOOP = `while true; do
