@@ -22,16 +22,23 @@ export interface Situation {
 }
 
 /**
+ * Whether Docker has no node ID, and refuses to join until it is asked to leave. It stays `active` after a leave that
+ * timed out, and in `error` after a join that timed out and then failed in the background.
+ */
+function isStuck({ swarm, dockerId, byHand, expired }: EngineReport): boolean {
+  const hasFailedJoin = swarm === 'error' && byHand !== true && expired == null;
+  return dockerId === null && (swarm === 'active' || hasFailedJoin);
+}
+
+/**
  * Every node joins as a worker, drained: labels come first, then the role (one manager at a time, its agent before it),
  * then work. An engine that is in a swarm already is left there: whether it is the right one shows when its id is in
  * the list.
  */
 export function assign(node: string, report: EngineReport, situation: Situation): Assignment {
   if (situation.staleManager && report.swarm !== 'inactive') return { act: 'leave' };
-  // After a leave that timed out, Docker stays active without a node ID until it is asked to leave again. A manager
-  // looks the same for a moment during a rebuild, so this only applies to a new node of a working swarm.
-  const isHalfLeft = report.swarm === 'active' && report.dockerId === null;
-  if (isHalfLeft && situation.dockerId === null && situation.managers.length > 0) return { act: 'leave' };
+  // A manager looks stuck for a moment during a rebuild, so this only applies to a new node of a working swarm.
+  if (isStuck(report) && situation.dockerId === null && situation.managers.length > 0) return { act: 'leave' };
   const wait = { act: 'none', settled: report.dockerId !== null && report.dockerId === situation.dockerId } as const;
   if (report.swarm !== 'inactive')
     return situation.awaitsPromotion && !report.isManager ? { ...wait, promoteThrough: [...situation.managers] } : wait;
