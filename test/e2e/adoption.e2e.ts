@@ -1,5 +1,5 @@
 /** A swarm that was made with plain `docker` is adopted, operated and detached, and none of its containers restarts. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { HandMadeSwarm } from './hand-made-swarm.ts';
@@ -19,6 +19,7 @@ import {
   previewVolumeMove,
   revokeToken,
 } from '../../src/library.ts';
+import { guardName, VARIABLES_LABEL } from '../../src/planning/tokens/variable-configs.ts';
 
 const SHOP = `
 services:
@@ -192,10 +193,29 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     expect(many).toMatchObject({ code: 0, stdout: expect.stringMatching(/gamma.*shop_/) });
   });
 
+  test('is not detached while stored variables cannot be read', async () => {
+    const guard = guardName('damaged');
+    await swarm.on('alpha', `echo {} | docker config create --label ${VARIABLES_LABEL}=damaged ${guard} -`);
+    const refused = await user.tried('cluster detach --yes');
+    const forced = await user.tried('cluster detach --force --dry-run');
+    await swarm.on('alpha', `docker config rm ${guard}`);
+
+    const stderr = expect.stringContaining('Cannot save the stored variables of stack damaged');
+    expect(refused).toMatchObject({ code: 5, stderr });
+    expect(forced).toMatchObject({ code: 0, stderr });
+  });
+
   test('keeps running after a detach, and can move a service with an uploaded image', async () => {
+    const savedVariables = () => globSync(path.join(user.folder, '.belt/_backups/*/*.env'));
+    await user.belt("stack env set --stack later 'PASSWORD=a $b'");
     await user.belt('cluster detach --dry-run');
+    expect(savedVariables()).toEqual([]);
     expect(await detachCluster(placeOf(user))).toMatchObject({ skipped: [] });
 
+    const [saved] = savedVariables();
+    expect(path.basename(saved)).toBe('later.env');
+    expect(readFileSync(saved, 'utf8')).toBe("PASSWORD='a $b'\n");
+    expect(statSync(saved).mode & 0o777).toBe(0o600);
     expect(await swarm.fingerprint()).toEqual(before);
     expect(
       await swarm.onAll(

@@ -27,7 +27,6 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
 import { unfinishedIn, describeUnfinished } from '../../swarm/records/unfinished.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
-import { readStoreIndex, stacksWithValues } from '../../swarm/stacks/variables.ts';
 import { readWorkload } from '../../swarm/tasks/read-workload.ts';
 import { waitingHolds, settleHolds } from '../../swarm/volumes/holds.ts';
 import { readSshKey } from '../../workspace/access/ssh-key.ts';
@@ -43,6 +42,7 @@ import { reportMissingCluster, forgetCluster } from '../cluster/remove-cluster.t
 import { uninstallController } from '../controller/install-controller.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { inspectAll, onHosts, machineShell } from '../hosts/host-shells.ts';
+import { keepVariableFiles, readVariableFiles, type VariableFile } from './keep-variables.ts';
 import { removeAdoptedFile } from './record-hosts.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 import { KINDS } from '../resources/kinds.ts';
@@ -71,6 +71,7 @@ interface Dependencies {
   readonly cpus: ReadonlyMap<string, string>;
   readonly held: readonly string[];
   readonly hasController: boolean;
+  readonly variables: readonly VariableFile[];
 }
 
 const RESOLVED: Dependencies = {
@@ -80,6 +81,7 @@ const RESOLVED: Dependencies = {
   cpus: new Map(),
   held: [],
   hasController: false,
+  variables: [],
 };
 const Autolocked = v.object({ Spec: v.object({ EncryptionConfig: v.object({ AutoLockManagers: v.literal(true) }) }) });
 
@@ -106,19 +108,20 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
   const cpus = new Map(workload.nodes.map(({ id, arch }) => [id, arch]));
   const { record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status === 'ready' });
   const warnings = [...detachWarnings(view), ...forgottenData(record)];
-  for (const stack of stacksWithValues(await readStoreIndex(swarm)))
-    warnings.push(
-      `Only belt can read the stored variables of stack ${stack}. To save them, run: belt stack env ls --show-values --stack ${stack}`,
-    );
+  const { files: variables, unreadable } = await readVariableFiles(ws, swarm);
+  for (const { stack, file } of variables)
+    warnings.push(`The stored variables of stack ${stack} will be saved unencrypted in ${file}`);
+  warnings.push(...unreadable.map(({ message }) => message));
   for (const { detach } of KINDS) warnings.push(...((await detach?.(ws, swarm)) ?? []));
 
   return {
-    blockers: [...detachBlockers(view), ...(force ? [] : open)],
+    blockers: [...detachBlockers(view), ...(force ? [] : [...open, ...unreadable])],
     warnings,
     images: neededImages(services),
     cpus: new Map(rows.flatMap(({ name, dockerId }) => (dockerId === null ? [] : [[name, cpus.get(dockerId) ?? '']]))),
     held: workload.services.filter(({ held }) => held).map(({ name }) => name),
     hasController: controller !== null,
+    variables,
   };
 }
 
@@ -213,6 +216,7 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
   endDryRun(ws, [...steps, ...stepOn('prune', [cluster.name], 'forget the cluster, and keep its backups')]);
   const message = `${describeBackups(ws, cluster, 'keep')}Remove belt from ${counted(machines.length, 'machine')} and forget cluster ${cluster.name}? The swarm keeps running.`;
   await ws.ask({ code: 'leave', message, default: false });
+  keepVariableFiles(needs.variables);
 
   const onAll = async (
     { on }: Step,

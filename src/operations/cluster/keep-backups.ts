@@ -10,7 +10,7 @@ import { replaceFileSync } from '../../files/atomic-file.ts';
 const KEPT = ['backups', 'backups.json', 'backup-destination.json', 'volume-backups.json', 'backup.key'];
 
 /** No cluster can have this name, and a new cluster with the old name must not find these backups. */
-function archiveOf({ home }: WorkspaceView, { name, tag }: ClusterView): string {
+export function archiveOf({ home }: WorkspaceView, { name, tag }: ClusterView): string {
   return path.join(home.folder, '_backups', `${name}-${tag.clusterId.slice(0, 8)}`);
 }
 

@@ -14,6 +14,7 @@ export const RELEASE_STORIES = {
     ]),
     ok('stack rm shop'),
     byBob(ok(`${ENV} ls --show-values`, '4', 'kept')),
+    ok('cluster detach --dry-run', 'variables of stack shop will be saved'),
     ok(`${ENV} unset A B`, 'reads? the local .env'),
   ],
   'a renamed service stops before its successor starts on the data': [
