@@ -59,11 +59,13 @@ const DEFERRED = [
   'test/clouds/crash.test.ts',
   'test/clouds/progress.test.ts',
   'test/soak/certs-soak.test.ts',
-  // Real processes that are killed at seeded moments. CI kills these commands in the simulator.
+  // Real processes that are killed at seeded moments. CI's simulator kills the commands of its histories, but does not
+  // replace these files for `cluster new`, `cluster import`, `bootstrap`, `swarm form` and `swarm join`.
   'test/crash/create.test.ts',
-  'test/crash/declared.test.ts',
   'test/crash/recovery.test.ts',
   'test/crash/swarm.test.ts',
+  // A declared cluster on real agents. CI runs `apply` and `keep` in the simulator.
+  'test/crash/declared.test.ts',
   // Checks the simulator itself.
   'test/lifecycle/planted.test.ts',
   // CI runs the controller and scheduled backups in the long-lived cluster, and unattended years in the simulator.
