@@ -1,5 +1,5 @@
 /**
- * `npm run suite -- vm`: five virtual machines with Debian's cloud kernel form a mesh swarm, and test features that
+ * `npm run suite -- vm`: virtual machines with Debian's cloud kernel form a mesh swarm, and test features that
  * container machines may lack. Requires root, `.ci/engine start` and qemu-system-x86, and takes twenty minutes.
  * `npm run suite -- vm speeds`: two machines serve a published port, and measure the speed of each kind of network.
  * `npm run suite -- vm ubuntu`: an Ubuntu-like machine with 410 MB is bootstrapped from scratch, joins a mesh and runs a
@@ -8,6 +8,7 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import path from 'node:path';
 
 import { commandLine } from '../clouds/command-line.ts';
@@ -24,7 +25,9 @@ const isSpeedTest = process.argv.includes('speeds');
 const isUbuntuTest = process.argv.includes('ubuntu');
 const isNfsTest = process.argv.includes('nfs');
 const isPair = isSpeedTest || isUbuntuTest || isNfsTest;
-const MANAGERS = isPair ? ['mg0'] : ['mg0', 'mg1', 'mg2'];
+/** Five emulated machines saturate two slow cores. Docker's managers then miss heartbeats and lose their leader. */
+const hasFewCores = availableParallelism() < 4;
+const MANAGERS = isPair || hasFewCores ? ['mg0'] : ['mg0', 'mg1', 'mg2'];
 const WORKERS = isPair ? ['node1'] : ['node1', 'node2'];
 const NODES = [...MANAGERS, ...WORKERS];
 /** An emulated machine cannot keep up with heartbeats every 50 ms and a 150 ms timeout. */
