@@ -60,7 +60,7 @@ const DEFERRED = [
   'test/clouds/progress.test.ts',
   'test/soak/certs-soak.test.ts',
   // Real processes that are killed at seeded moments. CI's simulator kills the commands of its histories, but does not
-  // replace these files for `cluster new`, `cluster import`, `bootstrap`, `swarm form` and `swarm join`.
+  // replace these files for `cluster new`, `cluster import`, `bootstrap` and `swarm form`.
   'test/crash/create.test.ts',
   'test/crash/recovery.test.ts',
   'test/crash/swarm.test.ts',
