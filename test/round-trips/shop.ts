@@ -49,9 +49,10 @@ export function writeShop(folder, image, { page = '', sites = 0, copies = 1, edi
     services[`db${suffix}`] = { ...common, volumes: [`data${suffix}:/data`], command };
     volumes[`data${suffix}`] = {};
   }
-  for (let at = 0; at < copies; at += 1)
-    services[`api${at}`] = { ...common, secrets: ['key'], environment: { EDITION: edition } };
+  for (let at = 0; at < copies; at += 1) services[`api${at}`] = { ...common, environment: { EDITION: edition } };
   services.db.build = 'base';
+  // `db` is never updated. Docker sometimes fails to mount a secret while it starts other containers (moby/moby#48783).
+  services.db.secrets = ['key'];
 
   const file = { name: 'shop', services, volumes, secrets: { key: { file: 'key.txt' } } };
   writeWebContext(path.join(folder, 'base'), 'base');
