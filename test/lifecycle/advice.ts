@@ -29,6 +29,9 @@ async function follow(simulation, belt) {
   return { exit: 0 };
 }
 
+/** A volume without a service can be moved, even if a global service has written it. */
+const wasMoved = ({ machine, source }) => machine?.volumes[`${source}.moved`] && !machine.volumes[source]?.data;
+
 /** Ends the faults, and repairs the Compose file. */
 async function calmDown(simulation) {
   const { world, ledger, edits } = simulation;
@@ -44,7 +47,7 @@ async function calmDown(simulation) {
     // belt moves neither a bind mount nor a global service's data, so the file must allow the node that has it.
     const isOnManager =
       ['files', 'logs'].includes(name) &&
-      ledger.datasets.values().some(({ service, node }) => service === name && node?.startsWith('mg'));
+      ledger.datasets.values().some((one) => one.service === name && one.node?.startsWith('mg') && !wasMoved(one));
     Object.assign(edit, {
       crashes: false,
       role: isOnManager ? 'manager' : edit.role,

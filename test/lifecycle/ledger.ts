@@ -131,6 +131,7 @@ export class Ledger {
         dataset.accepted.push(rows);
       }
       Object.assign(dataset, { machine, node: machine.name, source: mount.Name ?? mount.Source });
+      delete dataset.restoredOn;
       storage.data = { ...storage.data, dataset: dataset.key, rows };
     }
   }
@@ -229,8 +230,8 @@ export class Ledger {
     const continued = this.datasets.get(origin.successor) ?? origin;
     if (!isSetAside) this.backups.checkChoice(data, origin, continued, process);
     // A cluster restore sets aside a survivor's copy that an earlier switch has replaced.
-    const mayReplace =
-      process.line.includes('--overwrite') || (isClusterRestore(process) && this.#isSuperseded(replaced));
+    const wasReplaced = this.#isSuperseded(replaced) || (dataset.restoredOn ?? machine.uid) !== machine.uid;
+    const mayReplace = process.line.includes('--overwrite') || (isClusterRestore(process) && wasReplaced);
     if (replaced && !isPrefix(replaced.rows, data.rows) && !mayReplace)
       this.fail('replaced', `A restore replaced ${show(replaced.rows)} of ${dataset.key} without --overwrite`);
 
@@ -277,9 +278,12 @@ export class Ledger {
   }
 
   /** After a restore has succeeded, only its data is current. */
-  settle({ restored }) {
+  settle(process) {
+    const { restored } = process;
     for (const { dataset, origin, data, readAt, machine, isBeside } of restored) {
       delete dataset.unfinished;
+      // Until a task starts, the former copy can have the same rows as the restored one.
+      if (!isBeside && !isClusterRestore(process)) dataset.restoredOn = machine.uid;
       if (!isBeside && origin !== dataset && origin.node === machine.name) origin.successor = dataset.key;
       const rivals = restored.filter((one) => one.dataset === dataset && !one.isBeside);
       if (dataset.accepted.includes(data.rows)) dataset.accepted = rivals.map((one) => one.data.rows);
