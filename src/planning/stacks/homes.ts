@@ -27,7 +27,7 @@ import {
 } from '../volumes/rules.ts';
 import type { DataUse } from './pins.ts';
 import { SPOT_LABEL } from '../nodes/spot.ts';
-import { spotProblem } from '../volumes/move.ts';
+import { spotProblem } from '../volumes/messages.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
 import { currentDisk } from '../disks/record.ts';
 import { holderOf } from '../volumes/locate-disks.ts';

@@ -9,6 +9,9 @@ export function listSome(parts: readonly string[], omitted = 0, separator = ', '
   return `${parts.slice(0, LISTED_MAX).join(separator)}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
+export const spotProblem = ({ name }: { readonly name: string }): string =>
+  `${name} is a spot machine, whose disk the cloud can delete at any time.`;
+
 /** A size in the decimal units that Docker prints. */
 export function formatBytes(bytes: number): string {
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];

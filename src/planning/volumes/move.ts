@@ -27,6 +27,7 @@ import { copiesIn, homeOf } from './copies.ts';
 import { isOutdated, whyNoHome, whyNotMoved } from './rules.ts';
 import { currentDisk, type DiskEntry, type WantedDisk } from '../disks/record.ts';
 import { diskHostProblems, isInPlace, holderOf } from './locate-disks.ts';
+import { spotProblem } from './messages.ts';
 import { placementProblems } from './placement.ts';
 
 export interface MoveRequest {
@@ -299,9 +300,6 @@ function diskProblems(disk: DiskEntry | undefined, target: VolumeHost, view: Vol
     return diskHostProblems(target);
   return [`The disk of volume ${disk.volume} is in ${disk.datacenter}. Move it to a running node there first.`];
 }
-
-export const spotProblem = ({ name }: VolumeHost): string =>
-  `${name} is a spot machine, whose disk the cloud can delete at any time.`;
 
 function stepsOf(
   { volumes, services }: VolumeSet,

@@ -4,6 +4,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { Service } from '../tasks/workload.ts';
 import {
   currentHome,
+  dockerNodeOf,
   hasData,
   hasOneHome,
   isPinned,
@@ -12,14 +13,14 @@ import {
   volumesOf,
   type VolumeView,
 } from './locate.ts';
-import { isStranded, spotProblem } from './move.ts';
+import { isStranded } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
 import { isBindPath } from './copies.ts';
 import { formatCommand, type Hint } from '../../hint.ts';
 import { labelCommand } from './rules.ts';
 import { currentDisk, type DiskEntry } from '../disks/record.ts';
-import { listSome } from './messages.ts';
+import { listSome, spotProblem } from './messages.ts';
 import { placementProblems } from './placement.ts';
 
 /** The volume in which overwritten data is kept. If it exists, a number is appended. */
@@ -86,7 +87,7 @@ export function planRestore(
   // A recovery is never blocked if only spot machines can run the services.
   const durable =
     host.isSpot && disk === undefined && pins && node !== origin && !isCurrent(host)
-      ? view.hosts.find((one) => !one.isSpot && placementProblems(services, one, view).length === 0)
+      ? durableHost(services, view)
       : undefined;
   const problems = [
     ...(durable === undefined ? [] : [`${spotProblem(host)} Pass --node ${durable.name}.`]),
@@ -107,6 +108,13 @@ export function planRestore(
     other !== volume && constraints.includes(pinConstraint(other)) && !isPinned(host, other);
   const starts = services.filter((service) => !volumesOf(service).some((other) => isElsewhere(service, other)));
   return { node, services, starts, pins, replaces, isHome: isCurrent(host), disk };
+}
+
+/** A node that is no spot machine and can run `services`. A removed service may exclude the managers, as most do. */
+function durableHost(services: readonly Service[], view: VolumeView): VolumeHost | undefined {
+  return view.hosts
+    .filter((host) => services.length > 0 || dockerNodeOf(host, view)?.role === 'worker')
+    .find((host) => !host.isSpot && placementProblems(services, host, view).length === 0);
 }
 
 /** Warnings about the services that cannot start after the restore, because they have volumes on other nodes. */

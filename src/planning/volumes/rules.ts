@@ -39,7 +39,7 @@ import {
   type VolumeHost,
   type VolumeView,
 } from './locate.ts';
-import { describeItem, listSome } from './messages.ts';
+import { describeItem, listSome, spotProblem } from './messages.ts';
 import { isPin, namesNode, pinLabel, requiresPin } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
 import { currentDisk } from '../disks/record.ts';
@@ -172,8 +172,8 @@ function restoreCommand(volume: string, view: VolumeView, planned: readonly stri
   const hosts = preferredHosts(eligible, planned, view);
 
   // A removed service's constraints are unknown, and most exclude the managers.
-  const worker =
-    constraints.length === 0 ? hosts.find((host) => dockerNodeOf(host, view)?.role === 'worker') : undefined;
+  const isDurableWorker = (host: VolumeHost): boolean => !host.isSpot && dockerNodeOf(host, view)?.role === 'worker';
+  const worker = constraints.length === 0 ? hosts.find(isDurableWorker) : undefined;
   const target = besideSiblings(volume, own, view)[0] ?? worker ?? hosts[0];
   return (
     target &&
@@ -193,7 +193,8 @@ export function whyNotOn(
     return node && constraints.find((constraint) => !satisfiesConstraint(node, constraint));
   });
   if (holders.length === 0 || unmet.includes(undefined)) return null;
-  const target = besideSiblings(volume, constraints, view)[0] ?? eligibleHosts(constraints, view)[0];
+  const [sibling] = besideSiblings(volume, constraints, view);
+  const target = sibling ?? eligibleHosts(constraints, view)[0];
   const where = compressNames(holders.map(({ name }) => name));
   const isMovable =
     target !== undefined && holders.length === 1 && !isBindPath(volume) && hasOneHome(volume, view.workload);
@@ -201,6 +202,13 @@ export function whyNotOn(
     target && isBindPath(volume) ? ` Copy the files to ${target.name}, then label it ${pinLabel(volume)}=true.` : '';
   const message = `The data of ${describeData(volume)} is on ${where}, which does not meet the constraint ${unmet[0]}.${copy}`;
   if (!isMovable) return { kind: 'misplaced', volume, message, next: cmd`belt swarm nodes` };
+
+  // `belt volume move` would refuse this target.
+  const isFirstOnSpot = target.isSpot && sibling === undefined && !holders.some(({ isSpot }) => isSpot);
+  if (isFirstOnSpot && currentDisk(volume, view) === undefined) {
+    const advice = `${spotProblem(target)} Add another node that meets the constraint, or change the constraint.`;
+    return { kind: 'misplaced', volume, message: `${message} ${advice}`, next: cmd`belt swarm nodes` };
+  }
 
   const isDown = holders.some((host) => dockerNodeOf(host, view)?.ready !== true);
   return {

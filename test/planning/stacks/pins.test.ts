@@ -105,6 +105,14 @@ test('new data avoids spot machines, and existing or labelled data stays on them
   expect(plan({ a: { ...spot, labels: home.labels }, b: spot })).toEqual(plan({ a: { labels: home.labels } }));
 });
 
+test('a refusal advises no move to a spot machine, unless the data is on one', () => {
+  const b = { ...ssd, isSpot: true };
+  expect(() => plan({ a: home, b, file: onSsd })).toThrow(/b is a spot machine.* Add another node/);
+  expect(() => plan({ a: { ...home, isSpot: true }, b, file: onSsd })).toThrow(
+    expect.objectContaining({ next: expect.stringContaining('belt volume move shop_data b') }),
+  );
+});
+
 test.each([
   ['an operator', { a: home, b: ssd, file: onSsd }, /--allow-data-loss/],
   ['a token whose pin would move', { a: home, b: ssd, file: onSsd, isToken: true }, /Ask an operator/],
