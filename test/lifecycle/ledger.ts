@@ -294,7 +294,7 @@ export class Ledger {
 
   /** Remembers the data that a failed restore had chosen. A cluster restore also awaits what it could not stage. */
   leaveUnfinished(process, exit) {
-    const isPartial = (exit === 3 || exit === 'killed') && isClusterRestore(process);
+    const isPartial = [3, 130, 'killed'].includes(exit) && isClusterRestore(process);
     const named = this.backups
       .all()
       .filter(
