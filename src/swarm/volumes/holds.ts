@@ -11,12 +11,11 @@ import { quoteWord } from '../../quote.ts';
 import { compressNames } from '../../range/compress.ts';
 import { type DataHost, statefulTasks } from '../../planning/volumes/at-risk.ts';
 import { HOLD_LABEL, type Hold, planHold, tasksBack } from '../../planning/volumes/hold.ts';
-import { shortfall } from '../../planning/tasks/drain.ts';
 import type { Service, Workload } from '../../planning/tasks/workload.ts';
-import { quoteMachine } from '../client/agent-errors.ts';
 import { awaitWorkload, type WaitOptions } from '../tasks/await-tasks.ts';
 import { readServices, readWorkload } from '../tasks/read-workload.ts';
 import { setAvailability } from '../tasks/drain.ts';
+import { startFailure } from '../tasks/start-failures.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import { type ServiceSpec, updateService } from '../services/service-update.ts';
 import type { Swarm } from '../client/swarm.ts';
@@ -185,7 +184,8 @@ export interface ReleaseOptions extends WaitOptions {
 export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], options: ReleaseOptions): Promise<void> {
   const { nodes: rows } = await swarm.cluster('cluster.nodes', {});
   if (rows.every(({ dockerId }) => dockerId === null)) return;
-  let workload = await readWorkload(swarm);
+  const first = await readWorkload(swarm);
+  let workload = first;
   const heldOn = new Set(heldServices(workload).flatMap(({ hold }) => hold.nodes.map(({ name }) => name)));
   if (heldOn.size === 0) return;
   const awaited = rows.filter(
@@ -207,7 +207,7 @@ export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], o
   try {
     await awaitWorkload(swarm, options, evaluate, {
       report: options.report,
-      timeoutError: () => stillHeld(waiting, workload),
+      timeoutError: () => stillHeld(waiting, workload, first),
     });
   } finally {
     await setAvailability(swarm, paused, 'pause', options.signal);
@@ -218,11 +218,11 @@ export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], o
 function stillHeld(
   waiting: { readonly service: Service; readonly node: string } | undefined,
   workload: Workload,
+  first: Workload,
 ): BeltError {
   if (waiting === undefined) return new BeltError('timeout', 'Timed out waiting for Docker');
   const { service, node } = waiting;
-  const why = shortfall(service, service.replicas, new Set(), workload)?.why ?? '';
-  const cause = why === '' ? '' : `: ${quoteMachine('Docker', why)}`;
+  const cause = startFailure(service, workload, first);
   return new BeltError(
     'timeout',
     `Timed out waiting for service ${service.name} to start on ${node}${cause}. The service stays constrained to the node that has its data.`,

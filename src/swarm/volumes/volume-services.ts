@@ -1,14 +1,13 @@
 /** Stops, pins and starts the services of volumes. Every function is idempotent. */
 import { BeltError, cmd } from '../../errors.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
-import { shortfall } from '../../planning/tasks/drain.ts';
 import { activeTasks, type Service, type Workload } from '../../planning/tasks/workload.ts';
 import { namesNode, pinConstraint, pinLabel } from '../../planning/volumes/pin-label.ts';
 import { STOPPED_LABEL, type Stopped, stoppedIn } from '../../planning/volumes/stopped.ts';
-import { quoteMachine } from '../client/agent-errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { type ServiceSpec, updateService } from '../services/service-update.ts';
 import { awaitWorkload, type WaitOptions } from '../tasks/await-tasks.ts';
+import { startFailure } from '../tasks/start-failures.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import { endHoldEntry, withoutHold } from './holds.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
@@ -159,7 +158,9 @@ export async function awaitStarted(
   options: WaitOptions & { readonly report: (note: string) => void },
 ): Promise<void> {
   let late = new BeltError('timeout', 'Timed out waiting for Docker');
+  let first: Workload | undefined;
   const check = (workload: Workload): string | null => {
+    first ??= workload;
     const tasks = activeTasks(workload.tasks);
     const waiting = workload.services.find(
       ({ id, replicas }) =>
@@ -167,12 +168,12 @@ export async function awaitStarted(
         (tasks.get(id) ?? []).filter(({ state }) => state === 'running').length < replicas,
     );
     if (waiting === undefined) return null;
-    const why = shortfall(waiting, waiting.replicas, new Set(), workload)?.why ?? '';
-    const cause = why === '' ? '' : `: ${quoteMachine('Docker', why)}`;
+
+    const cause = startFailure(waiting, workload, first);
     late = new BeltError('timeout', `The data is in place, but service ${waiting.name} has not started${cause}`, {
       hint: cmd`belt service logs ${waiting.name}`,
     });
-    return `waiting for service ${waiting.name} to start`;
+    return `waiting for service ${waiting.name} to start${cause}`;
   };
   await awaitWorkload(swarm, options, check, { report: options.report, timeoutError: () => late });
   // One more update stops `docker service rollback` from restoring the stopped service. It must not come earlier,
