@@ -1,6 +1,6 @@
 import { STACK } from './application.ts';
 import { clock } from './runtime/clock.ts';
-import { ROOT, writeFile } from './runtime/files.ts';
+import { files, ROOT, writeFile } from './runtime/files.ts';
 import { putService } from './world/docker-api.ts';
 import { Logs } from './world/logs.ts';
 
@@ -60,6 +60,10 @@ export const LOG_EVENTS = {
     const { exit } = await simulation.step({ belt, during: { change: killAt, step: { do: 'kill' } } });
     if (exit !== 0) await simulation.step({ belt, exit: 0 });
     writeFile(KEY, (await simulation.step({ belt: 'log-store key', exit: 0 })).stdout);
+  },
+  'expect-log-key': ({ ledger }) => {
+    const [, kept] = [...files].find(([file]) => /\/_backups\/[^/]+\/logs\.key$/.test(file)) ?? [];
+    if (kept?.text !== files.get(KEY).text) ledger.fail('untrue', 'The key of the stored logs was not kept');
   },
   'log-store': ({ world }, { fault, seconds }) => {
     world.state.logStoreFault = fault;

@@ -37,7 +37,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { describeBackups, keepSshKey, keepBackups } from '../cluster/keep-backups.ts';
+import { describeBackups, keepKeys, keepSshKey, keepBackups } from '../cluster/keep-backups.ts';
 import { reportMissingCluster, forgetCluster } from '../cluster/remove-cluster.ts';
 import { uninstallController } from '../controller/install-controller.ts';
 import { removeContext } from '../docker/docker-context.ts';
@@ -50,7 +50,8 @@ import { forgottenData } from '../../planning/volumes/remains.ts';
 import { knownRestores } from '../../workspace/unfinished-restore.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { unfinishedRestores } from '../../planning/recovery/unfinished.ts';
-import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
+import { beforeRemovalIfReachable, readLastingKeys } from '../declaration/kind-hooks.ts';
+import type { LastingKey } from '../declaration/resource-kind.ts';
 
 export interface DetachChoice {
   /** Continue although machines are unreachable, the managers cannot be asked, or an operation is unfinished. */
@@ -72,6 +73,7 @@ interface Dependencies {
   readonly held: readonly string[];
   readonly hasController: boolean;
   readonly variables: readonly VariableFile[];
+  readonly keys: readonly LastingKey[];
 }
 
 const RESOLVED: Dependencies = {
@@ -82,6 +84,7 @@ const RESOLVED: Dependencies = {
   held: [],
   hasController: false,
   variables: [],
+  keys: [],
 };
 const Autolocked = v.object({ Spec: v.object({ EncryptionConfig: v.object({ AutoLockManagers: v.literal(true) }) }) });
 
@@ -122,6 +125,7 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
     held: workload.services.filter(({ held }) => held).map(({ name }) => name),
     hasController: controller !== null,
     variables,
+    keys: await readLastingKeys(swarm),
   };
 }
 
@@ -216,7 +220,8 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
   endDryRun(ws, [...steps, ...stepOn('prune', [cluster.name], 'forget the cluster, and keep its backups')]);
   const message = `${describeBackups(ws, cluster, 'keep')}Remove belt from ${counted(machines.length, 'machine')} and forget cluster ${cluster.name}? The swarm keeps running.`;
   await ws.ask({ code: 'leave', message, default: false });
-  keepVariableFiles(needs.variables);
+  keepVariableFiles(ws, needs.variables);
+  keepKeys(ws, cluster, needs.keys);
 
   const onAll = async (
     { on }: Step,

@@ -1,9 +1,7 @@
 /** Only belt can decrypt stored variables, so `belt cluster detach` saves them as env files beside the kept backups. */
-import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 
 import { cmd, failureIn } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
 import type { DetachBlocker } from '../../planning/adoption/detach.ts';
 import { formatEnvFile } from '../../planning/variables/env-file.ts';
 import { valuesOf } from '../../planning/variables/store.ts';
@@ -11,7 +9,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
 import { openStore, readStoreIndex, stacksWithValues } from '../../swarm/stacks/variables.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { archiveOf } from '../cluster/keep-backups.ts';
+import { archiveOf, keepFile } from '../cluster/keep-backups.ts';
 
 export interface VariableFile {
   readonly stack: string;
@@ -42,9 +40,6 @@ export async function readVariableFiles(
   return { files, unreadable };
 }
 
-export function keepVariableFiles(files: readonly VariableFile[]): void {
-  for (const { file, text } of files) {
-    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
-    replaceFileSync(file, text);
-  }
+export function keepVariableFiles(ws: Workspace, files: readonly VariableFile[]): void {
+  for (const { file, text } of files) keepFile(ws, ws.cluster(), path.basename(file), text);
 }

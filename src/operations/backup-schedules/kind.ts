@@ -47,6 +47,7 @@ export const backupSchedules: ResourceKind = {
   removal: null,
   detach: async (_ws, swarm) =>
     hasAny(await readSchedules(swarm)) ? ['Scheduled backups end. Existing backups stay in their destination.'] : [],
+  lastingKeys: null,
   release: null,
   beforeRemoval: null,
   duties: [

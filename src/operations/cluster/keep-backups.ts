@@ -5,6 +5,7 @@ import path from 'node:path';
 import { counted } from '../../range/counted.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
+import type { LastingKey } from '../declaration/resource-kind.ts';
 
 /** The key also opens the copies in other places, and `backups.json` lists those places. */
 const KEPT = ['backups', 'backups.json', 'backup-destination.json', 'volume-backups.json', 'backup.key'];
@@ -39,10 +40,21 @@ export function keepBackups(ws: WorkspaceView, cluster: ClusterView): void {
   );
 }
 
+/** Writes a private file beside the kept backups, and returns its path. */
+export function keepFile(ws: WorkspaceView, cluster: ClusterView, name: string, text: string): string {
+  const file = path.join(archiveOf(ws, cluster), name);
+  mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+  replaceFileSync(file, text);
+  return file;
+}
+
+export function keepKeys(ws: WorkspaceView, cluster: ClusterView, keys: readonly LastingKey[]): void {
+  for (const { fileName, opens, text } of keys)
+    ws.tell('backups_kept', `The key of ${opens} is now in ${keepFile(ws, cluster, fileName, text)}`);
+}
+
 /** Copies the cluster's SSH key next to its backups, because it may be the only login on machines that keep running. */
 export function keepSshKey(ws: WorkspaceView, cluster: ClusterView): void {
-  const file = path.join(archiveOf(ws, cluster), 'ssh_key');
-  mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
-  replaceFileSync(file, readFileSync(cluster.files.sshKey, 'utf8'));
+  const file = keepFile(ws, cluster, 'ssh_key', readFileSync(cluster.files.sshKey, 'utf8'));
   ws.tell('backups_kept', `Some machines still accept the cluster's SSH key, which is now ${file}`);
 }

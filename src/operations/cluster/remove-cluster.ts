@@ -26,7 +26,7 @@ import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/work
 import { clearExistingHosts } from '../hosts/uninstall-hosts.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { removeUnusedParts } from '../doctor/doctor.ts';
-import { describeBackups, keepBackups } from './keep-backups.ts';
+import { describeBackups, keepBackups, keepKeys } from './keep-backups.ts';
 import { snapshotRanges, snapshotsOn } from '../machines/snapshots.ts';
 import { mayHoldData, inspectMachines } from '../volumes/inspect.ts';
 import { whyNotDestroy } from '../../planning/volumes/rules.ts';
@@ -35,10 +35,11 @@ import { type DissolveChoice, guardForeignSwarm } from '../hosts/foreign-swarm.t
 import { isSameMachine } from '../../machines/identity.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 import { KINDS } from '../resources/kinds.ts';
-import type { CloudResource, DataResource } from '../declaration/resource-kind.ts';
+import type { CloudResource, DataResource, LastingKey } from '../declaration/resource-kind.ts';
 import { counted } from '../../range/counted.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
-import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
+import { beforeRemoval, readLastingKeys } from '../declaration/kind-hooks.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
 import { preparedAmong } from '../../provision/prepared-images.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
@@ -95,7 +96,8 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
   ]);
   await ws.ask({ code: 'destroy', message, default: false });
   await withHooks(ws, { rm: names }, async () => {
-    if (mayHoldData(found.cluster, names)) await beforeRemovalIfReachable(ws);
+    const keys = mayHoldData(found.cluster, names) ? await prepareSwarm(ws) : [];
+    if (backups === 'keep') keepKeys(ws, found.cluster, keys);
     await clearExistingHosts(ws, names);
     await releaseKeys(ws, names);
     const { store, close } = openCluster(ws.home, name, ws.command, ws.ports.now());
@@ -368,4 +370,13 @@ function refuseMissing({ missing }: MachineFleet): void {
       },
     },
   );
+}
+
+/** Runs the kinds' last tasks, and returns the keys that only the managers have. An unreachable swarm has none. */
+async function prepareSwarm(ws: Workspace): Promise<LastingKey[]> {
+  const keys = await withSwarm(ws, ws.cluster(), async (swarm) => {
+    await beforeRemoval(ws, swarm);
+    return readLastingKeys(swarm);
+  }).catch(failureIn);
+  return keys instanceof BeltError ? [] : keys;
 }

@@ -7,7 +7,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { KindRelease, ReleaseInput, ReleaseKind, Rollouts } from './release-kind.ts';
-import type { RemovalLimit, ResourceKind } from './resource-kind.ts';
+import type { LastingKey, RemovalLimit, ResourceKind } from './resource-kind.ts';
 
 // The linter's check for import cycles does not follow a template literal. This import runs after all modules have
 // loaded, so its cycle is harmless, and every other cycle is still reported.
@@ -32,6 +32,12 @@ export async function loadRollouts(): Promise<Rollouts> {
   const [rollouts, other] = (await loadReleaseKinds()).flatMap((kind) => kind.rollouts ?? []);
   assert(rollouts !== undefined && other === undefined, 'exactly one kind replaces tasks');
   return rollouts;
+}
+
+export async function readLastingKeys(swarm: Swarm): Promise<LastingKey[]> {
+  const keys: LastingKey[] = [];
+  for (const { lastingKeys } of await loadKinds()) keys.push(...((await lastingKeys?.(swarm)) ?? []));
+  return keys;
 }
 
 /** Call this before containers are removed, with their service or with their node. */

@@ -36,6 +36,8 @@ export interface ResourceKind {
   readonly removal: KindRemoval | null;
   /** What ends or stays behind when belt is removed from a running swarm, as sentences. */
   readonly detach: ((ws: Workspace, swarm: Swarm) => Promise<string[]>) | null;
+  /** The keys of data that outlives the cluster. `cluster detach` and `cluster rm` save them beside the backups. */
+  readonly lastingKeys: ((swarm: Swarm) => Promise<LastingKey[]>) | null;
   /** Loads its part in a deployment. */
   readonly release: (() => Promise<ReleaseKind>) | null;
   /** Runs before containers are removed, with their service or their node. It must not fail. */
@@ -170,4 +172,11 @@ export interface KindRemoval {
   readonly orphans: FindResources;
   /** What `cluster rm` keeps and lists. `doctor` reports those that are not in use. */
   readonly withData?: (ws: WorkspaceView, cluster: ClusterView, driver: string) => Promise<DataResource[]>;
+}
+
+export interface LastingKey {
+  readonly fileName: string;
+  /** What the key decrypts, such as `the stored logs`. */
+  readonly opens: string;
+  readonly text: string;
 }

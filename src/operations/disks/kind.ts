@@ -47,6 +47,7 @@ export const cloudDisks: ResourceKind = {
   },
   detach: async (_ws, swarm) =>
     (await readDisks(swarm)).length === 0 ? [] : ['Disks stay attached, and no longer follow their services.'],
+  lastingKeys: null,
   release: async () => ({ plan: (await import('./release.ts')).planDiskRelease }),
   beforeRemoval: null,
   duties: [

@@ -37,6 +37,7 @@ export const dnsRecords: ResourceKind = {
     orphans: () => Promise.resolve([]),
   },
   detach: async (_ws, swarm) => ((await isManaged(swarm)) ? ['DNS records stay, and no longer follow the nodes.'] : []),
+  lastingKeys: null,
   release: null,
   beforeRemoval: null,
   duties: [

@@ -41,6 +41,7 @@ export const workerInvitations: ResourceKind = {
     const { invitations, now } = await readInvitations(swarm);
     return invitations.some((one) => statusOf(one, now) === 'open') ? ['Open invitations stop working.'] : [];
   },
+  lastingKeys: null,
   release: null,
   beforeRemoval: null,
   duties: [{ name: 'invitations', run: runDuty }],

@@ -34,6 +34,7 @@ export const loadBalancers: ResourceKind = {
     Object.keys((await readStored(swarm)).declared).map(
       (name) => `Load balancer ${name} stays with its provider, and its members no longer follow the nodes.`,
     ),
+  lastingKeys: null,
   release: async () => ({ rollouts: (await import('./balanced-rollout.ts')).BALANCED_ROLLOUTS }),
   beforeRemoval: null,
   duties: [],

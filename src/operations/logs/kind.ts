@@ -39,7 +39,11 @@ export const storedLogs: ResourceKind = {
   detach: async (_ws, swarm) =>
     (await logStoreRecord.value(swarm)) === null
       ? []
-      : ['Stored logs stay, and no longer expire. Save their key first with belt log-store key.'],
+      : ['Stored logs stay, and no longer expire. Their key will be saved beside the backups.'],
+  async lastingKeys(swarm) {
+    const store = await logStoreRecord.value(swarm);
+    return store === null ? [] : [{ fileName: 'logs.key', opens: 'the stored logs', text: `${store.key}\n` }];
+  },
   release: null,
   beforeRemoval: async (...args) => (await import('./request-collection.ts')).collectBeforeRemoval(...args),
   duties: [

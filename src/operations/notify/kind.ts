@@ -16,6 +16,7 @@ export const notifications: ResourceKind = {
   removal: null,
   detach: async (_ws, swarm) =>
     (await noticesRecord.read(swarm))?.value.isEnabled ? ['Notifications and the heartbeat end.'] : [],
+  lastingKeys: null,
   release: null,
   beforeRemoval: null,
   duties: [],

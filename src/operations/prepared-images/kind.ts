@@ -35,6 +35,7 @@ export const preparedImages: ResourceKind = {
     hasPrepared((await GroupState.read(swarm)).current.groups)
       ? ['Prepared images stay with their provider. Remove them first with belt snapshot rm.']
       : [],
+  lastingKeys: null,
   release: null,
   beforeRemoval: null,
   duties: [

@@ -48,6 +48,7 @@ export const domainRoutes: ResourceKind = {
       `The proxy keeps its routes, but its certificates are no longer renewed. Replace it before ${deadline}. To free its ports, run: docker stack rm belt-proxy`,
     ];
   },
+  lastingKeys: null,
   release: async () => ({ plan: (await import('./release.ts')).planDomainRelease }),
   beforeRemoval: null,
   duties: [

@@ -28,6 +28,7 @@ export const deployTokens: ResourceKind = {
   },
   removal: null,
   detach: async (ws, swarm) => (await validNames(ws, swarm)).map((name) => `Deploy token ${name} stops working.`),
+  lastingKeys: null,
   release: null,
   beforeRemoval: null,
   duties: [

@@ -17,6 +17,12 @@ export const RELEASE_STORIES = {
     ok('cluster detach --dry-run', 'variables of stack shop will be saved'),
     ok(`${ENV} unset A B`, 'reads? the local .env'),
   ],
+  ...Object.fromEntries(
+    ['cluster detach', 'cluster rm life1'].map((belt) => [
+      `${belt} keeps the key of the stored logs`,
+      [setUp({ do: 'store-logs' }), ok(belt, 'key of the stored logs is now in'), { do: 'expect-log-key' }],
+    ]),
+  ),
   'a renamed service stops before its successor starts on the data': [
     start('db', 'web'),
     edit('db', { isRenamed: true, crashes: true }),
