@@ -6,14 +6,20 @@ import { quoteMachine } from '../client/agent-errors.ts';
 /** Docker stops a container that fails its health check, and records no error if the container then exits with 0. */
 const NO_ERROR = 'its task keeps ending without an error, so its health check may be failing';
 
-/** Returns the cause after a colon, or an empty string. `before` is the workload at the start of the wait. */
-export function startFailure(service: Service, workload: Workload, before: Workload): string {
+interface Wait {
+  /** The workload at the start of the wait. */
+  readonly before: Workload;
+  /** Until the timeout, Docker may still replace a task that had failed before the wait. */
+  readonly hasTimedOut: boolean;
+}
+
+/** Returns the cause after a colon, or an empty string. */
+export function startFailure(service: Service, workload: Workload, { before, hasTimedOut }: Wait): string {
   const earlier = new Set(before.tasks.filter(({ state }) => state === 'ended').map(({ id }) => id));
   const own = workload.tasks.filter((task) => task.service === service.id);
   const recent = own.filter(({ id }) => !earlier.has(id));
 
-  // An earlier task's error only counts if Docker has not tried again.
-  const tasks = recent.length > 0 ? recent : own;
+  const tasks = hasTimedOut && recent.length === 0 ? own : recent;
   const why = shortfall(service, service.replicas, new Set(), { ...workload, tasks })?.why ?? '';
   if (why !== '') return `: ${quoteMachine('Docker', why)}`;
 

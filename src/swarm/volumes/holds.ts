@@ -222,7 +222,7 @@ function stillHeld(
 ): BeltError {
   if (waiting === undefined) return new BeltError('timeout', 'Timed out waiting for Docker');
   const { service, node } = waiting;
-  const cause = startFailure(service, workload, first);
+  const cause = startFailure(service, workload, { before: first, hasTimedOut: true });
   return new BeltError(
     'timeout',
     `Timed out waiting for service ${service.name} to start on ${node}${cause}. The service stays constrained to the node that has its data.`,

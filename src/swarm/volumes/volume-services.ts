@@ -169,11 +169,11 @@ export async function awaitStarted(
     );
     if (waiting === undefined) return null;
 
-    const cause = startFailure(waiting, workload, first);
+    const cause = startFailure(waiting, workload, { before: first, hasTimedOut: true });
     late = new BeltError('timeout', `The data is in place, but service ${waiting.name} has not started${cause}`, {
       hint: cmd`belt service logs ${waiting.name}`,
     });
-    return `waiting for service ${waiting.name} to start${cause}`;
+    return `waiting for service ${waiting.name} to start${startFailure(waiting, workload, { before: first, hasTimedOut: false })}`;
   };
   await awaitWorkload(swarm, options, check, { report: options.report, timeoutError: () => late });
   // One more update stops `docker service rollback` from restoring the stopped service. It must not come earlier,

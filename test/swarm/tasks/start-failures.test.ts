@@ -17,5 +17,11 @@ test.each([
   ['an earlier failure without another attempt', [ended('non-zero exit (1)')], [], /non-zero exit/],
   ['the tasks of another service', [], [ended('', 'web'), ended('failed', 'web'), starting()], /^$/],
 ])('the cause of a late start with %s', (_what, earlier, recent, expected) => {
-  expect(startFailure(db, workloadOf([...earlier, ...recent]), workloadOf(earlier))).toMatch(expected);
+  const wait = { before: workloadOf(earlier), hasTimedOut: true };
+  expect(startFailure(db, workloadOf([...earlier, ...recent]), wait)).toMatch(expected);
+});
+
+test('progress omits a failure from before the wait', () => {
+  const before = workloadOf([ended('non-zero exit (1)')]);
+  expect(startFailure(db, before, { before, hasTimedOut: false })).toBe('');
 });
