@@ -2,6 +2,7 @@
 import { STACK } from './application.ts';
 import { isClusterRestore } from './backup-ledger.ts';
 import { isPrefix } from './rows.ts';
+import { files } from './runtime/files.ts';
 import { LAG_MS } from './world/world.ts';
 import { usersOf } from './world/disks.ts';
 
@@ -132,9 +133,15 @@ function listedVolumes({ words, stdout, dataAtStart }, ledger) {
   return wrong && `it lists ${wrong.name} as ${wrong.copy}`;
 }
 
+/** Before the first backup to the bucket, the destination is a folder, whose rows the ledger does not follow. */
+function isLocalBackupStored(stderr) {
+  const [, id, folder] = /^Backup (\S+) in (\/\S+) has/m.exec(stderr) ?? [];
+  return files.keys().some((file) => file.startsWith(`${folder}/`) && file.includes(`/catalog/${id}`));
+}
+
 /** `deploy --backup` has saved what the new file mounts, also where its backup is partial. */
-function missedBeforeDeploy({ compose, manifest, owedAtStart, startedAt }, { backups, datasets }) {
-  if (manifest === undefined) return 'it stored no backup';
+function missedBeforeDeploy({ compose, manifest, owedAtStart, startedAt, stderr }, { backups, datasets }) {
+  if (manifest === undefined) return !isLocalBackupStored(stderr) && 'it stored no backup';
 
   const isMounted = ({ data }) => {
     const { service, source } = datasets.get(data.dataset);
