@@ -41,6 +41,7 @@ import {
 } from './locate.ts';
 import { describeItem, listSome, spotProblem } from './messages.ts';
 import { isPin, namesNode, pinLabel, requiresPin } from './pin-label.ts';
+import { placementProblems } from './placement.ts';
 import { stoppedIn } from './stopped.ts';
 import { currentDisk } from '../disks/record.ts';
 import { whyDiskUnavailable, holderOf } from './locate-disks.ts';
@@ -123,12 +124,14 @@ export function whyNoHome(volume: string, view: VolumeView, planned: readonly st
     others[0] && !home?.backup ? ` To use the other copy, run ${formatCommand(labelCommand(others[0], volume))}.` : '';
   const restart =
     host && home?.backup ? ` If the machine is only off, belt start ${host.name} keeps the newer writes.` : '';
+  const restore = home?.backup ? restoreCommand(volume, view, planned) : undefined;
+  const blocked = home?.backup && !host && !restore ? blockedRestoreAdvice(volume, view, planned) : '';
   const fallback = host === undefined ? cmd`belt volume ls --all` : cmd`belt start ${host.name}`;
   return {
     kind: host === undefined ? 'lost' : 'unreachable',
     volume,
-    message: `${cause} ${backup}${elsewhere}${restart}${rejoinAdvice(home, view)}${choose}`,
-    next: (home?.backup && restoreCommand(volume, view, planned)) || fallback,
+    message: `${cause} ${backup}${elsewhere}${restart}${rejoinAdvice(home, view)}${choose}${blocked}`,
+    next: restore ?? fallback,
   };
 }
 
@@ -143,6 +146,17 @@ function otherBackupAdvice(volume: string, view: VolumeView): string {
   const command = restoreCommand(volume, view);
   if (command === undefined || protectedBackups(view.record.get(volume)).length === 0) return '';
   return ` To restore the backup of an earlier copy, run ${formatCommand(command)}.`;
+}
+
+/** Why no node can take a restore. A service may require a node label that only its lost machine had. */
+function blockedRestoreAdvice(volume: string, view: VolumeView, planned: readonly string[]): string {
+  const services = servicesUsing(volume, view.workload);
+  const roles = services.flatMap(({ constraints }) => constraints).filter((one) => one.startsWith('node.role'));
+  const [closest] = preferredHosts(eligibleHosts(roles, view), planned, view);
+  if (closest === undefined) return '';
+
+  const problems = placementProblems(services, closest, view);
+  return problems.length === 0 ? '' : ` No node can take a restore. ${problems.join(' ')}`;
 }
 
 /** A machine that has left the swarm still has its data. */
