@@ -15,6 +15,9 @@ export const IN_BACKUP = 'a backup';
 /** A renamed stack continues the datasets of the old one. */
 const shortName = (service) => ownerOf(service).replace(/^[^_]+_/, '');
 
+/** A restore to a new volume leaves an interrupted restore of the original as it is. */
+const isCopy = ({ line }) => line.includes(' --as copy');
+
 export class Ledger {
   world;
   /** Matches the violations that `--ignore` skips. */
@@ -281,7 +284,7 @@ export class Ledger {
   settle(process) {
     const { restored } = process;
     for (const { dataset, origin, data, readAt, machine, isBeside } of restored) {
-      delete dataset.unfinished;
+      if (!isCopy(process)) delete dataset.unfinished;
       // Until a task starts, the former copy can have the same rows as the restored one.
       if (!isBeside && !isClusterRestore(process)) dataset.restoredOn = machine.uid;
       if (!isBeside && origin !== dataset && origin.node === machine.name) origin.successor = dataset.key;
@@ -294,6 +297,8 @@ export class Ledger {
 
   /** Remembers the data that a failed restore had chosen. A cluster restore also awaits what it could not stage. */
   leaveUnfinished(process, exit) {
+    if (isCopy(process)) return;
+
     const isPartial = [3, 130, 'killed'].includes(exit) && isClusterRestore(process);
     const named = this.backups
       .all()
