@@ -51,6 +51,7 @@ import { CommandLink } from '../../../swarm/client/command-link.ts';
 import type { DataHistory } from '../../../planning/backups/history.ts';
 import { sharedDestination } from '../../backup-store/backup-facts.ts';
 import { EarlySessions } from './early-sessions.ts';
+import { dropDataOfLateServices } from './late-services.ts';
 import { addStamps, stampData } from './stamp-data.ts';
 
 export interface CreateOptions extends WriteChoice {
@@ -258,7 +259,8 @@ async function reviewData(
   { history, factsBefore }: { readonly history: DataHistory; readonly factsBefore: readonly ReleaseFacts[] },
 ): Promise<SavedRelease[]> {
   const { draft } = run;
-  const [factsAfter] = await together(readFacts(run), together(addStamps(run, view, history), noteLostImages(run)));
+  const checks = together(noteLostImages(run), dropDataOfLateServices(run, view));
+  const [factsAfter] = await together(readFacts(run), together(addStamps(run, view, history), checks));
 
   const releases = savedReleases(factsBefore, factsAfter);
   for (const one of draft.data) {
