@@ -78,12 +78,12 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
   test.each(COMMANDS)('belt %s supports 40 columns, a pipe and --json', async (command, exit) => {
     const narrow = await site.quick(command, {}, 40);
     const shown = stripVTControlCharacters(`${narrow.stdout}${narrow.stderr}`).split('\n');
-    expect([narrow.code, shown.filter(isLong)]).toEqual([exit, []]);
+    expect([narrow.code, shown.filter(isLong)], narrow.stderr).toEqual([exit, []]);
     const piped = await site.quick(command);
     const output = `${piped.stdout}${piped.stderr}`;
-    expect([piped.code, output]).toEqual([exit, stripVTControlCharacters(output)]);
+    expect([piped.code, output], output).toEqual([exit, stripVTControlCharacters(output)]);
     const { code, stdout, stderr } = await site.quick(`${command} --json`);
-    expect([code, typeof JSON.parse(exit === 0 ? stdout : stderr)]).toEqual([exit, 'object']);
+    expect([code, typeof JSON.parse(exit === 0 ? stdout : stderr)], stderr).toEqual([exit, 'object']);
   });
 
   test('refuses to upgrade this computer’s packages', async () => {

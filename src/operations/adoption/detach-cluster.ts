@@ -109,7 +109,7 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
       .map(({ name }) => ({ message: `Node ${name} has no machine in this directory`, command: cmd`belt doctor` })),
   ];
   const cpus = new Map(workload.nodes.map(({ id, arch }) => [id, arch]));
-  const { record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status === 'ready' });
+  const { record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status !== 'down' });
   const warnings = [...detachWarnings(view), ...forgottenData(record)];
   const { files: variables, unreadable } = await readVariableFiles(ws, swarm);
   for (const { stack, file } of variables)

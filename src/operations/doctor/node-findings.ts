@@ -6,7 +6,7 @@ import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { ENGINE_STOPPED } from '../../swarm/client/engine-call.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
-import { readFleet } from '../../swarm/nodes/read-fleet.ts';
+import { readSettledFleet } from '../../swarm/nodes/read-fleet.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { compareLists, type NodeMismatch } from '../../swarm/nodes/node-mismatches.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
@@ -42,7 +42,7 @@ export async function examineNodes(
   const discovered = isNew ? strangers.map(({ name }) => name) : undefined;
   const inspect = async (swarm: Swarm): Promise<NodesExamined> => {
     if (isNew && !(await swarm.formed())) return none;
-    const { rows, workload } = await readFleet(swarm);
+    const { rows, workload } = await readSettledFleet(swarm, ws.signal);
     await warnOfEngines(ws, { rows, workload });
     const listed = new Set(rows.map(({ name }) => name));
     const others = cache.bootstrapped.filter((name) => machines.has(name) && !listed.has(name));

@@ -67,7 +67,7 @@ async function requireProxyAgents(
   swarm: Swarm,
   { nodes, chosen }: ProxyPlacement,
 ): Promise<string[]> {
-  const asked = nodes.filter((node) => node.status === 'ready' && (node.role === 'manager' || chosen.includes(node)));
+  const asked = nodes.filter((node) => node.status !== 'down' && (node.role === 'manager' || chosen.includes(node)));
   const outcomes = await runAll(asked, ({ name }) => swarm.node(name, 'node.proxy-status', {}), {
     limit: 32,
     signal: ws.signal,
@@ -173,7 +173,7 @@ export async function planProxy(
   { yielding = [] }: { readonly yielding?: readonly string[] } = {},
 ): Promise<ProxyPlan> {
   const placement = await placeProxies(swarm, proxy);
-  const usable = placement.chosen.filter(({ status, availability }) => status === 'ready' && availability === 'active');
+  const usable = placement.chosen.filter(({ status, availability }) => status !== 'down' && availability === 'active');
   if (usable.length === 0) {
     const selection = proxy.settings?.nodes === undefined ? '' : ` in ${quotation(proxy.settings.nodes)}`;
     throw new BeltError('refused', `No active node${selection} can run the proxy`, { hint: cmd`belt swarm nodes` });

@@ -98,7 +98,7 @@ export class BalancerSet {
       const machine = machines[name];
       if (machine === undefined) return [];
       const { id: machineId, region } = machine;
-      return [{ name, machineId, region, isReady: status === 'ready', isDrained: availability === 'drain' }];
+      return [{ name, machineId, region, isReady: status !== 'down', isDrained: availability === 'drain' }];
     });
   }
 

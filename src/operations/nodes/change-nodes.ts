@@ -22,7 +22,7 @@ import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Report } from '../../machines/progress.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
-import { type FleetView, readFleet } from '../../swarm/nodes/read-fleet.ts';
+import { type FleetView, readSettledFleet } from '../../swarm/nodes/read-fleet.ts';
 import { changeRoles } from '../../swarm/nodes/roles.ts';
 import { revertAbandonedSurges } from '../../swarm/tasks/surge.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
@@ -131,7 +131,7 @@ function planAndRun(
     let report: Report = () => undefined;
     const progress = (note: string): void => report({ note });
     const journal = await journalOf(swarm);
-    const view = await readFleet(swarm);
+    const view = await readSettledFleet(swarm, signal);
     const pendingReverts = pendingRevertsIn(journal, view.rows, ws.ports.now());
     const succeeded = supersededManagers(journal, view.fleet.managers, ws.ports.now());
     const acceptsLoss = force || ws.choice.allowDataLoss === true;

@@ -29,6 +29,7 @@ import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../hosts/foreign-joiners.ts';
 import { compressNames } from '../../range/compress.ts';
+import { readSettledFleet } from '../../swarm/nodes/read-fleet.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 import { refuseLockout, warnOfJoinerConflicts } from '../servers/ongoing-conflicts.ts';
 import { endWithPreview } from '../preview.ts';
@@ -160,7 +161,7 @@ async function planFor(
   requireManager(ws, survey, by.name, names);
   if (hasEngines(access, machines))
     await Promise.all([guardJoiners(ws, swarm, machines), refuseLockout(swarm, machines)]);
-  if (heirOf !== undefined) await requireAddressTakeover(swarm, names, heirOf);
+  if (heirOf !== undefined) await requireAddressTakeover(access, names, heirOf);
 
   const bare = joinersToBootstrap(access, machines).map(({ name }) => name);
   // A bootstrap would restart the agents, or outlast the connections.
@@ -226,20 +227,26 @@ function requireManager(ws: WorkspaceView, { voters }: Survey, by: string, names
 }
 
 /** Throws if the named machine cannot take over the address of node `of`. */
-async function requireAddressTakeover(swarm: Swarm, names: readonly string[], of: string): Promise<void> {
+async function requireAddressTakeover(
+  { swarm, signal }: SwarmAccess,
+  names: readonly string[],
+  of: string,
+): Promise<void> {
   const [name, ...others] = names;
   if (name === undefined || others.length > 0)
     throw new BeltError('usage', `--as requires exactly one machine, which takes over the address of ${of}`, {
       hint: cmd`belt swarm join <manager> ${name ?? { placeholder: 'name' }} --as ${of}`,
     });
   const { nodes } = await swarm.cluster('cluster.nodes', {});
-  const node = nodes.find((one) => one.name === of);
-  if (node?.status === 'ready' || node?.role === 'manager')
-    throw new BeltError(
-      'refused',
-      `Cannot take over the address of ${of}, because it is still ${node.status === 'ready' ? 'ready' : 'a manager'}`,
-      { machine: of, hint: cmd`belt swarm leave ${of} --force` },
-    );
+  const isKnown = !nodes.some((one) => one.name === of && one.status === 'unknown');
+  const node = (isKnown ? nodes : (await readSettledFleet(swarm, signal)).rows).find((one) => one.name === of);
+  if (node === undefined || (node.status === 'down' && node.role === 'worker')) return;
+
+  const cause = { ready: 'is still ready', unknown: 'may still be running', down: 'is still a manager' }[node.status];
+  throw new BeltError('refused', `Cannot take over the address of ${of}, because it ${cause}`, {
+    machine: of,
+    hint: cmd`belt swarm leave ${of} --force`,
+  });
 }
 
 /** Returns the managers' addresses. The named manager is first, unless it is unreachable. */

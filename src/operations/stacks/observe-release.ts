@@ -89,7 +89,7 @@ async function refuseStopped(ws: Workspace, swarm: Swarm, { Name, Labels, TaskTe
 
   if (stopped.from !== null) {
     const volumes = (TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Source }) => Source ?? []);
-    const view = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status === 'ready' });
+    const view = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status !== 'down' });
     if (isStranded(stopped.from, volumes, view)) return;
   }
 

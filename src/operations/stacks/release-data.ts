@@ -201,7 +201,7 @@ export async function reportKeptData(ws: Workspace, swarm: Swarm, specs: readonl
 
   const { hosts, workload, record } = await readVolumeView(
     { swarm, signal: ws.signal },
-    { scan: ({ status }) => status === 'ready' },
+    { scan: ({ status }) => status !== 'down' },
   );
   const services = new Set(specs.map(({ Name }) => Name));
   const kept = hosts.flatMap((host) =>
@@ -266,10 +266,9 @@ async function keepAnonymous(
   const carries: Carry[] = [];
   const warn = (message: string): void => ws.tell('stack_warning', message);
   const pullers = nodes
-    .filter(
-      ({ status, availability, dockerId }) => status === 'ready' && availability === 'active' && dockerId !== null,
-    )
+    .filter(({ status, availability, dockerId }) => status !== 'down' && availability === 'active' && dockerId !== null)
     .toSorted((a, b) => Number(a.role === 'manager') - Number(b.role === 'manager'))
+    .toSorted((a, b) => Number(a.status === 'unknown') - Number(b.status === 'unknown'))
     .map(({ name }) => name);
   const services = [...new Set([...Object.keys(file.services), ...changing])].map((name) => {
     const [service, live] = [file.services[name], before.services.find(({ Spec }) => shortName(Spec) === name)];

@@ -96,7 +96,7 @@ export function listTokens(ws: WorkspaceView): Promise<TokenRow[]> {
 
 /** Only agents that know tokens know this call, and they refuse it to an operator. */
 async function requireNewAgents(ws: WorkspaceView, swarm: Swarm): Promise<void> {
-  const nodes = (await swarm.cluster('cluster.nodes', {})).nodes.filter(({ status }) => status === 'ready');
+  const nodes = (await swarm.cluster('cluster.nodes', {})).nodes.filter(({ status }) => status !== 'down');
   const outcomes = await runAll(nodes, ({ name }) => swarm.node(name, 'volumes.pin' as 'node.facts', {}), {
     limit: 50,
     signal: ws.signal,

@@ -42,14 +42,15 @@ export function compareLists({ machines, nodes, docker, lost, unreachable }: Lis
       return next === undefined ? [] : [{ finding: 'silent node', name, id, next }];
     }),
     ...unknownNodes.map(
-      ({ id, hostname, ready }): NodeMismatch => ({
+      ({ id, hostname, ready, registering }): NodeMismatch => ({
         finding: 'engine without node',
         name: hostname,
         id,
-        next: ready
-          ? `belt docker node inspect ${id}`
-          : 'belt doctor --fix # the node is down and can be removed from Docker',
-        ...(ready ? {} : { repair: 'drop' }),
+        next:
+          ready || registering
+            ? `belt docker node inspect ${id}`
+            : 'belt doctor --fix # the node is down and can be removed from Docker',
+        ...(ready || registering ? {} : { repair: 'drop' }),
       }),
     ),
     ...lost.map(
@@ -68,7 +69,7 @@ function mismatchOf(
   machines: ReadonlySet<string>,
   docker: ReadonlyMap<string, DockerNode> | null,
 ): NodeMismatch[] {
-  if (!machines.has(name) && status !== 'ready') {
+  if (!machines.has(name) && status === 'down') {
     const next = role === 'manager' ? `belt swarm remove ${name} --promote auto` : `belt swarm remove ${name}`;
     return [{ finding: 'node without machine', name, id, next, repair: 'forget' }];
   }

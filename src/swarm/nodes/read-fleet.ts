@@ -11,7 +11,7 @@ import { pollUntil } from '../../concurrency/poll.ts';
 /** How long nodes may take to answer: an agent that restarts takes seconds, a machine about a minute. */
 export const RESPONSE_TIMEOUT_MS = 60_000;
 const POLL_MS = 500;
-/** How long managers may take to register with a new Docker leader, ms. */
+/** How long nodes may take to register with a new leader, ms. */
 const REGISTER_MS = 35_000;
 
 export interface FleetView {
@@ -53,6 +53,31 @@ export async function readFleet(
       leader: survey.leader,
     },
   };
+}
+
+/**
+ * Reads the fleet for a decision that depends on which workers are alive. After an election, belt's leader and Docker's
+ * list a worker as unknown until it reconnects. A plan made then would remove a running node without draining it.
+ */
+export function readSettledFleet(
+  swarm: Pick<Swarm, 'cluster' | 'engine' | 'census' | 'forgetSurvey'>,
+  signal: AbortSignal,
+  pace: Pace = realPace,
+): Promise<FleetView> {
+  const look = async (): Promise<FleetView> => {
+    const view = await readFleet(swarm, pace);
+    // The next look would otherwise get the same answers.
+    if (!knowsEveryNode(view)) swarm.forgetSurvey();
+    return view;
+  };
+  return pollUntil(look, knowsEveryNode, { forMs: REGISTER_MS, pace }, signal);
+}
+
+function knowsEveryNode({ rows, workload }: FleetView): boolean {
+  const registering = new Set<string | null>(workload?.nodes.filter((node) => node.registering).map(({ id }) => id));
+  return !rows.some(
+    ({ status, dockerId }) => status === 'unknown' || (status === 'ready' && registering.has(dockerId)),
+  );
 }
 
 /**

@@ -76,7 +76,7 @@ export async function readVolumeView(
     const targets = open.map(({ name }) => ({ name, isNode: true }));
     for (const [name, own] of await readData(swarm, targets, workload, signal, names.filter(isBindPath)))
       data.set(name, own);
-    open = open.filter(({ name, status }) => data.get(name)?.source !== 'live' && status === 'ready');
+    open = open.filter(({ name, status }) => data.get(name)?.source !== 'live' && status !== 'down');
   }
   return viewOf(swarm, { rows, workload, data, stored, backups, disks }, options);
 }

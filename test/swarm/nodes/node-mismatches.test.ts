@@ -40,6 +40,16 @@ test.each<[string, Partial<Lists>, readonly string[]]>([
     ['node without machine m0: belt swarm remove m0 --promote auto'],
   ],
   [
+    'a node without a machine has yet to find the new leader',
+    { machines: new Set(['m0']), nodes: [node('m0', { role: 'manager' }), node('w0', { status: 'unknown' })] },
+    [],
+  ],
+  [
+    'an unknown engine has yet to register',
+    { docker: [...(ALL.docker ?? []), engine('x', { ready: false, registering: true })] },
+    ['engine without node x: belt docker node inspect d-x'],
+  ],
+  [
     'a manager only in Docker',
     { docker: [engine('m0', { role: 'manager' }), engine('w0', { role: 'manager' })] },
     ['half a manager w0: belt swarm promote w0'],

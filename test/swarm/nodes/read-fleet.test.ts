@@ -1,7 +1,7 @@
 /** After Docker elects a leader, it lists every node as unknown until that node registers again. */
 import { expect, test } from 'vitest';
 
-import { awaitReachable, readFleet } from '../../../src/swarm/nodes/read-fleet.ts';
+import { awaitReachable, readFleet, readSettledFleet } from '../../../src/swarm/nodes/read-fleet.ts';
 
 const NAMES = ['mg0', 'mg1', 'mg2'];
 
@@ -55,4 +55,41 @@ test('a node that an interrupted run rebooted is waited for, although the manage
   const first = await readFleet(swarm, pace);
   await awaitReachable(swarm, first, ['node1'], { ...options, suspects: ['node1'] });
   expect([waited, now]).toEqual([[['node1']], 7000]);
+});
+
+/** Reads a worker whose agent and engine are unknown to their new leaders until the given times. */
+async function readWorker({ agentMs = 0, engineMs = 0, status = 'ready' }) {
+  let now = 0;
+  const pace = { now: () => now, sleep: async (ms) => void (now += ms) };
+  const engine = () => ({
+    ID: 'node1',
+    Spec: { Role: 'worker', Availability: 'active' },
+    Status: { State: now < engineMs ? 'unknown' : 'ready' },
+  });
+  const swarm = {
+    cluster: async () => ({
+      nodes: [{ name: 'node1', dockerId: 'node1', engine: 'docker', status: now < agentMs ? 'unknown' : status }],
+    }),
+    census: async () => ({ voters: [], reachable: [], leader: null }),
+    engine: async ({ path }) => (path.startsWith('/nodes') ? [engine()] : []),
+    forgetSurvey: () => undefined,
+  };
+  const { fleet } = await readSettledFleet(swarm, new AbortController().signal, pace);
+  return { isAlive: fleet.workers[0].alive, waitedMs: now };
+}
+
+test.each([
+  ['that is known causes no wait', {}, true, 0],
+  ['is waited for until its agent has found the new leader', { agentMs: 600 }, true, 625],
+  ['is waited for until its engine has registered', { engineMs: 600 }, true, 625],
+  ['is waited for until the new leader lists it as down', { agentMs: 600, status: 'down' }, false, 625],
+  ['that is down causes no wait for its engine', { engineMs: 600, status: 'down' }, false, 0],
+])('after an election, a worker %s', async (_, times, isAlive, waitedMs) => {
+  expect(await readWorker(times)).toEqual({ isAlive, waitedMs });
+});
+
+test('the wait for a worker is bounded', async () => {
+  const { isAlive, waitedMs } = await readWorker({ agentMs: Number.POSITIVE_INFINITY });
+  expect(isAlive).toBe(false);
+  expect(waitedMs).toBeLessThanOrEqual(40_000);
 });
