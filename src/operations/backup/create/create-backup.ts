@@ -12,7 +12,6 @@ import {
   backupCondition,
   BackupManifest,
   type CatalogEntry,
-  type MissingPart,
   nextBackupId,
   storedFilesOf,
 } from '../../../planning/backups/manifest.ts';
@@ -52,6 +51,7 @@ import type { DataHistory } from '../../../planning/backups/history.ts';
 import { sharedDestination } from '../../backup-store/backup-facts.ts';
 import { EarlySessions } from './early-sessions.ts';
 import { dropDataOfLateServices } from './late-services.ts';
+import { dropData, noteMissing } from './missing-parts.ts';
 import { addStamps, stampData } from './stamp-data.ts';
 
 export interface CreateOptions extends WriteChoice {
@@ -259,7 +259,7 @@ async function reviewData(
   { history, factsBefore }: { readonly history: DataHistory; readonly factsBefore: readonly ReleaseFacts[] },
 ): Promise<SavedRelease[]> {
   const { draft } = run;
-  const checks = together(noteLostImages(run), dropDataOfLateServices(run, view));
+  const checks = together(noteLostImages(run), dropDataOfLateServices(run, view.workload));
   const [factsAfter] = await together(readFacts(run), together(addStamps(run, view, history), checks));
 
   const releases = savedReleases(factsBefore, factsAfter);
@@ -268,10 +268,6 @@ async function reviewData(
     one.releases ??= releases.filter(({ stack }) => stacks.includes(stack));
   }
   return releases;
-}
-
-function noteMissing({ draft }: Pick<SaveRun, 'draft'>, part: MissingPart['part'], why: string): void {
-  draft.missing.push({ part, name: null, node: null, why: redact(why).slice(0, 1000) });
 }
 
 async function noteLostImages(run: SaveRun): Promise<void> {
@@ -347,11 +343,7 @@ function dropMovedData(draft: BackupDraft, before: DataRecord, after: DataRecord
   for (const [name, entry] of after) {
     const [was, is] = [homeOf(before.get(name)), homeOf(entry)];
     if (entry.perNode || was === undefined || is === undefined || was.nodeId === is.nodeId) continue;
-    draft.data = draft.data.filter((one) => one.name !== name);
-    draft.missing = [
-      ...draft.missing.filter((one) => one.name !== name),
-      missingData(name, is.node, 'it was moved or restored during the backup'),
-    ];
+    dropData(draft, missingData(name, is.node, 'it was moved or restored during the backup'));
   }
 }
 

@@ -1,31 +1,32 @@
 /**
- * A backup reads a service's volumes at one moment, but reads volumes without a service one after another. If a
- * deployment starts a service on several of those meanwhile, their saved copies may not fit together.
+ * A backup reads a service's volumes at one moment, but reads a volume without a service by itself. If a deployment
+ * mounts such a volume beside another one meanwhile, their saved copies may not fit together.
  */
 import { missingData } from '../../../planning/backups/coverage.ts';
-import { servicesUsing, type VolumeView } from '../../../planning/volumes/locate.ts';
+import type { Workload } from '../../../planning/tasks/workload.ts';
+import { servicesUsing } from '../../../planning/volumes/locate.ts';
 import { readServices } from '../../../swarm/tasks/read-workload.ts';
+import { dropData, noteMissing } from './missing-parts.ts';
 import { partFailure, type SaveRun } from './save-data.ts';
 
-/** Moves such volumes from the draft's data to its missing parts. `workload` is from the start of the backup. */
-export async function dropDataOfLateServices({ ws, nodes, draft }: SaveRun, { workload }: VolumeView): Promise<void> {
-  const saved = new Set(draft.data.map(({ name }) => name));
-  const unused = [...saved].filter((name) => servicesUsing(name, workload).length === 0);
-  if (unused.length < 2) return;
+/** Moves such volumes from the draft's data to its missing parts. `before` is from the start of the backup. */
+export async function dropDataOfLateServices({ ws, nodes, draft }: SaveRun, before: Workload): Promise<void> {
+  const saved = [...new Set(draft.data.map(({ name }) => name))];
+  const unused = saved.filter((name) => servicesUsing(name, before).length === 0);
+  if (unused.length === 0 || saved.length < 2) return;
 
   const services = await readServices(nodes.swarm).catch((error: unknown) => {
     const { message } = partFailure(ws, error);
-    draft.warnings.push(`Failed to check whether a service started during the backup: ${message}`.slice(0, 1000));
+    noteMissing({ draft }, 'node', `Failed to check whether a service started during the backup: ${message}`);
     return [];
   });
 
-  const now = { ...workload, services };
+  const now = { ...before, services };
   for (const service of services) {
-    const names = unused.filter((name) => servicesUsing(name, now).includes(service));
-    if (names.length < 2) continue;
+    const mounted = saved.filter((name) => servicesUsing(name, now).includes(service));
+    if (mounted.length < 2) continue;
 
-    const why = `service ${service.name} started to use it during the backup`;
-    draft.data = draft.data.filter(({ name }) => !names.includes(name));
-    draft.missing.push(...names.map((name) => missingData(name, null, why)));
+    for (const name of mounted.filter((one) => unused.includes(one)))
+      dropData(draft, missingData(name, null, `service ${service.name} started to use it during the backup`));
   }
 }
