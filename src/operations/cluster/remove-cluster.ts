@@ -2,7 +2,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 
-import { BeltError, failureIn, isBeltError, cmd } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError, cmd, NO_SWARM } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
 import { clusterFiles, openCluster, viewCluster } from '../../state/cluster.ts';
 import { clusterFolder, DEFAULT_CLUSTER, listClusters, readCurrent, writeCurrent } from '../../state/home.ts';
@@ -35,7 +35,7 @@ import { type DissolveChoice, guardForeignSwarm } from '../hosts/foreign-swarm.t
 import { isSameMachine } from '../../machines/identity.ts';
 import { refreshBeforeCommand } from '../../workspace/inventory/refresh.ts';
 import { KINDS } from '../resources/kinds.ts';
-import type { CloudResource, DataResource, LastingKey } from '../declaration/resource-kind.ts';
+import type { CloudResource, DataResource } from '../declaration/resource-kind.ts';
 import { counted } from '../../range/counted.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { beforeRemoval, readLastingKeys } from '../declaration/kind-hooks.ts';
@@ -96,8 +96,7 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
   ]);
   await ws.ask({ code: 'destroy', message, default: false });
   await withHooks(ws, { rm: names }, async () => {
-    const keys = mayHoldData(found.cluster, names) ? await prepareSwarm(ws) : [];
-    if (backups === 'keep') keepKeys(ws, found.cluster, keys);
+    if (mayHoldData(found.cluster, names)) await prepareSwarm(ws, found.cluster, { keepsKeys: backups === 'keep' });
     await clearExistingHosts(ws, names);
     await releaseKeys(ws, names);
     const { store, close } = openCluster(ws.home, name, ws.command, ws.ports.now());
@@ -372,11 +371,19 @@ function refuseMissing({ missing }: MachineFleet): void {
   );
 }
 
-/** Runs the kinds' last tasks, and returns the keys that only the managers have. An unreachable swarm has none. */
-async function prepareSwarm(ws: Workspace): Promise<LastingKey[]> {
+/** Runs the kinds' last tasks, and saves the keys that only the managers have. The swarm may be unreachable. */
+async function prepareSwarm(
+  ws: Workspace,
+  cluster: ClusterView,
+  { keepsKeys }: { readonly keepsKeys: boolean },
+): Promise<void> {
   const keys = await withSwarm(ws, ws.cluster(), async (swarm) => {
     await beforeRemoval(ws, swarm);
     return readLastingKeys(swarm);
   }).catch(failureIn);
-  return keys instanceof BeltError ? [] : keys;
+  if (!keepsKeys) return;
+
+  if (!(keys instanceof BeltError)) keepKeys(ws, cluster, keys);
+  else if (keys.reason !== NO_SWARM)
+    ws.tell('left_behind', `If this cluster stores logs, their key was not saved: ${keys.message}`);
 }

@@ -1,5 +1,5 @@
 /** Stories about a stack's variables, and about releases that rename a service or move a name. */
-import { byBob, DEPLOY, edit, HEALTHY, ok, refused, run, setUp, start, WRITE } from './steps.ts';
+import { byBob, DEPLOY, edit, HEALTHY, ok, powerOff, refused, run, setUp, start, WRITE } from './steps.ts';
 
 const ENV = 'stack env --stack shop';
 const killedAt = (belt, change) => ({ belt, during: { change, step: { do: 'kill' } }, isSetup: true });
@@ -23,6 +23,10 @@ export const RELEASE_STORIES = {
       [setUp({ do: 'store-logs' }), ok(belt, 'key of the stored logs is now in'), { do: 'expect-log-key' }],
     ]),
   ),
+  'cluster rm reports a log key that it cannot read': [
+    setUp({ do: 'store-logs' }, powerOff('mg0')),
+    ok('cluster rm life1 --force', 'their key was not saved'),
+  ],
   'a renamed service stops before its successor starts on the data': [
     start('db', 'web'),
     edit('db', { isRenamed: true, crashes: true }),
