@@ -185,6 +185,9 @@ function advance(world, machine, task, service) {
     if (container?.state === 'running' && isStillStopping(world, container)) return;
     if (container) container.state = 'exited';
     if (!hasEnded(task)) setState(world, task, 'shutdown', exited(0));
+  } else if (State === 'assigned' && container?.state === 'running') {
+    // A restored state can be older than the container. Docker then adopts the container that has the task's name.
+    setState(world, task, 'running', exited(0));
   } else if (State === 'assigned') {
     const Err = createContainer(world, machine, task, service);
     setState(world, task, Err ? 'rejected' : 'ready', { Err });
