@@ -125,7 +125,7 @@ export function whyNoHome(volume: string, view: VolumeView, planned: readonly st
   const restart =
     host && home?.backup ? ` If the machine is only off, belt start ${host.name} keeps the newer writes.` : '';
   const restore = home?.backup ? restoreCommand(volume, view, planned) : undefined;
-  const blocked = home?.backup && !host && !restore ? blockedRestoreAdvice(volume, view, planned) : '';
+  const blocked = home?.backup && !restore ? blockedRestoreAdvice(volume, view, planned) : '';
   const fallback = host === undefined ? cmd`belt volume ls --all` : cmd`belt start ${host.name}`;
   return {
     kind: host === undefined ? 'lost' : 'unreachable',
