@@ -1,5 +1,6 @@
 /** Reads what the plan of a release depends on. Changes nothing. */
 import { BeltError, cmd } from '../../errors.ts';
+import type { Command } from '../../hint.ts';
 import { filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
 import type { TakeoverPlan } from '../../planning/servers/takeover.ts';
 import type { Difference } from '../../planning/stacks/diff.ts';
@@ -7,6 +8,8 @@ import { LiveNetwork } from '../../planning/stacks/immutable.ts';
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { refuseModeChange } from '../../planning/stacks/release-changes.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
+import { isBindPath } from '../../planning/volumes/copies.ts';
+import { currentHome, hasData, type VolumeView } from '../../planning/volumes/locate.ts';
 import { isStranded } from '../../planning/volumes/move.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -87,16 +90,30 @@ async function refuseStopped(ws: Workspace, swarm: Swarm, { Name, Labels, TaskTe
     return;
   }
 
-  if (stopped.from !== null) {
-    const volumes = (TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Source }) => Source ?? []);
-    const view = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status !== 'down' });
-    if (isStranded(stopped.from, volumes, view)) return;
-  }
+  const volumes = (TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Source }) => Source ?? []);
+  const readView = (): Promise<VolumeView> =>
+    readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status !== 'down' });
+  if (stopped.from !== null && isStranded(stopped.from, volumes, await readView())) return;
 
-  throw new BeltError('refused', `Service ${Name} is ${describeStopped(stopped)}`, {
-    hint: {
-      commands: [cmd`belt volume ls`],
-      text: stopped.from === null && !stopped.disk ? 'To deploy without that data, pass --allow-data-loss.' : undefined,
-    },
+  const message = `Service ${Name} is ${describeStopped(stopped)}`;
+  if (stopped.from !== null || stopped.disk) throw new BeltError('refused', message, { hint: cmd`belt volume ls` });
+
+  const text = 'To deploy without that data, pass --allow-data-loss.';
+  const start = stopped.awaits.length === 0 ? startCommand(volumes, await readView()) : undefined;
+  if (start === undefined) throw new BeltError('refused', message, { hint: { commands: [cmd`belt volume ls`], text } });
+
+  throw new BeltError('refused', message, {
+    hint: { commands: [start], text: `${text} The next command starts it with its current data.`, verbatim: true },
   });
+}
+
+/**
+ * A move or a label can end an unfinished restore, and then be interrupted before it starts the service. A move to the
+ * node that has the data copies nothing, and starts the service.
+ */
+function startCommand(volumes: readonly string[], view: VolumeView): Command | undefined {
+  for (const volume of volumes.filter((name) => !isBindPath(name))) {
+    const home = currentHome(volume, view);
+    if (home !== undefined && hasData(home, volume)) return cmd`belt volume move ${volume} ${home.name}`;
+  }
 }
