@@ -12,7 +12,8 @@
 import { BeltError, isBeltError } from '../../errors.ts';
 import { type Actions, type Step, StepList } from '../../planning/steps/step.ts';
 import { activeTasks } from '../../planning/tasks/workload.ts';
-import { volumeSet, requireVolumeName, type VolumeView, volumesOf } from '../../planning/volumes/locate.ts';
+import { restoreRefusal, unfinishedRestores } from '../../planning/recovery/unfinished.ts';
+import { hasData, volumeSet, requireVolumeName, type VolumeView, volumesOf } from '../../planning/volumes/locate.ts';
 import { localPart, canReturn, type MovePlan, type MoveRequest, planMove } from '../../planning/volumes/move.ts';
 import { stoppedIn } from '../../planning/volumes/stopped.ts';
 import type { Survey } from '../../planning/swarm/survey.ts';
@@ -27,6 +28,7 @@ import {
   stopService,
 } from '../../swarm/volumes/volume-services.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
+import { knownRestores } from '../../workspace/unfinished-restore.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type MoveOptions, tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
@@ -55,6 +57,7 @@ export function moveVolume(
       const view = await withVerifiedDisks(cloud, volumeSet(request.volume, synced.workload).volumes, synced);
       const plan = planMove(request, view);
       if (own.choice.dryRun) {
+        await refuseEmptiedVolumes(own, access, plan, view);
         const warnings = [
           ...plan.warnings,
           ...(await checkDiskMoves(cloud, plan, view)),
@@ -69,6 +72,25 @@ export function moveVolume(
       return plan;
     });
   return withLease(ws, run);
+}
+
+/**
+ * An interrupted restore may have set a volume's data aside without putting other data in its place. A move would end
+ * that restore, and start the services on an empty volume.
+ */
+async function refuseEmptiedVolumes(
+  ws: Workspace,
+  { swarm }: VolumeAccess,
+  plan: MovePlan,
+  view: VolumeView,
+): Promise<void> {
+  const ends = view.hosts.filter(({ name }) => name === plan.from || name === plan.to);
+  const empty = localPart(plan, view).volumes.filter((volume) => !ends.some((host) => hasData(host, volume)));
+  if (empty.length === 0) return;
+
+  const restores = await knownRestores(ws, swarm);
+  const [unfinished] = unfinishedRestores({ ...restores, cluster: null }, empty);
+  if (unfinished !== undefined) throw restoreRefusal(unfinished, 'Until then, the volume has no data to move.');
 }
 
 /** Gives a dry run the warnings and refusals that depend on the source's files. */
@@ -104,6 +126,7 @@ export async function runMove(
   const { report } = options;
   const wait = { ...options, signal };
   const { disks: moves = [] } = plan;
+  await refuseEmptiedVolumes(ws, access, plan, view);
   const cloud = new CloudDisks(ws, access, options);
   for (const warning of [...plan.warnings, ...(await checkDiskMoves(cloud, plan, view))])
     ws.tell('work_moves', warning);
