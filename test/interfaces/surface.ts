@@ -81,4 +81,4 @@ export const recorded = (file) =>
     .split('\n')
     .filter((line) => line !== '');
 
-export const RELEASES = ['2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe', '73b2d3bc'];
+export const RELEASES = ['2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe', '73b2d3bc', 'b617b9f8'];
