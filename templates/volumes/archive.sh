@@ -21,7 +21,8 @@ clean_up() {
 
 # snapshot PAUSE VOLUME...: copies the volumes as they are at one moment, and keeps the copies until stdin closes.
 snapshot() {
-  pause=$1 paused='' limit=0
+  # The first pass gets a week. With a limit of 0, the timeout of Rust coreutils ignores the signal that mirror sends.
+  pause=$1 paused='' limit=604800
   shift
   homes=$(for volume; do home "$volume"; done)
   lock backup
