@@ -15,16 +15,23 @@ export interface RangeOptions {
   readonly refuseFiles?: { readonly force: boolean };
 }
 
+const LAST_DIGIT = /\d(?=\D*$)/;
+
 /** The names. Throws `range`, or `refused` for a bare name that is a file here. */
 export function readRanges(ctx: WorkspaceView, texts: readonly string[], options: RangeOptions = {}): string[] {
   const names = expandRanges(texts);
-  const files = texts.filter((text) => /^[a-z0-9-]+$/.test(text) && existsSync(path.join(ctx.ports.cwd, text)));
+  // A shell replaces each pair of brackets with one of its digits, so no range turns into a name without a digit.
+  const files = texts.filter(
+    (text) => /^[a-z0-9-]+$/.test(text) && LAST_DIGIT.test(text) && existsSync(path.join(ctx.ports.cwd, text)),
+  );
   const [first] = files;
   if (first !== undefined) {
-    const message = `'${first}' is also a file in this directory, so your shell may have expanded a range such as ${first.replace(/\d+$/, '')}[1:10] to it`;
+    const example = first.replace(LAST_DIGIT, '[$&:10]');
+    const message = `'${first}' is also a file in this directory, so your shell may have expanded a range such as ${example} to it`;
+    const exact = files.map((name) => `'${name.replace(LAST_DIGIT, '[$&]')}'`).join(' ');
     if (options.refuseFiles?.force === false)
       throw new BeltError('refused', message, {
-        hint: 'Quote the range, or use --force if you meant exactly this name.',
+        hint: `Quote the range. If you meant exactly ${files.join(' ')}, write ${exact} with the quotes.`,
       });
     if (options.refuseFiles === undefined) ctx.tell('range_is_file', `${message}. Quote the range.`);
   }

@@ -233,6 +233,23 @@ describe('rm', () => {
     expect((await on.belt('rm', '--yes', '--force', 'node1')).exit).toBe(0);
   });
 
+  test('the advice for a name that is also a file gives no other consent', async () => {
+    using on = stage();
+    for (const name of ['db', 'web05a']) {
+      await on.belt('create', '512mb', name);
+      writeFileSync(path.join(on.folder, name), '');
+    }
+
+    for (const command of [['rm'], ['swarm', 'leave'], ['swarm', 'remove', '--destroy']]) {
+      const { exit, stderr } = await on.belt(...command, '--yes', 'web05a');
+      expect(exit).toBe(5);
+      expect(stderr).toContain("'web0[5]a'");
+      expect(stderr).not.toContain('--force');
+    }
+    expect((await on.belt('rm', '--yes', 'db', 'web0[5]a')).exit).toBe(0);
+    expect(on.cloud.machines.size).toBe(0);
+  });
+
   test('a removal whose run died is over when the cloud has the machine no more', async () => {
     using on = stage();
     await on.belt('create', '512mb', 'node1');

@@ -20,7 +20,7 @@ export const command = defineCommand({
   examples: ["belt swarm remove --dry-run 'node[1:3]'", 'belt swarm remove mg1 --promote auto'],
   async run(ctx, args) {
     const { promote: successors, destroy, force, keep } = args;
-    const names = ctx.names(args.ranges, { refuseFiles: { force: !destroy } });
+    const names = ctx.names(args.ranges, { refuseFiles: { force: force || !destroy } });
     const promote = successors === undefined ? null : successors === 'auto' ? successors : ctx.names([successors]);
     return showChanged(ctx, await removeNodes(ctx, { names, promote, destroy, force, keep }, readChangeOptions(args)));
   },

@@ -245,7 +245,7 @@ async function requireAddressTakeover(
   const cause = { ready: 'is still ready', unknown: 'may still be running', down: 'is still a manager' }[node.status];
   throw new BeltError('refused', `Cannot take over the address of ${of}, because it ${cause}`, {
     machine: of,
-    hint: cmd`belt swarm leave ${of} --force`,
+    hint: cmd`belt swarm leave ${of}`,
   });
 }
 

@@ -64,11 +64,9 @@ async function remove(ws: Workspace, access: VolumeAccess, { volume: asked, node
     throw new BeltError('refused', `Volume ${volume} on ${node} is in use by ${users.join(', ')}`, { hint });
   if (state.hasData && !isDisposable(state.labels)) {
     if (!force && !ws.choice.allowDataLoss)
-      throw new BeltError(
-        'refused',
-        `Volume ${volume} on ${node} holds data. Pass --allow-data-loss (or --force) to delete it.`,
-        { hint },
-      );
+      throw new BeltError('refused', `Volume ${volume} on ${node} holds data. Pass --allow-data-loss to delete it.`, {
+        hint,
+      });
     await refuseProtected(ws, `volume ${volume} is`);
   }
   endDryRun(ws, stepOn('prune', [node], `remove volume ${volume}${state.hasData ? ' and its data' : ''}`));

@@ -2,6 +2,8 @@
 import { isBeltError } from '../../errors.ts';
 import { planRoll } from '../steps/roll.ts';
 import type { Step } from '../steps/step.ts';
+import { cmd, formatCommand } from '../../hint.ts';
+import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import type { Group } from './group.ts';
 import { refusedMs } from './machines.ts';
@@ -43,23 +45,28 @@ function planEngineUpgrade(planner: RoundPlanner, group: Group, old: readonly Ob
   const { fleet, rules } = planner;
   if (fleet === null) return [];
   try {
-    return planRoll(fleet, {
-      names: namesOf(old),
-      idle: [],
-      act: 'upgrade',
-      why: `to Docker Engine ${old[0]?.node?.targetEngine}`,
-      parallel: group.update.parallel,
-      drains: true,
-      force: rules.force,
-      standIns: [],
-      ...planner.observed.roll,
-      demoteFirst: [],
-      absent: [],
-    });
+    return planRoll(
+      { ...fleet, mayEvict: rules.allowDataLoss === true },
+      {
+        names: namesOf(old),
+        idle: [],
+        act: 'upgrade',
+        why: `to Docker Engine ${old[0]?.node?.targetEngine}`,
+        parallel: group.update.parallel,
+        drains: true,
+        force: rules.force,
+        standIns: [],
+        ...planner.observed.roll,
+        demoteFirst: [],
+        absent: [],
+      },
+    );
   } catch (error) {
     if (!isBeltError(error)) throw error;
     const isPermanent = error.code === 'refused';
-    planner.wait(group.name, error.message, isPermanent ? null : 10_000, isPermanent ? 'belt apply --force' : null);
+    const version = old[0]?.node?.targetEngine ?? '';
+    const upgrade = cmd`belt swarm upgrade --engine ${version} --allow-quorum-loss ${compressNames(namesOf(old))}`;
+    planner.wait(group.name, error.message, isPermanent ? null : 10_000, isPermanent ? formatCommand(upgrade) : null);
     return [];
   }
 }

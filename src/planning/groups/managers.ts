@@ -115,7 +115,12 @@ export function trimManagers(planner: RoundPlanner): void {
       ? undefined
       : planner.observed.members.get(next.name)?.demotionRisk;
   if (demoted.includes(next.name) && risk !== undefined) {
-    planner.wait(group.name, `${risk} Pass --force to demote it anyway.`, null, 'belt apply --force');
+    planner.wait(
+      group.name,
+      `${risk} Pass --allow-data-loss to demote it anyway.`,
+      null,
+      'belt apply --allow-data-loss',
+    );
     return;
   }
   if (demoted.includes(next.name)) {

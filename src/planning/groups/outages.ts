@@ -44,7 +44,7 @@ export function unreportedOutages(
     const names = compressNames(members.map(({ name }) => name));
     const advice = members.some(isRunning)
       ? 'Their nodes are running, so check the account of the credentials'
-      : `If they are lost for good, run belt rm --force '${names}'`;
+      : `If they are lost for good, run belt rm --allow-data-loss '${names}'`;
     return [
       {
         scope,

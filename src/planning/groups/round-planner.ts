@@ -206,9 +206,9 @@ export class RoundPlanner {
     if (!this.#mustStay(observedMember)) return true;
     this.wait(
       group,
-      `${riskOf(observedMember)} Move the data first (see belt volume move --help), or pass --force to destroy it anyway.`,
+      `${riskOf(observedMember)} Move the data first (see belt volume move --help), or pass --allow-data-loss to destroy it anyway.`,
       null,
-      'belt apply --force',
+      'belt apply --allow-data-loss',
     );
     return false;
   }
@@ -242,7 +242,7 @@ export class RoundPlanner {
     this.#setAside(group, observedMember);
     const why =
       `${observedMember.name} is unhealthy and gets a replacement, but it is not destroyed and may still be billed. ` +
-      `${riskOf(observedMember)} Recover the data, then run belt rm --force ${observedMember.name}.`;
+      `${riskOf(observedMember)} Recover the data, then run belt rm --allow-data-loss ${observedMember.name}.`;
     this.waits.push({
       group: group.name,
       why,

@@ -63,7 +63,7 @@ export class ManagerPlanner {
   get evictionNote(): string {
     const [first] = this.#spare;
     if (first?.evicts === undefined) return '';
-    return `. Promoting any worker would evict tasks with a node.role constraint (${first.evicts.join(', ')} on ${first.name}). Add a worker, or pass --force`;
+    return `. Promoting any worker would evict tasks with a node.role constraint (${first.evicts.join(', ')} on ${first.name}). Add a worker, or pass --allow-data-loss`;
   }
 
   /** Whether the other managers have a quorum without this one. */

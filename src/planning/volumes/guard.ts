@@ -132,7 +132,7 @@ export function dataRefusal({ objections }: Pick<DataVerdict, 'objections'>): Be
     ' ',
   );
   const remedies =
-    'Move the data with belt volume move, or with move_volumes in the cluster file. Pass --allow-data-loss (or --force) to continue anyway, or label the volume or service belt.data=disposable.';
+    'Move the data with belt volume move, or with move_volumes in the cluster file. Pass --allow-data-loss to continue anyway, or label the volume or service belt.data=disposable.';
   return new BeltError('refused', `${reasons} ${remedies}`, {
     machine: nodes.length === 1 ? nodes[0] : undefined,
     hint: cmd`belt volume ls ${compressNames(nodes)}`,
@@ -167,5 +167,5 @@ export function describeHolds(holds: readonly PlannedHold[], steps: readonly Pic
 
 /** How a dry run reports that the real command would be refused. */
 export function refusedWarning({ message }: BeltError): string {
-  return `refused without --force: ${message}`;
+  return `would be refused: ${message}`;
 }

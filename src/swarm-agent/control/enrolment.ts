@@ -253,7 +253,7 @@ export class Enrolment {
       `${name} is already a node of this cluster (${namesake.id}) ${inRaft ? 'and a Raft member' : 'and may still be running'}`,
       {
         machine: name,
-        hint: { commands: [cmd`belt swarm leave ${name} --force`], text: 'Remove the node, then join it again.' },
+        hint: { commands: [cmd`belt swarm leave ${name}`], text: 'Remove the node, then join it again.' },
       },
     );
   }

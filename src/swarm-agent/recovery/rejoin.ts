@@ -36,7 +36,7 @@ export async function rejoin(agent: AgentHandle, { group }: Manager): Promise<vo
     const why = asBeltError(error);
     const next =
       why.code === 'certificate' && !why.retryable
-        ? `. To rejoin it, run belt swarm leave ${machine} --force, then belt swarm join`
+        ? `. To rejoin it, run belt swarm leave ${machine}, then belt swarm join`
         : '';
     throw new BeltError(
       'no_quorum',

@@ -29,7 +29,7 @@ const HINTS: Partial<Record<ErrorCode, (machine: string) => HintInput | undefine
   outcome_unknown: () => ({ rerun: true, text: 'It is safe to rerun the command.' }),
   refused: () => ({
     commands: [cmd`belt swarm status`],
-    text: 'Start any stopped machines first. Some commands can skip this check with --force.',
+    text: 'Start any stopped machines first.',
   }),
   state_damaged: bootstrap,
   state_newer: bootstrap,

@@ -164,6 +164,17 @@ test('removes the machines of a group that is no longer declared', () => {
   ]);
 });
 
+test('the advice for the engine of the only node accepts its downtime, and no loss of data', () => {
+  const groups = { managers: { ...MANAGERS, topology: '1/1', regions: MANAGERS.regions.slice(0, 1) } };
+  const { observed } = plan(groups);
+  const members = new Map(
+    [...observed.members].map(([name, one]) => [name, { ...one, node: { ...one.node, targetEngine: '27' } }]),
+  );
+  expect(nextRound(desiredStateOf(groups), { ...observed, members }, NO_HISTORY, RULES).waits).toMatchObject([
+    { next: 'belt swarm upgrade --engine 27 --allow-quorum-loss mg0' },
+  ]);
+});
+
 test('upgrades engines in place, and resumes a killed run', () => {
   const desired = desiredStateOf({ managers: MANAGERS, web: WEB });
   const { observed } = plan({ managers: MANAGERS, web: WEB });

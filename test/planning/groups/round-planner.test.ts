@@ -29,7 +29,7 @@ test('a dead node with data gets a replacement from the budget, and is left in p
   const { waits, ...done } = afterFailure('web1', true);
   expect(done).toEqual({ destroyed: [], created: ['web11'], heals: ['web1'] });
   expect(waits).toEqual([
-    expect.objectContaining({ why: expect.stringMatching(/not destroyed.*belt rm --force web1/) }),
+    expect.objectContaining({ why: expect.stringMatching(/not destroyed.*belt rm --allow-data-loss web1/) }),
   ]);
   expect(afterFailure('web2', false)).toEqual({ destroyed: ['web2'], created: ['web2'], heals: ['web2'], waits: [] });
   expect(afterFailure('web1', true, { ...UNATTENDED, force: true }).destroyed).toEqual(['web1']);

@@ -63,7 +63,7 @@ test.each([
 ])('%s destroys a plain machine only with force, and never joins it', (_, nfs) => {
   const careful = forecast(desiredFor({ nfs }), observedWith(), NO_HISTORY, RULES);
   expect(careful.steps.filter(({ on }) => on.includes('nfs1'))).toEqual([]);
-  expect(careful.waits).toContainEqual(expect.objectContaining({ next: 'belt apply --force' }));
+  expect(careful.waits).toContainEqual(expect.objectContaining({ next: 'belt apply --allow-data-loss' }));
   const forced = forecast(desiredFor({ nfs }), observedWith(), NO_HISTORY, { ...RULES, force: true });
   expect(lines(forced)).toContain('destroy nfs1');
   expect(forced.waits).toEqual([]);

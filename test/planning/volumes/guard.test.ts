@@ -167,7 +167,7 @@ describe('planners', () => {
     const fleet = { managers, leader: 'mg0', workers: [member('a', ['db']), member('b')] };
     expect(successorOf(fleet, managers[2]).name).toBe('b');
     const crowded = { ...fleet, workers: [member('a', ['db'])] };
-    expect(() => successorOf(crowded, managers[2])).toThrow(/db on a.*--force/);
+    expect(() => successorOf(crowded, managers[2])).toThrow(/db on a.*--allow-data-loss/);
     expect(successorOf({ ...crowded, mayEvict: true }, managers[2]).name).toBe('a');
   });
 
