@@ -6,7 +6,7 @@ import type { LiveService, LiveSpec } from '../../planning/stacks/live.ts';
 import { stoppedSpec } from '../../planning/stacks/replacement.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
-import { readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
+import { isEngineDown, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 /** Throws `timeout` if a task still runs at `deadline`, in ms of `performance.now()`. */
@@ -18,10 +18,12 @@ export async function stopServices(
 ): Promise<void> {
   const names = services.map(({ Spec }) => Spec.Name).join(', ');
   const { down } = await readNodeNames(swarm);
-  const areStopped = async (): Promise<boolean> =>
-    (await readLiveTasks(swarm, services)).every(
-      (task) => hasEnded(task) || task.NodeID === '' || down.has(task.NodeID),
-    );
+  const areStopped = async (): Promise<boolean> => {
+    const open = (await readLiveTasks(swarm, services)).filter((task) => !hasEnded(task) && task.NodeID !== '');
+    for (const id of new Set(open.map(({ NodeID }) => NodeID)))
+      if (!down.has(id) || !(await isEngineDown(swarm, id))) return false;
+    return true;
+  };
 
   await ws.during('stop', `stopping ${names}`, null, async () => {
     for (const { ID } of services) await updateService(swarm, ID, (spec) => stoppedSpec(spec as LiveSpec));

@@ -8,6 +8,7 @@ import { replacedName } from '../../planning/volumes/restore.ts';
 import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { isEngineDown } from '../../swarm/stacks/read-stack.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { ImageVolumes } from '../engines/local-image.ts';
 import type { VolumeAccess } from './volume-access.ts';
@@ -32,7 +33,7 @@ const Container = v.object({
 const get = (swarm: Swarm, node: string, path: string): Promise<unknown> =>
   swarm.engineOn(swarm.endpoint(node), { method: 'GET', path });
 
-/** Throws `refused` if a node that is up does not answer. With `sample`, only one task is inspected. */
+/** Throws `refused` if a node does not answer, unless Docker has lost it too. With `sample`, only one task is inspected. */
 export async function findAnonymous(
   swarm: Swarm,
   { ID, Spec }: LiveService,
@@ -44,11 +45,15 @@ export async function findAnonymous(
 ): Promise<Carry[]> {
   const named = mountsOf(Spec).map(({ Source }) => Source);
   const carries: Carry[] = [];
-  for (const { ServiceID, NodeID, DesiredState, Status } of tasks) {
+  // Another task can often answer for one whose agent is down.
+  const silent = new Set(nodes.filter(({ status }) => status === 'down').map(({ dockerId }) => dockerId));
+  const ordered = tasks.toSorted((a, b) => Number(silent.has(a.NodeID)) - Number(silent.has(b.NodeID)));
+
+  for (const { ServiceID, NodeID, DesiredState, Status } of ordered) {
     const id = Status.ContainerStatus?.ContainerID;
     if (ServiceID !== ID || DesiredState !== 'running' || !id) continue;
-    const node = nodes.find(({ dockerId, status }) => dockerId === NodeID && status !== 'down')?.name;
-    if (!sample && Status.State === 'running' && !nodes.some(({ dockerId }) => dockerId === NodeID))
+    const node = nodes.find(({ dockerId }) => dockerId === NodeID)?.name;
+    if (!sample && Status.State === 'running' && node === undefined)
       throw new BeltError(
         'refused',
         `Cannot check whether service ${Spec.Name} has data in a volume, because belt does not manage its node (${NodeID})`,
@@ -59,7 +64,7 @@ export async function findAnonymous(
           },
         },
       );
-    if (node === undefined) continue;
+    if (node === undefined || (silent.has(NodeID) && (await isEngineDown(swarm, NodeID)))) continue;
     const answer = await get(swarm, node, `/containers/${encodeURIComponent(id)}/json`).catch(failureIn);
     // The container has been removed since the tasks were listed.
     if (isBeltError(answer, 'engine') && !answer.retryable) continue;

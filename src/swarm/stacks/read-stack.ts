@@ -72,6 +72,12 @@ const NodeState = v.pick(ApiNode, ['Status']);
 /** The most nodes that are looked up in one observation. */
 const SUSPECTS_MAX = 20;
 
+/** Whether Docker itself has lost a node. An engine keeps running its tasks, and obeys Swarm, while its agent is down. */
+export async function isEngineDown(swarm: EngineApi, id: string): Promise<boolean> {
+  const nodes = await readList(swarm, filtered('/nodes', { id: [id] }), v.pick(ApiNode, ['ID', 'Status']));
+  return nodes.every(({ ID, Status }) => ID !== id || Status.State === 'down');
+}
+
 /** `suspects` are nodes whose agents are down. Docker decides whether their tasks still count. */
 export async function observeStack(
   swarm: EngineApi,
