@@ -4,11 +4,11 @@ import * as v from 'valibot';
 
 import { whileFailing } from '../../concurrency/poll.ts';
 import { BeltError, failureIn } from '../../errors.ts';
-import { hasEnded } from '../../planning/docker/health.ts';
+import { hasEnded, INTERRUPTIONS_MAX, wasInterrupted } from '../../planning/docker/health.ts';
 import { notServing } from '../../planning/load-balancers/maintenance.ts';
 import { memberPorts, settingsOf } from '../../planning/load-balancers/model.ts';
 import { groupNames } from '../../planning/load-balancers/plan.ts';
-import { type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { type LiveService, type LiveSpec, shortName, taskTemplateOf } from '../../planning/stacks/live.ts';
 import {
   hostPortsOf,
   type NodeProgress,
@@ -16,7 +16,7 @@ import {
   whyNotHeld,
   withOwnUpdateConfig,
 } from '../../planning/stacks/rollout.ts';
-import { type StackObservation, taskTemplateOf } from '../../planning/stacks/verdict.ts';
+import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import { satisfiesConstraint } from '../../planning/tasks/place.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
@@ -230,14 +230,19 @@ class Rollout {
   async #checkFailures(name: string, observed?: StackObservation & { readonly spec: LiveSpec }): Promise<void> {
     const { spec, tasks } = observed ?? (await this.#observe());
     this.#ended ??= new Set(tasks.filter(hasEnded).map(({ ID }) => ID));
-    const failures = tasks.filter(
+    const ended = tasks.filter(
       ({ ID, Spec, Status }) =>
         /^(failed|rejected|complete)$/.test(Status.State) &&
         !this.#ended?.has(ID) &&
         taskTemplateOf(Spec) === taskTemplateOf(spec.TaskTemplate),
     );
+    const condition = spec.TaskTemplate.RestartPolicy?.Condition ?? 'any';
+    const interrupted = Map.groupBy(condition === 'none' ? [] : ended.filter(wasInterrupted), ({ NodeID }) => NodeID);
+    const excused = [...interrupted.values()].flatMap((own) => own.slice(0, INTERRUPTIONS_MAX));
+    const failures = ended.filter((one) => !excused.includes(one));
+
     const [task] = failures;
-    const isRestarted = (spec.TaskTemplate.RestartPolicy?.Condition ?? 'any') === 'any';
+    const isRestarted = condition === 'any';
     if (task === undefined || (failures.length < FAILURES_MAX && isRestarted)) return;
     const node = (await readNodeNames(this.#swarm)).names.get(task.NodeID) ?? name;
     const problem = { service: shortName(spec), reason: 'failed to update', task };

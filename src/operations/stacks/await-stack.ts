@@ -4,10 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
-import { type LiveService, shortName } from '../../planning/stacks/live.ts';
+import type { Resumption } from '../../planning/stacks/interrupted-updates.ts';
+import { canonical, type LiveService, shortName } from '../../planning/stacks/live.ts';
 import { startsNewTasksFirst } from '../../planning/stacks/routed.ts';
 import type { DeploymentWatch, ServiceProblem, StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { updateService } from '../../swarm/services/service-update.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
 import { replayEngine } from '../../swarm/client/read-together.ts';
 import { type EngineApi, observeStack, readNodeNames, type Scope, stackSteps } from '../../swarm/stacks/read-stack.ts';
@@ -94,6 +96,7 @@ export function awaitStack(
           );
           return { ...last, lacksCapacity, problems: await explain(ws, swarm, last, nodes.names) };
         }
+        for (const resumption of verdict.resumptions ?? []) await resume(ws, swarm, watch, resumption);
         const running = performance.now() < longFrom ? [] : runningJobs(observed, [...(needs?.keys() ?? [])]);
         if (running.length > 0) return { ...last, problems: [], running };
         counts = { done: verdict.ready, total: verdict.ready + verdict.problems.length };
@@ -111,6 +114,20 @@ export function awaitStack(
     const late = ['Timed out waiting for the services', ...(unreadable === '' ? [] : [unreadable])];
     return { ...last, problems: [...late, ...(await explain(ws, swarm, last, nodes.names))] };
   });
+}
+
+async function resume(
+  ws: Workspace,
+  swarm: Swarm,
+  watch: DeploymentWatch,
+  { service, spec }: Resumption,
+): Promise<void> {
+  // A paused service has the wanted specification already, and keeps any change since the observation.
+  const isCurrent = canonical(spec) === canonical(service.Spec);
+  await updateService(swarm, service.ID, (live) => (isCurrent ? live : spec));
+
+  watch.markResumed(service);
+  ws.tell('stack_note', `Resumed the update of service ${spec.Name}, because Docker had interrupted a new task`);
 }
 
 async function explain(

@@ -77,3 +77,13 @@ export const hasCompleted = ({ Spec, ServiceStatus }: ApiService): boolean =>
 
 export const isHealthy = ({ running, desired }: { readonly running: number; readonly desired: number }): boolean =>
   running >= desired;
+
+/** How often belt lets Docker interrupt the task of one slot before that counts as a failure. */
+export const INTERRUPTIONS_MAX = 3;
+
+/**
+ * Whether Swarm rejected a task only because it had cancelled the task's preparation, as it does when the old task ends.
+ * It means to prepare the task again, but does not recognize containerd's error. The API has only the error's text.
+ */
+export const wasInterrupted = ({ Status }: Pick<ApiTask, 'Status'>): boolean =>
+  Status.State === 'rejected' && Status.Err.includes('context canceled');

@@ -36,6 +36,11 @@ export function canonical(value: unknown): string {
   return JSON.stringify(value, sorted) ?? '';
 }
 
+/** The parts of a task's specification that Swarm changes only by replacing the task. */
+export function taskTemplateOf(spec: Record<string, unknown>): string {
+  return canonical(['ContainerSpec', 'Resources', 'Networks', 'LogDriver', 'ForceUpdate'].map((key) => spec[key]));
+}
+
 export interface ObjectUse {
   readonly kind: 'config' | 'secret';
   readonly name: string;

@@ -6,8 +6,7 @@ import * as v from 'valibot';
 
 import { hasEnded, isWanted } from '../docker/health.ts';
 import { type ApiSpec, modeOf } from '../docker/objects.ts';
-import type { LiveSpec, LiveTask } from './live.ts';
-import { taskTemplateOf } from './verdict.ts';
+import { type LiveSpec, type LiveTask, taskTemplateOf } from './live.ts';
 
 /** Marks an unfinished rollout, and stores the service's own `UpdateConfig`. */
 const ROLLOUT_LABEL = 'belt.rollout';

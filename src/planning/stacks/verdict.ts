@@ -1,6 +1,7 @@
 /** Decides from successive observations whether a deployment has succeeded or failed. Pure. */
-import { type Need, pick } from './compose.ts';
-import { canonical, DEFINITION_LABEL, type LiveService, type LiveTask, shortName } from './live.ts';
+import type { Need } from './compose.ts';
+import { InterruptedUpdate, type Resumption } from './interrupted-updates.ts';
+import { DEFINITION_LABEL, type LiveService, type LiveTask, shortName, taskTemplateOf } from './live.ts';
 import { isJob, modeOf } from '../docker/objects.ts';
 import {
   conditionOf,
@@ -41,7 +42,14 @@ export interface ServiceProblem {
 export type Verdict =
   | { readonly state: 'healthy' }
   /** `problems` are what a timeout would report. */
-  | { readonly state: 'waiting'; readonly ready: number; readonly note: string; readonly problems: ServiceProblem[] }
+  | {
+      readonly state: 'waiting';
+      readonly ready: number;
+      readonly note: string;
+      readonly problems: ServiceProblem[];
+      /** The updates that the caller must resume, and then report with `markResumed()`. */
+      readonly resumptions?: readonly Resumption[];
+    }
   | { readonly state: 'failed'; readonly problems: ServiceProblem[] };
 
 interface Progress {
@@ -63,10 +71,6 @@ interface Progress {
   readonly awaitsNode: boolean;
 }
 
-/** The parts of a task's specification that Swarm changes only by replacing the task. */
-export const taskTemplateOf = (spec: Record<string, unknown>): string =>
-  canonical(pick(spec, ['ContainerSpec', 'Resources', 'Networks', 'LogDriver', 'ForceUpdate']));
-
 export class DeploymentWatch {
   /** The services with a task that had exited with 0 at the last observation. */
   finished: readonly LiveService[] = [];
@@ -85,6 +89,8 @@ export class DeploymentWatch {
   readonly #blockedSince = new Map<string, number>();
   /** Crashes that may have been caused by another service that was still starting. */
   readonly #excused = new Set<string>();
+  /** By service ID. */
+  readonly #updates = new Map<string, InterruptedUpdate>();
 
   /** `before` is the stack before the deployment, and `now` is in ms since 1970. */
   constructor(
@@ -116,6 +122,30 @@ export class DeploymentWatch {
 
   /** With `needs`, only those services are judged, and only until they meet their condition. */
   observe(stack: StackObservation, now: number, needs?: ReadonlyMap<string, Need>): Verdict {
+    const recent = Map.groupBy(
+      stack.tasks.filter((task) => !this.isOld(task)),
+      ({ ServiceID }) => ServiceID,
+    );
+    const reviews = stack.services.map((service) => {
+      if (isJob(service.Spec) || !this.#expected.has(shortName(service.Spec))) return { judged: service };
+
+      const update = this.#updates.get(service.ID) ?? new InterruptedUpdate();
+      this.#updates.set(service.ID, update);
+      return update.observe(service, recent.get(service.ID) ?? []);
+    });
+
+    const services = reviews.map(({ judged }) => judged);
+    const tasks = stack.tasks.filter((task) => !this.#updates.get(task.ServiceID)?.excuses(task));
+    const verdict = this.#judge({ ...stack, services, tasks }, now, needs);
+    if (verdict.state !== 'waiting') return verdict;
+    return { ...verdict, resumptions: reviews.flatMap(({ resumption }) => resumption ?? []) };
+  }
+
+  markResumed(service: LiveService): void {
+    this.#updates.get(service.ID)?.markResumed(service);
+  }
+
+  #judge(stack: StackObservation, now: number, needs?: ReadonlyMap<string, Need>): Verdict {
     const byName = new Map(stack.services.map((service) => [shortName(service.Spec), service]));
     const missing = [...this.#expected.keys()].filter((name) => !byName.has(name) && (needs?.has(name) ?? true));
     if (missing.length > 0)

@@ -1,14 +1,46 @@
 /** Rebalances a service by forcing a rolling update with the service's own update settings. */
+import * as v from 'valibot';
+
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { awaitWorkload, type WaitOptions } from './await-tasks.ts';
 import { updateService } from '../services/service-update.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { INTERRUPTIONS_MAX, wasInterrupted } from '../../planning/docker/health.ts';
+import { ApiTask, filtered } from '../../planning/docker/objects.ts';
 
 /**
  * Forces an update and waits until Docker has replaced every task. Rejects with `timeout`, or with `engine` if the
- * update is paused or rolled back because new tasks fail.
+ * update is paused or rolled back because new tasks fail. An update that Docker has interrupted itself is repeated.
  */
 export async function rebalanceService(
+  swarm: Pick<Swarm, 'engine'>,
+  service: { readonly id: string; readonly name: string },
+  waitOptions: WaitOptions,
+  report: (note: string) => void,
+): Promise<void> {
+  const excused = new Set<string>();
+  for (;;) {
+    try {
+      return await replaceTasks(swarm, service, waitOptions, report);
+    } catch (error) {
+      if (!isBeltError(error, 'engine') || excused.size >= INTERRUPTIONS_MAX) throw error;
+
+      const task = await lastFailure(swarm, service.id).catch(() => undefined);
+      if (task === undefined || !wasInterrupted(task) || excused.has(task.ID)) throw error;
+      excused.add(task.ID);
+    }
+  }
+}
+
+async function lastFailure(swarm: Pick<Swarm, 'engine'>, id: string): Promise<ApiTask | undefined> {
+  const answer = await swarm.engine({ method: 'GET', path: filtered('/tasks', { service: [id] }) });
+  return v
+    .parse(v.array(ApiTask), answer)
+    .toSorted((a, b) => Date.parse(a.Status.Timestamp) - Date.parse(b.Status.Timestamp))
+    .findLast(({ Status }) => /^(failed|rejected|complete)$/.test(Status.State));
+}
+
+async function replaceTasks(
   swarm: Pick<Swarm, 'engine'>,
   { id, name }: { readonly id: string; readonly name: string },
   waitOptions: WaitOptions,

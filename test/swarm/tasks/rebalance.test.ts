@@ -5,10 +5,12 @@ import { rebalanceService } from '../../../src/swarm/tasks/rebalance.ts';
 import { DockerServices } from '../../fakes/docker-services.ts';
 
 /** Spreads a service whose update goes through `states`, one per look. Returns the states that were not reached. */
-async function spread(states) {
+async function spread(states, Err = 'No such image') {
   const docker = new DockerServices().node('a').service('web', 2);
   const left = [...states];
   const engine = async (request) => {
+    if (decodeURIComponent(request.path).includes('"service"'))
+      return [{ ID: `task${left.length}`, Status: { State: 'rejected', Err } }];
     const answer = await docker.engine(request);
     const State = request.path === '/services' ? left.shift() : null;
     return State == null ? answer : answer.map((service) => ({ ...service, UpdateStatus: { State } }));
@@ -33,6 +35,12 @@ test.each(['rollback_completed', 'paused'])('a rebalance that ends in %s fails',
     code: 'engine',
     next: 'belt docker service ps web',
   });
+});
+
+test('a rebalance that Docker interrupts is repeated three times', async () => {
+  const stops = ['paused', 'rollback_completed', 'paused'];
+  expect(await spread([...stops, 'completed'], 'context canceled')).toEqual([]);
+  await expect(spread([...stops, 'paused', 'completed'], 'context canceled')).rejects.toMatchObject({ code: 'engine' });
 });
 
 test('a service with a CSI volume counts as writing, but has no node-local mount', async () => {
