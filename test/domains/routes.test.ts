@@ -140,6 +140,14 @@ describe('updates', () => {
   });
 
   test.each([
+    ['shared', 'start-first'],
+    ['disposable', undefined],
+  ])('a service with %s data gets the order %s', (value, order) => {
+    const ContainerSpec = { Labels: { 'belt.data': value }, Mounts: [{ Type: 'volume', Source: 'data' }] };
+    expect(withRouting(routed('shop_web', 'a.com', { ContainerSpec })).UpdateConfig?.Order).toBe(order);
+  });
+
+  test.each([
     [
       routed('shop_web', 'a.com', { ContainerSpec: { Mounts: [{ Type: 'volume', Source: 'data' }] } }),
       'writable volume',

@@ -44,6 +44,7 @@ export function composeFile(edits, { name: stack = STACK, keepsVolumes = false }
         deploy: {
           ...(mode ? { mode } : { replicas }),
           placement,
+          ...(edit.order && { update_config: { order: edit.order }, rollback_config: { order: edit.order } }),
           ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
           ...(reservesMb && { resources: { reservations: { memory: String(reservesMb * 2 ** 20) } } }),
         },

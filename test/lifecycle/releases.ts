@@ -59,3 +59,14 @@ export function checkOrder(world, task, container) {
   if (schema && !task.JobIteration && !world.state.migrated?.includes(schema))
     world.observer.fail('order', `${container.service} started before its migration completed`);
 }
+
+/** The simulated Swarm always stops first, so this fails where the real one would run two tasks on the same files. */
+export function checkOverlap(world, task, { Spec, PreviousSpec }) {
+  const overlaps = (spec, config) =>
+    spec?.[config]?.Order === 'start-first' &&
+    spec.Labels['belt.data'] !== 'shared' &&
+    spec.TaskTemplate.ContainerSpec.Mounts?.some(({ Source }) => Source);
+
+  if (task.Status.State === 'running' && (overlaps(Spec, 'UpdateConfig') || overlaps(PreviousSpec, 'RollbackConfig')))
+    world.observer.fail('two-writers', `${Spec.Name} would be updated or rolled back beside its old task`);
+}

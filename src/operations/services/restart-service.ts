@@ -4,6 +4,7 @@ import { isCronjob } from '../../planning/docker/jobs.ts';
 import { isJob, modeOf } from '../../planning/docker/objects.ts';
 import { DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { heldBack, isHeldBack } from '../../planning/stacks/rollout.ts';
+import { orderWarning } from '../../planning/stacks/update-order.ts';
 import { DeploymentWatch, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
@@ -44,6 +45,8 @@ export function restartService(
         });
       const before = await observeStack(swarm, { id }, new Set());
       await refuseDataLoss(ws, swarm, service, before);
+      const warning = orderWarning(Spec);
+      if (warning !== null) ws.tell('stack_warning', warning);
       const rollouts = await loadRollouts();
       const rollout = (await rollouts.plan(ws, swarm, [[service, Spec]], before)).get(name);
       propose(

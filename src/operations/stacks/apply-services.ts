@@ -8,6 +8,7 @@ import { serviceClaims } from '../../planning/servers/claims.ts';
 import { type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { heldBack, isHeldBack } from '../../planning/stacks/rollout.ts';
 import { asSingleRun, succeeding, withConstraints } from '../../planning/stacks/specification.ts';
+import { hasUnsafeOrder, withSafeOrder } from '../../planning/stacks/update-order.ts';
 import { isPin } from '../../planning/volumes/pin-label.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { createService, updateService } from '../../swarm/services/service-update.ts';
@@ -83,7 +84,7 @@ export class ServiceWriter {
       } else if (live !== undefined && data.repinned.includes(name)) {
         const pins = data.file.services[name]?.deploy.placement?.constraints?.filter(isPin) ?? [];
         await updateService(swarm, live.ID, (spec) => withConstraints(spec, pins));
-      }
+      } else if (live !== undefined && hasUnsafeOrder(live.Spec)) await this.#correctOrder(live);
     } catch (error) {
       if (!isBeltError(error, 'engine')) throw error;
       // Docker quotes a variable that is not a valid template, with its value.
@@ -95,6 +96,17 @@ export class ServiceWriter {
     }
     if (live !== undefined && isHeld)
       await (await loadRollouts()).run(ws, swarm, live.ID, { deadline, by: 'verdictBy', afterNode: this.#afterNode });
+  }
+
+  /** A deploy token may lack the permissions for a service that its release does not change. */
+  async #correctOrder({ ID, Spec }: LiveService): Promise<void> {
+    try {
+      await updateService(this.#swarm, ID, withSafeOrder);
+    } catch (error) {
+      if (!isBeltError(error, 'forbidden')) throw error;
+      const message = `Service ${Spec.Name} keeps start-first until an operator deploys it: ${error.message}`;
+      this.#ws.tell('stack_warning', message);
+    }
   }
 
   /** Creates the networks and looks up all configs and secrets, so that no later wave fails for lack of one. */

@@ -22,6 +22,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { serviceSpecs } from './service-specs.ts';
 import { isRouted, isRoutingField } from '../../planning/stacks/routed.ts';
+import { withSafeOrder } from '../../planning/stacks/update-order.ts';
 
 /**
  * What differs in each such service, and in each one that returns to such a state. Throws `refused` if a value would
@@ -58,7 +59,7 @@ export async function compareWithLive(
     await nameNetworks(swarm, service.Spec, names);
     const same = await sameObjects(swarm, request, service.Spec, spec);
     const read = (one: LiveSpec): Fields =>
-      fieldsOf(one, (kind, own) => same.get(`${kind} ${own}`) ?? names.get(`${kind} ${own}`) ?? own);
+      fieldsOf(withSafeOrder(one), (kind, own) => same.get(`${kind} ${own}`) ?? names.get(`${kind} ${own}`) ?? own);
     const [live, wanted] = [read(service.Spec), new Map(read(spec))];
     const local = request.localImages?.get(name);
     if (local !== undefined && (await runsImage(swarm, service, before, local)))

@@ -19,6 +19,7 @@ import {
 } from '../../planning/stacks/release-changes.ts';
 import { isHeldBack } from '../../planning/stacks/rollout.ts';
 import { revertedSecrets } from '../../planning/stacks/secrets.ts';
+import { orderWarning, withSafeOrder } from '../../planning/stacks/update-order.ts';
 import type { Takeover } from '../../planning/servers/takeover.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { observeStack, readNodeNames } from '../../swarm/stacks/read-stack.ts';
@@ -93,7 +94,8 @@ export async function planRelease(
   const abandoned = added.length === 0 ? [] : checkRestores(ws, observed.restores, added);
 
   const rendered = withKeepalives(await serviceSpecs(ws, stack, data.file, written, data.disks), file, live);
-  const wanted = new Map([...rendered.services].map(([name, { spec }]) => [name, spec]));
+  if (pass.resumed === null) warnOfOrders(ws, facts, rendered);
+  const wanted = new Map([...rendered.services].map(([name, { spec }]) => [name, withSafeOrder(spec)]));
   const restarted = live.flatMap((service) => {
     const name = shortName(service.Spec);
     const spec = wanted.get(name);
@@ -127,6 +129,14 @@ export async function planRelease(
     exposure,
     takeover: project?.takeover ?? null,
   };
+}
+
+function warnOfOrders(ws: Workspace, { file, live }: ReleaseFacts, rendered: RenderedStack): void {
+  for (const [name, declared] of Object.entries(file.services)) {
+    const spec = rendered.services.get(name)?.spec ?? live.find(({ Spec }) => shortName(Spec) === name)?.Spec;
+    const warning = spec === undefined ? null : orderWarning(spec, declared);
+    if (warning !== null) ws.tell('stack_warning', warning);
+  }
 }
 
 /** A value that returns to that of an earlier release suggests an outdated checkout. */

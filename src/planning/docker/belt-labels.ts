@@ -44,9 +44,9 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     key: 'belt.data',
     setBy: 'user',
     places: ['service', 'container', 'volume'],
-    syntax: 'disposable',
-    pattern: /^disposable$/i,
-    meaning: 'Turns off the protection and the backups of the data',
+    syntax: 'disposable or shared',
+    pattern: /^(disposable|shared)$/i,
+    meaning: 'Disposable data has no protection and no backups. Shared data allows start-first updates.',
   },
   {
     key: 'belt.backup',

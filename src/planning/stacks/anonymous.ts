@@ -3,7 +3,7 @@ import { cleanPath } from '../volumes/storage-kinds.ts';
 import { escaped, mapValues, type StackFile, type StackService, unescaped } from './compose.ts';
 import type { LiveSpec } from './live.ts';
 import type { ApiMount } from '../docker/objects.ts';
-import { isRouted } from './routed.ts';
+import { withSafeOrder } from './update-order.ts';
 
 /** The volume that replaces the anonymous one at `target`. `service` includes the stack's name. */
 export const keptVolume = (service: string, target: string): string => service + pathName(cleanPath(target));
@@ -70,7 +70,5 @@ export function withKeptMounts(spec: LiveSpec, targets: readonly string[]): Live
     ...spec,
     TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...TaskTemplate.ContainerSpec, Mounts: all } },
   };
-  // A routed service started its new task first only because it had no data.
-  if (!isRouted(spec) || spec['UpdateConfig'] == null) return kept;
-  return { ...kept, UpdateConfig: { ...spec['UpdateConfig'], Order: 'stop-first' } };
+  return withSafeOrder(kept);
 }

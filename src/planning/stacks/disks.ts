@@ -14,11 +14,8 @@ export interface DiskFindings extends Findings {
 }
 
 function serviceRefusal(service: StackService): string | null {
-  const { mode = 'replicated', replicas = 1, update_config: update, rollback_config: rollback } = service.deploy;
-  const startsFirst = (config: unknown): boolean => (config as { order?: string } | undefined)?.order === 'start-first';
-
+  const { mode = 'replicated', replicas = 1 } = service.deploy;
   if (mode.startsWith('global') || replicas > 1) return 'can have only one replica';
-  if (startsFirst(update) || startsFirst(rollback)) return 'cannot use the order start-first';
   return optsOut(service) ? 'cannot be disposable' : null;
 }
 

@@ -105,15 +105,9 @@ export function pinServices(file: StackFile): { readonly file: StackFile; readon
     const volumes = names.filter((name) => !isBindPath(name)).join(', ');
     const deploy = file.services[service]?.deploy;
     if (volumes === '' || isGlobal || deploy === undefined) return [];
-    const { replicas = 1, update_config: update } = deploy;
-    return [
-      ...(replicas > 1
-        ? [`Service ${service} has ${replicas} replicas, and each node gets its own separate copy of volume ${volumes}`]
-        : []),
-      ...((update as { order?: string } | undefined)?.order === 'start-first'
-        ? [`Service ${service} updates with start-first, so two tasks use volume ${volumes} at the same time`]
-        : []),
-    ];
+    const { replicas = 1 } = deploy;
+    if (replicas <= 1) return [];
+    return `Service ${service} has ${replicas} replicas, and each node gets its own separate copy of volume ${volumes}`;
   });
   const isFixed = ({ constraints }: DataUse, name: string): boolean =>
     !isBindPath(name) && !name.includes(TEMPLATE) && !constraints.some((one) => PLACES.test(one));

@@ -10,6 +10,7 @@ import { extensionOf, pick, type StackFile } from './compose.ts';
 import { type Difference, diffStack, modeChanges, replacedInUse, type ServiceChange } from './diff.ts';
 import { DEFINITION_LABEL, type LiveService, type LiveSpec, type LiveTask, shortName } from './live.ts';
 import { isHeldBack } from './rollout.ts';
+import { hasUnsafeOrder } from './update-order.ts';
 import { planWaves, type Wave } from './waves.ts';
 
 /** What the decisions read of a stored release. */
@@ -140,7 +141,7 @@ export function earlierImageRelease({ file, releases, isRollback }: ReleaseFacts
   return release === undefined || release === currentRelease(releases) ? null : release.number;
 }
 
-/** Adds the updates that change no definition: a new pin, and the rest of an interrupted rollout. */
+/** Adds the updates that change no definition: a new pin, a safe update order, and the rest of an interrupted rollout. */
 export function withRepairs(
   changes: readonly ServiceChange[],
   live: readonly LiveService[],
@@ -151,8 +152,10 @@ export function withRepairs(
     if (repinned.includes(one.service))
       return { ...one, change: 'update', details: ['pinned to its data, without a restart'] };
 
-    const isHeld = live.some(({ Spec }) => shortName(Spec) === one.service && isHeldBack(Spec));
-    return isHeld ? { ...one, change: 'update', details: ['finish its interrupted update'] } : one;
+    const spec = live.find(({ Spec }) => shortName(Spec) === one.service)?.Spec;
+    if (spec === undefined) return one;
+    if (isHeldBack(spec)) return { ...one, change: 'update', details: ['finish its interrupted update'] };
+    return hasUnsafeOrder(spec) ? { ...one, change: 'update', details: ['order stop-first, without a restart'] } : one;
   });
 }
 

@@ -28,6 +28,7 @@ import {
   REDIRECT_LABEL,
 } from '../domains/route-options.ts';
 import type { LiveSpec } from './live.ts';
+import { exclusiveData, orderOf } from './update-order.ts';
 
 const ROUTE_LABELS = [DOMAIN_LABEL, ...OPTION_LABELS];
 
@@ -165,17 +166,15 @@ export const isRoutingField = (key: string): boolean =>
   key === `networks.${PROXY}` ||
   key.startsWith('deploy.update_config');
 
-const orderOf = (config: unknown): string | undefined => (config as { Order?: string } | undefined)?.Order || undefined;
-
 export const startsNewTasksFirst = (spec: LiveSpec): boolean => orderOf(spec['UpdateConfig']) === 'start-first';
 
 /** Why a new task cannot run beside the old one, or null. */
 function whyStopFirst(spec: LiveSpec): string | null {
-  const { ContainerSpec, Placement } = spec.TaskTemplate;
+  const { Placement } = spec.TaskTemplate;
   const { Ports } = (spec['EndpointSpec'] ?? {}) as { Ports?: { PublishMode?: string }[] };
 
-  if (ContainerSpec.Mounts?.some(({ Type, Source, ReadOnly }) => Type !== 'tmpfs' && Source && !ReadOnly))
-    return 'it has a writable volume';
+  // belt does not choose `start-first` for disposable data either, because the old task may hold a lock on it.
+  if (exclusiveData(spec, { withDisposable: true }).length > 0) return 'it has a writable volume';
   if (Ports?.some(({ PublishMode }) => PublishMode === 'host')) return 'it publishes a host port';
   return Placement?.MaxReplicas ? 'it limits its replicas per node' : null;
 }

@@ -1,10 +1,15 @@
 /** Node-local data: what exists on one node only, and is lost with its machine. Pure. */
 
-/** The label that opts a volume, service or container out of data protection. */
+/** The label that describes the data of a volume, service or container. */
 const DATA_LABEL = 'belt.data';
 
 export function isDisposable(labels: Readonly<Record<string, string>> | null | undefined): boolean {
   return labels?.[DATA_LABEL]?.toLowerCase() === 'disposable';
+}
+
+/** Whether labels state that several tasks may write to the data at the same time. It stays protected. */
+export function isShareable(labels: Readonly<Record<string, string>> | null | undefined): boolean {
+  return labels?.[DATA_LABEL]?.toLowerCase() === 'shared';
 }
 
 /** Whether labels opt the data out of backups. It stays protected. */

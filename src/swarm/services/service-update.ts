@@ -6,6 +6,7 @@ import { OUTDATED } from '../client/engine-call.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiService, type ApiSpec } from '../../planning/docker/objects.ts';
 import { loginForUpdate, type UpdateLogin } from '../../planning/images/registry-login.ts';
+import { hasUnsafeOrder, mustStopFirst, withSafeOrder } from '../../planning/stacks/update-order.ts';
 
 const Inspected = v.pick(ApiService, ['Version', 'Spec', 'PreviousSpec']);
 export type ServiceSpec = ApiSpec;
@@ -15,13 +16,13 @@ const ATTEMPTS = 5;
 
 /** Resolves with the service's ID. `login` is for its image's registry. */
 export async function createService(swarm: Pick<Swarm, 'engine'>, body: ServiceSpec, login?: string): Promise<string> {
-  const answer = await swarm.engine({ method: 'POST', path: '/services/create', body, login });
+  const answer = await swarm.engine({ method: 'POST', path: '/services/create', body: withSafeOrder(body), login });
   return v.parse(v.object({ ID: v.string() }), answer).ID;
 }
 
 /**
  * Updates the spec with `edit`, unless that returns null. Without `login`, the service keeps its own for the same
- * repository. False if the service is missing. Rejects with `engine`.
+ * repository. A service with data gets a safe update order. False if the service is missing. Rejects with `engine`.
  */
 export async function updateService(
   swarm: Pick<Swarm, 'engine'>,
@@ -30,6 +31,7 @@ export async function updateService(
   login?: string,
 ): Promise<boolean> {
   const path = `/services/${encodeURIComponent(id)}`;
+  let isPrepared = false;
   for (let attempt = 1; ; attempt += 1) {
     const answer = await swarm.engine({ method: 'GET', path, exact: true }).catch((error: unknown) => {
       if (isBeltError(error, 'engine') && !error.retryable) return null;
@@ -38,16 +40,22 @@ export async function updateService(
     if (answer === null) return false;
     const service = v.safeParse(Inspected, answer);
     if (!service.success) throw new BeltError('engine', `Docker returned an invalid specification for service ${id}`);
-    const body = edit(service.output.Spec);
-    if (body === null) return true;
+    const live = service.output.Spec;
+    const wanted = edit(live);
+    if (wanted === null) return true;
+
+    // Docker rolls back in the order of the previous specification, so a separate update corrects that one first.
+    const prepares = !isPrepared && hasUnsafeOrder(live) && mustStopFirst(wanted);
+    const body = withSafeOrder(prepares ? live : wanted);
     try {
       await sendUpdate(
         swarm,
         `${path}/update?version=${service.output.Version.Index}`,
         body,
-        loginForUpdate(service.output, body, login),
+        loginForUpdate(service.output, body, prepares ? undefined : login),
       );
-      return true;
+      if (!prepares) return true;
+      isPrepared = true;
     } catch (error) {
       if (!isBeltError(error, 'engine') || error.reason !== OUTDATED || attempt >= ATTEMPTS) throw error;
     }

@@ -44,6 +44,22 @@ export const STORY_EVENTS = {
     const found = machine && storageOf(machine, mounts[0]).data.rows.length;
     if (found !== count) ledger.fail('wrong-rows', `Expected ${count ?? 'no service with'} rows, but found ${found}`);
   },
+  /** Leaves the update order that belt 0.6 would have deployed. */
+  'start-first': ({ world }) => {
+    for (const { Spec } of world.docker.services)
+      for (const config of [Spec.UpdateConfig, Spec.RollbackConfig]) config.Order = 'start-first';
+  },
+  'remember-tasks': ({ world }) => {
+    world.state.knownTasks = world.docker.tasks.map(({ ID }) => ID);
+  },
+  /** Also fails if a task has been created since `remember-tasks`. */
+  'expect-order': ({ world, ledger }, { order }) => {
+    for (const { Spec } of world.docker.services)
+      if (Spec.UpdateConfig.Order !== order || Spec.RollbackConfig.Order !== order)
+        ledger.fail('exit', `Expected ${Spec.Name} to use ${order}`);
+    if (world.docker.tasks.some(({ ID }) => !world.state.knownTasks.includes(ID)))
+      ledger.fail('exit', 'A change of the order has replaced a task');
+  },
   'delete-files': (_, { matching }) => {
     for (const file of filesLike(matching)) files.delete(file);
   },

@@ -45,7 +45,7 @@ const rows = (world) =>
     .map((node) => ({
       ...node,
       labels: { ...node.labels },
-      status: statusOf(world, node),
+      status: world.state.stoppedAgent === node.name ? 'down' : statusOf(world, node),
       silentMs: silentMs(world, node),
       managerStatus: node.role === 'manager' ? managerStatus(world, node) : null,
     }))

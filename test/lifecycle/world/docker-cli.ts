@@ -54,7 +54,7 @@ const MODES = {
 function specOf(stack, file, name) {
   const [Labels, Name] = [{ [NAMESPACE]: stack }, `${stack}_${name}`];
   const { image, environment = {}, labels, volumes = [], deploy } = file.services[name];
-  const { mode, replicas = 1, placement, update_config: update } = deploy;
+  const { mode, replicas = 1, placement, update_config: update, rollback_config: rollback } = deploy;
   const memory = deploy.resources?.reservations?.memory;
   return {
     Name,
@@ -63,9 +63,10 @@ function specOf(stack, file, name) {
     UpdateConfig: update && {
       Parallelism: 1,
       FailureAction: update.failure_action ?? 'pause',
-      Order: 'stop-first',
+      Order: update.order ?? 'stop-first',
       Monitor: Number.parseFloat(update.monitor) * (/ms$/.test(update.monitor) ? 1e6 : 1e9) || undefined,
     },
+    RollbackConfig: rollback && { Parallelism: 1, Order: rollback.order ?? 'stop-first' },
     EndpointSpec: { Mode: 'vip' },
     TaskTemplate: {
       ContainerSpec: {

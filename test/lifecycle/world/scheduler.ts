@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { clock } from '../runtime/clock.ts';
 import { lacksDevice, createContainer, removeContainer } from './disks.ts';
-import { checkOrder } from '../releases.ts';
+import { checkOrder, checkOverlap } from '../releases.ts';
 
 const RESTART_DELAY_MS = 5_000;
 const MONITOR_MS = 5_000;
@@ -134,6 +134,7 @@ function update(world, service, tasks) {
   const outdated = tasks.filter((task) => isOutdated(world, task, service));
   if (state === 'updating' && tasks.some((task) => !outdated.includes(task) && task.Status.State !== 'running')) return;
   if (outdated.length > 0) {
+    checkOverlap(world, outdated[0], service);
     setUpdate(world, service, 'updating');
     setDesired(world, outdated[0], 'shutdown');
     createTask(world, service, slotOf(outdated[0]));
@@ -188,6 +189,9 @@ function advance(world, machine, task, service) {
   } else if (State === 'assigned' && container?.state === 'running') {
     // A restored state can be older than the container. Docker then adopts the container that has the task's name.
     setState(world, task, 'running', exited(0));
+  } else if (State === 'assigned' && world.state.interruptions > 0) {
+    world.state.interruptions -= 1;
+    setState(world, task, 'rejected', { Err: 'failed to read config content: context canceled' });
   } else if (State === 'assigned') {
     const Err = createContainer(world, machine, task, service);
     setState(world, task, Err ? 'rejected' : 'ready', { Err });

@@ -67,7 +67,6 @@ describe('a deployment', () => {
     ['20gb', { volume: { driver_opts: { type: 'nfs' } } }, 'driver options'],
     ['20gb', { deploy: { mode: 'global' } }, 'one replica'],
     [null, { deploy: { replicas: 2 } }, 'one replica'],
-    ['20gb', { deploy: { update_config: { order: 'start-first' } } }, 'start-first'],
     ['20gb', { deploy: { labels: { 'belt.data': 'disposable' } } }, 'disposable'],
   ])('refuses %s with %j', (size, options, reason) => {
     expect(check(size, options).refusals).toContain(reason);
