@@ -9,11 +9,8 @@ export function unreadableSwarmAdvice(
   isNew: boolean,
 ): string {
   const message = `this manager cannot read Docker's Swarm state: ${why}`;
-  const managing = managers.find(({ id }) => reports.get(id)?.isManager === true);
-  if (managing !== undefined)
-    return isNew
-      ? message
-      : `${message}; if most Swarm managers are permanently lost, run: belt swarm rebuild --from ${managing.name} --force`;
+  if (managers.some(({ id }) => reports.get(id)?.isManager === true))
+    return isNew ? message : `${message}; if Docker has lost quorum for good, run: belt swarm rebuild`;
   // The manager that wrote last has every acknowledged write.
   const lastWriteAt = ({ id }: { readonly id: string }): number => reports.get(id)?.expired ?? 0;
   const last = managers.filter((one) => lastWriteAt(one) > 0).toSorted((a, b) => lastWriteAt(b) - lastWriteAt(a))[0];

@@ -16,7 +16,7 @@ import type { Assignment, EngineReport } from '../protocol/engine-report.ts';
 import type { MeshChange } from '../protocol/mesh-report.ts';
 import type { Engine, EngineNetwork } from './engine.ts';
 import { EngineFollower } from './follower.ts';
-import { saveSwarmFolder, swarmSealed } from './local.ts';
+import { keepManagerState, saveSwarmFolder, swarmSealed } from './local.ts';
 import { MeshFollower, type MeshFollowerOptions } from '../mesh/follower.ts';
 import type { MeshLink } from '../mesh/link.ts';
 import { type StorageSample, storageWarnings, StorageWatch } from './storage-watch.ts';
@@ -200,6 +200,7 @@ export class EngineAttachment {
       advertise: () => this.advertise,
       network: () => this.#network(),
       isTurning: () => this.#mesh?.isMigrating === true,
+      beforeLeave: () => this.#keepManagerState(),
       self,
       clock,
       log,
@@ -269,6 +270,7 @@ export class EngineAttachment {
     await this.unfollow();
     for (const deadline = clock.monotonic() + LEAVE_MS; engine.kind === 'docker'; ) {
       try {
+        await this.#keepManagerState();
         await engine.leave({ force: true }, AbortSignal.timeout(LEAVE_MS));
         break;
       } catch (error) {
@@ -303,6 +305,11 @@ export class EngineAttachment {
   saveSwarm(): Promise<void> {
     const { engine, identity, clock } = this.#options;
     return saveSwarmFolder(engine, path.join(identity.files.paths.state, 'backup'), new Date(clock.now()));
+  }
+
+  #keepManagerState(): Promise<void> {
+    const { engine, identity } = this.#options;
+    return keepManagerState(engine, path.join(identity.files.paths.state, 'backup'));
   }
 
   /** Whether the engine's swarm is sealed by Docker's autolock. */

@@ -117,7 +117,7 @@ export class EngineController {
       return { act: 'leave' };
     }
     const assignment = assign(id, report, this.#situation(node, report));
-    if (assignment.act === 'leave' && report.isManager && !(await this.list.isOut(node.dockerId))) {
+    if (assignment.act === 'leave' && report.isManager && !(await this.list.isOut(report.dockerId ?? node.dockerId))) {
       await this.stepDown(id, { force: false, signal: AbortSignal.timeout(CALL_MS) }).catch(() => undefined);
       return WAIT;
     }
@@ -235,7 +235,7 @@ export class EngineController {
           throw new BeltError(
             'refused',
             `Cannot demote ${node.name}: too few of the other Swarm managers are reachable`,
-            { machine: node.name, hint: 'Start the other managers first, or pass --force.' },
+            { machine: node.name, hint: 'Start the other managers first.' },
           );
         }
         await engine.updateNode(target.id, { role: 'worker' }, within(CALL_MS, options.signal));

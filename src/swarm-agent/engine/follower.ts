@@ -21,6 +21,8 @@ export interface EngineFollowerOptions {
   readonly log: Log;
   /** Whether this node ever put its engine into a swarm. It survives restarts, and is set before the attempt. */
   readonly ownJoin?: { readonly isSet: () => boolean; readonly set: () => void };
+  /** Runs before the engine leaves, which erases its Swarm state. If this rejects, the engine stays. */
+  readonly beforeLeave?: () => Promise<void>;
   /** Whose engine it is. */
   readonly self: () => { readonly cluster: string; readonly node: string };
   /** Brings the report to the leader. Rejects while there is none. */
@@ -212,6 +214,7 @@ export class EngineFollower {
     log(`engine: ${assignment.act}`);
     this.#inactive = null;
     this.#options.ownJoin?.set();
+    if (assignment.act === 'leave') await this.#options.beforeLeave?.();
     const signal = this.#within(ENGINE_MS.join);
     if (assignment.act === 'init')
       await engine.init(

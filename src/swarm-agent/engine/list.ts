@@ -5,11 +5,19 @@
 import type { Clock } from '../../concurrency/clock.ts';
 import type { Engine, EngineNode } from './engine.ts';
 import { nameless } from './reconcile.ts';
+import { BeltError } from '../../errors.ts';
 
 /** How long a report waits for a look, ms. */
 const GLANCE_MS = 3_000;
 /** A join that takes longer than this has died, ms. */
 const ABANDONED_MS = 60_000;
+
+/**
+ * Whether the list comes from a manager that forced a new cluster before it had received the whole log. Such a list
+ * lacks nodes that were never removed, so no engine may be told to leave because of it.
+ */
+export const isIncomplete = (nodes: readonly EngineNode[]): boolean =>
+  !nodes.some(({ role, reachability }) => role === 'manager' && reachability !== null);
 
 export class EngineList {
   readonly #engine: Engine;
@@ -32,9 +40,11 @@ export class EngineList {
     return this.#nodes;
   }
 
-  /** Rejects as the engine does. */
+  /** Rejects as the engine does, and for an incomplete list. */
   async look(signal: AbortSignal): Promise<readonly EngineNode[]> {
-    this.#nodes = await this.#engine.nodes(signal);
+    const nodes = await this.#engine.nodes(signal);
+    if (isIncomplete(nodes)) throw new BeltError('engine', 'its copy is incomplete, and lists no active manager');
+    this.#nodes = nodes;
     this.#isLost = false;
     return this.#nodes;
   }

@@ -1,10 +1,12 @@
 /** Which engine this machine has. */
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { cp, mkdir, readFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 
 import type { Engine } from './engine.ts';
 import { noEngine } from './none.ts';
+import { BeltError } from '../../errors.ts';
 
 /**
  * Where distributions and Docker's own packages put the daemon: an engine that is installed and only not up yet is an
@@ -39,7 +41,43 @@ export async function saveSwarmFolder(
 ): Promise<void> {
   const from = path.join(dataRoot, 'swarm');
   if (!existsSync(from)) return;
-  const target = path.join(folder, `docker-swarm-${now.toISOString().replace(/[:.]/g, '-')}`);
-  await mkdir(target, { recursive: true, mode: 0o700 });
-  await cp(from, target, { recursive: true, preserveTimestamps: true });
+  await copyWhole(from, path.join(folder, `docker-swarm-${now.toISOString().replace(/[:.]/g, '-')}`));
+}
+
+/**
+ * Copies the swarm directory below `folder` if it has a Raft log, which may be the last one. Docker removes the log
+ * after an orderly demotion. Each membership is copied once, however often the engine tries to leave.
+ */
+export async function keepManagerState({ dataRoot }: Pick<Engine, 'dataRoot'>, folder: string): Promise<void> {
+  const from = path.join(dataRoot, 'swarm');
+  const hasLog = (): boolean => existsSync(path.join(from, 'raft', 'wal-v3-encrypted'));
+  if (!hasLog()) return;
+
+  try {
+    const certificate = await readFile(path.join(from, 'certificates', 'swarm-node.crt')).catch(() => '');
+    const target = path.join(
+      folder,
+      `docker-swarm-left-${createHash('sha256').update(certificate).digest('hex').slice(0, 12)}`,
+    );
+    if (!existsSync(target)) await copyWhole(from, target);
+  } catch (error) {
+    // A demotion may have finished during the copy.
+    if (hasLog())
+      throw new BeltError(
+        'engine',
+        `Docker stays in its swarm, because saving its Swarm state failed: ${(error as Error).message}`,
+      );
+  }
+}
+
+/** Leaves no partial copy. Skips the empty files that Docker preallocates. */
+async function copyWhole(from: string, target: string): Promise<void> {
+  const partial = `${target}.partial`;
+  try {
+    await mkdir(partial, { recursive: true, mode: 0o700 });
+    await cp(from, partial, { recursive: true, preserveTimestamps: true, filter: (file) => !file.endsWith('.tmp') });
+    await rename(partial, target);
+  } finally {
+    await rm(partial, { recursive: true, force: true });
+  }
 }

@@ -11,6 +11,7 @@ import { SEALED } from './autolock.ts';
 import type { Engine, EngineInfo } from './engine.ts';
 import { QuorumWatch } from './quorum-watch.ts';
 import type { SwarmRecorder } from './swarm-record.ts';
+import { isIncomplete } from './list.ts';
 
 /** The engine of this machine, as a rebuild finds it. */
 export interface OwnEngine {
@@ -119,9 +120,10 @@ export class Reform {
       within(INIT_MS, signal),
     );
     const own = info.nodeId ?? (await engine.info(within(CALL_MS, signal)))?.nodeId;
-    const others = (await engine.nodes(within(CALL_MS, signal)))
-      .filter((node) => node.role === 'manager' && node.id !== own)
-      .map((node) => node.id);
+    const nodes = await engine.nodes(within(CALL_MS, signal));
+    // Another manager may have the only complete copy, and must keep it.
+    if (isIncomplete(nodes)) return void (await write([record.markCurrent()]));
+    const others = nodes.filter((node) => node.role === 'manager' && node.id !== own).map((node) => node.id);
     log(`engine: swarm ID is ${tokens.swarmId}`);
     await write([record.formed(tokens), record.markCurrent(), ...record.leaveBehind(others)]);
   }

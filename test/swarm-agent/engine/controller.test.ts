@@ -569,6 +569,25 @@ describe('afterwards', () => {
     expect(cluster.saved).toEqual(['m2']);
   });
 
+  test('rebuild: no engine leaves because of a state that ends before the survivor joined', async () => {
+    const [m0, m1, m2] = ['m0', 'm1', 'm2'].map((name) => cluster.engines.get(name));
+    const ids = () => [...cluster.engines.values()].map(({ dockerId }) => dockerId);
+    const before = ids();
+    const list = m2.nodes.bind(m2);
+    m2.nodes = async () => (await list()).filter(({ hostname }) => hostname === 'm0');
+    m0.running = false;
+    m1.running = false;
+    cluster.epoch = 1;
+    cluster.lead('m2');
+    await cluster.run(60_000);
+    m0.running = true;
+    await cluster.run(60_000);
+
+    expect(ids()).toEqual(before);
+    expect(cluster.logs.filter((line) => line.endsWith('engine: leave'))).toEqual([]);
+    expect(warningsOf(cluster)).toEqual([expect.stringContaining('incomplete')]);
+  });
+
   test('rebuild: an engine that is back in Docker’s Raft before its agent leaves it without taking the lead along', async () => {
     const [m1, m2] = ['m1', 'm2'].map((name) => cluster.engines.get(name)!) as [FakeEngine, FakeEngine];
     cluster.engines.get('m0')!.running = m1.running = false;
@@ -673,13 +692,13 @@ describe('afterwards', () => {
     expect(cluster.logs.filter((line) => line.includes('engine: join'))).toEqual([]);
   });
 
-  test('Docker’s quorum lost for good while the agents kept theirs: after a minute the way out is told, from a manager whose engine is left', async () => {
+  test('Docker’s quorum lost for good while the agents kept theirs: after a minute the way out is told', async () => {
     for (const name of ['m0', 'm1']) cluster.engines.get(name)!.swarm = cluster.engines.get(name)!.dockerId = null;
     await cluster.run(30_000);
     expect(warningsOf(cluster)).toEqual([expect.not.stringContaining('rebuild')]);
     await cluster.run(60_000);
     expect(warningsOf(cluster)).toEqual([
-      expect.stringMatching(/cannot read Docker's Swarm state.*belt swarm rebuild --from m2 --force$/),
+      expect.stringMatching(/cannot read Docker's Swarm state.*belt swarm rebuild$/),
     ]);
     cluster.epoch = 1;
     cluster.lead('m2');
