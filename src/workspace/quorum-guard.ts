@@ -60,12 +60,23 @@ export async function guardQuorum(
 
     const members = await readDockerMembers(swarm, ctx.signal);
     if (members !== null) return judgeDockerLoss(question, members);
+    if (act === 'destroy')
+      throw new BeltError(
+        'refused',
+        'Docker does not list its managers, so this could destroy the only complete copy of its Swarm state',
+        {
+          hint: {
+            commands: [cmd`belt swarm rebuild --dry-run`],
+            text: "Repair Docker's quorum first, or pass --allow-quorum-loss.",
+          },
+        },
+      );
     ctx.tell('agent_problem', "Docker did not list its managers, so only belt's quorum was checked");
     return own;
   });
   if (!verdict.allowed)
     throw new BeltError('refused', verdict.reason, {
-      hint: { commands: [cmd`belt swarm status`], text: 'Use --allow-quorum-loss or --force to continue anyway.' },
+      hint: { commands: [cmd`belt swarm status`], text: 'Use --allow-quorum-loss to continue anyway.' },
     });
 }
 
@@ -82,6 +93,6 @@ export async function guardDockerQuorum(
   const [problem] = checkWithLeftovers(managers, steps, leftovers);
   if (problem === undefined) return;
   throw new BeltError('refused', `Docker Swarm still counts ${leftovers.join(', ')} as a manager, so ${problem}`, {
-    hint: { commands: [cmd`belt swarm status`], text: 'Remove that member first, or pass --force.' },
+    hint: { commands: [cmd`belt swarm status`], text: 'Remove that member first.' },
   });
 }

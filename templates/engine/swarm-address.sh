@@ -20,6 +20,8 @@ store_address() {
   error=$(/opt/belt/node --input-type=module -e "$readdress" "$swarm" "$address" 2>&1) || fail "failed to change the manager's address: $error"
   # A manager skips its own new address when it replays the log, so only a snapshot keeps the address across a restart.
   interval=$(docker info --format '{{.Swarm.Cluster.Spec.Raft.SnapshotInterval}}')
+  # An interrupted run has left the interval at 1.
+  [ "$interval" != 1 ] || interval=10000
   snapshots() { find "$swarm/raft" -name '*.snap'; }
   before=$(snapshots)
   for _ in $(seq 60); do

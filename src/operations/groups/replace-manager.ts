@@ -15,7 +15,7 @@ import { readGroupsIfAny } from '../declaration/undeclared.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';
-import { awaitPromoted, type NodeReplacementRequest, replaceNode } from '../nodes/remove-nodes.ts';
+import { type NodeReplacementRequest, replaceNode } from '../nodes/remove-nodes.ts';
 import { endWithPreview } from '../preview.ts';
 import { endDryRun } from '../../workspace/propose.ts';
 
@@ -94,5 +94,5 @@ export async function replaceOrRecreate(
   options: ChangeOptions,
 ): Promise<ChangeResult> {
   const recreated = request.next === null ? await replaceDeclaredManager(ws, request.old, options) : null;
-  return recreated === null ? replaceNode(ws, request, options) : awaitPromoted(ws, recreated);
+  return recreated ?? replaceNode(ws, request, options);
 }

@@ -40,6 +40,7 @@ import { endWithPreview } from '../preview.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
 import { reattachDisks } from '../volumes/attach-disks.ts';
+import { keepImages } from './keep-images.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */
 async function previewRemove(
@@ -215,6 +216,7 @@ async function remove(ws: Workspace, names: readonly string[], options: Evacuati
     for (const one of await destroy(ws, on, guarded)) outcomes.set(one.name, one);
   };
   const { machines } = await selectMachines(ws, ws.cluster(), names);
+  if (hadEngines) await keepImages(ws, names, options);
   const collectLogs = async (): Promise<void> => {
     if (hadEngines) await beforeRemovalIfReachable(ws);
   };

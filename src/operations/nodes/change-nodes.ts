@@ -50,6 +50,7 @@ import { currentDisks } from '../../planning/disks/record.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
 import { recordBeforeLeave } from '../volumes/sync-data.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
+import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -277,6 +278,7 @@ function nodeActions(
     promote: async ({ on }) => {
       await openPaths(ws, store, { managers: on });
       throwFailure(await changeRoles(swarm, 'promote', on, false, signal, report));
+      await requireDockerManagers({ swarm, signal, report }, on);
     },
     demote: async ({ on }) => {
       throwFailure(await changeRoles(swarm, 'demote', on, false, signal, report));

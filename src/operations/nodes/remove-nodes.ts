@@ -27,7 +27,6 @@ import {
   type PreparedChange,
   type NodeChangeContext,
 } from './change-nodes.ts';
-import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 
 export interface NodeRemovalRequest {
   readonly names: readonly string[];
@@ -51,12 +50,6 @@ export async function removeNodes(
     force: request.force === true,
   });
   if (request.keep !== true) await clearExistingHosts(ws, request.names);
-  return awaitPromoted(ws, changed);
-}
-
-export async function awaitPromoted(ws: Workspace, changed: ChangeResult): Promise<ChangeResult> {
-  const promoted = changed.steps.flatMap((step) => (step.do === 'promote' ? step.on : []));
-  await awaitDockerManagers(ws, promoted);
   return changed;
 }
 
@@ -146,7 +139,7 @@ export async function replaceNode(
   options: ChangeOptions,
 ): Promise<ChangeResult> {
   if (request.next !== null) await awaitMachinesUp(ws, [request.next]);
-  return awaitPromoted(ws, await changeNodes(ws, (context) => prepareReplacement(ws, request, context), options));
+  return changeNodes(ws, (context) => prepareReplacement(ws, request, context), options);
 }
 
 async function prepareReplacement(

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { runAll } from '../../concurrency/run-all.ts';
-import { BeltError, cmd, type Outcome } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError, type Outcome } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import {
   IMAGE_LIMITS,
@@ -86,6 +86,46 @@ export function holdersOf(
   return statuses.filter((one) => one.ok && one.value.complete.includes(digest)).map(({ name }) => name);
 }
 
+interface ImageCopy {
+  readonly swarm: Pick<Swarm, 'cluster' | 'connect'>;
+  readonly signal: AbortSignal;
+  readonly report?: (progress: { readonly note: string }) => void;
+}
+
+/** Has new managers copy the images at once. A manager that fails keeps trying, and {@link handOverImages} checks. */
+export async function copyImagesTo({ swarm, signal, report }: ImageCopy, managers: readonly string[]): Promise<void> {
+  if (managers.length === 0) return;
+  const images = await readCatalog(swarm).catch(failureIn);
+  if (isBeltError(images) || images.length === 0) return;
+
+  report?.({ note: `copying images to ${compressNames(managers)}` });
+  await storeStatuses(
+    managers.map((name) => new ImageStore(swarm, name, signal)),
+    'sync',
+    signal,
+  );
+}
+
+/** Has the managers copy all images. Returns the names of those that may still exist only on the managers in `leaving`. */
+export async function imagesOnlyOn(swarm: Swarm, leaving: readonly string[], signal: AbortSignal): Promise<string[]> {
+  const { voters, reachable } = await swarm.census();
+  const managers = voters.map(({ name }) => name).filter((name) => leaving.includes(name));
+  if (managers.length === 0 || reachable.every((name) => leaving.includes(name))) return [];
+  const images = await readCatalog(swarm);
+  if (images.length === 0) return [];
+
+  const statuses = await storeStatuses(await imageStores(swarm, signal), 'sync', signal);
+  const isUnknown = managers.some((manager) => !statuses.some(({ name, ok }) => ok && name === manager));
+  const isAtRisk = (image: StoredImage): boolean => {
+    const holders = holdersOf(statuses, image);
+    return (holders.length > 0 || isUnknown) && holders.every((name) => leaving.includes(name));
+  };
+  return [...new Set(images.filter(isAtRisk).map(({ name }) => name))];
+}
+
+export const lastImageCopy = (leaving: readonly string[], images: readonly string[]): string =>
+  `No manager other than ${compressNames(leaving)} has a copy of image ${images.join(', ')}`;
+
 /**
  * Has the remaining managers copy all images before the managers in `leaving` give up their role and their copies.
  * Throws `refused` if an image would be lost. With `force`, the copy is attempted and any failure is ignored.
@@ -97,22 +137,14 @@ export async function handOverImages(
   force = false,
 ): Promise<void> {
   if (force) return handOverImages(swarm, leaving, signal).catch(() => signal.throwIfAborted());
-  const { reachable } = await swarm.census();
-  if (!reachable.some((name) => leaving.includes(name)) || reachable.every((name) => leaving.includes(name))) return;
-  const images = await readCatalog(swarm);
-  if (images.length === 0) return;
-  const statuses = await storeStatuses(await imageStores(swarm, signal), 'sync', signal);
-  const lost = images.filter((image) => {
-    const holders = holdersOf(statuses, image);
-    return holders.length > 0 && holders.every((name) => leaving.includes(name));
-  });
+  const reachable = (await swarm.census()).reachable.filter((name) => leaving.includes(name));
+  const lost = await imagesOnlyOn(swarm, reachable, signal);
   if (lost.length === 0) return;
-  const names = lost.map(({ name }) => name).join(', ');
-  throw new BeltError(
-    'refused',
-    `Only ${compressNames(leaving)} has a copy of image ${names}, and no other manager could copy it`,
-    {
-      hint: { commands: [cmd`belt image ls`], text: 'Check the disk space of the other managers, or use --force.' },
+
+  throw new BeltError('refused', `${lastImageCopy(reachable, lost)}, and copying failed`, {
+    hint: {
+      commands: [cmd`belt image ls`, cmd`belt image prune --dry-run`],
+      text: 'Free disk space on the other managers, or remove unused images. Then rerun the command.',
     },
-  );
+  });
 }

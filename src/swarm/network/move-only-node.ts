@@ -12,6 +12,7 @@ import type { SwarmAccess } from '../client/access.ts';
 import { runScript } from '../client/machine-script.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { readList } from '../stacks/read-stack.ts';
+import { compactDockerLog } from './compact-log.ts';
 
 const MOVE_MS = 300_000;
 
@@ -51,4 +52,5 @@ export async function moveOnlyNode(access: SwarmAccess, machine: Machine): Promi
     action: "change Docker's address",
     hint: { rerun: true },
   });
+  await compactDockerLog(access.swarm, access.signal);
 }

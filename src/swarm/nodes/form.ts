@@ -36,7 +36,7 @@ export function formWork(
     const machines = managers.filter(({ name }) => on.includes(name));
     const known = managers.filter((one) => swarm.cache.managers.some(({ name }) => name === one.name));
     const by = [first, ...known.filter((one) => one !== first)].map(agentAddress);
-    const request = { machines, role: 'manager', managers: by } as const;
+    const request = { machines, role: 'manager', managers: by, hasFreshLog: !begun } as const;
     const joined = await joinReady({ ...access, limit: machines.length }, request, new Map(), report);
     for (const outcome of joined) formed.set(outcome.name, outcome);
     // The survey at the end asks the new managers.

@@ -14,6 +14,7 @@ import { bootstrapAll, unbootstrapped, unprepared } from '../client/operations.t
 import type { SwarmAccess } from '../client/access.ts';
 import { type JoinPlace, trialOf, tryFromJoiner, tryFromManagers } from './preflight.ts';
 import { checkRoutes, readSwarmBlocks } from '../network/subnets.ts';
+import { prepareForManagers } from '../network/compact-log.ts';
 
 export interface Joined {
   readonly role: NodeRole;
@@ -34,6 +35,8 @@ interface JoinRequest {
   readonly joiningManagers?: readonly string[] | undefined;
   /** The engines are in the swarm already, so their routes and ports are not checked. */
   readonly areMembers?: boolean;
+  /** This command has started Docker's swarm, so its Raft log has no former address. */
+  readonly hasFreshLog?: boolean;
 }
 
 /**
@@ -95,6 +98,8 @@ export async function joinReady(
   );
   rounds.give(failed);
   await access.beforeJoin?.();
+  if (request.role === 'manager' && !request.areMembers && !request.hasFreshLog)
+    await prepareForManagers(swarm, { nodes, names: machines.map(({ name }) => name) }, access.signal);
   await rounds.join(machines);
   await joinAgain(access, rounds, machines, listed, report);
   return request.machines.map(({ name }) => rounds.outcomeOf(name));
@@ -269,7 +274,7 @@ interface Asked extends JoinRequest {
 const forgetful = (name: string): BeltError =>
   new BeltError('refused', `The swarm already has a node named ${name}, but the machine has lost its node state`, {
     machine: name,
-    hint: cmd`belt swarm leave --force ${name} --dry-run`,
+    hint: cmd`belt swarm leave ${name} --dry-run`,
   });
 
 /** One machine's join. */

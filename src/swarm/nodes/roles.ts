@@ -15,6 +15,7 @@ import { hasQuorum, isAllOf, quorumError } from '../../planning/swarm/survey.ts'
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
 import { LABELS_MAX } from '../../schemas/shapes.ts';
+import { prepareForManagers } from '../network/compact-log.ts';
 
 export type RoleChange = 'promote' | 'demote';
 
@@ -65,7 +66,7 @@ export async function guardLoss(
   const silent = voters.filter((name) => !reachable.includes(name) && !names.includes(name));
   // Without those that never come back fewer are needed.
   const { commands = [], text } = silent.length === 0 ? {} : startHint(silent, swarm.driverOf);
-  const giveUp = silent.length === 0 ? [] : [cmd`belt swarm leave --force ${compressNames(silent)} --dry-run`];
+  const giveUp = silent.length === 0 ? [] : [cmd`belt swarm leave ${compressNames(silent)} --dry-run`];
   throw new BeltError('refused', verdict.reason, {
     hint: { commands: [...commands, ...giveUp], text: `Promote other nodes first. ${text ?? ''}`.trim() },
   });
@@ -93,6 +94,9 @@ export async function changeRoles(
   const options = { signal, nameOf: (name: string) => name, onDone };
   if (change === 'promote') {
     if (names.length === 0) return [];
+    const { nodes } = await swarm.cluster('cluster.nodes', {});
+    await prepareForManagers(swarm, { nodes, names }, signal);
+
     const wait = { signal, pace, forMs: LOOK.forMs * names.length };
     const outcomes = await runAll(names, (name) => promote(swarm, name, wait), { ...options, limit: names.length });
 

@@ -21,6 +21,7 @@ import { activateFirstManager, restoreNodeSettings } from './restore-node-settin
 import type { Swarm } from '../client/swarm.ts';
 import { putSwarm } from './swarm-folder.ts';
 import { confirmManagers, requireDockerManagers } from '../nodes/docker-managers.ts';
+import { compactDockerLog } from '../network/compact-log.ts';
 
 export interface Restored {
   readonly manager: string;
@@ -100,6 +101,7 @@ export class RestoreWork {
     swarm.cache.learnManagers([manager], target.name, { mesh: agents.mesh !== null });
     swarm.forgetSurvey();
     await swarm.recordOwn();
+    if (engines !== null && this.#backup.replaced !== undefined) await compactDockerLog(swarm, access.signal);
     this.#already = already;
   }
 

@@ -111,6 +111,13 @@ function swarmObjects(world, { method, body }, [kind, id], query) {
   return null;
 }
 
+/** The last event of the node that a request for `/events` selects. */
+export function nodeEvent(world, path) {
+  const { node } = JSON.parse(new URLSearchParams(path.split('?')[1]).get('filters'));
+  const { UpdatedAt } = world.docker.nodes.find(({ ID }) => node.includes(ID));
+  return `${JSON.stringify({ Type: 'node', timeNano: Date.parse(UpdatedAt) * 1e6 })}\n`;
+}
+
 export function imageJson(reference) {
   const image = imageOf(reference);
   const Volumes = image?.volumes.length ? Object.fromEntries(image.volumes.map((path) => [path, {}])) : null;
@@ -140,7 +147,7 @@ export function dockerApi(world, machine, request) {
     if (nodeOn(world, machine)?.role !== 'manager') fail(503, 'This node is not a swarm manager');
     if (!world.leader) fail(503, 'The swarm does not have a leader');
     return kind === 'swarm'
-      ? { ID: 'swarm', Spec: {}, DefaultAddrPool: [] }
+      ? { ID: 'swarm', Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [] }
       : swarmObjects(world, request, parts, query);
   }
   if (request.method !== 'GET') return localRequest(world, machine, request, parts);

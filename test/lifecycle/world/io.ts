@@ -9,7 +9,7 @@ import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
 import { simulatedBucket } from './backups.ts';
-import { dockerApi } from './docker-api.ts';
+import { dockerApi, nodeEvent } from './docker-api.ts';
 import { composeConfig, stackRequests } from './docker-cli.ts';
 import { DiskShell } from './disk-shell.ts';
 import { answerToken } from '../../../src/swarm-agent/node/token-calls.ts';
@@ -180,6 +180,8 @@ export class ProcessIo {
   async http(request, body) {
     const { world } = this;
     if (request.socketPath) return JSON.stringify(dockerApi(world, world.hostOf(world.leader), request));
+    if (/^\/events.*%22node%22/.test(request.path))
+      return this.#on(request.createConnection().agent, request, () => nodeEvent(world, request.path));
     if (world.logs && request.createConnection)
       return this.#on(request.createConnection().agent, request, (machine) => world.logs.serve(machine, request.path));
     if (request.hostname === 'webhook.invalid') world.state.notices.push(JSON.parse(body));

@@ -1,3 +1,5 @@
+import { createServer } from 'node:http';
+import { duplexPair } from 'node:stream';
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -5,16 +7,33 @@ import { confirmManagers, requireDockerManagers } from '../../../src/swarm/nodes
 
 const row = (name, role, engine = 'docker') => ({ name, dockerId: name, role, becoming: null, engine });
 const nodes = [row('mg0', 'manager'), row('mg1', 'manager'), row('sim', 'manager', 'none'), row('node1', 'worker')];
-const listed = (ID, Reachability) => ({ ID, ManagerStatus: Reachability && { Reachability, Addr: '10.0.0.1:2377' } });
+const listed = (ID, Reachability) => ({
+  ID,
+  ManagerStatus: Reachability && { Reachability, Leader: ID === 'mg0', Addr: '10.0.0.1:2377' },
+});
 
-/** Each request to Docker takes the next state of mg1. */
-function waitFor(states, forMs) {
-  const engine = async () => {
+/** Each list takes the next state of mg1. `lag` is the number of writes that mg1 has not applied. */
+function waitFor(states, forMs, { lag = 0, commits = true } = {}) {
+  const versions = { mg0: 5, mg1: 5 };
+  const engine = async ({ method, path }) => {
+    const id = path.split('/')[2];
+    if (method === 'POST' && !commits) throw new BeltError('engine', 'The swarm does not have a leader');
+    if (method === 'POST') versions[id] += 1;
+    if (id)
+      return { Version: { Index: versions[id] }, UpdatedAt: new Date(versions[id] * 1000).toISOString(), Spec: {} };
+
     const state = states.shift();
     if (state instanceof Error) throw state;
     return [listed('mg0', 'reachable'), listed('mg1', state)];
   };
-  const swarm = { cluster: async () => ({ nodes }), engine, forgetSurvey: () => undefined };
+  const events = createServer((_, response) => response.end(`{"timeNano":${(versions.mg1 - lag) * 1e9}}\n`));
+  const connect = async () => {
+    const [client, server] = duplexPair();
+    events.emit('connection', server);
+    return Object.assign(client, { setTimeout: () => undefined });
+  };
+  const cluster = async (call) => (call === 'cluster.nodes' ? { nodes } : { text: null, revision: 0, now: 0 });
+  const swarm = { cluster, engine, connect, forgetSurvey: () => undefined };
   return { swarm, signal: new AbortController().signal, looks: { forMs, everyMs: 0 } };
 }
 
@@ -25,8 +44,15 @@ test('waits through the promotion and an election, but not for workers or nodes 
 });
 
 test('names the manager that Docker has not promoted', async () => {
-  const error = { code: 'timeout', message: expect.stringContaining('list mg1 among') };
+  const error = { code: 'timeout', message: expect.stringContaining('promote mg1.') };
   await expect(requireDockerManagers(waitFor([null], -1), null)).rejects.toMatchObject(error);
   const joined = ['mg0', 'mg1'].map((name) => ({ name, ok: true, value: 1 }));
   expect(await confirmManagers(waitFor([null], -1), joined)).toMatchObject([{ ok: true }, { ok: false, error }]);
+});
+
+test.each([{ lag: 1 }, { commits: false }])('a reachable manager does not count with %o', async (fault) => {
+  await expect(requireDockerManagers(waitFor(['reachable'], -1, fault), ['mg1'])).rejects.toMatchObject({
+    code: 'timeout',
+    message: expect.stringContaining('write did not reach mg1'),
+  });
 });

@@ -59,7 +59,7 @@ describe('a join of many machines', () => {
   });
   test('suggests a fix for a machine that lost its swarm state but is still a member', async () => {
     const [first, second] = await fleet(0, ['node0']).join();
-    expect(first).toMatchObject({ ok: false, error: { next: 'belt swarm leave --force node0 --dry-run' } });
+    expect(first).toMatchObject({ ok: false, error: { next: 'belt swarm leave node0 --dry-run' } });
     expect(second).toMatchObject({ ok: true });
   });
   test('does not refetch cluster-wide lists for each unreachable agent', async () => {

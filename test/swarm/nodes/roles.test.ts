@@ -89,7 +89,7 @@ test('a refusal names only what gets past it', async () => {
   const all = ['mg0', 'mg1', 'mg2'];
   const alone = '1 of 3 managers reachable, 2 needed';
   const without =
-    'would lose quorum: 1 of 2 managers reachable, 2 needed | belt start mg2; belt swarm leave --force mg2 --dry-run; Promote other nodes first.';
+    'would lose quorum: 1 of 2 managers reachable, 2 needed | belt start mg2; belt swarm leave mg2 --dry-run; Promote other nodes first.';
   expect(await refusal('leave', ['mg0', 'mg1'], ['mg0'])).toBe(`Removing mg0 ${without}`);
   expect(await refusal('leave', ['mg0'], ['mg0'])).toMatch(`${alone} | belt start 'mg[1:2]'; belt swarm rebuild`);
   expect(await refusal('leave', ['mg0'], all)).toMatch(`${alone} | Pass --force`);
