@@ -23,6 +23,8 @@ export interface RebuildPlan {
   /** The manager to rebuild from. If `reform` is false, it already leads a quorum and only the other steps run. */
   readonly survivor: Survivor;
   readonly reform: boolean;
+  /** The agents have a quorum, and `survivor` has the newest copy of Docker's state. */
+  readonly isDockerOnly?: boolean;
   /** All surviving managers, the best first. */
   readonly survivors: readonly Survivor[];
   /** Reachable nodes that must rejoin the survivor. */
@@ -109,7 +111,7 @@ export function rebuildWitnesses(
   };
 }
 
-const hasLeader = (survey: Survey): boolean => hasQuorum(survey) && survey.leader !== null;
+export const hasLeader = (survey: Survey): boolean => hasQuorum(survey) && survey.leader !== null;
 const START = cmd`belt start <range>`;
 
 /** Throws `refused` if a replacement is already a worker. */

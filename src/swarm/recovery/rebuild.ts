@@ -22,6 +22,11 @@ import type { Swarm } from '../client/swarm.ts';
 import { restoreGossip } from './restore-gossip.ts';
 import { recoverExpiredSwarm } from './swarm-folder.ts';
 import { confirmManagers } from '../nodes/docker-managers.ts';
+import { checkRebuiltEngine } from './rebuilt-engine.ts';
+import { readEngineLogs } from './docker-raft.ts';
+import { newestLog } from '../../planning/recovery/engine-source.ts';
+import { hasEngines } from '../nodes/scale.ts';
+import { compactDockerLog } from '../network/compact-log.ts';
 
 export interface Rebuilt {
   readonly survivor: string;
@@ -61,6 +66,8 @@ export interface StepSight {
 export class RebuildWork {
   readonly #plan: RebuildPlan;
   #epoch: number;
+  /** The survivor with the newest copy of Docker's state. */
+  #engineSource: string;
   readonly #removed: string[] = [];
   readonly #rejoined: Outcome<string>[] = [];
   readonly #replaced: Outcome<string>[] = [];
@@ -68,6 +75,7 @@ export class RebuildWork {
   constructor(plan: RebuildPlan) {
     this.#plan = plan;
     this.#epoch = plan.survivor.raft.epoch;
+    this.#engineSource = plan.survivor.machine;
   }
 
   actions(sight: StepSight): Actions {
@@ -79,7 +87,11 @@ export class RebuildWork {
     return {
       rebuild: async () => {
         if (machine !== undefined) await reviveEngine(access, machine, this.#plan.survivors);
+        this.#engineSource = await newestEngine(sight, this.#plan);
+        // A follower may lack the agents' last writes.
+        if (this.#plan.isDockerOnly) await swarm.cluster('nodes.lead', { node: survivor });
         await this.#reform(swarm, report);
+        if (this.#engineSource !== survivor) await handOverRebuild(sight, this.#engineSource, address);
       },
       forget: async ({ on }) => {
         await rememberManagers(swarm, survivor, on);
@@ -87,14 +99,20 @@ export class RebuildWork {
       },
       rejoin: async ({ on }, miss) => {
         report({ note: 'reconnecting nodes' });
-        const rejoined = await rejoinNodes(sight, on, { address, engine: await engineOf(swarm, survivor) });
+        const rejoined = await rejoinNodes(sight, on, { address, engine: await engineOf(swarm, this.#engineSource) });
         this.#rejoined.push(...rejoined);
         miss(outcomeError(rejoined, 'reconnected')?.message ?? '');
       },
       join: async ({ on }, miss) => {
         const heirs = on.flatMap((name) => machines.get(name) ?? []);
         if (access.cluster.mesh === true) await takeOverAddresses(swarm, on, this.#removed);
-        const replaced = await bringNodes(access, 'manager', heirs, address, report);
+        const beforeJoin = async (): Promise<void> => {
+          await access.beforeJoin?.();
+          if (!hasEngines(access, heirs)) return;
+          const { enginesBack } = await this.#awaitEngines(sight);
+          if (enginesBack && !this.#plan.reform) await compactDockerLog(swarm, access.signal);
+        };
+        const replaced = await bringNodes({ ...access, beforeJoin }, 'manager', heirs, address, report);
         this.#replaced.push(...replaced);
         miss(outcomeError(replaced, 'joined as managers')?.message ?? '');
       },
@@ -113,13 +131,19 @@ export class RebuildWork {
     this.#epoch = raft.epoch;
   }
 
+  async #awaitEngines({ access, report }: StepSight): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
+    const engines = await enginesFollow(access, report);
+    if (engines.enginesBack) await checkRebuiltEngine(access, this.#engineSource);
+    return engines;
+  }
+
   /** After the last step: new managers get the labels of lost ones, and the engines follow. */
   async end({ access, machines, report }: StepSight): Promise<Rebuilt> {
     const { survivor, reform, absent } = this.#plan;
     access.swarm.forgetSurvey();
     const heirs = this.#replaced.flatMap(({ ok, name }) => (ok ? (machines.get(name) ?? []) : []));
     const missing = await giveLabels(access.swarm, heirs);
-    const engines = await enginesFollow(access, report);
+    const engines = await this.#awaitEngines({ access, machines, report });
     const confirmed = async (outcomes: Outcome<string>[]): Promise<Outcome<string>[]> =>
       engines.enginesBack ? confirmManagers({ ...access, report }, outcomes) : outcomes;
     const rejoined = await confirmed(this.#rejoined);
@@ -154,6 +178,35 @@ export class RebuildWork {
     }
     return warnings;
   }
+}
+
+/** The two Raft groups advance independently. A log that cannot be read must not hold up the recovery. */
+async function newestEngine(
+  { access, machines }: StepSight,
+  { survivor, survivors, force }: RebuildPlan,
+): Promise<string> {
+  const names = survivors.filter(({ raft }) => raft.epoch === survivor.raft.epoch).map(({ machine }) => machine);
+  const hosts = names.flatMap((name) => machines.get(name) ?? []);
+  if (force || names.length < 2 || !hasEngines(access, hosts)) return survivor.machine;
+
+  const { logs } = await readEngineLogs(access, names);
+  if (!logs.some(({ machine }) => machine === survivor.machine)) return survivor.machine;
+  return (
+    newestLog(
+      logs.filter(({ state }) => state === 'running'),
+      survivor.machine,
+    )?.machine ?? survivor.machine
+  );
+}
+
+/** The agents' leader forces Docker's new cluster on its own engine, after it has watched the quorum for 25 s. */
+async function handOverRebuild(sight: StepSight, node: string, address: string): Promise<void> {
+  const { swarm } = sight.access;
+  const [rejoined] = await rejoinNodes(sight, [node], { address, engine: null });
+  if (rejoined?.ok !== true) return;
+  swarm.forgetSurvey();
+  await swarm.cluster('nodes.lead', { node });
+  swarm.forgetSurvey();
 }
 
 /** An engine that has failed says so at once; one without a quorum thinks for many seconds, ms. */
@@ -290,6 +343,10 @@ export async function bringNodes(
 ): Promise<Outcome<string>[]> {
   if (machines.length === 0) return [];
   const limit = role === 'manager' ? 9 : access.limit;
-  const outcomes = await joinMachines({ ...access, limit }, { machines, role, managers: [address] }, report);
+  const outcomes = await joinMachines(
+    { ...access, limit },
+    { machines, role, managers: [address], hasFreshLog: true },
+    report,
+  );
   return outcomes.map((outcome) => (outcome.ok ? { ...outcome, value: outcome.value.says } : outcome));
 }

@@ -16,6 +16,7 @@ const SCRIPTS = {
     Object.assign(machine, { hasAgent: false, nodeId: null, dockerId: null }) && '',
   'adoption/unlabel.sh': () => '',
   'engine/set-swarm-aside.sh': () => '',
+  'engine/log-position.sh': () => 'belt: log running 1 1\n',
   'engine/restore-gossip.sh': () => '',
   /** A detached machine keeps its row in `world.belt.nodes`, which stands for its membership in Docker too. */
   'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',

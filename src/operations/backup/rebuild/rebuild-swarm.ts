@@ -16,7 +16,7 @@ import {
 } from '../../../swarm/records/lost-managers.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import { RebuildWork, type Rebuilt } from '../../../swarm/recovery/rebuild.ts';
-import { planRebuild, type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
+import { hasLeader, planRebuild, type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
 import { rebuildSteps } from '../../../planning/recovery/steps.ts';
 import { isElecting, nameMembers, noSwarm } from '../../../planning/swarm/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
@@ -42,6 +42,7 @@ import { VALID_MS } from '../probe-machines.ts';
 import { quoted } from '../../../hint.ts';
 import { runPlan } from '../../../workspace/run-plan.ts';
 import { endWithPreview } from '../../preview.ts';
+import { type DockerLossCheck, dockerLossCheck } from './docker-loss.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
 const POLL = { everyMs: 500, maxAttempts: 6 } as const;
@@ -186,40 +187,56 @@ export function rebuildFailure(rebuilt: Pick<Rebuilt, 'rejoined' | 'replaced' | 
 
 async function prepareRebuild(
   ws: WorkspaceView,
-  { swarm }: SwarmAccess,
+  access: SwarmAccess,
   { state }: StateStore,
   { from, managers, force, allowSplitBrain = false }: Omit<RebuildRequest, 'create'>,
-  { names: replaced, recreation, fleet }: Replacements,
+  { names: replaced, recreation, fleet, findDockerLoss }: Replacements,
 ): Promise<PlannedRebuild> {
+  const { swarm } = access;
   const machines = await requireMachines(ws, ws.cluster({ state }), managers);
   const names = Object.keys(state.machines).filter((name) => recreation?.gone.includes(name) !== true);
-  const { plan, survey, present, answers } = await ws.during('look', 'checking the managers', null, async () => {
-    // Read before any agent is asked, so that an answer cannot influence who is trusted.
-    const { managers: remembered, epoch } = swarm.cache;
-    const answers = nameMembers(await swarm.healths(names, RESPONSE_TIMEOUT_MS), remembered);
-    let latestSurvey = await swarm.census();
-    for (let polls = 0; isElecting(latestSurvey) && !force && polls < POLL.maxAttempts; polls += 1) {
-      await sleep(POLL.everyMs, undefined, { signal: ws.signal });
-      swarm.forgetSurvey();
-      latestSurvey = await swarm.census();
-    }
-    const isUntouched = swarm.cache.bootstrapped.length === 0 && Object.keys(state.hostKeys).length === 0;
-    if (latestSurvey.voters.length === 0 && isUntouched) throw noSwarm();
-    const known = new Set(remembered.map(({ id }) => id));
-    const drivers = remembered.map(({ name }) => swarm.driverOf(name) ?? swarm.driver);
-    const options = { from: from ?? null, force, replacements: managers, drivers };
-    // A machine that was recreated under the same name, or has left, is no longer that manager.
-    const nonMembers = new Set(answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])));
-    const bootstrapped = new Set(names.filter((name) => !nonMembers.has(name)));
-    return {
-      plan: planRebuild({ answers, survey: latestSurvey, machines: bootstrapped, known, epoch, ...options }),
-      survey: latestSurvey,
-      present: bootstrapped,
-      answers,
-    };
-  });
+  const { plan, survey, present, answers, source } = await ws.during(
+    'look',
+    'checking the managers',
+    null,
+    async () => {
+      // Read before any agent is asked, so that an answer cannot influence who is trusted.
+      const { managers: remembered, epoch } = swarm.cache;
+      const answers = nameMembers(await swarm.healths(names, RESPONSE_TIMEOUT_MS), remembered);
+      let latestSurvey = await swarm.census();
+      for (let polls = 0; isElecting(latestSurvey) && !force && polls < POLL.maxAttempts; polls += 1) {
+        await sleep(POLL.everyMs, undefined, { signal: ws.signal });
+        swarm.forgetSurvey();
+        latestSurvey = await swarm.census();
+      }
+      const isUntouched = swarm.cache.bootstrapped.length === 0 && Object.keys(state.hostKeys).length === 0;
+      if (latestSurvey.voters.length === 0 && isUntouched) throw noSwarm();
+      const known = new Set(remembered.map(({ id }) => id));
+      const drivers = remembered.map(({ name }) => swarm.driverOf(name) ?? swarm.driver);
+      const isForced = force && from !== undefined;
+      const source = hasLeader(latestSurvey) && !isForced ? await findDockerLoss(access, latestSurvey) : null;
+      const options = {
+        from: source ?? from ?? null,
+        force: force || source !== null,
+        replacements: managers,
+        drivers,
+      };
+      // A machine that was recreated under the same name, or has left, is no longer that manager.
+      const nonMembers = new Set(
+        answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])),
+      );
+      const bootstrapped = new Set(names.filter((name) => !nonMembers.has(name)));
+      return {
+        plan: planRebuild({ answers, survey: latestSurvey, machines: bootstrapped, known, epoch, ...options }),
+        survey: latestSurvey,
+        present: bootstrapped,
+        answers,
+        source,
+      };
+    },
+  );
 
-  const { managerIds, ...heard } = rebuildWitnesses(plan, { answers, survey, from: from ?? null });
+  const { managerIds, ...heard } = rebuildWitnesses(plan, { answers, survey, from: source ?? from ?? null });
   const scope = { managerIds, spares: [...managers, ...replaced], allowSplitBrain };
   const verdict = plan.reform ? await askWitnesses(ws, swarm, { ...heard, fleet }, scope) : null;
 
@@ -230,14 +247,15 @@ async function prepareRebuild(
     .filter(({ id, name }) => !present.has(name) || swarm.cache.isDestroyed(id))
     .map(({ name }) => name);
   const absent = plan.absent.filter((name) => !gone.includes(name));
-  const fullPlan = { ...plan, absent, gone: [...new Set([...plan.gone, ...gone])] };
+  const fullPlan = { ...plan, isDockerOnly: source !== null, absent, gone: [...new Set([...plan.gone, ...gone])] };
   const recreated = namesIn(recreation);
   const chosen = (await chooseSuccessors(swarm, plan, machines, recorded)).map(({ name }) => name);
   const successors = [...chosen, ...replaced.filter((name) => !recreated.includes(name))];
   return { plan: fullPlan, verdict, steps: rebuildSteps(fullPlan, { successors, recreated }, survey) };
 }
 
-function reportSurvivors(ws: WorkspaceView, { survivors }: RebuildPlan): void {
+function reportSurvivors(ws: WorkspaceView, { survivor, survivors, isDockerOnly }: RebuildPlan): void {
+  if (isDockerOnly) ws.tell('survivor', `Docker Swarm has lost quorum. ${survivor.machine} has its newest state.`);
   for (const { machine, raft } of survivors)
     ws.tell(
       'survivor',
@@ -269,6 +287,7 @@ interface Replacements {
   readonly recreation: Recreation | null;
   /** The clouds' lists, or null if they did not answer. */
   readonly fleet: MachineFleet | null;
+  readonly findDockerLoss: DockerLossCheck;
 }
 
 /** How long a new machine may be missing from a cloud's listing, ms. */
@@ -278,7 +297,7 @@ const LIST_LAG_MS = 120_000;
 async function planReplacements(ws: Workspace, request: RebuildRequest): Promise<Replacements> {
   // A colleague may have replaced the lost managers already.
   const { fleet } = await refreshInventory(ws, 'verified');
-  const none = { names: [], recreation: null, fleet };
+  const none = { names: [], recreation: null, fleet, findDockerLoss: dockerLossCheck(ws, request.from) };
   const { create } = request;
   if (create === false) return none;
   const { machines } = ws.cluster().state;
@@ -300,6 +319,7 @@ async function planReplacements(ws: Workspace, request: RebuildRequest): Promise
   // Include the machines that an interrupted run or the operator has already recreated.
   const missing = new Set([...namesIn(recreation), ...gone, ...lost.map(({ name }) => name)]);
   return {
+    ...none,
     fleet: recreation.fleet,
     names: [...missing].filter((name) => !recreation.skipped.includes(name)),
     recreation: { ...recreation, gone: recreation.gone.filter((name) => missing.has(name)) },
