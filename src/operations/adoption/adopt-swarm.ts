@@ -30,6 +30,7 @@ import { repairAddresses } from '../upgrade/repair-addresses.ts';
 import { describeTunnel } from '../hosts/routes.ts';
 import { reloaded, recordHosts, prepareCluster, writeAdoptedFile } from './record-hosts.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 export interface AdoptRequest {
   /** `[USER@]HOST[:PORT]` of a manager, or the name of a machine. */
@@ -82,7 +83,7 @@ async function readProgress(
   const ids = new Set(workload?.nodes.map(({ id }) => id));
   const done = nodes.filter(
     ({ dockerId, status, role, managerStatus }) =>
-      ids.has(dockerId ?? '') && status === 'ready' && (role === 'worker' || managerStatus !== null),
+      ids.has(dockerId ?? '') && isAgentReady({ status }) && (role === 'worker' || managerStatus !== null),
   );
   return { managers, done: new Set(done.map(({ name }) => name)) };
 }

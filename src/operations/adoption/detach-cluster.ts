@@ -52,6 +52,7 @@ import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { unfinishedRestores } from '../../planning/recovery/unfinished.ts';
 import { beforeRemovalIfReachable, readLastingKeys } from '../declaration/kind-hooks.ts';
 import type { LastingKey } from '../declaration/resource-kind.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface DetachChoice {
   /** Continue although machines are unreachable, the managers cannot be asked, or an operation is unfinished. */
@@ -109,7 +110,7 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
       .map(({ name }) => ({ message: `Node ${name} has no machine in this directory`, command: cmd`belt doctor` })),
   ];
   const cpus = new Map(workload.nodes.map(({ id, arch }) => [id, arch]));
-  const { record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status !== 'down' });
+  const { record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: mayAnswer });
   const warnings = [...detachWarnings(view), ...forgottenData(record)];
   const { files: variables, unreadable } = await readVariableFiles(ws, swarm);
   for (const { stack, file } of variables)

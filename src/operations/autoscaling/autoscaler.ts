@@ -24,6 +24,7 @@ import { type ObservedGroups, scalingInput } from './input.ts';
 import { moveTasks } from './move-tasks.ts';
 import { decideSparingData } from './spare-data.ts';
 import { canonical } from '../../planning/stacks/live.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 /** Rates cover the time since the last check. Without one in `staleMs`, two samples are taken `apartMs` apart. */
 const SAMPLES = { staleMs: 300_000, apartMs: 3_000 } as const;
@@ -69,9 +70,7 @@ export class Autoscaler {
     if (isIdle && this.#isIdle) return UNSCALED;
     this.#isIdle = false;
     const used = new Set(cluster.workload.tasks.flatMap(({ service, node }) => (services.has(service) ? node : [])));
-    const nodes = cluster.rows.filter(
-      ({ status, dockerId }) => status === 'ready' && (hasGroups || used.has(dockerId)),
-    );
+    const nodes = cluster.rows.filter((row) => isAgentReady(row) && (hasGroups || used.has(row.dockerId)));
     return withSwarm(ws, ws.cluster(), async (swarm) => {
       const usage = await this.#measure(ws, swarm, new Set(nodes.map(({ name }) => name)));
       const stored = await scalingRecord.read(swarm);

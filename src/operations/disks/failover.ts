@@ -18,6 +18,7 @@ import { spanOf } from '../../range/counted.ts';
 import { powerOff } from './power-off.ts';
 import { withCount, toGroup } from '../../planning/groups/group.ts';
 import { withLease } from '../../workspace/with-lease.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 const POWER_OFF = { forMs: 180_000, everyMs: 1_000 } as const;
 /** Longer than any budget's window, ms. */
@@ -38,7 +39,7 @@ export async function failOver(
   const due = await withVolumeAccess(ws, async (access) => {
     const { nodes } = await access.swarm.cluster('cluster.nodes', {});
     const isAlmostDue = ({ name, status, silentMs }: NodeRow): boolean =>
-      status !== 'ready' &&
+      !isAgentReady({ status }) &&
       Math.abs((silentMs ?? 0) - delayMs) < UNNOTICED_MS &&
       disks.some(({ node }) => node === name);
     if (delayMs < UNNOTICED_MS || nodes.some(isAlmostDue)) runSoon();
@@ -83,7 +84,7 @@ async function fence(
 
   const { nodes: rows } = await swarm.cluster('cluster.nodes', {});
   const node = rows.find(({ name }) => name === holder.name);
-  const isSilent = node !== undefined && node.status !== 'ready' && (node.silentMs ?? 0) >= delayMs;
+  const isSilent = node !== undefined && !isAgentReady(node) && (node.silentMs ?? 0) >= delayMs;
   // An interrupted move can leave the disk on a running machine, which then releases it itself.
   if (!isSilent && failed === null) return;
   if (!isSilent) throw new BeltError('refused', `${holder.name ?? holder.id} is running, and has not failed`);

@@ -32,6 +32,7 @@ import type { DiskRow, FoundDisk } from './list-disks.ts';
 import { selectDisk } from './manage-disks.ts';
 import { editDataRecord } from '../../swarm/volumes/data-record.ts';
 import { saveDisk } from '../../swarm/volumes/disk-record.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface UseDiskRequest {
   readonly disk: string;
@@ -51,7 +52,7 @@ export function useDisk(unleased: Workspace, request: UseDiskRequest): Promise<D
 
   const run = async (ws: Workspace, access: VolumeAccess): Promise<DiskRow> => {
     const found = await selectDisk(ws, request.disk);
-    const view = await syncData(ws, access, { scan: ({ status }) => status !== 'down' });
+    const view = await syncData(ws, access, { scan: mayAnswer });
     const disk = usableDisk(found, request, view);
     const { volume } = disk;
     const services = servicesUsing(volume, view.workload);

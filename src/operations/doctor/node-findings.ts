@@ -12,6 +12,7 @@ import { compareLists, type NodeMismatch } from '../../swarm/nodes/node-mismatch
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { warnOfEngines } from '../engines/engine-warnings.ts';
+import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
 /** The number of machines queried concurrently, and the timeout for each in ms. */
 const PROBE_LIMITS = { concurrency: 50, ms: 1_500 } as const;
@@ -80,7 +81,7 @@ async function diagnoseUnreachable(
   running: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<Map<string, string>> {
-  const down = rows.flatMap(({ name, status }) => (status === 'down' && running.has(name) ? [name] : []));
+  const down = rows.flatMap((row) => (isAgentDown(row) && running.has(row.name) ? [row.name] : []));
   const responses = await runAll(down, (name) => swarm.node(name, 'node.health', {}, { timeoutMs: PROBE_LIMITS.ms }), {
     limit: PROBE_LIMITS.concurrency,
     signal,

@@ -13,6 +13,7 @@ import { declaredAddresses } from '../load-balancers/find-balancers.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { groupNames } from '../../planning/load-balancers/plan.ts';
 import { proxyStateRecord, proxyRecord } from '../../swarm/domains/records.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 const httpsBalancers = (declared: DeclaredBalancers): [string, DeclaredBalancer][] =>
   Object.entries(declared).filter(([, { entry }]) => entry.ports.includes(443));
@@ -44,7 +45,7 @@ export async function placeProxies(swarm: Swarm, proxy: StoredProxy): Promise<Pr
     .map(({ name, role, status, availability, labels }) => ({
       name,
       isManager: role === 'manager',
-      isReady: status !== 'down',
+      isReady: mayAnswer({ status }),
       isDrained: availability !== 'active',
       isPublic: swarm.machine(name)?.publicIpv4 != null,
       isSpot: 'belt.spot' in labels,

@@ -18,6 +18,7 @@ import { placeProxies } from './placement.ts';
 import { quotation } from '../../hint.ts';
 import { readLiveTasks, readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { runAll } from '../../concurrency/run-all.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 const DEFAULT_IMAGE = 'traefik:v3.7';
 /** The ranges from which the clouds' balancers connect. */
@@ -67,7 +68,7 @@ async function requireProxyAgents(
   swarm: Swarm,
   { nodes, chosen }: ProxyPlacement,
 ): Promise<string[]> {
-  const asked = nodes.filter((node) => node.status !== 'down' && (node.role === 'manager' || chosen.includes(node)));
+  const asked = nodes.filter((node) => mayAnswer(node) && (node.role === 'manager' || chosen.includes(node)));
   const outcomes = await runAll(asked, ({ name }) => swarm.node(name, 'node.proxy-status', {}), {
     limit: 32,
     signal: ws.signal,
@@ -173,7 +174,7 @@ export async function planProxy(
   { yielding = [] }: { readonly yielding?: readonly string[] } = {},
 ): Promise<ProxyPlan> {
   const placement = await placeProxies(swarm, proxy);
-  const usable = placement.chosen.filter(({ status, availability }) => status !== 'down' && availability === 'active');
+  const usable = placement.chosen.filter((row) => mayAnswer(row) && row.availability === 'active');
   if (usable.length === 0) {
     const selection = proxy.settings?.nodes === undefined ? '' : ` in ${quotation(proxy.settings.nodes)}`;
     throw new BeltError('refused', `No active node${selection} can run the proxy`, { hint: cmd`belt swarm nodes` });

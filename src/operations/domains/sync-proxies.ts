@@ -27,6 +27,7 @@ import { placeProxies } from './placement.ts';
 import { jsonDigest, readRouteTable } from '../../swarm/domains/routes.ts';
 import { traefikConfig } from '../../planning/domains/traefik.ts';
 import { hostOf } from '../../net/addresses.ts';
+import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
 const CALL = { timeoutMs: 10_000 } as const;
 /** The longest TTL of belt's records, and the time to update them. */
@@ -102,7 +103,7 @@ export async function syncProxies(
     const { name, id } = node;
     const retiredAt = chosen.includes(node) ? null : (state.nodes.find((one) => one.id === id)?.retiredAt ?? now);
     const described = { name, id, address: hostOf(node.address), isServing: false, retiredAt };
-    if (node.status === 'down') return [described];
+    if (isAgentDown(node)) return [described];
 
     try {
       if (retiredAt === null || now - retiredAt < RETIREMENT_MS)

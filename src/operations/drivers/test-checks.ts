@@ -16,6 +16,7 @@ import { formSwarm } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { checkDisks } from './test-disks.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 /** Returns what it found, or throws. The first machine of `asked` is the manager, and the second is the worker. */
 export type Check = (ws: Workspace, asked: ResolvedRequest) => Promise<string>;
@@ -31,7 +32,7 @@ function requireAll(outcomes: readonly Outcome<unknown>[], done: string): void {
 async function awaitReady(ws: Workspace, count: number): Promise<string> {
   const check = async (): Promise<{ readonly engine: string }[]> => {
     const { nodes } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
-    return nodes.filter(({ status, engine, dockerId }) => status === 'ready' && (engine !== 'docker' || dockerId));
+    return nodes.filter((row) => isAgentReady(row) && (row.engine !== 'docker' || row.dockerId));
   };
   const ready = await pollUntil(
     check,

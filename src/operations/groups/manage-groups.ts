@@ -25,6 +25,7 @@ import { type ControllerStatus, readControllerStatus } from '../../swarm/control
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { withSizes } from './group-sizes.ts';
 import { readScaling } from '../../swarm/autoscaling/record.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 export interface GroupRow {
   readonly group: string;
@@ -62,7 +63,7 @@ export async function listGroups(ws: Workspace): Promise<GroupRow[]> {
         },
       }),
       ready: members.filter((member) =>
-        isPlain(group, member) ? plainHealth(group, member).state === 'healthy' : member.node?.status === 'ready',
+        isPlain(group, member) ? plainHealth(group, member).state === 'healthy' : isAgentReady(member.node),
       ).length,
       old: members.filter((member) => outdatedReason(group, member) !== null).length,
       names: members.map(({ name }) => name),

@@ -15,6 +15,7 @@ import type { Group } from '../../planning/groups/group.ts';
 import { chooseTargets, type Evacuee, withoutMoved } from '../../planning/volumes/evacuate.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { inspectHosts, mayHoldData, readClusterWorkload, type ClusterWorkload } from '../volumes/inspect.ts';
+import { canTakeWork } from '../../planning/nodes/liveness.ts';
 
 interface Decision {
   readonly steps: readonly Step[];
@@ -73,7 +74,7 @@ export async function withDataProtection<D extends Decision>(
 export function movingAmong(names: readonly string[], { members }: ObservedState, groups: readonly Group[]): string[] {
   return names.filter((name) => {
     const node = members.get(name)?.node;
-    const isHealthy = node?.status === 'ready' && node.engine !== 'down';
+    const isHealthy = canTakeWork(node);
     return isHealthy && groups.some((group) => group.movesVolumes === true && group.names.includes(name));
   });
 }

@@ -9,6 +9,7 @@ import type { MemberWaits } from '../load-balancers/balancer-set.ts';
 import { awaitReplacements, maintainBalancers } from '../load-balancers/reconcile.ts';
 import type { GroupContext } from './context.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 interface BalancerOptions {
   readonly action: 'apply' | 'keep';
@@ -66,7 +67,7 @@ export async function replacementFailure(
   const { ws, desired } = ctx;
   const leaving = new Set(steps.flatMap((step) => (step.do === 'drain' ? step.on : [])));
   for (const group of options.force ? [] : desired.groups) {
-    const nodes = group.names.flatMap((name) => members.get(name) ?? []).filter(({ node }) => node?.status === 'ready');
+    const nodes = group.names.flatMap((name) => members.get(name) ?? []).filter(({ node }) => isAgentReady(node));
     const fresh = nodes.filter((member) => outdatedReason(group, member) === null);
     if (fresh.length === 0 || !nodes.some((member) => leaving.has(member.name) && !fresh.includes(member))) continue;
     const names = fresh.map(({ name }) => name);

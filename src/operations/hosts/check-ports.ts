@@ -30,6 +30,7 @@ import { networkSettings } from '../../workspace/network/network-settings.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { machineShell, onHosts } from './host-shells.ts';
 import type { NewHost } from './new-hosts.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 export interface Managers extends Pick<JoinLayout, 'managers' | 'operators'> {
   readonly isMesh: boolean;
@@ -55,7 +56,7 @@ const LISTED_MAX = 10;
 export async function readManagers(ws: WorkspaceView, swarm: Swarm): Promise<Managers> {
   const { network } = await swarm.cluster('cluster.status', {});
   const { nodes } = await swarm.cluster('cluster.nodes', {});
-  const rows = nodes.filter(({ role, status }) => role === 'manager' && status === 'ready');
+  const rows = nodes.filter((row) => row.role === 'manager' && isAgentReady(row));
   const isMesh = network.kind === 'mesh';
   const engines = isMesh || rows.every(({ dockerId }) => dockerId === null) ? [] : await readDockerNodes(swarm);
 

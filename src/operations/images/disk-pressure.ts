@@ -9,6 +9,7 @@ import { journalDecision } from '../../swarm/records/journal.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 /** The time between two rounds over all nodes. It grows with their number, ms. */
 const INTERVAL_MS = { least: 60_000, perNode: 200 } as const;
@@ -21,7 +22,7 @@ export async function engineHealths(
 ): Promise<(Health & { readonly name: string })[]> {
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const outcomes = await runAll(
-    nodes.filter(({ engine, status }) => engine === 'docker' && status === 'ready'),
+    nodes.filter((row) => row.engine === 'docker' && isAgentReady(row)),
     ({ name, role }) => swarm.node(name, 'node.health', {}, { timeoutMs: ASK.ms, isLast: role === 'worker' }),
     { limit: ASK.concurrency, signal, nameOf: ({ name }) => name },
   );

@@ -29,6 +29,7 @@ import { readStored } from './declared.ts';
 import { tryUndo } from '../volumes/volume-access.ts';
 import type { RolloutLimits, RolloutPlan, Rollouts } from '../declaration/release-kind.ts';
 import { whyNoDelegate, delegateRollout } from '../controller/delegate.ts';
+import { readLostNodes } from '../../swarm/nodes/read-liveness.ts';
 
 const POLL_MS = 250;
 /** How long Docker may take to create the new tasks, and to act on an update of a node. */
@@ -156,7 +157,9 @@ class Rollout {
   }
 
   async run(): Promise<void> {
-    const { names, down } = await readNodeNames(this.#swarm);
+    const { nodes: rows } = await this.#swarm.cluster('cluster.nodes', {});
+    const names = new Map(rows.map(({ dockerId, name }) => [dockerId, name]));
+    const lost = await readLostNodes(this.#swarm, rows);
     const settledBy = performance.now() + REACTION_MS;
     let { spec, nodes } = await this.#observe();
     while (performance.now() < settledBy && [...nodes.values()].some((one) => one !== 'held')) {
@@ -169,7 +172,7 @@ class Rollout {
       balancers.some((one) => serving(one).includes(this.#set.idsOf([names.get(node) ?? ''])[0] ?? ''));
     // Nodes that take no traffic go first. That includes one that an interrupted run has left out.
     const order = [...nodes.keys()]
-      .filter((node) => !down.has(node))
+      .filter((node) => !lost.has(node))
       .toSorted((a, b) => Number(isServing(a)) - Number(isServing(b)));
     for (const node of order) {
       const name = names.get(node) ?? node;
@@ -218,7 +221,12 @@ class Rollout {
   /** `before` is the balancer at the start. A member that was unhealthy then may stay so, unless this is a rollback. */
   async #restore(before: FoundBalancer, name: string): Promise<void> {
     const ids = this.#set.idsOf([name]);
-    await this.#set.addMissing(await this.#set.refresh(before), await this.#set.nodes(), [name]);
+    // A member that was serving returns, also if its agent is down.
+    const wasServing = serving(before).includes(ids[0] ?? '');
+    const nodes = (await this.#set.nodes()).map((node) =>
+      node.name === name && wasServing ? { ...node, isReady: true } : node,
+    );
+    await this.#set.addMissing(await this.#set.refresh(before), nodes, [name]);
     if (serving(before).length > 0 && (this.#limits.isUndo || before.members.get(ids[0] ?? '') !== 'unhealthy'))
       await this.#set.awaitHealthy(await this.#set.refresh(before), ids, this.#waits, () => this.#checkFailures(name));
   }

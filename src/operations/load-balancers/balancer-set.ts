@@ -11,6 +11,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { driversOf, requireBalancers, type StoredBalancers } from './declared.ts';
 import { isProviderError, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface FoundBalancer extends Balancer {
   readonly driver: string;
@@ -98,7 +99,7 @@ export class BalancerSet {
       const machine = machines[name];
       if (machine === undefined) return [];
       const { id: machineId, region } = machine;
-      return [{ name, machineId, region, isReady: status !== 'down', isDrained: availability === 'drain' }];
+      return [{ name, machineId, region, isReady: mayAnswer({ status }), isDrained: availability === 'drain' }];
     });
   }
 

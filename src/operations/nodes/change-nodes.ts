@@ -1,5 +1,5 @@
 /** Observes, plans, confirms and runs changes to a running swarm's nodes. The planners are in src/planning/steps. */
-import { isBeltError } from '../../errors.ts';
+import { isBeltError, BeltError, cmd } from '../../errors.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import { type Fleet, managersIn } from '../../planning/steps/fleet.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
@@ -22,7 +22,7 @@ import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Report } from '../../machines/progress.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
-import { type FleetView, readSettledFleet } from '../../swarm/nodes/read-fleet.ts';
+import { type FleetView, readSettledFleet, livenessIn } from '../../swarm/nodes/read-fleet.ts';
 import { changeRoles } from '../../swarm/nodes/roles.ts';
 import { revertAbandonedSurges } from '../../swarm/tasks/surge.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
@@ -51,6 +51,7 @@ import { readDisks } from '../../swarm/volumes/disk-record.ts';
 import { recordBeforeLeave } from '../volumes/sync-data.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
+import { isUndecided, mayRunTasks } from '../../planning/nodes/liveness.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -254,9 +255,28 @@ function hookTargetsOf(steps: readonly Step[]): HookTargets {
   return { bootstrap: named('bootstrap'), join: named('join'), leave: named('leave', 'forget'), rm: named('destroy') };
 }
 
-/** Plans the drain of the reachable nodes among `names`. Swarm has already rescheduled the tasks of a dead node. */
-export function planReachableDrain({ fleet, rows, workload }: FleetView, names: readonly string[]): DrainPlan {
-  const alive = new Set([...fleet.managers, ...fleet.workers].filter((one) => one.alive).map(({ name }) => name));
+/**
+ * Plans the drain of the nodes among `names` that belt or Docker reaches. Swarm has already rescheduled the tasks of a
+ * dead node. Throws `refused` for a node that may be either.
+ */
+export function planReachableDrain(view: FleetView, names: readonly string[]): DrainPlan {
+  const { fleet, rows, workload } = view;
+  const members = [...fleet.managers, ...fleet.workers];
+  const alive = new Set(members.filter((one) => one.alive || one.runsTasks).map(({ name }) => name));
+
+  const unknown = livenessIn(view).find(
+    (node) => isUndecided(node) && mayRunTasks(node) && names.includes(node.name) && !alive.has(node.name),
+  );
+  if (unknown !== undefined && workload !== null)
+    throw new BeltError(
+      'refused',
+      `${unknown.name} may be running tasks, but the new leader has not heard from it yet`,
+      {
+        machine: unknown.name,
+        hint: { commands: [cmd`belt swarm nodes`], text: 'Rerun the command once the node is ready or down.' },
+      },
+    );
+
   return planDrain(
     names.filter((name) => alive.has(name)),
     rows,

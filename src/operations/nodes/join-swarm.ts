@@ -33,6 +33,7 @@ import { readSettledFleet } from '../../swarm/nodes/read-fleet.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 import { refuseLockout, warnOfJoinerConflicts } from '../servers/ongoing-conflicts.ts';
 import { endWithPreview } from '../preview.ts';
+import { isAgentDown, isAgentUnknown } from '../../planning/nodes/liveness.ts';
 
 export interface JoinSwarmRequest {
   /** The manager to join through. If it is unreachable, the other managers are tried. */
@@ -238,9 +239,9 @@ async function requireAddressTakeover(
       hint: cmd`belt swarm join <manager> ${name ?? { placeholder: 'name' }} --as ${of}`,
     });
   const { nodes } = await swarm.cluster('cluster.nodes', {});
-  const isKnown = !nodes.some((one) => one.name === of && one.status === 'unknown');
+  const isKnown = !nodes.some((one) => one.name === of && isAgentUnknown(one));
   const node = (isKnown ? nodes : (await readSettledFleet(swarm, signal)).rows).find((one) => one.name === of);
-  if (node === undefined || (node.status === 'down' && node.role === 'worker')) return;
+  if (node === undefined || (isAgentDown(node) && node.role === 'worker')) return;
 
   const cause = { ready: 'is still ready', unknown: 'may still be running', down: 'is still a manager' }[node.status];
   throw new BeltError('refused', `Cannot take over the address of ${of}, because it ${cause}`, {

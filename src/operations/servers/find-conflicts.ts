@@ -1,6 +1,6 @@
 /** Asks the nodes what else uses the ports, data and networks that services claim. */
 import { runAll } from '../../concurrency/run-all.ts';
-import { type BeltError, failureIn } from '../../errors.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import type { OwnedClaim } from '../../planning/servers/claims.ts';
 import { CLAIMS_MAX } from '../../planning/servers/conflicts.ts';
 import type { ProjectSummary } from '../../planning/servers/engine.ts';
@@ -12,9 +12,13 @@ import type { NodeRow } from '../../schemas/shapes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { readLostNodes } from '../../swarm/nodes/read-liveness.ts';
+import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
 const NODES_AT_ONCE = 50;
 const CALL_MS = 30_000;
+/** The agent is too old for the call, or the caller has no access to it. The check for conflicts warns about those. */
+const CANNOT_ASK: readonly string[] = ['bad_request', 'forbidden', 'unknown_machine'];
 
 export interface ServerReport {
   readonly conflicts: readonly NodeConflict[];
@@ -81,7 +85,7 @@ export async function findServerConflicts(
       else conflicts.push({ node, claim, holder });
     }
     if (open.length === 0) return;
-    if (row.status === 'down') return void unchecked.set(node, 'the node is down');
+    if (isAgentDown(row)) return void unchecked.set(node, 'the node is down');
 
     const distinct = new Map(open.map(({ kind, name }) => [`${kind} ${name}`, { kind, name }]));
     const params = { claims: [...distinct.values()].slice(0, CLAIMS_MAX) };
@@ -115,17 +119,43 @@ export interface FoundProject extends ProjectSummary {
   readonly node: NodeRow;
 }
 
-/** The nodes that have containers of a Compose project. One that does not answer is left out. */
-export async function findProject(ws: WorkspaceView, swarm: Swarm, project: string): Promise<FoundProject[]> {
-  const found: FoundProject[] = [];
-  const ask = async (node: NodeRow): Promise<void> => {
-    const params = { claims: [], project };
-    const answer = await swarm.node(node.name, 'node.conflicts', params, { timeoutMs: CALL_MS }).catch(failureIn);
-    if ('project' in answer && answer.project !== null) found.push({ ...answer.project, node });
-  };
+/**
+ * The nodes that have containers of a Compose project. A running node that does not answer may have some, and Swarm
+ * could start a second writer on their data. That throws `refused` for a stack that `hasData`, and otherwise warns.
+ */
+export async function findProject(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  project: string,
+  { hasData }: { readonly hasData: boolean },
+): Promise<FoundProject[]> {
+  const rows = await engineNodes(swarm);
+  const lost = await readLostNodes(swarm, rows);
+  const nodes = rows.filter(({ dockerId }) => !lost.has(dockerId ?? ''));
 
-  const nodes = (await engineNodes(swarm)).filter(({ status }) => status !== 'down');
-  await runAll(nodes, ask, { limit: NODES_AT_ONCE, signal: ws.signal, nameOf: ({ name }) => name });
+  const ask = async (node: NodeRow): Promise<FoundProject[]> => {
+    const answer = await swarm.node(node.name, 'node.conflicts', { claims: [], project }, { timeoutMs: CALL_MS });
+    return answer.project === null ? [] : [{ ...answer.project, node }];
+  };
+  const outcomes = await runAll(nodes, ask, { limit: NODES_AT_ONCE, signal: ws.signal, nameOf: ({ name }) => name });
   ws.signal.throwIfAborted();
-  return found;
+
+  const failures = outcomes.flatMap((one) => (one.ok || CANNOT_ASK.includes(one.error.code) ? [] : one));
+  const [first] = failures;
+  if (first !== undefined) {
+    const range = compressNames(failures.map(({ name }) => name));
+    const message = `Cannot check whether ${project} runs under Compose on ${range}: ${first.error.message}`;
+    // A deploy token may have no route to the workers at all.
+    const isBlocking = ws.choice.grant === undefined || nodes.some(isAgentDown);
+    if (hasData && isBlocking && ws.choice.allowDataLoss !== true)
+      throw new BeltError('refused', message, {
+        machine: first.name,
+        hint: {
+          commands: [cmd`belt doctor`],
+          text: 'Repair the node, or pass --allow-data-loss if it has no such project.',
+        },
+      });
+    ws.tell('stack_warning', message);
+  }
+  return outcomes.flatMap((one) => (one.ok ? one.value : []));
 }

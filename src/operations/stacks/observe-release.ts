@@ -24,6 +24,7 @@ import { compareWithLive } from './existing-stack.ts';
 import { findTakeover } from './plan-takeover.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { checkRestores, dataNames } from './restore-guard.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface ObservedRelease {
   readonly before: StackObservation;
@@ -91,8 +92,7 @@ async function refuseStopped(ws: Workspace, swarm: Swarm, { Name, Labels, TaskTe
   }
 
   const volumes = (TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Source }) => Source ?? []);
-  const readView = (): Promise<VolumeView> =>
-    readVolumeView({ swarm, signal: ws.signal }, { scan: ({ status }) => status !== 'down' });
+  const readView = (): Promise<VolumeView> => readVolumeView({ swarm, signal: ws.signal }, { scan: mayAnswer });
   if (stopped.from !== null && isStranded(stopped.from, volumes, await readView())) return;
 
   const message = `Service ${Name} is ${describeStopped(stopped)}`;

@@ -35,7 +35,11 @@ export async function findTakeover(
   { stack, file }: ReleaseRequest,
   { hasServices }: { readonly hasServices: boolean },
 ): Promise<TakeoverPlan | null> {
-  const [stored, found] = await Promise.all([readTakeover(swarm), hasServices ? [] : findProject(ws, swarm, stack)]);
+  const hasData = Object.values(file.services).some(({ volumes }) => volumes?.some((mount) => !mount.read_only));
+  const [stored, found] = await Promise.all([
+    readTakeover(swarm),
+    hasServices ? [] : findProject(ws, swarm, stack, { hasData }),
+  ]);
   const unfinished = stored?.stack === stack ? stored : null;
   const running = found.filter(({ isActive }) => isActive).map(({ node }) => node);
   const node = unfinished === null ? running[0] : { name: unfinished.node, id: unfinished.nodeId };

@@ -52,6 +52,7 @@ import type { TakeoverPlan } from '../../planning/servers/takeover.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
 import { switchData } from '../volumes/switch-data.ts';
 import { editDataRecord } from '../../swarm/volumes/data-record.ts';
+import { isAgentUnknown, mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface DataRequest {
   readonly stack: string;
@@ -129,7 +130,7 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const options = {
     names,
     knowsMachines: ws.choice.grant === undefined,
-    scan: ({ name, status }: NodeRow): boolean => status !== 'down' && (homes?.has(name) ?? true),
+    scan: (row: NodeRow): boolean => mayAnswer(row) && (homes?.has(row.name) ?? true),
   };
   const view = await withVolumeAccess(
     ws,
@@ -199,10 +200,7 @@ function reportNewVolume(ws: Workspace, { name, key, unused }: NewVolume): void 
 export async function reportKeptData(ws: Workspace, swarm: Swarm, specs: readonly LiveSpec[]): Promise<void> {
   if (specs.flatMap(mountsOf).length === 0) return;
 
-  const { hosts, workload, record } = await readVolumeView(
-    { swarm, signal: ws.signal },
-    { scan: ({ status }) => status !== 'down' },
-  );
+  const { hosts, workload, record } = await readVolumeView({ swarm, signal: ws.signal }, { scan: mayAnswer });
   const services = new Set(specs.map(({ Name }) => Name));
   const kept = hosts.flatMap((host) =>
     protectedItems(host, workload).flatMap(({ kind, name, users }) =>
@@ -266,9 +264,9 @@ async function keepAnonymous(
   const carries: Carry[] = [];
   const warn = (message: string): void => ws.tell('stack_warning', message);
   const pullers = nodes
-    .filter(({ status, availability, dockerId }) => status !== 'down' && availability === 'active' && dockerId !== null)
+    .filter((row) => mayAnswer(row) && row.availability === 'active' && row.dockerId !== null)
     .toSorted((a, b) => Number(a.role === 'manager') - Number(b.role === 'manager'))
-    .toSorted((a, b) => Number(a.status === 'unknown') - Number(b.status === 'unknown'))
+    .toSorted((a, b) => Number(isAgentUnknown(a)) - Number(isAgentUnknown(b)))
     .map(({ name }) => name);
   const services = [...new Set([...Object.keys(file.services), ...changing])].map((name) => {
     const [service, live] = [file.services[name], before.services.find(({ Spec }) => shortName(Spec) === name)];

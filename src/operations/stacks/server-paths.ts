@@ -20,7 +20,7 @@ async function readBinds(ws: WorkspaceView, swarm: Swarm, stack: string): Promis
     .map(({ Source, Target }) => ({ source: Source, target: Target }));
   if (releases.some(({ status }) => status === 'deployed')) return deployed;
 
-  return [...deployed, ...(await findProject(ws, swarm, stack)).flatMap(({ binds }) => binds)];
+  return [...deployed, ...(await findProject(ws, swarm, stack, { hasData: true })).flatMap(({ binds }) => binds)];
 }
 
 /** Asks the cluster only if the project mounts one of its own paths that may be data. */

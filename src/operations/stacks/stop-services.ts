@@ -6,8 +6,9 @@ import type { LiveService, LiveSpec } from '../../planning/stacks/live.ts';
 import { stoppedSpec } from '../../planning/stacks/replacement.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
-import { isEngineDown, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
+import { readLiveTasks } from '../../swarm/stacks/read-stack.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { readLostNodes } from '../../swarm/nodes/read-liveness.ts';
 
 /** Throws `timeout` if a task still runs at `deadline`, in ms of `performance.now()`. */
 export async function stopServices(
@@ -17,12 +18,15 @@ export async function stopServices(
   deadline: number,
 ): Promise<void> {
   const names = services.map(({ Spec }) => Spec.Name).join(', ');
-  const { down } = await readNodeNames(swarm);
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
   const areStopped = async (): Promise<boolean> => {
     const open = (await readLiveTasks(swarm, services)).filter((task) => !hasEnded(task) && task.NodeID !== '');
-    for (const id of new Set(open.map(({ NodeID }) => NodeID)))
-      if (!down.has(id) || !(await isEngineDown(swarm, id))) return false;
-    return true;
+    const hosts = new Set<string | null>(open.map(({ NodeID }) => NodeID));
+    const lost = await readLostNodes(
+      swarm,
+      nodes.filter(({ dockerId }) => hosts.has(dockerId)),
+    );
+    return open.every(({ NodeID }) => lost.has(NodeID));
   };
 
   await ws.during('stop', `stopping ${names}`, null, async () => {

@@ -29,6 +29,7 @@ import { policyViewOf } from '../stacks/policy-view.ts';
 import { grantsRecord } from '../../swarm/records/tokens.ts';
 import { PROXY } from '../../planning/domains/label.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface TokenRequest extends Grant {
   readonly name: string;
@@ -96,7 +97,7 @@ export function listTokens(ws: WorkspaceView): Promise<TokenRow[]> {
 
 /** Only agents that know tokens know this call, and they refuse it to an operator. */
 async function requireNewAgents(ws: WorkspaceView, swarm: Swarm): Promise<void> {
-  const nodes = (await swarm.cluster('cluster.nodes', {})).nodes.filter(({ status }) => status !== 'down');
+  const nodes = (await swarm.cluster('cluster.nodes', {})).nodes.filter(mayAnswer);
   const outcomes = await runAll(nodes, ({ name }) => swarm.node(name, 'volumes.pin' as 'node.facts', {}), {
     limit: 50,
     signal: ws.signal,

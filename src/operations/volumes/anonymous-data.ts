@@ -8,11 +8,12 @@ import { replacedName } from '../../planning/volumes/restore.ts';
 import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { isEngineDown } from '../../swarm/stacks/read-stack.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { ImageVolumes } from '../engines/local-image.ts';
 import type { VolumeAccess } from './volume-access.ts';
 import { runDockerOn } from '../engines/docker-stack.ts';
+import { readLostNodes } from '../../swarm/nodes/read-liveness.ts';
+import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
 /** An anonymous volume of a running task, and the named volume that takes its data. */
 export interface Carry {
@@ -46,13 +47,14 @@ export async function findAnonymous(
   const named = mountsOf(Spec).map(({ Source }) => Source);
   const carries: Carry[] = [];
   // Another task can often answer for one whose agent is down.
-  const silent = new Set(nodes.filter(({ status }) => status === 'down').map(({ dockerId }) => dockerId));
+  const silent = new Set(nodes.filter(isAgentDown).map(({ dockerId }) => dockerId));
   const ordered = tasks.toSorted((a, b) => Number(silent.has(a.NodeID)) - Number(silent.has(b.NodeID)));
 
   for (const { ServiceID, NodeID, DesiredState, Status } of ordered) {
     const id = Status.ContainerStatus?.ContainerID;
     if (ServiceID !== ID || DesiredState !== 'running' || !id) continue;
-    const node = nodes.find(({ dockerId }) => dockerId === NodeID)?.name;
+    const rows = nodes.filter(({ dockerId }) => dockerId === NodeID);
+    const node = rows[0]?.name;
     if (!sample && Status.State === 'running' && node === undefined)
       throw new BeltError(
         'refused',
@@ -64,7 +66,7 @@ export async function findAnonymous(
           },
         },
       );
-    if (node === undefined || (silent.has(NodeID) && (await isEngineDown(swarm, NodeID)))) continue;
+    if (node === undefined || (await readLostNodes(swarm, rows)).has(NodeID)) continue;
     const answer = await get(swarm, node, `/containers/${encodeURIComponent(id)}/json`).catch(failureIn);
     // The container has been removed since the tasks were listed.
     if (isBeltError(answer, 'engine') && !answer.retryable) continue;

@@ -24,6 +24,7 @@ import type { Service } from '../../planning/tasks/workload.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import { completeSwitches, switchData } from './switch-data.ts';
 import { setAsideData } from '../../swarm/backups/node-data.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 /** Updates the record, derives the pin labels from it and sets outdated copies aside. Returns the resulting view. */
 export async function syncData(ws: Workspace, access: VolumeAccess, options: ViewOptions = {}): Promise<ObservedView> {
@@ -79,8 +80,7 @@ export async function followData(ws: Workspace): Promise<void> {
     const view = await readVolumeView(access, { scan: () => false });
     const names = [...changedNames(view.stored, view.record), ...repairsFor(view).map(({ volume }) => volume)];
     const nodes = new Set(names.flatMap((name) => view.record.get(name)?.copies.map(({ node }) => node) ?? []));
-    if (names.length > 0)
-      await syncData(ws, access, { scan: ({ name, status }) => status !== 'down' && nodes.has(name) });
+    if (names.length > 0) await syncData(ws, access, { scan: (row) => mayAnswer(row) && nodes.has(row.name) });
   }).catch(failureIn);
 }
 
@@ -102,9 +102,7 @@ export async function recordBeforeLeave(access: Pick<VolumeAccess, 'swarm' | 'si
  */
 export async function checkPins(ws: Workspace, nodes: readonly string[], labels: readonly string[]): Promise<string[]> {
   if (labels.length === 0 || !mayHoldData(ws.cluster(), nodes)) return [];
-  const view = await withVolumeAccess(ws, (access) =>
-    readVolumeView(access, { scan: ({ status }) => status !== 'down' }),
-  );
+  const view = await withVolumeAccess(ws, (access) => readVolumeView(access, { scan: mayAnswer }));
   const pins = [...view.record.keys()]
     .filter((name) => labels.includes(pinLabel(name)))
     .flatMap((name) => nodes.map((node) => ({ name, node })));
@@ -121,7 +119,7 @@ export async function checkPins(ws: Workspace, nodes: readonly string[], labels:
 /** Makes `node` the home of the data whose pin labels an operator sets there, and sends its services there. */
 export function chooseCopies(ws: Workspace, node: string, labels: readonly string[]): Promise<void> {
   return withVolumeAccess(ws, async (access) => {
-    const view = await readVolumeView(access, { scan: ({ status }) => status !== 'down' });
+    const view = await readVolumeView(access, { scan: mayAnswer });
     await saveDataRecord(access.swarm, view);
     const chosen = [...view.record.values()].filter(({ name, perNode }) => !perNode && labels.includes(pinLabel(name)));
     for (const { name } of chosen) {

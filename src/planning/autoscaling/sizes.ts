@@ -5,12 +5,12 @@ import type { DesiredState, History, ObservedMember, ObservedState } from '../gr
 import { outdatedReason } from '../groups/regions.ts';
 import { clamp } from './labels.ts';
 import type { GroupScale, ScalingState } from './state.ts';
+import { canTakeWork } from '../nodes/liveness.ts';
 
 /** The group's machines, except for those that stay only for their data. */
 export function membersOf({ names }: Group, { members }: ObservedState, history: History): ObservedMember[] {
   const retained = new Set(expandRanges(history.retained));
-  const isBack = ({ node }: ObservedMember): boolean =>
-    node?.status === 'ready' && node.engine !== 'down' && !node.drained;
+  const isBack = ({ node }: ObservedMember): boolean => canTakeWork(node) && !node?.drained;
   return names.flatMap((name) => members.get(name) ?? []).filter((one) => !retained.has(one.name) || isBack(one));
 }
 

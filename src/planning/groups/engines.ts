@@ -9,12 +9,13 @@ import type { Group } from './group.ts';
 import { refusedMs } from './machines.ts';
 import type { RoundPlanner } from './round-planner.ts';
 import type { ObservedMember } from './observed-state.ts';
+import { isAgentReady } from '../nodes/liveness.ts';
 
 /** Upgrades one group at a time, in file order. First reactivates nodes that an interrupted run left drained. */
 export function upgradeEngines(planner: RoundPlanner): void {
   const started = new Set(expandRanges(planner.history.renewing));
   for (const group of planner.groups) {
-    const members = planner.of(group).filter(({ node }) => node?.status === 'ready');
+    const members = planner.of(group).filter(({ node }) => isAgentReady(node));
     const idle = members.filter(({ name, node }) => started.has(name) && node?.drained === true);
     planner.list.add('activate', namesOf(idle), 'left drained by an interrupted run');
     const old = members.filter(({ node }) => node?.targetEngine !== undefined);

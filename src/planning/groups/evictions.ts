@@ -4,6 +4,7 @@ import { EVICTED_LABEL, SPOT_LABEL } from '../nodes/spot.ts';
 import type { Group } from './group.ts';
 import type { ObservedMember } from './observed-state.ts';
 import type { RoundPlanner } from './round-planner.ts';
+import { isAgentDown } from '../nodes/liveness.ts';
 
 /** Within `windowMs`, a group may replace each machine `each` times, and at least `least` machines. */
 const BUDGET = { windowMs: 3_600_000, each: 2, least: 10 } as const;
@@ -18,7 +19,7 @@ const isSpot = ({ spot }: Group, { node }: ObservedMember): boolean => spot || n
 export function isEvicted(group: Group, member: ObservedMember): boolean {
   const { node, machine } = member;
   if (node === null || !isSpot(group, member)) return false;
-  return EVICTED_LABEL in node.labels || (machine === 'gone' && node.status === 'down');
+  return EVICTED_LABEL in node.labels || (machine === 'gone' && isAgentDown(node));
 }
 
 /** Whether an unhealthy node may still turn out to be evicted. */

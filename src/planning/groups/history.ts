@@ -5,6 +5,7 @@ import type { Round } from './round-planner.ts';
 import type { Failure, History, Order, ObservedMember, ObservedState } from './observed-state.ts';
 import { setupsOf } from './setup-state.ts';
 import { evictionKey } from './evictions.ts';
+import { isEngineDown } from '../nodes/liveness.ts';
 
 /** How long history is kept. Longer than any budget window. */
 const RETENTION_MS = 7 * 86_400_000;
@@ -134,7 +135,7 @@ export function recordObservation(
   listed: ReadonlySet<string>,
   now: number,
 ): History {
-  const down = [...members.values()].filter(({ node }) => node?.engine === 'down').map(({ name }) => name);
+  const down = [...members.values()].filter(({ node }) => isEngineDown(node)).map(({ name }) => name);
   const engines = Object.fromEntries(down.map((name) => [name, history.engines[name] ?? now]));
   const open = Object.entries(history.troubles).filter(([name]) => members.get(name)?.node === null);
   const orders = without(

@@ -8,6 +8,7 @@ import { isPlain, lacksSetup } from './setup-state.ts';
 import { evictionBudget, evictionsOf } from './evictions.ts';
 import { whyUnavailable } from './outages.ts';
 import { addAmounts, costAt, exceededLimit, priceAt } from './prices.ts';
+import { isAgentReady } from '../nodes/liveness.ts';
 
 /** The retry backoff in ms. It starts at `first` and doubles up to `max`. */
 const BACKOFF_MS = { first: 60_000, max: 3_600_000 } as const;
@@ -243,7 +244,7 @@ export function syncLabels(planner: RoundPlanner): void {
   for (const group of planner.groups) {
     const { labels, unlabels } = group;
     const wrong = planner.of(group).filter(({ node }) => {
-      if (node?.status !== 'ready') return false;
+      if (node == null || !isAgentReady(node)) return false;
       const differs = Object.entries(labels).some(([key, value]) => node.labels[key] !== value);
       return differs || unlabels.some((key) => Object.hasOwn(node.labels, key));
     });

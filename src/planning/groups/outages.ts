@@ -4,6 +4,7 @@ import { quorumOf } from '../topology/quorum.ts';
 import type { Group } from './group.ts';
 import type { ObservedMember, Outage } from './observed-state.ts';
 import { driverIn, HOSTS_DRIVER } from './providers.ts';
+import { canTakeWork, showsLife } from '../nodes/liveness.ts';
 
 /** When each outage ended, in ms since 1970, by scope. Null while it lasts. */
 export type OutageEnds = Readonly<Record<string, number | null>>;
@@ -21,7 +22,7 @@ export function whyUnavailable(group: Group, region: string, outages: readonly O
   return outage === undefined ? group.unavailable?.[region] : `${outage.scope} is unavailable`;
 }
 
-const isRunning = ({ node }: ObservedMember): boolean => node?.status === 'ready' || node?.engine === 'ready';
+const isRunning = ({ node }: ObservedMember): boolean => showsLife(node);
 
 /**
  * Finds outages that produce no error: a cloud that lists none of its machines, and existing hosts that are all
@@ -76,8 +77,7 @@ export function withOutage(
   const own = Object.entries(ends).flatMap(([scope, at]) => (isWithin(seen.place, scope) ? [at] : []));
   if (own.includes(null)) return { ...seen, machine: 'unknown', outage: 'ongoing' };
   const { node, machine } = seen;
-  const isMissed =
-    node === null ? machine === 'gone' && seen.setup !== undefined : node.status !== 'ready' || node.engine === 'down';
+  const isMissed = node === null ? machine === 'gone' && seen.setup !== undefined : !canTakeWork(node);
   const isEvicted = machine === 'gone' && group?.spot === true;
   const isRecent = own.some((at) => now - (at ?? now) < (group?.heal.afterMs ?? 0));
   return isRecent && isMissed && !isEvicted ? { ...seen, machine: 'unknown', outage: 'ended' } : seen;

@@ -18,6 +18,7 @@ import { isPlain, plainHealth } from './setup-state.ts';
 import type { Amounts } from './prices.ts';
 import { regionOf } from './regions.ts';
 import { quotation } from '../../hint.ts';
+import { canTakeWork, isAgentReady, isAgentUnknown } from '../nodes/liveness.ts';
 
 /** The steps to run next, in order. The state is observed again afterwards. */
 export interface Round {
@@ -81,7 +82,7 @@ export class RoundPlanner {
             workers: workers.map(({ name, place, node }) => ({
               name,
               datacenter: place,
-              alive: node?.status === 'ready',
+              alive: isAgentReady(node),
             })),
           };
     this.managerPlanner = this.fleet === null ? null : new ManagerPlanner(this.fleet);
@@ -191,7 +192,7 @@ export class RoundPlanner {
     const destroyable = members.filter((observedMember) => this.mayDestroy(group, observedMember));
     const names = (subset: readonly ObservedMember[]): string[] => subset.map(({ name }) => name);
     const nodes = destroyable.filter(({ node }) => node !== null);
-    const alive = names(nodes.filter(({ node }) => node?.status === 'ready'));
+    const alive = names(nodes.filter(({ node }) => isAgentReady(node)));
     this.list
       .add('drain', alive, 'move tasks to other nodes')
       .add('leave', alive, why)
@@ -202,7 +203,7 @@ export class RoundPlanner {
   mayDestroy({ name: group }: Group, observedMember: ObservedMember): boolean {
     if (observedMember.outage !== undefined) return false;
     // A new leader has not heard from every node yet, and tasks may still run there. The last stage reports these.
-    if (observedMember.node?.status === 'unknown' && observedMember.machine !== 'gone') return false;
+    if (isAgentUnknown(observedMember.node) && observedMember.machine !== 'gone') return false;
     if (!this.#mustStay(observedMember)) return true;
     this.wait(
       group,
@@ -266,7 +267,7 @@ const isAbandoned = (group: Group, observedMember: ObservedMember): boolean =>
   observedMember.outage === 'ongoing' && observedMember.node === null && regionOf(group, observedMember) === -1;
 
 const isUnhealthy = ({ node }: ObservedMember): boolean =>
-  node === null || node.status !== 'ready' || node.engine === 'down' || EVICTED_LABEL in node.labels;
+  node === null || !canTakeWork(node) || EVICTED_LABEL in node.labels;
 
 function belongsTo({ names }: Group): (name: string) => boolean {
   const pool = new Set(names);

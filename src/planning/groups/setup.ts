@@ -6,6 +6,7 @@ import type { ObservedMember } from './observed-state.ts';
 import { outdatedReason } from './regions.ts';
 import type { RoundPlanner } from './round-planner.ts';
 import { lacksSetup } from './setup-state.ts';
+import { isAgentReady } from '../nodes/liveness.ts';
 
 const namesOf = (members: readonly ObservedMember[]): string[] => members.map(({ name }) => name);
 
@@ -22,7 +23,7 @@ function dueForSetup(planner: RoundPlanner, group: Group): ObservedMember[] {
   const coming = candidates.filter((seen) => lacksSetup(group, seen));
   // Adopted and restored nodes already run tasks, so they are set up like an update.
   const wave = lacking.length === current.length ? group.update.canary : group.update.parallel;
-  const nodes = lacking.filter(({ node }) => node?.status === 'ready').slice(0, wave);
+  const nodes = lacking.filter(({ node }) => isAgentReady(node)).slice(0, wave);
   return [...(coming.length === 0 ? [] : withoutBootstrapping(planner, group, coming)), ...nodes];
 }
 

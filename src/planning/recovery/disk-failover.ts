@@ -15,6 +15,7 @@ import {
 import { isInPlace, hostsForDisk, holderOf } from '../volumes/locate-disks.ts';
 import { stoppedIn } from '../volumes/stopped.ts';
 import type { Service } from '../tasks/workload.ts';
+import { isAgentReady } from '../nodes/liveness.ts';
 
 export const FAILOVER_DEFAULT = '90s';
 
@@ -68,9 +69,7 @@ function failoverOf(disk: DiskEntry, { services }: VolumeSet, input: FailoverInp
   const mounted = [...new Set(services.flatMap(({ mounts }) => mounts.map(({ source }) => source)))];
   const local = mounted.filter((name) => currentDisk(name, view) === undefined);
   const pins = (host: VolumeHost): number => mounted.filter((name) => isPinned(host, name)).length;
-  const hosts = hostsForDisk(disk, view).filter(
-    ({ nodeId }) => rows.find(({ id }) => id === nodeId)?.status === 'ready',
-  );
+  const hosts = hostsForDisk(disk, view).filter(({ nodeId }) => isAgentReady(rows.find(({ id }) => id === nodeId)));
   const targets = hosts
     .filter((host) => local.every((name) => isPinned(host, name) || !view.record.has(name)))
     .toSorted((a, b) => pins(b) - pins(a))
@@ -85,7 +84,7 @@ function failoverOf(disk: DiskEntry, { services }: VolumeSet, input: FailoverInp
 
 function hasFailed(row: NodeRow, disk: DiskEntry, services: readonly Service[], input: FailoverInput): boolean {
   const silentMs = row.silentMs ?? 0;
-  if (row.status === 'ready' || silentMs < input.delayMs) return false;
+  if (isAgentReady(row) || silentMs < input.delayMs) return false;
   if (disk.stoppedAt !== undefined && input.now - disk.stoppedAt < PLANNED_MS) return false;
 
   const isDrained = row.availability === 'drain' && !(EVICTED_LABEL in row.labels);
@@ -110,9 +109,7 @@ export function whyNoPowerOff(node: NodeRow, { rows, groups, history, powerOffs,
 
   const resumedAt = history.resumed[name] ?? 0;
   const members = rows.filter((row) => group.names.includes(row.name));
-  const unreachable = members.filter(
-    ({ status, silentMs }) => status !== 'ready' && now - (silentMs ?? 0) >= resumedAt,
-  );
+  const unreachable = members.filter((row) => !isAgentReady(row) && now - (row.silentMs ?? 0) >= resumedAt);
   if (unreachable.length > Math.max(1, heal.maxUnhealthy))
     return `${unreachable.length} nodes of group ${name} are unreachable at the same time (heal.breaker)`;
 

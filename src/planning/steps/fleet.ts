@@ -9,6 +9,8 @@ export interface FleetMember {
   readonly datacenter: string;
   /** Its agent is reachable and, if it has an engine, so is Docker. */
   readonly alive: boolean;
+  /** Docker reaches its engine, so it requires a drain even if its agent is down. */
+  readonly runsTasks?: boolean | undefined;
   /** For a worker, the services whose tasks Swarm would evict if the worker were promoted. */
   readonly evicts?: readonly string[] | undefined;
 }

@@ -138,10 +138,8 @@ export function planReplacement(fleet: Fleet, replacement: Replacement): Step[] 
     promote();
     return planner.list.steps;
   }
-  if (old.alive) {
-    promote();
-    drain(planner);
-  }
+  if (old.alive) promote();
+  if (old.alive || old.runsTasks) drain(planner);
   const [action, why] = old.alive ? (['leave', LEAVE_REASON] as const) : (['forget', UNREACHABLE_REASON] as const);
   if (planner.managers.some(({ name }) => name === old.name)) {
     planner.requireQuorumWithout(old);
@@ -157,7 +155,7 @@ function planInPlace(
   manages: boolean,
   drain: (planner: ManagerPlanner) => void,
 ): Step[] {
-  if (old.alive) drain(planner);
+  if (old.alive || old.runsTasks) drain(planner);
   if (manages) {
     planner.requireQuorumWithout(old);
     planner.remove('leave', old, 'discard its swarm state', []);

@@ -9,6 +9,7 @@ import { quoteMachine } from '../client/agent-errors.ts';
 import { readWorkload } from '../tasks/read-workload.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { isAgentReady, isAgentUnknown } from '../../planning/nodes/liveness.ts';
 
 /** The nodes on which each global service is not waited for, by the service's name. */
 type Ignored = ReadonlyMap<string, ReadonlySet<string>>;
@@ -24,7 +25,7 @@ export function healthProblem(
 ): string | null {
   const row = rows.find((one) => one.name === name);
   if (row === undefined) return 'is not a node of the swarm';
-  if (row.status !== 'ready') return 'has an unreachable agent';
+  if (!isAgentReady(row)) return 'has an unreachable agent';
   if (row.becoming !== null) return `is not a ${row.becoming} yet`;
   if (row.role === 'manager' && row.managerStatus !== 'leader' && row.managerStatus !== 'reachable')
     return 'is unreachable from the other managers';
@@ -107,7 +108,7 @@ async function readHealth(
       if (problem !== null) return `${name} ${problem}`;
     }
     // A worker that has not found the new leader would not learn the addresses of the managers that are replaced next.
-    const searching = nodes.filter(({ status }) => status === 'unknown').map(({ name }) => name);
+    const searching = nodes.filter(isAgentUnknown).map(({ name }) => name);
     return searching.length === 0 ? null : `the new leader has no session with ${compressNames(searching)} yet`;
   } catch (error) {
     if (!isBeltError(error) || !error.retryable) throw error;

@@ -14,6 +14,7 @@ import type { SwarmAccess } from '../client/access.ts';
 import { isAllOf, isLost, type Survey } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface Left {
   /** False: it was no node. */
@@ -87,7 +88,7 @@ export function leaveWork(
 async function pinNodes(swarm: Swarm, names: readonly string[]): Promise<void> {
   const wanted = new Set(names);
   const { nodes } = await swarm.cluster('cluster.nodes', {});
-  const living = nodes.filter(({ name, status }) => wanted.has(name) && status !== 'down');
+  const living = nodes.filter((row) => wanted.has(row.name) && mayAnswer(row));
   const ids = new Map(living.map(({ name, id }) => [name, id]));
   const pins = (await swarm.healths([...ids.keys()], BACK.forMs)).flatMap(({ machine, health }) => {
     const shown = health?.nodeId === ids.get(machine) ? swarm.shownBy(machine) : undefined;

@@ -1,6 +1,7 @@
 /** Finds mismatches between the machines, belt's nodes and Docker's nodes, each with a suggested fix. Pure. */
 import type { DockerNode } from '../../planning/tasks/workload.ts';
 import type { NodeRow } from '../client/nodes.ts';
+import { isAgentDown, isAgentReady } from '../../planning/nodes/liveness.ts';
 
 export interface NodeMismatch {
   readonly finding:
@@ -69,12 +70,12 @@ function mismatchOf(
   machines: ReadonlySet<string>,
   docker: ReadonlyMap<string, DockerNode> | null,
 ): NodeMismatch[] {
-  if (!machines.has(name) && status === 'down') {
+  if (!machines.has(name) && isAgentDown({ status })) {
     const next = role === 'manager' ? `belt swarm remove ${name} --promote auto` : `belt swarm remove ${name}`;
     return [{ finding: 'node without machine', name, id, next, repair: 'forget' }];
   }
   // The final state of a node that is changing its role or is down cannot be judged.
-  if (docker === null || engine === 'none' || becoming !== null || status !== 'ready') return [];
+  if (docker === null || engine === 'none' || becoming !== null || !isAgentReady({ status })) return [];
   const other = docker.get(dockerId ?? '');
   if (other?.ready !== true)
     return [{ finding: 'node without engine', name, id, next: `belt logs --unit engine ${name}` }];

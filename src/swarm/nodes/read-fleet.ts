@@ -7,6 +7,7 @@ import { readWorkload } from '../tasks/read-workload.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
+import { type Liveness, type NodeLiveness, isAgentReady, isUndecided } from '../../planning/nodes/liveness.ts';
 
 /** How long nodes may take to answer: an agent that restarts takes seconds, a machine about a minute. */
 export const RESPONSE_TIMEOUT_MS = 60_000;
@@ -37,6 +38,7 @@ export async function readFleet(
     name: row.name,
     datacenter: row.datacenter,
     alive: isReachable && hasEngine(row),
+    runsTasks: engines.get(row.dockerId ?? ''),
     evicts: evicted?.get(row.dockerId ?? '')?.map(({ name }) => name),
   });
   const voters = new Set(survey.voters.map(({ name }) => name));
@@ -49,7 +51,7 @@ export async function readFleet(
       managers: rows.filter(({ name }) => voters.has(name)).map((row) => member(row, reachable.has(row.name))),
       workers: rows
         .filter(({ name }) => !voters.has(name))
-        .map((row) => member(row, row.status === 'ready' && (!requiresEngine || row.dockerId !== null))),
+        .map((row) => member(row, isAgentReady(row) && (!requiresEngine || row.dockerId !== null))),
       leader: survey.leader,
     },
   };
@@ -73,11 +75,16 @@ export function readSettledFleet(
   return pollUntil(look, knowsEveryNode, { forMs: REGISTER_MS, pace }, signal);
 }
 
-function knowsEveryNode({ rows, workload }: FleetView): boolean {
-  const registering = new Set<string | null>(workload?.nodes.filter((node) => node.registering).map(({ id }) => id));
-  return !rows.some(
-    ({ status, dockerId }) => status === 'unknown' || (status === 'ready' && registering.has(dockerId)),
-  );
+const knowsEveryNode = (view: FleetView): boolean => !livenessIn(view).some(isUndecided);
+
+/** What both leaders report about each node. */
+export function livenessIn({ rows, workload }: FleetView): (NodeLiveness & { readonly name: string })[] {
+  const engines = new Map<string | null, Liveness>();
+  for (const { id, ready, registering } of workload?.nodes ?? []) {
+    if (registering) engines.set(id, 'unknown');
+    else engines.set(id, ready ? 'ready' : 'down');
+  }
+  return rows.map(({ name, status, dockerId }) => ({ name, status, engine: engines.get(dockerId) }));
 }
 
 /**

@@ -16,6 +16,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
 import { LABELS_MAX } from '../../schemas/shapes.ts';
 import { prepareForManagers } from '../network/compact-log.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export type RoleChange = 'promote' | 'demote';
 
@@ -165,7 +166,7 @@ async function settled(swarm: Swarm, name: string, { signal, pace, forMs, feed }
     // On its way between session and Raft the leader may not have heard of it for a while: down is who does not answer
     // us either.
     const isOverdue = pace.now() - heard >= LOOK.graceMs;
-    if (node.status !== 'down' || (isOverdue && (await swarm.healths([name]))[0]?.health != null)) heard = pace.now();
+    if (mayAnswer(node) || (isOverdue && (await swarm.healths([name]))[0]?.health != null)) heard = pace.now();
     if (pace.now() - heard >= LOOK.silentMs)
       throw new BeltError('unreachable', `${name} is down. It will become a ${node.becoming} when it is back.`, {
         machine: name,

@@ -9,6 +9,7 @@ import { ApiNode, ApiService, filtered, STACK_LABEL } from '../../planning/docke
 import { PLACEHOLDER, type ReadStep } from '../../swarm-agent/protocol/relay-calls.ts';
 import { type Observer, readEngineTogether } from '../client/read-together.ts';
 import { RUN_LABEL } from '../../planning/docker/jobs.ts';
+import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
 export type EngineApi = Pick<Swarm, 'engine'> & Observer;
 
@@ -55,7 +56,7 @@ export async function readLiveTasks(swarm: EngineApi, services: readonly LiveSer
   return readList(swarm, tasksPath(services.map(({ ID }) => ID)), LiveTask);
 }
 
-/** The names of the nodes by Docker's node ID, and the IDs of those that are down. */
+/** The names of the nodes by Docker's node ID, and the IDs of those whose agents are down. Their tasks may still run. */
 export async function readNodeNames(
   swarm: Pick<Swarm, 'cluster'>,
 ): Promise<{ readonly names: Map<string, string>; readonly down: Set<string> }> {
@@ -64,19 +65,13 @@ export async function readNodeNames(
   );
   return {
     names: new Map(nodes.map(({ dockerId, name }) => [dockerId, name])),
-    down: new Set(nodes.filter(({ status }) => status === 'down').map(({ dockerId }) => dockerId)),
+    down: new Set(nodes.filter(isAgentDown).map(({ dockerId }) => dockerId)),
   };
 }
 
 const NodeState = v.pick(ApiNode, ['Status']);
 /** The most nodes that are looked up in one observation. */
 const SUSPECTS_MAX = 20;
-
-/** Whether Docker itself has lost a node. An engine keeps running its tasks, and obeys Swarm, while its agent is down. */
-export async function isEngineDown(swarm: EngineApi, id: string): Promise<boolean> {
-  const nodes = await readList(swarm, filtered('/nodes', { id: [id] }), v.pick(ApiNode, ['ID', 'Status']));
-  return nodes.every(({ ID, Status }) => ID !== id || Status.State === 'down');
-}
 
 /** `suspects` are nodes whose agents are down. Docker decides whether their tasks still count. */
 export async function observeStack(

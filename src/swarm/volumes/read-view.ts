@@ -25,6 +25,7 @@ import { incarnationOf } from '../../machines/identity.ts';
 import type { WithDisks } from '../../planning/disks/record.ts';
 import { readDisks } from './disk-record.ts';
 import { withDiskItems } from '../../planning/volumes/locate-disks.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export interface ViewOptions {
   /** Selects the nodes that are scanned. The others are judged by their last reports. Default: all. */
@@ -76,7 +77,7 @@ export async function readVolumeView(
     const targets = open.map(({ name }) => ({ name, isNode: true }));
     for (const [name, own] of await readData(swarm, targets, workload, signal, names.filter(isBindPath)))
       data.set(name, own);
-    open = open.filter(({ name, status }) => data.get(name)?.source !== 'live' && status !== 'down');
+    open = open.filter((row) => data.get(row.name)?.source !== 'live' && mayAnswer(row));
   }
   return viewOf(swarm, { rows, workload, data, stored, backups, disks }, options);
 }

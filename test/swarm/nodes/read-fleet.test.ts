@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { awaitReachable, readFleet, readSettledFleet } from '../../../src/swarm/nodes/read-fleet.ts';
+import { planReachableDrain } from '../../../src/operations/nodes/change-nodes.ts';
 
 const NAMES = ['mg0', 'mg1', 'mg2'];
 
@@ -74,8 +75,8 @@ async function readWorker({ agentMs = 0, engineMs = 0, status = 'ready' }) {
     engine: async ({ path }) => (path.startsWith('/nodes') ? [engine()] : []),
     forgetSurvey: () => undefined,
   };
-  const { fleet } = await readSettledFleet(swarm, new AbortController().signal, pace);
-  return { isAlive: fleet.workers[0].alive, waitedMs: now };
+  const view = await readSettledFleet(swarm, new AbortController().signal, pace);
+  return { view, isAlive: view.fleet.workers[0].alive, waitedMs: now };
 }
 
 test.each([
@@ -85,7 +86,23 @@ test.each([
   ['is waited for until the new leader lists it as down', { agentMs: 600, status: 'down' }, false, 625],
   ['that is down causes no wait for its engine', { engineMs: 600, status: 'down' }, false, 0],
 ])('after an election, a worker %s', async (_, times, isAlive, waitedMs) => {
-  expect(await readWorker(times)).toEqual({ isAlive, waitedMs });
+  expect(await readWorker(times)).toMatchObject({ isAlive, waitedMs });
+});
+
+test.each([{ agentMs: Infinity }, { status: 'down' }])(
+  'a worker that only Docker reaches is drained: %o',
+  async (times) => {
+    const drainOf = async (given) => planReachableDrain((await readWorker(given)).view, ['node1']);
+    expect(await drainOf(times)).toEqual(await drainOf({}));
+    expect(await drainOf(times)).not.toEqual(await drainOf({ status: 'down', engineMs: Infinity }));
+  },
+);
+
+test('a worker that stays unknown to both leaders is not removed', async () => {
+  const { view } = await readWorker({ agentMs: Infinity, engineMs: Infinity });
+  expect(() => planReachableDrain(view, ['node1'])).toThrow(
+    expect.objectContaining({ code: 'refused', machine: 'node1' }),
+  );
 });
 
 test('the wait for a worker is bounded', async () => {

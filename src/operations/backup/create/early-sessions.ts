@@ -5,6 +5,7 @@ import { BeltError } from '../../../errors.ts';
 import type { BackupManifest } from '../../../planning/backups/manifest.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
 import type { VolumeAccess } from '../../volumes/volume-access.ts';
+import { isAgentReady } from '../../../planning/nodes/liveness.ts';
 
 const NODES_MAX = 4;
 /** An older session may have lost its connection unnoticed, ms. */
@@ -43,7 +44,7 @@ export class EarlySessions implements AsyncDisposable {
   #readyNodes(): Promise<string[]> {
     this.#ready ??= this.#nodes.swarm
       .cluster('cluster.nodes', {})
-      .then(({ nodes }) => nodes.filter(({ status }) => status === 'ready').map(({ name }) => name));
+      .then(({ nodes }) => nodes.filter(isAgentReady).map(({ name }) => name));
     return this.#ready;
   }
 }

@@ -21,6 +21,7 @@ import { clusterFromBackup } from '../restore/cluster-from-backup.ts';
 import { rebuildFailure, rebuildSwarm } from '../rebuild/rebuild-swarm.ts';
 import { removeCluster } from '../../cluster/remove-cluster.ts';
 import { restoreCluster } from '../restore/restore.ts';
+import { isAgentReady } from '../../../planning/nodes/liveness.ts';
 
 /** What the copy loses: all managers, the datacenter with the most managers, or all machines. */
 export const LOSSES = ['managers', 'datacenter', 'all'] as const;
@@ -114,7 +115,7 @@ export function drillState(
       lost: lose,
       rpoSeconds: lose === 'datacenter' ? 0 : Math.max(0, age),
       rtoSeconds,
-      restored: nodes.filter(({ status }) => status === 'ready').length,
+      restored: nodes.filter(isAgentReady).length,
       nodes: agents.nodes.length,
       holds: docker?.facts.holds ?? null,
       differs: differences(expected, nodes),
@@ -235,7 +236,7 @@ function differences(expected: FullBackup['agents']['nodes'], nodes: readonly No
     return [
       ...(node.role === role ? [] : [`${name} is a ${node.role}, but was a ${role}`]),
       ...(same ? [] : [`${name} is missing labels`]),
-      ...(node.status === 'ready' ? [] : [`${name} is ${node.status}`]),
+      ...(isAgentReady(node) ? [] : [`${name} is ${node.status}`]),
     ];
   });
 }

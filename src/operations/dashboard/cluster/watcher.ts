@@ -38,6 +38,7 @@ import { Source } from './source.ts';
 import { Usage } from './usage.ts';
 import { readStacks } from './releases.ts';
 import { readDomains } from './resources.ts';
+import { isAgentDown } from '../../../planning/nodes/liveness.ts';
 
 interface Values {
   readonly machines: Inventory;
@@ -200,7 +201,7 @@ export class Watcher {
   /** The nodes that may respond. Without a list from the managers, these are the machines. */
   #namesToSample(): string[] {
     const { nodes, machines } = this.sources;
-    if (nodes.value !== null) return nodes.value.nodes.flatMap(({ name, status }) => (status === 'down' ? [] : name));
+    if (nodes.value !== null) return nodes.value.nodes.flatMap((row) => (isAgentDown(row) ? [] : row.name));
     return nodes.error === null ? [] : Object.keys(machines.value?.machines ?? {});
   }
 

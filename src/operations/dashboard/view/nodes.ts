@@ -7,6 +7,7 @@ import type { NodeUsage } from '../../../swarm/metrics/usage.ts';
 import type { Managers } from '../cluster/read-swarm.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { Load, NodeState, NodeView } from '../model.ts';
+import { isAgentDown, isAgentReady } from '../../../planning/nodes/liveness.ts';
 
 export const DOWN = {
   off: 'Machine is off',
@@ -43,7 +44,7 @@ export function nodeViews(observed: Observed, isListCurrent: boolean): NodeView[
       const code = usage?.failures.get(name)?.code;
       return code === 'unreachable' || code === 'timeout' ? down : ['unknown'];
     }
-    if (row.status !== 'ready' && !reachable.has(name)) return row.status === 'down' ? down : ['unknown'];
+    if (!isAgentReady(row) && !reachable.has(name)) return isAgentDown(row) ? down : ['unknown'];
     if (enginesDown.has(row.dockerId ?? '')) return ['down', DOWN.engine];
     return [AVAILABILITY[row.availability]];
   };
