@@ -18,6 +18,7 @@ import { limitsOf } from './limits.ts';
 import type { AzureOptions } from './options.ts';
 import { boundRequests, wayThere } from './pipeline.ts';
 import { type ProviderCalls, registerProvider } from './providers.ts';
+import { callRegion, type RegionApi } from '../../src/provision/region-calls.ts';
 
 export interface AzurePorts {
   readonly pace?: Pace;
@@ -66,6 +67,7 @@ interface Clients {
   readonly subscription: string;
   /** The token of the page after this one. Each SDK stores it in a place of its own. */
   readonly nextPageOf: (page: unknown) => string | undefined;
+  readonly watch: Pick<RegionApi, 'options' | 'login'>;
   /** Resource provider registrations that this process has started, by namespace. */
   readonly registrations: Map<string, Promise<void>>;
 }
@@ -77,6 +79,7 @@ export class AzureApi implements Clients {
   readonly subscription: string;
   readonly nextPageOf: Clients['nextPageOf'];
   readonly registrations: Clients['registrations'];
+  readonly watch: Clients['watch'];
   /** How networks and addresses, which take seconds, are waited for. */
   readonly wait: { updateIntervalInMs: number };
   readonly #limiter: RateLimiter;
@@ -89,6 +92,7 @@ export class AzureApi implements Clients {
     this.subscription = clients.subscription;
     this.nextPageOf = clients.nextPageOf;
     this.registrations = clients.registrations;
+    this.watch = clients.watch;
     this.#ports = ports;
     this.wait = { updateIntervalInMs: ports.operationPollMs ?? 1_000 };
     this.#limiter = limiter;
@@ -97,6 +101,17 @@ export class AzureApi implements Clients {
   /** The same subscription with less patience when it is down. */
   look(): AzureApi {
     return new AzureApi(this, this.#limiter, { ...this.#ports, retry: LOOK_RETRY });
+  }
+
+  /** Runs a short query that one region answers, and gives up within seconds if that region is down. */
+  lookIn<T>(
+    region: string,
+    query: (api: AzureApi, signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const once = new AzureApi(this, this.#limiter, { ...this.#ports, retry: { ...LOOK_RETRY, attempts: 1 } });
+    const retry = { pace: this.#ports.pace, policy: LOOK_RETRY };
+    return callRegion({ cloud: 'Azure', region, ...this.watch }, (limit) => query(once, limit), signal, retry);
   }
 
   /** For calls in a group that is there: other regions of Azure's own learn of a new one seconds late. */
@@ -132,7 +147,8 @@ export class AzureApi implements Clients {
       (page as { continuationToken?: string }).continuationToken ??
       network.getContinuationToken(page) ??
       resources.getContinuationToken(page);
-    const shared = { ...clients, subscription, nextPageOf, registrations: new Map() };
+    const watch = { options, login: () => credential.getToken('https://management.azure.com/.default') };
+    const shared = { ...clients, watch, subscription, nextPageOf, registrations: new Map() };
     return new AzureApi(shared, new RateLimiter(limitsOf(options.limit_scale), ports.pace ?? realPace), ports);
   }
 

@@ -48,6 +48,7 @@ import {
 import { isArmType, listTypes } from './types.ts';
 import { imageProblems, missingImageProblem, noSizesProblem, optionProblems } from './validate.ts';
 import { requireWrite } from './permissions.ts';
+import { regionalTypes } from '../../src/provision/regional-types.ts';
 
 /** Names written before the next look: what Azure takes in a minute. */
 const NAMES_A_ROUND = 500;
@@ -67,12 +68,18 @@ class AzureDriver implements Driver {
   readonly #ports: AzurePorts;
   readonly #pace: Pace;
   #opened: Promise<AzureApi> | undefined;
+  readonly types: Driver['types'];
   #typeTable: MachineType[] | undefined;
 
   constructor(options: AzureOptions, ports: AzurePorts) {
     this.#options = options;
     this.#ports = ports;
     this.#pace = ports.pace ?? realPace;
+    this.types = regionalTypes([options.region, ...(options.recorded ?? [])], async (region, signal) => {
+      const table = await listTypes((await this.#api()).look(), region, signal);
+      this.#typeTable ??= table;
+      return table;
+    });
   }
 
   #api(): Promise<AzureApi> {
@@ -89,7 +96,7 @@ class AzureDriver implements Driver {
     if (problems.length > 0) return problems;
     try {
       await requireApiReachable('Azure', o.endpoint ?? 'https://management.azure.com', process.env, signal);
-      if ((await this.types(signal)).length === 0) return [noSizesProblem(o.region)];
+      if ((await this.types(signal, regions)).length === 0) return [noSizesProblem(o.region)];
       const lacking = await regionsLacking((await this.#api()).look(), o.subscription_id, image, regions, signal);
       return lacking.length === 0 ? [] : [missingImageProblem(image, lacking)];
     } catch (error) {
@@ -97,13 +104,14 @@ class AzureDriver implements Driver {
     }
   }
 
-  async types(signal: AbortSignal): Promise<MachineType[]> {
-    return (this.#typeTable ??= await listTypes((await this.#api()).look(), this.#options.region, signal));
-  }
-
   async *create(asked: CreateOrder, signal: AbortSignal): AsyncIterable<Created> {
     const api = await this.#api();
-    const listed = isManagedImage(asked.image) ? await this.types(signal) : [];
+    const listed = isManagedImage(asked.image)
+      ? await this.types(
+          signal,
+          asked.machines.map(({ region }) => region),
+        )
+      : [];
     const canBoot = (type: string): boolean => !listed.find(({ name }) => name === type)?.rejectsSnapshots;
     if (!canBoot(asked.type)) {
       for (const { name } of asked.machines) yield unmade(name, cannotBoot(asked.type));

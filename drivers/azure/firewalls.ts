@@ -1,7 +1,7 @@
 /** The rules of the cluster's network security groups, one in front of each region's network. */
 import type { Firewalls, PlannedMachine, RuleChange } from '../../src/provision/firewall.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
-import { putSecurityGroup } from './network.ts';
+import { putSecurityGroup, readSecurityGroup } from './network.ts';
 import type { AzureOptions } from './options.ts';
 import { RULE_LIMITS, securityRules } from './rules.ts';
 
@@ -9,6 +9,10 @@ export function createFirewalls(options: AzureOptions, ports: AzurePorts = {}): 
   let opened: Promise<AzureApi> | undefined;
   return {
     limits: RULE_LIMITS,
+    async checkRegion(cluster, region, signal): Promise<void> {
+      opened ??= AzureApi.open(options, ports);
+      await (await opened).lookIn(region, (api, limit) => readSecurityGroup(api, cluster, region, limit), signal);
+    },
     async apply(cluster, places, _recorded, signal): Promise<RuleChange[]> {
       if (!options.firewall || places.length === 0) return [];
       opened ??= AzureApi.open(options, ports);

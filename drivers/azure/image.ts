@@ -44,8 +44,7 @@ export async function regionsLacking(
   const [, owner, kind] = OWN.exec(image) ?? [];
   if (image.startsWith('/') && owner?.toLowerCase() !== subscription?.toLowerCase()) return [];
   const { images, snapshots, virtualMachineImages: marketplace } = api.compute;
-  const options = { abortSignal: signal };
-  const has = async (region: string): Promise<boolean> => {
+  const has = async (region: string, options: { readonly abortSignal: AbortSignal }): Promise<boolean> => {
     if (kind !== undefined) {
       const { group, name } = resourceOf(image);
       return (await (/images/i.test(kind) ? images : snapshots).get(group, name, options)).location === region;
@@ -57,7 +56,11 @@ export async function regionsLacking(
   };
   const lacks = (region: string): Promise<boolean> =>
     api
-      .call('listVm', async () => !(await has(region)), signal)
+      .lookIn(
+        region,
+        (once, abortSignal) => once.call('listVm', async () => !(await has(region, { abortSignal })), abortSignal),
+        signal,
+      )
       .catch((error) => MISSING.test(failureIn(error).reason ?? ''));
   const lacking: string[] = [];
   for (const region of regions) if (await lacks(region)) lacking.push(region);

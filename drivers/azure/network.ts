@@ -134,10 +134,9 @@ export async function putSecurityGroup(
   { wanted, judgement }: ReturnType<typeof baseOf>,
   signal: AbortSignal,
 ): Promise<{ id: string; difference: RuleDifference }> {
-  const group = `/subscriptions/${api.subscription}/resourceGroups/${groupOf(cluster.clusterId)}`;
-  const id = `${group}/providers/Microsoft.Network/networkSecurityGroups/${networkName(region)}`;
+  const id = securityGroupId(api, cluster, region);
   for (let attempt = 1; ; attempt += 1) {
-    const there = await unlessNotFound(readRaw<RawGroup>(api, 'networkRead', id, NETWORK_API, signal));
+    const there = await readSecurityGroup(api, cluster, region, signal);
     const have = (there?.properties?.securityRules ?? []).map(({ name, properties }) => ({ ...properties, name }));
     const difference = compareRules(have, wanted, judgement);
     if (there !== undefined && difference.missing.length + difference.surplus.length === 0) return { id, difference };
@@ -154,6 +153,22 @@ export async function putSecurityGroup(
       if (!isBeltError(error) || error.reason !== 'PreconditionFailed' || attempt === WRITE_ATTEMPTS) throw error;
     }
   }
+}
+
+function securityGroupId({ subscription }: AzureApi, { clusterId }: ClusterTag, region: string): string {
+  const group = `/subscriptions/${subscription}/resourceGroups/${groupOf(clusterId)}`;
+  return `${group}/providers/Microsoft.Network/networkSecurityGroups/${networkName(region)}`;
+}
+
+export function readSecurityGroup(
+  api: AzureApi,
+  cluster: ClusterTag,
+  region: string,
+  signal: AbortSignal,
+): Promise<RawGroup | undefined> {
+  return unlessNotFound(
+    readRaw<RawGroup>(api, 'networkRead', securityGroupId(api, cluster, region), NETWORK_API, signal),
+  );
 }
 
 const NETWORK_API = '2025-05-01';

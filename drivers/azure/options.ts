@@ -10,6 +10,7 @@ import {
   selectsAccount,
   IMAGE_EFFECT,
 } from '../../src/machines/option-effects.ts';
+import type { RegionFacts } from '../../src/provision/outages.ts';
 
 const userIdentity = (who: string) =>
   v.optional(
@@ -84,7 +85,7 @@ export const AzureOptions = v.strictObject({
   /** A file of certificates (PEM) to trust besides the system's. */
   ca_file: v.optional(CertificatesFile),
 });
-export type AzureOptions = v.InferOutput<typeof AzureOptions>;
+export type AzureOptions = v.InferOutput<typeof AzureOptions> & RegionFacts;
 
 /** Which environment variable gives which key, first found first. */
 export const ENVIRONMENT = {

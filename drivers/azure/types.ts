@@ -17,7 +17,12 @@ export const RETIRING_FAMILY = 'standardbsfamily';
 /** The size families, in lowercase, for which the subscription has no quota and no machines in this location. */
 async function closedFamilies(api: AzureApi, location: string, signal: AbortSignal): Promise<Set<string>> {
   try {
-    const usages = await api.all('groupRead', () => api.compute.usage.list(location, { abortSignal: signal }), signal);
+    const usages = await api.lookIn(
+      location,
+      (once, abortSignal) =>
+        once.all('groupRead', () => once.compute.usage.list(location, { abortSignal }), abortSignal),
+      signal,
+    );
     // A subscription has no usages until Microsoft.Compute is registered, which means that it is new.
     if (usages.length === 0) return new Set([RETIRING_FAMILY]);
     const closed = usages.filter(({ limit, currentValue }) => limit === 0 && currentValue === 0);

@@ -6,11 +6,12 @@ import type * as Sdk from '@aws-sdk/client-ec2';
 import { BeltError } from '../../src/errors.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
-import { LOOK_RETRY, withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
+import { LOOK_RETRY, type RetryPolicy } from '../../src/concurrency/retry.ts';
 import { proxyAgents } from '../../src/http/proxy.ts';
 import { failureOf, type Failure } from './errors.ts';
 import { limitsOf } from './limits.ts';
 import type { Ec2Options } from './options.ts';
+import { callRegion, type RegionApi } from '../../src/provision/region-calls.ts';
 
 export interface Ec2Ports {
   readonly pace?: Pace;
@@ -65,12 +66,13 @@ export class Ec2Region {
   readonly sdk: typeof import('./sdk.ts');
   /** Where its API is. */
   readonly url: string;
+  readonly facts: RegionApi['options'];
   readonly #client: Sdk.EC2Client;
   readonly #limiter: RateLimiter;
   readonly #ports: Ec2Ports;
 
   private constructor(
-    { name, url }: { readonly name: string; readonly url: string },
+    { name, url, facts }: Pick<Ec2Region, 'name' | 'url' | 'facts'>,
     sdk: typeof import('./sdk.ts'),
     client: Sdk.EC2Client,
     limiter: RateLimiter,
@@ -78,6 +80,7 @@ export class Ec2Region {
   ) {
     this.name = name;
     this.url = url;
+    this.facts = facts;
     this.sdk = sdk;
     this.#client = client;
     this.#ports = ports;
@@ -94,7 +97,7 @@ export class Ec2Region {
     const url = options.endpoint ?? awsUrl('ec2', name);
     const client = new sdk.EC2Client(clientConfig(name, url, options));
     return new Ec2Region(
-      { name, url },
+      { name, url, facts: options },
       sdk,
       client,
       new RateLimiter(limitsOf(options.limit_scale), ports.pace ?? realPace),
@@ -111,7 +114,8 @@ export class Ec2Region {
     const isAws = /\.(amazonaws\.com(\.cn)?|api\.aws)$/.test(new URL(this.url).hostname);
     const url = isAws ? awsUrl(service, this.name) : this.url;
     const client = connect(clientConfig(this.name, url, options)) as Sdk.EC2Client;
-    return new Ec2Region({ name: this.name, url }, this.sdk, client, this.#limiter, this.#ports);
+    // Another service can fail on its own.
+    return new Ec2Region({ name: this.name, url, facts: {} }, this.sdk, client, this.#limiter, this.#ports);
   }
 
   /** What is wrong where neither environment, files nor this machine's role have credentials; null where one has. */
@@ -140,16 +144,26 @@ export class Ec2Region {
         throw Object.assign(new Error(), { code: 'the response contains no list' });
       return output as Output;
     } catch (thrown) {
-      const failure = failureOf(thrown);
+      const failure = failureOf(thrown, this.name);
       if (failure.error.code === 'driver_throttled') this.#limiter.throttled(machines?.bucket ?? bucket, 2_000);
       throw new Ec2Failure(failure);
     }
   }
 
   /** Repeats `act` as the policy says. */
-  retried<T>(act: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  retried<T>(act: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { pace, retry: policy } = this.#ports;
-    return withRetry(act, signal, { pace, policy });
+    const api: RegionApi = {
+      cloud: 'EC2',
+      region: this.name,
+      options: this.facts,
+      login: () => this.#client.config.credentials(),
+      ping: (abortSignal) =>
+        this.#client
+          .send(new this.sdk.DescribeRegionsCommand({}), { abortSignal })
+          .catch((thrown: unknown) => Promise.reject(failureOf(thrown).error)),
+    };
+    return callRegion(api, act, signal, { pace, policy });
   }
 
   /** A call that may be repeated. Throws `BeltError`. */
@@ -159,9 +173,9 @@ export class Ec2Region {
     signal: AbortSignal,
     machines?: { bucket: string; count: number },
   ): Promise<Output> {
-    const act = async (): Promise<Output> => {
+    const act = async (limit: AbortSignal): Promise<Output> => {
       try {
-        return await this.once<Output>(bucket, command, signal, machines);
+        return await this.once<Output>(bucket, command, limit, machines);
       } catch (error) {
         throw error instanceof Ec2Failure ? error.failure.error : error;
       }

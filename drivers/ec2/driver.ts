@@ -40,6 +40,7 @@ import { CONCURRENCY, Regions, type Found } from './regions.ts';
 import { cloudProblems, optionProblems } from './validate.ts';
 import { type Ec2Type, isArmType, listTypes } from './types.ts';
 import { DEFAULT_REGION_TAG } from './default-region.ts';
+import { regionalTypes } from '../../src/provision/regional-types.ts';
 
 const SETTLE_MS = 300_000;
 const POLL_MS = 5_000;
@@ -65,6 +66,7 @@ class Ec2Driver implements Driver {
   readonly #ports: Ec2Ports;
   readonly #pace: Pace;
   readonly #regions: Regions;
+  readonly types: (signal: AbortSignal, regions?: readonly string[]) => Promise<Ec2Type[]>;
   #typeTable: Ec2Type[] | undefined;
 
   constructor(options: Ec2Options, ports: Ec2Ports) {
@@ -72,6 +74,14 @@ class Ec2Driver implements Driver {
     this.#ports = ports;
     this.#pace = ports.pace ?? realPace;
     this.#regions = new Regions(options, ports);
+    this.types = regionalTypes(
+      [options.region, ...(options.regions ?? options.recorded ?? [])],
+      async (name, signal) => {
+        const table = await listTypes((await this.#regions.open(name)).look(), signal, options.free_plan);
+        this.#typeTable ??= table;
+        return table;
+      },
+    );
   }
 
   async validate(
@@ -86,12 +96,6 @@ class Ec2Driver implements Driver {
       if (missing !== null) problems.push(problemOf(missing, () => 'access_key_id'));
     }
     return problems.length > 0 ? problems : cloudProblems(this.#regions, this.#options.region, image, regions, signal);
-  }
-
-  async types(signal: AbortSignal): Promise<Ec2Type[]> {
-    if (this.#typeTable !== undefined) return this.#typeTable;
-    const region = (await this.#regions.open(this.#options.region)).look();
-    return (this.#typeTable = await listTypes(region, signal, this.#options.free_plan));
   }
 
   /** The machines of these instances; those without a name get theirs by `naming`. */
@@ -152,7 +156,7 @@ class Ec2Driver implements Driver {
         options: this.#options,
         pace: this.#pace,
         retry: this.#ports.retry,
-        types: () => this.types(signal),
+        types: () => this.types(signal, [batch.region]),
         machineOf: (instance, its) => this.#machine(region, instance, its),
       };
       const created = await launchBatch(order, batch, names, launcher, signal);
@@ -172,8 +176,8 @@ class Ec2Driver implements Driver {
     return { image, keyName, groups: [...groups, ...this.#options.security_groups], subnets };
   }
 
-  async list(cluster: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
-    const { found, down } = await this.#regions.sweep(whoseTag(cluster), signal);
+  async list(cluster: ClusterTag | ClusterName, signal: AbortSignal, regions?: readonly string[]): Promise<Machine[]> {
+    const { found, down } = await this.#regions.sweep(whoseTag(cluster), signal, regions);
     const machines = found.map(({ region, instance }) => this.#machine(region, instance));
     if (down.size > 0) throw new ListedInPart(machines, down);
     return machines;

@@ -102,7 +102,7 @@ function textOf({ name = '', message = '', $metadata }: Thrown): string {
 }
 
 /** What a failed call means. */
-export function failureOf(thrown: unknown): Failure {
+export function failureOf(thrown: unknown, region?: string): Failure {
   const failure = thrown as Thrown;
   const nothing = (ec2Code: string, error: BeltError): Failure => ({ effect: 'nothing', ec2Code, error });
   if (failure.name === 'AbortError')
@@ -129,11 +129,12 @@ export function failureOf(thrown: unknown): Failure {
   if (status === 429) return nothing('', new BeltError('driver_throttled', 'EC2: status 429'));
   if (status !== undefined && status >= 400 && status < 500)
     return nothing(code, new BeltError('driver', text, { reason: code }));
-  return noAnswer(failure.code ?? code, status);
+  return noAnswer(failure.code ?? code, status, region);
 }
 
-function noAnswer(code: string, status: number | undefined): Failure {
-  const why = `Failed to reach EC2: ${code}${status === undefined ? '' : ` (status ${status})`}`;
+function noAnswer(code: string, status: number | undefined, region: string | undefined): Failure {
+  const place = region === undefined ? '' : ` in ${region}`;
+  const why = `Failed to reach EC2${place}: ${code}${status === undefined ? '' : ` (status ${status})`}`;
   const hint = status === undefined ? otherProxy(process.env) : undefined;
   const error = new BeltError('driver_unavailable', why, { hint });
   return { effect: UNREACHED.has(code) ? 'nothing' : 'unknown', ec2Code: '', error };

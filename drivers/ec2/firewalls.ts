@@ -20,6 +20,11 @@ export function createFirewalls(options: Ec2Options, ports: Ec2Ports = {}): Fire
   const regions = new Regions(options, ports);
   return {
     limits: RULE_LIMITS,
+    async checkRegion({ clusterId }, name, signal) {
+      const region = (await regions.open(name)).look();
+      const Filters = [{ Name: 'group-name', Values: [partName(clusterId, 'base')] }];
+      await region.describe(new region.sdk.DescribeSecurityGroupsCommand({ Filters }), signal);
+    },
     async apply({ clusterId }, places, _recorded, signal) {
       if (!options.firewall) return [];
       const changes = [];

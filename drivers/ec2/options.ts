@@ -5,6 +5,7 @@ import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
 import { Destination, hasEffect, selectsAccount, IMAGE_EFFECT } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
+import type { RegionFacts } from '../../src/provision/outages.ts';
 
 const instanceProfile = (who: string) =>
   v.optional(
@@ -70,7 +71,7 @@ export const Ec2Options = v.strictObject({
   endpoint: v.optional(Destination),
 });
 /** The block, and the regions where the cluster has recorded or ordered something. */
-export type Ec2Options = v.InferOutput<typeof Ec2Options> & { readonly recorded?: readonly string[] | undefined };
+export type Ec2Options = v.InferOutput<typeof Ec2Options> & RegionFacts;
 
 /** Which environment variable gives which key, first found first. */
 export const ENVIRONMENT = {

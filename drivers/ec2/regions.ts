@@ -56,11 +56,18 @@ export class Regions {
     return { found, down: new Map([...down].filter(isOpen)) };
   }
 
-  /** Instances with the tags in all regions that are searched. */
-  async sweep(tags: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Answers<Found>> {
+  /** Instances with the tags in all regions that are searched, or in those that a poll watches. */
+  async sweep(
+    tags: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+    watched?: readonly string[],
+  ): Promise<Answers<Found>> {
     const find = async (region: Ec2Region): Promise<Found[]> =>
       (await region.instances(tags, signal)).map((instance) => ({ region, instance }));
-    return this.askAll(find, signal);
+    if (watched === undefined) return this.askAll(find, signal);
+
+    for (const name of watched) this.#options.outages?.end(name);
+    return this.ask(watched, (region) => find(region.look()));
   }
 
   /** All of belt's instances in the regions of these ids, by id. */
@@ -90,10 +97,10 @@ export class Regions {
   async enabled(signal: AbortSignal): Promise<readonly string[]> {
     if (this.#enabled !== undefined) return this.#enabled;
     let down: unknown;
-    const { region: home } = this.#options;
+    const { region: home, recorded = [] } = this.#options;
     // China and the US government have regions and accounts of their own.
     const others = /^(cn|us-gov)-/.test(home) ? [] : ENABLED_EVERYWHERE;
-    for (const name of new Set([home, ...others])) {
+    for (const name of new Set([home, ...recorded, ...others])) {
       const region = (await this.open(name)).look();
       try {
         const reply = await region.describe<Sdk.DescribeRegionsCommandOutput>(

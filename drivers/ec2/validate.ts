@@ -1,5 +1,5 @@
 /** Validates the options, locally and against EC2. */
-import { type BeltError, isBeltError } from '../../src/errors.ts';
+import type { BeltError } from '../../src/errors.ts';
 import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
 import { requireApiReachable } from '../../src/provision/api-reachability.ts';
@@ -9,6 +9,7 @@ import { findImage } from './network.ts';
 import type { Ec2Options } from './options.ts';
 import type { Regions } from './regions.ts';
 import { RULE_LIMITS } from './rules.ts';
+import type { Ec2Region } from './api.ts';
 
 export function optionProblems(options: Ec2Options): Problem[] {
   const { access_key_id: id, secret_access_key: secret } = options;
@@ -28,7 +29,10 @@ export function optionProblems(options: Ec2Options): Problem[] {
   return problems;
 }
 
-/** Checks the credentials in region `defaultRegion`, and the image in each `requested` region because AMIs are regional. */
+/**
+ * Checks the credentials and the image in each `requested` region, because AMIs are regional. If none of them answers,
+ * `defaultRegion` tells invalid credentials from an unknown region.
+ */
 export async function cloudProblems(
   regions: Regions,
   defaultRegion: string,
@@ -36,17 +40,19 @@ export async function cloudProblems(
   requested: readonly string[],
   signal: AbortSignal,
 ): Promise<Problem[]> {
-  try {
-    const region = (await regions.open(defaultRegion)).look();
-    await requireApiReachable('EC2', region.url, process.env, signal);
-    await findImage(region, requested.includes(defaultRegion) ? image : undefined, signal);
-  } catch (error) {
-    const isRejected = isBeltError(error) && error.reason === 'AuthFailure';
-    const disabled = isRejected ? await disabledRegion(regions, defaultRegion, signal) : null;
+  const check = async (region: Ec2Region): Promise<unknown[]> => {
+    await requireApiReachable(`EC2 in ${region.name}`, region.url, process.env, signal);
+    return [await findImage(region.look(), requested.includes(region.name) ? image : undefined, signal)];
+  };
+  const { found, down } = await regions.ask(requested, check);
+
+  const asksDefault = found.length === 0 && !requested.includes(defaultRegion);
+  const error = (asksDefault ? (await regions.ask([defaultRegion], check)).down : down).get(defaultRegion);
+  if (error !== undefined && !(error.code === 'driver_unavailable' && found.length > 0)) {
+    const disabled = error.reason === 'AuthFailure' ? await disabledRegion(regions, defaultRegion, signal) : null;
     return [disabled === null ? problemOf(error, keyOf) : problemOf(disabled, () => 'region')];
   }
-  const others = image === undefined ? [] : requested.filter((name) => name !== defaultRegion);
-  const { down } = await regions.ask(others, async (one) => [await findImage(one.look(), image, signal)]);
+
   // An unavailable region fails its own machines later. An unknown region is reported with the valid ones.
   return [...down]
     .filter(([, error]) => keyOf(error) === 'image')

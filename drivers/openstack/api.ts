@@ -6,12 +6,13 @@ import * as v from 'valibot';
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import type { RateLimiter } from '../../src/concurrency/rate-limit.ts';
-import { LOOK_RETRY, type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
+import { LOOK_RETRY, type RetryPolicy } from '../../src/concurrency/retry.ts';
 import { isConfidential } from '../../src/machines/option-effects.ts';
 import { contentOf, hasStatus, noResponseError, responseError, safeNames } from './errors.ts';
 import type { HttpResponse, Send } from './http.ts';
 import type { Session, Token } from './identity.ts';
 import { NoAnswer } from '../../src/http/send.ts';
+import { callRegion, type RegionApi } from '../../src/provision/region-calls.ts';
 
 /** Each service's possible catalog types and endpoint suffix. */
 const SERVICES = {
@@ -47,6 +48,7 @@ export interface RegionPorts {
   readonly limiter: RateLimiter;
   readonly pace: Pace;
   readonly retry: RetryPolicy;
+  readonly facts: RegionApi['options'];
   /** `public`, `internal` or `admin`. */
   readonly interface: string;
 }
@@ -92,8 +94,16 @@ export class OpenStackRegion {
 
   /** Makes a call that is safe to retry. Throws `BeltError`. */
   call(service: Service, method: string, path: string, request: Request, signal: AbortSignal): Promise<unknown> {
-    const { pace, retry: policy } = this.ports;
-    return withRetry(() => this.once(service, method, path, request, signal), signal, { pace, policy });
+    const { pace, retry: policy, session, facts } = this.ports;
+    const api: RegionApi = {
+      cloud: SERVICES[service].name,
+      region: this.name,
+      // An optional service can be down while the region's machines are fine.
+      options: service === 'nova' || service === 'neutron' ? facts : {},
+      login: (limit) => session.token(limit, policy),
+      ping: (limit) => this.once(service, 'GET', path, { query: { limit: '1' } }, limit),
+    };
+    return callRegion(api, (limit) => this.once(service, method, path, request, limit), signal, { pace, policy });
   }
 
   /** Like {@link call}, but parses the response. Throws `driver` if it does not match the schema. */

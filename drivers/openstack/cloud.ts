@@ -84,6 +84,7 @@ export class Cloud {
       limiter: new RateLimiter({ calls: limitOf(this.options.calls_per_second) }, this.pace),
       pace: this.pace,
       retry: CLOUD_RETRY,
+      facts: { ...this.options, region: this.access.region },
       interface: this.access.interface,
     });
     this.#opened.set(name, region);
@@ -107,9 +108,10 @@ export class Cloud {
     return askEach(names, REGION_CONCURRENCY, queryRegion, ({ code }) => code === 'driver_auth');
   }
 
-  /** Lists the tagged servers in all searched regions. A region that is down fails quickly. */
-  async listTagged(tag: string, signal: AbortSignal): Promise<Answers<RegionServer>> {
-    return this.queryRegions(await this.regionNames(signal), async (region) =>
+  /** Lists the tagged servers in all searched regions, or in those that a poll watches. A region that is down fails quickly. */
+  async listTagged(tag: string, signal: AbortSignal, watched?: readonly string[]): Promise<Answers<RegionServer>> {
+    for (const name of watched ?? []) this.options.outages?.end(name);
+    return this.queryRegions(watched ?? (await this.regionNames(signal)), async (region) =>
       (await serversIn(region.failFast(), tag, signal)).map((server) => ({ region, server })),
     );
   }

@@ -31,6 +31,7 @@ import { powerChange, removal, resizeChange } from './power.ts';
 import { removeCluster } from './remove.ts';
 import { RULE_LIMITS } from './rules.ts';
 import { clusterTag, MANAGED_TAG, orderTag } from './tags.ts';
+import { firstAnswer, regionalTypes } from '../../src/provision/regional-types.ts';
 
 /** How long the last servers requested by a crashed run may remain unlisted. */
 const LAG_MS = 3_000;
@@ -81,13 +82,16 @@ class OpenStackDriver implements Driver {
     regions: readonly string[],
     signal: AbortSignal,
   ): (readonly [string, () => Promise<unknown>])[] {
-    const region = this.#cloud.region(this.#cloud.access.region).failFast();
+    const inAny = (check: (region: OpenStackRegion) => Promise<unknown>) => () =>
+      firstAnswer([this.#cloud.access.region, ...regions], (name) => check(this.#cloud.region(name).failFast()));
     const { network } = this.#options;
     return [
       ['image', () => this.#requireImage(image, regions, signal)],
-      ...(network === undefined ? [] : [['network', () => findNetwork(region, 'network', network, signal)] as const]),
+      ...(network === undefined
+        ? []
+        : [['network', inAny((region) => findNetwork(region, 'network', network, signal))] as const]),
       ...(network === undefined || hasFloatingIps(this.#options)
-        ? [['external_network', () => findExternal(region, this.#options, signal)] as const]
+        ? [['external_network', inAny((region) => findExternal(region, this.#options, signal))] as const]
         : []),
     ];
   }
@@ -99,7 +103,9 @@ class OpenStackDriver implements Driver {
   async #requireImage(image: string | undefined, regions: readonly string[], signal: AbortSignal): Promise<void> {
     const defaultRegion = this.#cloud.access.region;
     if (image === undefined || regions.includes(defaultRegion))
-      await findImage(this.#cloud.region(defaultRegion).failFast(), image, signal);
+      await firstAnswer([defaultRegion, ...regions], (name) =>
+        findImage(this.#cloud.region(name).failFast(), image, signal),
+      );
     const others = regions.filter((name) => name !== defaultRegion);
     const { down } = await this.#cloud.queryRegions(others, async (one) => [
       await findImage(one.failFast(), image, signal),
@@ -108,8 +114,13 @@ class OpenStackDriver implements Driver {
     if (notFound !== undefined) throw notFound;
   }
 
-  async types(signal: AbortSignal): Promise<MachineType[]> {
-    const flavors = await flavorsOf(this.#cloud.region(this.#cloud.access.region).failFast(), signal);
+  types(signal: AbortSignal, regions?: readonly string[]): Promise<MachineType[]> {
+    const usual = [this.#cloud.access.region, ...(this.#options.regions ?? this.#options.recorded ?? [])];
+    return regionalTypes(usual, (region) => this.#typesIn(region, signal))(signal, regions);
+  }
+
+  async #typesIn(region: string, signal: AbortSignal): Promise<MachineType[]> {
+    const flavors = await flavorsOf(this.#cloud.region(region).failFast(), signal);
     return flavors
       .toSorted((a, b) => a.ram - b.ram || a.vcpus - b.vcpus || a.disk - b.disk)
       .map(({ name, ram, vcpus }) => {
@@ -150,10 +161,15 @@ class OpenStackDriver implements Driver {
     for (const creator of creators.values()) await creator.removeDuplicates();
   }
 
-  async list({ cluster, clusterId }: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
+  async list(
+    { cluster, clusterId }: ClusterTag | ClusterName,
+    signal: AbortSignal,
+    regions?: readonly string[],
+  ): Promise<Machine[]> {
     const { found, down } = await this.#cloud.listTagged(
       clusterId === null ? MANAGED_TAG : clusterTag(clusterId),
       signal,
+      regions,
     );
     const wanted = found.filter(({ server }) => clusterId !== null || server.metadata['belt.cluster'] === cluster);
     const machines = wanted.map((one) => this.#machine(one));

@@ -20,6 +20,7 @@ export function createFirewalls(options: OpenStackOptions, ports: OpenStackPorts
   const cloud = new Cloud(options, ports);
   return {
     limits: RULE_LIMITS,
+    checkRegion: ({ clusterId }, region, signal) => ownGroups(cloud.region(region).failFast(), clusterId, signal),
     async apply({ clusterId }, places, _recorded, signal) {
       if (!options.firewall) return [];
       const changes = [];

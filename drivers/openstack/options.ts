@@ -11,6 +11,7 @@ import {
   IMAGE_EFFECT,
 } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
+import type { RegionFacts } from '../../src/provision/outages.ts';
 
 const ShortString = v.pipe(v.string(), v.minLength(1, 'must not be empty'), v.maxLength(255));
 const Region = v.pipe(v.string(), v.regex(/^[A-Za-z0-9][A-Za-z0-9_.-]{0,254}$/, 'must be a region such as RegionOne'));
@@ -88,7 +89,7 @@ export const OpenStackOptions = v.strictObject({
   calls_per_second: v.optional(v.pipe(v.number(), v.minValue(0.1), v.maxValue(1000)), 20),
   concurrency: v.optional(count(1, 64), 8),
 });
-export type OpenStackOptions = v.InferOutput<typeof OpenStackOptions>;
+export type OpenStackOptions = v.InferOutput<typeof OpenStackOptions> & RegionFacts;
 
 /** Whether each machine gets a floating IP. */
 export const hasFloatingIps = ({ public_addresses: configured, network }: OpenStackOptions): boolean =>

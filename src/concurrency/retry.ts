@@ -14,7 +14,7 @@ export interface RetryPolicy {
   readonly capMs: number;
   /** All waits of one call together, milliseconds. */
   readonly budgetMs: number;
-  /** All waits for a cloud that fails or does not answer, milliseconds; throttling is waited for as the cloud says. */
+  /** The limit for an unavailable cloud, including the failed calls, ms. Throttling is waited for as the cloud says. */
   readonly downMs: number;
 }
 
@@ -78,7 +78,8 @@ export class Attempts {
   }
 
   /** Waits until the next try; false, and at once, where there shall be none. */
-  async another(error: BeltError, signal: AbortSignal): Promise<boolean> {
+  async another(error: BeltError, signal: AbortSignal, { tookMs = 0 } = {}): Promise<boolean> {
+    if (error.code === 'driver_unavailable') this.#spentMs += tookMs;
     const { pace = realPace, random = Math.random, policy = CLOUD_RETRY, onRetry } = this.#ports;
     const waitMs = nextWaitMs(policy, error, this.#attempt, this.#spentMs, random());
     if (waitMs === null) return false;
@@ -105,11 +106,18 @@ export async function withRetry<T>(
   ports: RetryPorts = {},
 ): Promise<T> {
   const attempts = new Attempts(ports);
+  const { pace = realPace } = ports;
   for (;;) {
+    const began = pace.now();
     try {
       return await call(attempts.attempt);
     } catch (error) {
-      if (!isBeltError(error) || signal.aborted || !(await attempts.another(error, signal))) throw error;
+      if (
+        !isBeltError(error) ||
+        signal.aborted ||
+        !(await attempts.another(error, signal, { tookMs: pace.now() - began }))
+      )
+        throw error;
     }
   }
 }

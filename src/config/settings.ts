@@ -346,6 +346,12 @@ export function unfitFor(driver: DriverBlock, key: string, value: unknown): stri
   return issue === undefined ? null : `${complaint(key, issue)} (driver ${driver.name})`;
 }
 
+/** Whether a stored top-level value may be meant for the configured driver, and `driver` is an additional one. */
+function isForAnotherDriver({ driver: chosen, top }: Settings, driver: string, value: Sourced): boolean {
+  const isAdditional = driver !== chosen || top.driver?.source.startsWith('--') === true;
+  return isAdditional && (value.fromFile === true || value.fromCluster === true);
+}
+
 /** The block of `driver` with the top-level keys that apply to it and its defaults. Throws `config`. */
 export function driverOptions(settings: Settings, driver: DriverBlock): Record<string, unknown> {
   const input: Record<string, unknown> = {};
@@ -354,6 +360,7 @@ export function driverOptions(settings: Settings, driver: DriverBlock): Record<s
     const sourced = inForce(settings, driver.name, key);
     if (sourced === undefined) continue;
     const why = sourced === settings.top[key as TopLevelKey] ? unfitFor(driver, key, sourced.value) : null;
+    if (why !== null && key === 'region' && isForAnotherDriver(settings, driver.name, sourced)) continue;
     if (why !== null) unfit.push({ place: sourced.source, message: `${key}: ${why}` });
     input[key] = forDriver(key, sourced.value);
   }

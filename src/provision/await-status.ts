@@ -121,10 +121,12 @@ function late(name: string, { wanted, timeoutMs }: AwaitOptions, cause: unknown)
 async function listAll({
   driver,
   tag,
+  known,
   signal,
 }: AwaitOptions): Promise<{ machines: readonly Machine[]; isWhole: boolean }> {
+  const regions = known && [...new Set(known.map(({ region }) => region))];
   try {
-    return { machines: await driver.list(tag, signal), isWhole: true };
+    return { machines: await driver.list(tag, signal, regions), isWhole: true };
   } catch (error) {
     if (error instanceof ListedInPart) return { machines: error.machines, isWhole: false };
     throw error;

@@ -130,8 +130,8 @@ export interface Driver {
    * is well.
    */
   validate(signal: AbortSignal, image?: string, regions?: readonly string[]): Promise<Problem[]>;
-  /** The types on offer, cheapest first among equals; a cloud that is down is not waited for. */
-  types(signal: AbortSignal): Promise<MachineType[]>;
+  /** The types on offer in `regions`, cheapest first among equals; a cloud that is down is not waited for. */
+  types(signal: AbortSignal, regions?: readonly string[]): Promise<MachineType[]>;
   /**
    * Makes the machines of the order in the cloud's own batches and yields each as soon as its id is known (status may
    * be `new`), under a name that  no later list changes. Machines of this order id that exist already are yielded and
@@ -142,9 +142,10 @@ export interface Driver {
   create(order: CreateOrder, signal: AbortSignal): AsyncIterable<Created>;
   /**
    * Every machine of the cluster, in one sweep of each account and region, destroyed ones left out; of all clusters of
-   * a name where no id is given. Throws {@link ListedInPart} where only some regions answer.
+   * a name where no id is given. Throws {@link ListedInPart} where only some regions answer. A poll passes the
+   * `regions` that it watches, and the result may then lack the machines of other regions.
    */
-  list(cluster: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]>;
+  list(cluster: ClusterTag | ClusterName, signal: AbortSignal, regions?: readonly string[]): Promise<Machine[]>;
   /**
    * The machine as the configuration describes it now, for a driver whose machines the user lists: login, port and
    * address may have been corrected since. Dials nothing.

@@ -92,6 +92,8 @@ export interface RuleChange {
 
 export interface Firewalls {
   readonly limits: RuleLimits;
+  /** Rejects within seconds if a region is down. A driver that has this gets one `apply` for each region. */
+  checkRegion?(cluster: ClusterTag, region: string, signal: AbortSignal): Promise<unknown>;
   /**
    * Applies the planned rules, adding before removing. Removes only belt's own: those with a mark or, if the cloud has
    * no marks, those `recorded` (`tcp 80 0.0.0.0/0`) by earlier plans.

@@ -17,11 +17,11 @@ export function checkedDriver(driver: Driver): Driver {
     abilities: driver.abilities,
     validate: (signal, image, regions) => driver.validate(signal, image, regions),
     verifyWrite: async (machine, cluster, signal) => driver.verifyWrite?.(machine, cluster, signal),
-    types: (signal) => driver.types(signal),
+    types: (signal, regions) => driver.types(signal, regions),
     create: (order, signal) => checkedCreate(driver, order, signal),
-    list: async (cluster, signal) => {
+    list: async (cluster, signal, regions) => {
       try {
-        return (await driver.list(cluster, signal)).map(checkedMachine);
+        return (await driver.list(cluster, signal, regions)).map(checkedMachine);
       } catch (error) {
         if (error instanceof ListedInPart) throw new ListedInPart(error.machines.map(checkedMachine), error.regions);
         throw error;

@@ -13,16 +13,6 @@ const SKIP_FACTOR = 4;
 /** Failures that are faster than this cost too little to skip the provider, ms. */
 const SLOW_MS = 2_000;
 
-interface Failure {
-  readonly error: BeltError;
-  /** Monotonic time, ms. */
-  readonly until: number;
-}
-
-/** By environment, which all workspaces of a command share, and then by cluster and driver. */
-const FAILURES = new WeakMap<object, Map<string, Failure>>();
-const keyOf = (ws: WorkspaceView, driver: string): string => `${ws.home.folder} ${ws.clusterName} ${driver}`;
-
 /** Whether the error comes from a provider or its credentials, and not from an interruption or a missing consent. */
 export const isProviderError = (error: unknown): error is BeltError =>
   isBeltError(error) &&
@@ -38,8 +28,14 @@ export function spansProviders(ws: WorkspaceView): boolean {
 
 /** Makes {@link queryProvider} reject with `error` for `forMs`, without calling the provider. */
 export function skipProvider(ws: WorkspaceView, driver: string, error: BeltError, forMs: number): void {
-  const failures = FAILURES.get(ws.ports.env) ?? new Map<string, Failure>();
-  FAILURES.set(ws.ports.env, failures.set(keyOf(ws, driver), { error, until: performance.now() + forMs }));
+  ws.outages(driver).add(null, error, forMs);
+}
+
+interface QueryOptions {
+  readonly signal?: AbortSignal;
+  readonly leastMs?: number;
+  /** The only region that the query concerns. Its failure says nothing about the others. */
+  readonly region?: string | null;
 }
 
 /** Runs idempotent calls with a time limit. Rejects with `driver_unavailable` when the limit is reached. */
@@ -47,13 +43,13 @@ export async function queryProvider<T>(
   ws: WorkspaceView,
   driver: string,
   query: (signal: AbortSignal) => Promise<T>,
-  { signal = ws.signal, leastMs = QUERY_MS.least }: { readonly signal?: AbortSignal; readonly leastMs?: number } = {},
+  { signal = ws.signal, leastMs = QUERY_MS.least, region = null }: QueryOptions = {},
 ): Promise<T> {
   // Existing hosts have no API, and generic.timeout limits the probe of each.
   if (driver === 'generic') return query(signal);
   const began = performance.now();
-  const recent = FAILURES.get(ws.ports.env)?.get(keyOf(ws, driver));
-  if (recent !== undefined && began < recent.until) throw recent.error;
+  const recent = ws.outages(driver).of(null);
+  if (recent !== undefined) throw recent;
   const machines = clusterExists(ws.home, ws.clusterName) ? Object.keys(ws.cluster().state.machines).length : 0;
   const limitMs = leastMs + machines * QUERY_MS.each;
   const limit = within(limitMs, signal);
@@ -66,7 +62,7 @@ export async function queryProvider<T>(
       : cause;
     const tookMs = performance.now() - began;
     if (isBeltError(error, 'driver_unavailable') && tookMs > SLOW_MS)
-      skipProvider(ws, driver, error, tookMs * SKIP_FACTOR);
+      ws.outages(driver).add(region, error, tookMs * SKIP_FACTOR);
     throw error;
   }
 }

@@ -44,6 +44,7 @@ import type { Grant } from '../planning/tokens/grant.ts';
 import { UnsavedChanges } from './inventory/unsaved.ts';
 import type { RemotePorts } from './remote-ports.ts';
 import { RecentAnswers } from './inventory/recent.ts';
+import { type Outages, outagesIn } from '../provision/outages.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports extends RemotePorts {
@@ -356,8 +357,14 @@ export class Workspace {
     const options = await this.driverOptions(name, settings);
     const block = await findDriver(name, this.ports.env)?.block();
     if (block !== undefined) await (await import('./consent.ts')).requireConsent(this, settings, block);
-    if (!clusterExists(this.home, this.clusterName)) return options;
-    return withRecordedRegions(options, name, this.cluster().state);
+    const outages = this.outages(name);
+    if (!clusterExists(this.home, this.clusterName)) return { ...options, outages };
+    return { ...withRecordedRegions(options, name, this.cluster().state), outages };
+  }
+
+  /** The recent failures of a provider and its regions. */
+  outages(driver: string): Outages {
+    return outagesIn(this.ports.env, `${this.home.folder} ${this.clusterName} ${driver}`);
   }
 
   /** Whether the list of the driver of this name may lack, for a while, what was made. */

@@ -25,6 +25,8 @@ export type FaultKind =
   | { readonly kind: 'lost-reply' }
   /** Close the connection before anything is done. */
   | { readonly kind: 'refused' }
+  /** Accept the request, do nothing, and never answer. */
+  | { readonly kind: 'hang' }
   /** Do what is asked, answer `delayMs` (real milliseconds) later. */
   | { readonly kind: 'slow'; readonly delayMs: number }
   /** Do what is asked and answer 200 with text that is no document of the API. */

@@ -84,6 +84,7 @@ async function serve(
   calls.set(name, (calls.get(name) ?? 0) + 1);
   const fault = faults.take(request);
   if (fault?.kind === 'refused') return void req.socket.destroy();
+  if (fault?.kind === 'hang') return;
   if (fault?.kind === 'answer')
     return answer(res, { status: fault.status, headers: fault.headers ?? {}, body: fault.body ?? '' });
   const reply = await handle(service, request);

@@ -15,6 +15,7 @@ import { probe } from './probe.ts';
 import type { Scenario } from './scenarios.ts';
 import { BELT, type LabSession } from './session.ts';
 import { OPERATOR, OUTSIDER } from './model.ts';
+import { loseRegion } from './region-scenario.ts';
 
 const WORKERS = ['node1', 'node2'];
 
@@ -53,6 +54,7 @@ const SCENARIO_STEPS = {
   'kill the leader': killLeader,
   'replace a manager': replaceManager,
   rebuilt: rebuild,
+  'a region lost': loseRegion,
   'everything lost': loseEverything,
   'everything and the folder lost': loseFolder,
   'the managers lost': loseManagers,

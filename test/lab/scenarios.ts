@@ -102,6 +102,15 @@ export const SCENARIOS = {
     port: null,
     open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
   },
+  'region-down': {
+    description: 'two regions of EC2; the configured one is lost with its API, and takes the quorum with it',
+    create: [`create 2gb mg0 node1 --region ${REGIONS[1]}`, `create 2gb mg1 --region ${REGIONS[0]}`],
+    topology: '2/2',
+    workers: ['node1'],
+    extraSteps: ['a region lost'],
+    port: null,
+    open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
+  },
   regions: {
     description: 'three regions of DigitalOcean, connected by a mesh',
     create: ["create 2gb 'mg[0:2]' 'node[1:2]' --region sgp1,nyc3,fra1"],
@@ -343,6 +352,11 @@ async function openEc2(
         if (tags.get('Name') === name) cloud.setState('terminated', id);
     },
     enforce: (policy) => void (cloud.fake.settings.policy = JSON.parse(policy)),
+    hangRegion: (region) => {
+      cloud.fake.faults.clear();
+      const on = ({ headers }) => headers.authorization.includes(`/${region}/`);
+      if (region !== null) cloud.fake.faults.add({ kind: 'hang', on, times: Number.POSITIVE_INFINITY });
+    },
     closePort: (port) => cloud.closePort(port),
     setState: (to, only) => cloud.setState(to, only),
     close: () => cloud.fake.close(),

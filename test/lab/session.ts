@@ -26,6 +26,8 @@ export interface CloudSetup {
   readonly setState?: (to: 'running' | 'stopped' | 'terminated', only?: string) => void;
   /** Destroys the machine of this name at the cloud's console. */
   readonly destroy?: (name: string) => void;
+  /** Makes a region's API hang, or with null ends the outage. */
+  readonly hangRegion?: (region: string | null) => void;
   /** From now on the cloud allows only what this output of `belt keep --policy` grants. */
   readonly enforce?: (policy: string) => void;
   /** Stops the cloud's API server. */

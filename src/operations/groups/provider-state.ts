@@ -10,6 +10,7 @@ import { applyAvailableRules, planCluster } from '../../workspace/network/networ
 import { spansProviders } from '../../workspace/provider-outage.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { nameOfDown } from '../../planning/machines/fleet.ts';
 
 const Stored = v.object({
   outages: v.record(v.string(), v.nullable(v.number())),
@@ -61,11 +62,11 @@ export async function catchUpFirewalls(ws: Workspace, { voters, members }: Obser
   const { failures } = await ws.change(async ({ store }) =>
     applyAvailableRules(ws, store, await planCluster(ws, store.state, { joining, managers: voters })),
   );
-  if (failures.size === 0)
+  if (failures.length === 0)
     await withSwarm(ws, ws.cluster(), (swarm) => record.update(swarm, (stored) => ({ ...stored, firewalls })));
-  return [...failures].map(([driver, { message }]) => ({
+  return failures.map((failure) => ({
     group: null,
-    why: `Failed to update the firewall on ${driver}: ${message}`,
+    why: `Failed to update the firewall on ${nameOfDown(failure)}: ${failure.error.message}`,
     forMs: null,
     next: 'belt network apply',
   }));

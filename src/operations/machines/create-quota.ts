@@ -14,14 +14,15 @@ const QUOTA_TIMEOUT_MS = 5_000;
 /** Warns if no machine is large enough to manage a cluster of this size. `known` lists the existing machines. */
 export async function warnAboutScale(
   ws: WorkspaceView,
-  { driver, vcpus, names }: ResolvedRequest,
+  { driver, vcpus, names, ask }: ResolvedRequest,
   known: readonly Machine[],
 ): Promise<void> {
   const others = known.filter(({ name }) => !names.includes(name));
   const nodes = others.length + names.length;
   // Machines of `local` have no engines to manage.
   if (vcpus === null || driver.name === 'local' || smallestManager(nodes, [vcpus]) === null) return;
-  const types = new Map((await driver.types(ws.signal)).map((type) => [type.name, type.vcpus]));
+  const regions = ask.machines.map(({ region }) => region);
+  const types = new Map((await driver.types(ws.signal, regions)).map((type) => [type.name, type.vcpus]));
   const warning = smallestManager(nodes, [vcpus, ...others.flatMap(({ size }) => types.get(size) ?? [])]);
   if (warning !== null) ws.tell('manager_small', warning);
 }

@@ -117,7 +117,7 @@ export async function resolveCreateRequests(
       problems.filter((problem) => !tolerated.includes(problem)),
     );
     errors.throwAll();
-    return (await driver.types(ctx.signal)).map((type) =>
+    return (await driver.types(ctx.signal, regions)).map((type) =>
       args.spot && type.isOnDemandOnly ? { ...type, isClosed: true } : type,
     );
   });
@@ -141,7 +141,7 @@ export async function resolveCreateRequests(
     withdrawn.push(error.message);
     return image;
   });
-  const followsStock = types.some(({ soldOutIn }) => soldOutIn !== undefined);
+  const followsStock = types.some(({ soldOutIn, dependsOnRegions }) => soldOutIn !== undefined || dependsOnRegions);
   const shared = { names, timeoutMs, driver, settings, options, followsStock };
   return resolved.map(({ wanted, noSize, size }) => {
     const type = types.find((one) => one.name === size.type);
@@ -166,7 +166,7 @@ async function cloudProblems(
 ): Promise<Problem[]> {
   if (image?.includes('@') !== true) return driver.validate(ctx.signal, image ?? undefined, regions);
   // A snapshot is looked up later among the cluster's snapshots. The driver's image is not used in that case.
-  return (await driver.validate(ctx.signal)).filter(({ key }) => key !== 'image');
+  return (await driver.validate(ctx.signal, undefined, regions)).filter(({ key }) => key !== 'image');
 }
 
 /** Throws `usage` if no driver is named and all machines use a non-default one, which new ones might not reach. */

@@ -21,7 +21,7 @@ export async function listSizes(
   spot: boolean,
 ): Promise<SizeRow[]> {
   const driver = await ws.driver();
-  const types = await driver.types(ws.signal);
+  const types = await driver.types(ws.signal, regions);
   const settings = await ws.settings();
   const options = await ws.driverOptions(driver.name, settings);
   // Where types and prices differ by region, the list shows what a create in the configured regions would get.

@@ -140,7 +140,17 @@ export async function resizeMachines(
   await requireAbility(ws, machines, 'resize', 'Create new machines of the other size instead.');
   const types = new Map<string, string>();
   for (const [name, group] of Map.groupBy(machines, ({ driver }) => driver)) {
-    types.set(name, resolveResize(await (await ws.driver(name)).types(ws.signal), size, group).type);
+    types.set(
+      name,
+      resolveResize(
+        await (await ws.driver(name)).types(
+          ws.signal,
+          group.map(({ region }) => region),
+        ),
+        size,
+        group,
+      ).type,
+    );
   }
   const operation = async (open: LockedCluster): Promise<Outcome[]> => {
     await guardQuorum(ws, cluster, names, 'resize', force);

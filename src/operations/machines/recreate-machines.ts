@@ -39,15 +39,16 @@ export interface Recreation {
   readonly existing: readonly Machine[];
   /** Names in the local state that no cloud lists any more. */
   readonly gone: readonly string[];
-  /** Nodes that the recovery leaves out, because their provider is unavailable. */
+  /** Nodes that the recovery leaves out, because their provider or region is unavailable. */
   readonly skipped: readonly string[];
   readonly fleet: MachineFleet;
 }
 
-/** The nodes on unavailable providers. Warns if there are any. */
+/** The nodes on unavailable providers or in unavailable regions. Warns if there are any. */
 function skippedNodes(ws: Workspace, { agents: { nodes } }: FormerMachines, down: readonly Down[]): string[] {
   const skipped = nodes.filter(({ driver, region }) => isDown(down, { driver: driver ?? '', region: region ?? '' }));
-  if (skipped.length === 0) return [];
+  // If everything is down, the attempt to create a machine reports the cause.
+  if (skipped.length === 0 || skipped.length === nodes.length) return [];
   const [providers, names] = [down.map(nameOfDown).join(', '), skipped.map(({ name }) => name)];
   ws.tell('driver_silent', `Not recreating ${compressNames(names)}, because ${providers} is unavailable`);
   return names;
@@ -72,7 +73,7 @@ export async function planRecreation(
   const drivers = [...new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []))];
   const fleet = await requireFleet(drivers.length > 1 ? ws.with({ drivers }) : ws);
   const { machines, missing, down } = fleet;
-  const skipped = drivers.length > 1 ? skippedNodes(ws, backup, down) : [];
+  const skipped = skippedNodes(ws, backup, down);
   const takenAt = Date.parse(backup.agents.takenAt);
   // Only a machine that was just created may be missing from a cloud's listing.
   const mayAppear = (one: Machine): boolean =>
@@ -101,9 +102,9 @@ export async function planRecreation(
   return { batches, existing, gone, skipped, fleet };
 }
 
-/** Opens the firewalls. One unavailable provider of several only causes a warning, because it may be the disaster. */
+/** Opens the firewalls. An unavailable provider or region only causes a warning, because it may be the disaster. */
 export async function openRecoveryPaths(ws: Workspace, store: StateStore, roles: PlannedRoles): Promise<void> {
-  await openPaths(ws.with({ drivers: driversInPlay(store.state) }), store, roles);
+  await openPaths(ws.with({ drivers: driversInPlay(store.state) }), store, roles, { isRecovery: true });
 }
 
 /** The names of the machines to create. */
@@ -194,8 +195,9 @@ export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise
   const settings = await ws.settings();
   const driver = await ws.driver(name);
   const options = await ws.driverOptions(name, settings);
-  const types = await driver.types(ws.signal);
-  const size = resolveSize(types, sizeName, [...new Set(machines.map(({ region }) => region))]);
+  const regions = [...new Set(machines.map(({ region }) => region))];
+  const types = await driver.types(ws.signal, regions);
+  const size = resolveSize(types, sizeName, regions);
   const { vcpus = null, isArm, rejectsSnapshots } = types.find((type) => type.name === size.type) ?? {};
   // The image of a machine without a record is unknown, so use the configured one.
   const chosen = image ?? (await imageOf(ws, name, topInForce(settings, name, 'image') ?? null, machines));

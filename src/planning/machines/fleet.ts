@@ -36,7 +36,10 @@ export interface MachineFleet {
 }
 
 /** Whether nothing is known now of what stands there. */
-export function isDown(down: readonly Down[], place: { readonly driver: string; readonly region: string }): boolean {
+export function isDown(
+  down: readonly Pick<Down, 'driver' | 'region'>[],
+  place: { readonly driver: string; readonly region: string },
+): boolean {
   return down.some(({ driver, region }) => driver === place.driver && (region === null || region === place.region));
 }
 

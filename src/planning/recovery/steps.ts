@@ -17,7 +17,7 @@ export function rebuildSteps(plan: RebuildPlan, { successors, recreated }: Repla
   if (!plan.reform && [rejoin, gone, successors, recreated].every(({ length }) => length === 0)) return [];
   const managed = new Set(namesOf(survivor.raft.members.filter(({ voter }) => voter)));
   const survivors = plan.survivors.map(({ machine }) => machine);
-  const list = begin(seen).add('open', [...new Set([...successors, ...survivors])], OPEN);
+  const list = begin(seen);
   if (plan.reform)
     list.add(
       'rebuild',
@@ -29,7 +29,9 @@ export function rebuildSteps(plan: RebuildPlan, { successors, recreated }: Repla
   const back = `reconnect to ${survivor.machine}`;
   const instead = 'replaces a lost manager';
   const workers = rejoin.filter((name) => !managed.has(name));
+  // The firewalls follow the rebuild, so that the quorum does not wait for a cloud's API.
   return list
+    .add('open', [...new Set([...successors, ...survivors])], OPEN)
     .add('forget', gone, 'the machine no longer exists', { loses: gone })
     .add('rejoin', managers, back, { as: 'manager', gains: managers })
     .add('rejoin', workers, back)

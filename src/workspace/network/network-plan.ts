@@ -23,6 +23,7 @@ import { requireConfiguredPort } from './data-path-port.ts';
 import { isProviderError, queryProvider, spansProviders } from '../provider-outage.ts';
 import { openSources, SOURCES_FACT } from '../../planning/invitations/invitation.ts';
 import { readFactsCache } from '../facts/cache.ts';
+import { type Down, isDown, nameOfDown } from '../../planning/machines/fleet.ts';
 
 /** The roles that the cluster will have after the operation. */
 export interface PlannedRoles {
@@ -45,8 +46,8 @@ export interface ClusterPlan {
   readonly machines: readonly Machine[];
   /** The firewalls that belt manages, by driver. */
   readonly firewalls: ReadonlyMap<string, Firewalls>;
-  /** The drivers of the machines whose roles change. Empty if the operation concerns the whole cluster. */
-  readonly involved: ReadonlySet<string>;
+  /** The machines whose roles change. Empty if the operation concerns the whole cluster. */
+  readonly involved: readonly Machine[];
 }
 
 /** The clouds whose firewalls belt manages, with their allowed sources and rule limits. */
@@ -108,7 +109,7 @@ export async function planCluster(
     ...all.refusals.filter(({ code }) => code === 'rule_limit'),
   ];
   const changing = new Set([...leaving, ...(roles.managers ?? []), ...(roles.joining ?? [])]);
-  const involved = new Set(machines.filter(({ name }) => changing.has(name)).map(({ driver }) => driver));
+  const involved = machines.filter(({ name }) => changing.has(name));
   return { plan: { ...all, refusals }, why, places, machines, firewalls, involved };
 }
 
@@ -128,10 +129,15 @@ export async function planPaths(ctx: WorkspaceView, store: StateStore, roles: Pl
 }
 
 /** Refuses machines without a network path, then applies firewall rules, if any, before agents or engines connect. */
-export async function openPaths(ctx: WorkspaceView, store: StateStore, roles: PlannedRoles): Promise<RuleChange[]> {
+export async function openPaths(
+  ctx: WorkspaceView,
+  store: StateStore,
+  roles: PlannedRoles,
+  options?: RuleOptions,
+): Promise<RuleChange[]> {
   const planned = await planCluster(ctx, store.state, roles);
   refusePlan(planned.plan);
-  return applyRules(ctx, store, planned);
+  return applyRules(ctx, store, planned, options);
 }
 
 /** Like {@link openPaths}, for a command that holds no lock. Takes the lock only if there are rules to change. */
@@ -168,60 +174,98 @@ export async function recordRules(store: StateStore, { networks }: NetworkPlan):
 /** The time limit for one provider's rules in a cluster with several providers, ms. */
 const RULES_MS = 120_000;
 
-const isUninvolved = (involved: ClusterPlan['involved'], driver: string): boolean =>
-  involved.size > 0 && !involved.has(driver);
+interface RuleOptions {
+  /** Every outage is only a warning. */
+  readonly isRecovery?: boolean;
+}
+
+type Scope = Pick<Down, 'driver' | 'region'>;
+
+/** Whether the operation continues if this provider or region is unavailable. */
+const isOptional = ({ involved }: ClusterPlan, scope: Scope, { isRecovery = false }: RuleOptions): boolean =>
+  isRecovery || (involved.length > 0 && !involved.some((machine) => isDown([scope], machine)));
 
 /**
  * Applies the planned firewall rules, and records those for service ports. An operation on groups with several
  * providers only warns if one of them fails, because its later rounds repeat the update. Other operations only warn
- * about the outage of a provider that has none of their machines.
+ * about the outage of a provider or region that has none of their machines.
  */
-export async function applyRules(ctx: WorkspaceView, store: StateStore, planned: ClusterPlan): Promise<RuleChange[]> {
-  const { changes, failures } = await applyAvailableRules(ctx, store, planned);
-  for (const [driver, error] of failures) {
-    const isOutageElsewhere = error.code === 'driver_unavailable' && isUninvolved(planned.involved, driver);
-    if (!spansProviders(ctx) && !isOutageElsewhere) throw error;
-    ctx.tell(
-      'driver_silent',
-      `Failed to update the firewall on ${driver}, so it may block new nodes until belt network apply succeeds: ${error.message}`,
-    );
+export async function applyRules(
+  ctx: WorkspaceView,
+  store: StateStore,
+  planned: ClusterPlan,
+  options: RuleOptions = {},
+): Promise<RuleChange[]> {
+  const { changes, failures } = await applyAvailableRules(ctx, store, planned, options);
+  for (const failure of failures) {
+    const { error } = failure;
+    if (!spansProviders(ctx) && !(error.code === 'driver_unavailable' && isOptional(planned, failure, options)))
+      throw firewallError(failure);
+    warnAboutFirewall(ctx, `on ${nameOfDown(failure)}`, error);
   }
   return changes;
 }
 
-/** Applies the rules on every provider that accepts them, and returns the errors of the others by driver. */
+function firewallError(failure: Down): BeltError {
+  const { error } = failure;
+  if (error.code !== 'driver_unavailable') return error;
+  const message = `Failed to update the firewall on ${nameOfDown(failure)}: ${error.message}`;
+  return new BeltError(error.code, message, { cause: error, hint: error.hint ?? { rerun: true } });
+}
+
+export function warnAboutFirewall(ctx: WorkspaceView, where: string, { message }: BeltError): void {
+  ctx.tell(
+    'driver_silent',
+    `Failed to update the firewall ${where}, so it may block new nodes until belt network apply succeeds: ${message}`,
+  );
+}
+
+/** Applies the rules in every provider and region that accepts them, and returns the failures of the others. */
 export async function applyAvailableRules(
   ctx: WorkspaceView,
   store: StateStore,
-  { plan, machines, places, firewalls, involved }: ClusterPlan,
-): Promise<{ readonly changes: RuleChange[]; readonly failures: ReadonlyMap<string, BeltError> }> {
+  planned: ClusterPlan,
+  options: RuleOptions = {},
+): Promise<{ readonly changes: RuleChange[]; readonly failures: readonly Down[] }> {
   const changes: RuleChange[] = [];
-  const failures = new Map<string, BeltError>();
-  if (firewalls.size === 0) return { changes, failures };
+  const failures: Down[] = [];
+  if (planned.firewalls.size === 0) return { changes, failures };
   await requireConfiguredPort(ctx);
   const { tag } = ctx.cluster();
-  const opened = await recordRules(store, plan);
+  const opened = await recordRules(store, planned.plan);
   const both = store.state.openedRules;
   const open = await openNodes(ctx, store);
-  for (const [driver, client] of firewalls) {
-    const planned = placesFor(driver, { plan, machines, places }, open);
-    const apply = (signal: AbortSignal) => client.apply(tag, planned, both, signal);
-    const isOptional = spansProviders(ctx) || isUninvolved(involved, driver);
-    try {
-      changes.push(
-        ...(await (isOptional ? queryProvider(ctx, driver, apply, { leastMs: RULES_MS }) : apply(ctx.signal))),
-      );
-    } catch (error) {
-      if (!isProviderError(error) || ctx.signal.aborted) throw error;
-      failures.set(driver, error);
+
+  const applyIn = async (client: Firewalls, scope: Scope, places: PlannedPlace[]): Promise<RuleChange[]> => {
+    const apply = (signal: AbortSignal): Promise<RuleChange[]> => client.apply(tag, places, both, signal);
+    const maySkip = spansProviders(ctx) || isOptional(planned, scope, options);
+    const hasOtherRegions = planned.machines.some((machine) => !isDown([scope], machine));
+    if (scope.region !== null && (maySkip || hasOtherRegions))
+      await client.checkRegion?.(tag, scope.region, ctx.signal);
+    if (!maySkip) return apply(ctx.signal);
+    return queryProvider(ctx, scope.driver, apply, { leastMs: RULES_MS, region: scope.region });
+  };
+  for (const [driver, client] of planned.firewalls) {
+    for (const [region, places] of byRegion(client, placesFor(driver, planned, open))) {
+      try {
+        changes.push(...(await applyIn(client, { driver, region }, places)));
+      } catch (error) {
+        if (!isProviderError(error) || ctx.signal.aborted) throw error;
+        failures.push({ driver, region, error });
+      }
     }
   }
-  if (failures.size === 0 && opened.length < both.length)
+
+  if (failures.length === 0 && opened.length < both.length)
     await store.change((state) => {
       state.openedRules = opened;
     });
   return { changes, failures };
 }
+
+/** The places of each `apply`. The key is null for a cloud whose firewalls span its regions. */
+const byRegion = (client: Firewalls, places: PlannedPlace[]): Map<string | null, PlannedPlace[]> =>
+  client.checkRegion === undefined ? new Map([[null, places]]) : Map.groupBy(places, ({ region }) => region);
 
 /** A driver's networks and their members. `open` names the nodes that have service ports open. */
 function placesFor(

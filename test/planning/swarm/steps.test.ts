@@ -85,8 +85,8 @@ describe('plans', () => {
     } as unknown as RebuildPlan;
     const steps = rebuildSteps(plan, { successors: ['m5'], recreated: ['m2'] }, lost);
     expect(summarize(steps)).toEqual([
-      'open: m5 m1',
       'rebuild as manager: m1',
+      'open: m5 m1',
       'forget: m2 m3 m4',
       'rejoin as manager: m0',
       'rejoin: w0',

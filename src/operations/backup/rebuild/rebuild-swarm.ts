@@ -43,6 +43,8 @@ import { quoted } from '../../../hint.ts';
 import { runPlan } from '../../../workspace/run-plan.ts';
 import { endWithPreview } from '../../preview.ts';
 import { type DockerLossCheck, dockerLossCheck } from './docker-loss.ts';
+import { isProviderError } from '../../../workspace/provider-outage.ts';
+import { warnAboutFirewall } from '../../../workspace/network/network-plan.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
 const POLL = { everyMs: 500, maxAttempts: 6 } as const;
@@ -114,7 +116,13 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
       const context = { ...recovery.context, takesWorkers: request.allowSplitBrain === true };
       const job = new RebuildWork(plan);
       const actions: Actions = {
-        open: async ({ on }) => void (await openRecoveryPaths(ws, store, { managers: on })),
+        open: ({ on }) =>
+          openRecoveryPaths(ws, store, { managers: on }).catch((error: unknown) => {
+            // The survivors have their rules, so not even missing credentials may stop their recovery.
+            const isForSurvivors = on.every((name) => plan.survivors.some(({ machine }) => machine === name));
+            if (!isForSurvivors || !isProviderError(error)) throw error;
+            warnAboutFirewall(ws, 'of the cluster', error);
+          }),
         ...job.actions(context),
       };
       await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));

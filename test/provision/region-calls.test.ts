@@ -1,0 +1,76 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+
+import { realPace } from '../../src/concurrency/clock.ts';
+import { CLOUD_RETRY, LOOK_RETRY, withRetry } from '../../src/concurrency/retry.ts';
+import { BeltError } from '../../src/errors.ts';
+import { Outages } from '../../src/provision/outages.ts';
+import { callRegion } from '../../src/provision/region-calls.ts';
+import { regionalTypes } from '../../src/provision/regional-types.ts';
+import { resolveSize } from '../../src/provision/sizes.ts';
+
+const { signal } = new AbortController();
+const hang = () => new Promise(() => undefined);
+const refuse = () => Promise.reject(new BeltError('driver_unavailable', 'status 503'));
+const answerAfter = (ms) => () => realPace.sleep(ms, signal).then(() => 'answer');
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** The result or the error's message, and the virtual seconds until then. */
+async function settle(promise) {
+  const began = Date.now();
+  const ended = promise.catch(({ message }) => message).then((result) => [result, (Date.now() - began) / 1000]);
+  await vi.runAllTimersAsync();
+  return ended;
+}
+
+function regionOf(region, more) {
+  const api = { cloud: 'EC2', region, options: { recorded: ['used'], outages: new Outages() }, ping: hang, ...more };
+  return (call, policy = LOOK_RETRY) => settle(callRegion(api, call, signal, { policy }));
+}
+
+test.each([
+  ['used', 10],
+  ['unused', 4],
+])('waits once for a hanging %s region, and asks it again later', async (region, seconds) => {
+  const ask = regionOf(region);
+  const message = `EC2 in ${region} did not respond within ${seconds}s`;
+  expect(await ask(hang)).toEqual([message, seconds]);
+  expect(await ask(hang, CLOUD_RETRY)).toEqual([message, 0]);
+
+  await vi.advanceTimersByTimeAsync(120_000);
+  expect(await ask(answerAfter(0))).toEqual(['answer', 0]);
+});
+
+test('retries no call to a region that has refused, until it answers one', async () => {
+  const ask = regionOf('used');
+  await ask(refuse);
+  expect(await ask(refuse, CLOUD_RETRY)).toEqual(['status 503', 0]);
+  expect(await ask(answerAfter(0))).toEqual(['answer', 0]);
+  expect((await ask(refuse))[1]).toBeGreaterThan(0);
+});
+
+test.each([
+  ['a long page', { ping: answerAfter(100) }],
+  ['a slow login', { login: answerAfter(35_000) }],
+])('%s is no outage', async (_, more) => {
+  expect(await regionOf('used', more)(answerAfter(40_000))).toEqual(['answer', 40]);
+});
+
+test("a retry's time limit includes the failed calls", async () => {
+  const timeOut = () => answerAfter(60_000)().then(refuse);
+  expect(await settle(withRetry(timeOut, signal, { policy: LOOK_RETRY }))).toEqual(['status 503', 60]);
+});
+
+test('a size resolves to a type that every requested region offers, without the default region', async () => {
+  const type = (name, memoryMb) => ({ name, memoryMb, vcpus: 1, pricePerHour: null, regions: null });
+  const tables = { east: [type('tiny', 512), type('small', 1024)], north: [type('small', 1024)] };
+  const types = regionalTypes(['home'], async (region) => tables[region] ?? refuse());
+  const sizeIn = async (...regions) => resolveSize(await types(signal, regions), '512mb', regions).type;
+
+  expect([await sizeIn('east'), await sizeIn('east', 'north'), await sizeIn('down', 'east')]).toEqual([
+    'tiny',
+    'small',
+    'tiny',
+  ]);
+});
