@@ -78,7 +78,11 @@ describe.skipIf(skipReason !== null)("a swarm whose second manager has ended Doc
     await site.user.tried(`swarm add --manager --yes ${site.login('second')}`);
     await until('Docker has no leader', 120_000, () => site.on('spare', '! timeout 10 docker node ls && echo lost'));
     site.user.program = BELT;
-    await site.user.belt('swarm lead second');
+    // The transfer succeeds, but the command then fails to read Docker's leader.
+    await site.user.tried('swarm lead second');
+    expect(await site.user.nodes()).toContainEqual(
+      expect.objectContaining({ name: 'second', managerStatus: 'leader' }),
+    );
 
     const refused = await site.user.tried('swarm rebuild --from second --yes');
     expect(refused).toMatchObject({ code: 5, stderr: expect.stringContaining('--from vps1') });

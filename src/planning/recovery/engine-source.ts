@@ -63,7 +63,7 @@ export function chooseEngineSource({ logs, failures, leader, from }: EngineSourc
   if (from !== null && from !== machine)
     throw new BeltError('refused', `${LOST}, and ${machine} has newer Swarm state than ${from}`, {
       machine: from,
-      hint: cmd`belt swarm rebuild --from ${machine}`,
+      hint: cmd`belt swarm rebuild --from ${machine} --dry-run`,
     });
   return machine;
 }

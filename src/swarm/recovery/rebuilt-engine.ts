@@ -10,11 +10,19 @@ import { runScript } from '../client/machine-script.ts';
 import { compactDockerLog } from '../network/compact-log.ts';
 import { readList } from '../stacks/read-stack.ts';
 import { MANAGER_NODES } from './docker-raft.ts';
+import { within } from '../../concurrency/clock.ts';
+import { eachOf } from '../../concurrency/fan-out.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 
 const REPAIR_MS = 180_000;
+/** An agent gives its engine `answerMs`. A dropped manager calls the leader within an election timeout of 20 s. */
+const STUCK = { answerMs: 5_000, forMs: 25_000, everyMs: 0 } as const;
 const Advertised = v.object({ Swarm: v.object({ NodeAddr: v.pipe(v.string(), v.check(isIpv4)) }) });
 
-/** Corrects the Raft address of an only manager that has moved. Throws `engine` if its state is incomplete. */
+/**
+ * Corrects the Raft address of an only manager that has moved, and restarts the engines that are stuck in the former
+ * Raft group. Throws `engine` if the state is incomplete.
+ */
 export async function checkRebuiltEngine(access: SwarmAccess, source: string): Promise<void> {
   const { swarm } = access;
   const { nodes } = await swarm.cluster('cluster.nodes', {});
@@ -29,6 +37,37 @@ export async function checkRebuiltEngine(access: SwarmAccess, source: string): P
   const name = nodes.find(({ dockerId }) => dockerId === only.ID)?.name;
   if (others.length === 0 && name !== undefined)
     await repairAddress(access, name, hostOf(only.ManagerStatus?.Addr ?? ''));
+
+  const members = new Set([only, ...others].map(({ ID }) => ID));
+  const { reachable } = await swarm.survey();
+  const dropped = nodes.filter(
+    ({ name, dockerId }) => reachable.includes(name) && dockerId !== null && !members.has(dockerId),
+  );
+  await eachOf(dropped, (node) => restartIfStuck(access, node.name));
+}
+
+/**
+ * A dropped manager normally learns that from the leader. One that has a wrong address for the leader keeps waiting for
+ * it, and answers too slowly for its agent to see which swarm it is in. After a restart, the agent has it rejoin.
+ */
+async function restartIfStuck(access: SwarmAccess, name: string): Promise<void> {
+  const { swarm, signal } = access;
+  const responds = async (): Promise<boolean> => {
+    const deadline = within(STUCK.answerMs, signal);
+    await swarm.engineOn(swarm.endpoint(name), { method: 'GET', path: '/info' }, deadline).catch(() => undefined);
+    return !deadline.aborted;
+  };
+  const machine = swarm.machine(name);
+  if (machine === undefined || (await pollUntil(responds, Boolean, STUCK, signal))) return;
+
+  const request = {
+    script: 'systemctl restart docker',
+    ms: REPAIR_MS,
+    action: 'restart Docker',
+    hint: { rerun: true },
+  };
+  // The wait for the managers reports one that has not rejoined.
+  await runScript(access, machine, request).catch(failureIn);
 }
 
 const incompleteState = (machine: string): BeltError =>
