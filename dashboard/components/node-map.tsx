@@ -121,13 +121,16 @@ function Cells({ nodes, coloring, pitch }: GroupProps & { pitch: number }): VNod
     <div class="cells" ref={box} role="img" aria-label={`Map of ${counted(nodes.length, 'node')}`}>
       <canvas
         ref={canvas}
-        style={{ height, cursor: node ? 'pointer' : 'default' }}
+        style={{ height: `${height}px`, cursor: node ? 'pointer' : 'default' }}
         onMouseMove={(event) => setHovered({ index: indexAt(event), x: event.clientX, y: event.clientY })}
         onMouseLeave={() => setHovered(null)}
         onClick={open}
       />
       {node && (
-        <div class="tooltip" style={{ left: Math.min(hovered.x + 12, innerWidth - 260), top: hovered.y + 16 }}>
+        <div
+          class="tooltip"
+          style={{ left: `${Math.min(hovered.x + 12, innerWidth - 260)}px`, top: `${hovered.y + 16}px` }}
+        >
           {describe(node)}
         </div>
       )}
