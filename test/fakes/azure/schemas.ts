@@ -20,7 +20,7 @@ function openSizes(key: string, value: unknown): unknown {
 }
 
 /** A checker by resource type such as `Microsoft.Compute/virtualMachines`. Without the schemas it accepts every body. */
-export class PutSchemas {
+class PutSchemas {
   readonly #checks = new Map<string, { check: ValidateFunction; apiVersion: string }>();
 
   constructor() {
@@ -74,3 +74,8 @@ export class PutSchemas {
     );
   }
 }
+
+let loaded: PutSchemas | undefined;
+
+/** The fakes of one process share the schemas, which are slow to compile. */
+export const putSchemas = (): PutSchemas => (loaded ??= new PutSchemas());

@@ -28,7 +28,7 @@ import {
 } from './render.ts';
 import { authorize, grants } from './role.ts';
 import { checkPriorities, checkSources } from './rules.ts';
-import { PutSchemas } from './schemas.ts';
+import { putSchemas } from './schemas.ts';
 import {
   DISK,
   ArmError,
@@ -124,7 +124,7 @@ class AzureService implements FakeService {
   readonly #placedSizes = new WeakMap<Resource, string>();
   /** The results of operations that return no resource. */
   readonly #results = new Map<string, unknown>();
-  readonly #schemas = new PutSchemas();
+  readonly #schemas = putSchemas();
   readonly settings: Settings;
 
   constructor(options: Partial<SubscriptionOptions> & { clientSecret?: string }) {
