@@ -21,10 +21,10 @@ afterEach(() => harness.close());
  * managers elect a leader just then is no failure of a certificate: a machine that is busy with other suites can hold
  * up heartbeats, and nothing was changed.
  */
-function writeUntil(stopped: () => boolean, via: readonly TestMachine[]): Promise<number> {
+function writeUntil(stopped: (count: number) => boolean, via: readonly TestMachine[]): Promise<number> {
   const write = async (): Promise<number> => {
     let count = 0;
-    while (!stopped()) {
+    while (!stopped(count)) {
       const machine = via[count % via.length]!;
       try {
         await harness.client.cluster([machine.endpoint], 'nodes.label', { node: 'mg0', set: { count: String(count) } });
@@ -82,7 +82,7 @@ describe('renewal', () => {
       workers: [node0],
     } = await harness.cluster(3, 1);
     let done = false;
-    const writes = writeUntil(() => done, managers);
+    const writes = writeUntil((count) => done && count > 20, managers);
     const seen = new Map([...managers, node0!].map((machine) => [machine, new Set<string>()]));
     await Promise.race([
       writes,
@@ -161,7 +161,7 @@ describe('rotation of the CA', () => {
     // Somebody who has the old key speaks as a manager, and is to be cut off with the root.
     const forger = await raftConnection(mg0!, managers[1]!);
     let done = false;
-    const writes = writeUntil(() => done, managers);
+    const writes = writeUntil((count) => done && count > 10, managers);
     const next = createAuthority(harness.clusterId, Date.now(), 2);
     expect(
       (
