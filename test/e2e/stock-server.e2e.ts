@@ -42,6 +42,14 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     expect(await site.servers.run(0, 'docker info --format {{.Swarm.NodeAddr}}')).toBe(addresses.private);
   });
 
+  test('still has the containerd image store, uutils and sudo-rs after its adoption', async () => {
+    const software = await site.servers.run(0, 'docker version; docker info; timeout --version; sudo --version');
+    console.log(software);
+
+    expect(Number(/Server Version: (\d+)/.exec(software)[1])).toBeGreaterThanOrEqual(28);
+    for (const name of ['io.containerd.snapshotter', 'uutils', 'sudo-rs']) expect(software).toContain(name);
+  });
+
   test('serves a Compose project at its domain, and reaches the database through a virtual IP', async () => {
     appendFileSync(path.join(site.folder, 'belt.cluster.yml'), `proxy: ${JSON.stringify(site.rig.settings)}\n`);
     const deploy = async () =>

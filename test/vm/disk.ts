@@ -46,6 +46,13 @@ systemctl mask systemd-networkd-wait-online apt-daily.timer apt-daily-upgrade.ti
 rm -rf /var/lib/apt/lists/* /var/cache/apt/archives/*.deb /.dockerenv
 : >/etc/machine-id`;
 
+/** Replaces GNU's coreutils and sudo with the installed packages rust-coreutils and sudo-rs. */
+export const USE_RUST_TOOLS = `for program in /usr/lib/cargo/bin/coreutils/* /usr/lib/cargo/bin/sudo; do
+  [ ! -e "/usr/bin/\${program##*/}" ] || ln -sf "$program" "/usr/bin/\${program##*/}"
+done
+head --version | grep uutils
+sudo --version | grep sudo-rs`;
+
 /**
  * What sets Ubuntu 25.10 and later apart, from Debian unstable: AppArmor's `wg` profile, sudo-rs and uutils. The other
  * profiles are removed, because compiling them takes an emulated processor minutes at each boot.
@@ -58,11 +65,7 @@ find /etc/apparmor.d -maxdepth 1 -type f ! -name wg -delete
 test -f /etc/apparmor.d/wg
 useradd --create-home --shell /bin/bash ubuntu
 echo 'ubuntu ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/ubuntu
-for program in /usr/lib/cargo/bin/coreutils/* /usr/lib/cargo/bin/sudo; do
-  [ ! -e "/usr/bin/\${program##*/}" ] || ln -sf "$program" "/usr/bin/\${program##*/}"
-done
-head --version | grep uutils
-sudo --version | grep sudo-rs
+${USE_RUST_TOOLS}
 rm -rf /var/lib/apt/lists/* /var/cache/apt/archives/*.deb`;
 
 /** `prepared` has Docker Engine and WireGuard's tools. `ubuntu-like` has neither, so bootstrap installs them. */

@@ -23,6 +23,11 @@ export function upgrades(cluster) {
     await underLoad(command);
     for (const version of await onBoth('dpkg-query -W docker.io')) expect(version).toContain('+patch1');
     for (const daemon of await daemons()) expect(before).not.toContain(daemon);
+    // The stock server covers the containerd image store and the Rust tools.
+    for (const software of await onBoth('docker info; timeout --version')) {
+      expect(software).toMatch(/Storage Driver.*GNU coreutils/s);
+      expect(software).not.toContain('io.containerd.snapshotter');
+    }
     await cluster.shown('mg0', 3, 5);
     expect(await cluster.belt(command)).toContain('Nothing to do');
   });

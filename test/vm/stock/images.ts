@@ -7,7 +7,7 @@ import { ensureImage } from '../../../drivers/docker/image.ts';
 import { OPTIONS } from '../../e2e/stage.ts';
 import { UNSTABLE } from '../../e2e/upgrade-packages.ts';
 import { ensureBuilt } from '../build.ts';
-import { UNIT } from '../disk.ts';
+import { UNIT, USE_RUST_TOOLS } from '../disk.ts';
 import { CONSOLE_ADDRESS } from './network.ts';
 
 const BOOT = readFileSync(new URL('boot', import.meta.url), 'utf8');
@@ -26,6 +26,14 @@ printf '%s' "$PRELOAD" | gcc -O2 -shared -fPIC -x c -o /kernel/preload.so -
 echo /preload.so >/kernel/etc/ld.so.preload
 apt-get purge -q -y --autoremove gcc libc6-dev`;
 
+/** The newest engine that Debian has, with the image store of a new Docker 29, and the Rust tools of Ubuntu 26.04. */
+const CURRENT_SOFTWARE = `${UNSTABLE}
+apt-get update -q
+apt-get install -q -y --no-install-recommends -t unstable docker.io docker-cli containerd runc rust-coreutils sudo-rs
+rm /etc/apt/sources.list.d/sid.sources /etc/apt/preferences.d/sid
+mkdir -p /etc/docker
+echo '{ "features": { "containerd-snapshotter": true } }' >/etc/docker/daemon.json`;
+
 /**
  * A server has no route to a package mirror, so the disk has the packages that belt would install. User-mode Linux
  * only has the legacy iptables. The resolver's package is installed last, because it replaces resolv.conf.
@@ -38,7 +46,10 @@ dpkg-deb -x user-mode-linux_*.deb uml
 mkdir -p /usr/lib/modules
 mv uml/usr/lib/uml/modules/* /usr/lib/modules/
 ${KERNEL}
-apt-get install -q -y --no-install-recommends ufw restic rsync curl wireguard-tools wireguard-go systemd-resolved
+apt-get install -q -y --no-install-recommends ufw restic rsync curl wireguard-tools wireguard-go
+${CURRENT_SOFTWARE}
+apt-get install -q -y --no-install-recommends systemd-resolved
+${USE_RUST_TOOLS}
 
 useradd --create-home --shell /bin/bash admin
 echo 'admin ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/admin

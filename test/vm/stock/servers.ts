@@ -15,6 +15,8 @@ import type { StockDisk } from './images.ts';
 import { CloudNetwork, CONSOLE_ADDRESS, SLOTS } from './network.ts';
 
 const MEMORY_MB = 1024;
+/** A server cannot move to an idle CPU, so its session gets a larger share of its own than other tests do. */
+const WITH_PRIORITY = '[ ! -e /proc/self/autogroup ] || echo -5 >/proc/self/autogroup; exec "$@"';
 /** Disks are stored in memory, so that other tests' writes do not delay a server's flushes. */
 const folderOf = (network: CloudNetwork): string => `/dev/shm/${network.name}`;
 
@@ -105,7 +107,8 @@ export class StockServers implements Machines {
     const script = `cd ${this.#disk.kernel}
 rm -rf ${this.#folder}/vps${at}
 mount --rbind /dev dev; mount -t proc proc proc; mount --bind ${this.#folder} run
-HOME=/run TMPDIR=/dev/shm setsid --wait taskset -c ${cpuOf(at)} chroot . /linux.uml ${kernelArgs.join(' ')} || true`;
+HOME=/run TMPDIR=/dev/shm setsid --wait sh -c '${WITH_PRIORITY}' sh \\
+  taskset -c ${cpuOf(at)} chroot . /linux.uml ${kernelArgs.join(' ')} || true`;
 
     // The kernel has many processes. Their PID namespace ends them all, also when this process is killed.
     const args = ['--pdeathsig', 'KILL', 'nsenter', `--net=${this.network.namespace}`];
