@@ -52,7 +52,9 @@ for _ in 1 2; do
   done
 done
 rm -f "$copy/asked" "$copy/applied"
-# Docker preallocates 64 MB for its log. A sparse copy skips the unwritten part.
+# Docker preallocates 64 MB for its log. A sparse copy skips the unwritten part, but still reads it.
+# Filling the page cache first shortens the pause.
+timeout 5 cat "$swarm"/raft/wal*/* >/dev/null 2>&1 9>&-
 begun=$(date +%s%N)
 if [ -n "$BELT_COLD" ]; then
   # The watchdog restarts the daemon even if this shell, which holds the lock, is killed.
