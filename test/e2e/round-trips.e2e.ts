@@ -125,9 +125,6 @@ describe.skipIf(skipReason !== null)('round trips with one manager', () => {
     expect(trace.restic).toEqual({ runs: 4, groups: 1 });
   });
 
-  // Only round-trips.large.ts has time for this, and a skipped test would fail CI.
-  if (process.env['BELT_E2E'] !== 'large') return;
-
   test('the limits hold after 20 releases and backups', LONG, async () => {
     for (let edition = 0; edition < 20; edition += 1) {
       writeShop(session.folder, IMAGE, { page: 'third', edition });

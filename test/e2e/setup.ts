@@ -4,7 +4,6 @@
  */
 import { connect } from '../../drivers/docker/driver.ts';
 import { ensureImage } from '../../drivers/docker/image.ts';
-import { prepareImage } from '../lab/lab.ts';
 import { ensureOperatorFiles, ensureStockDisk } from '../vm/stock/images.ts';
 import { healLeft } from './partition.ts';
 import { OPTIONS, skipReason } from './stage.ts';
@@ -27,7 +26,6 @@ export default async function setup(): Promise<void> {
 if (import.meta.main) {
   await setup();
   if (skipReason === null) {
-    await prepareImage();
     await ensureStockDisk();
     await ensureOperatorFiles();
   }

@@ -176,20 +176,11 @@ export const SCENARIOS = {
     run: playProviders,
   },
   nat: {
-    description: 'three regions of EC2, with a worker behind a NAT gateway',
+    description: 'three regions of EC2, with a worker behind a NAT gateway, from which a volume moves',
     create: BEHIND_NAT,
     topology: '3/3',
-    extraSteps: ['metrics', 'packet sizes', 'attacks', 'partition a region', 'kill the leader'],
+    extraSteps: ['a volume moved', 'metrics', 'packet sizes', 'attacks', 'partition a region', 'kill the leader'],
     port: { number: 51_820, protocol: 'udp' },
-    open: (lab) => openEc2(lab, { sharedAddress: SHARED }, REGIONS, 'auto'),
-  },
-  volumes: {
-    description:
-      'the same; a volume moves from the worker behind NAT to a manager, to another manager, and to a worker',
-    create: BEHIND_NAT,
-    topology: '3/3',
-    extraSteps: ['a volume moved'],
-    port: null,
     open: (lab) => openEc2(lab, { sharedAddress: SHARED }, REGIONS, 'auto'),
   },
   migrate: {
