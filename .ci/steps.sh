@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The step runner of .ci/run and .ci/full. Source it in the repository's root.
+# The step runner of .ci/run, .ci/full and .ci/search. Source it in the repository's root.
 
 # choose TABLE [NAME...]: selects the named rows of TABLE, or all of them. Exits on --list and on an unknown name.
 choose() {
@@ -23,6 +23,11 @@ selected() {
 # Creates the folder for reports. From here on, every exit prints the summary.
 begin() {
   ((EUID == 0)) || { echo "$0 requires root." >&2; exit 2; }
+  local program
+  for program in apt-get git npm micromamba; do
+    command -v "$program" >/dev/null || { echo "$0 requires $program on the PATH." >&2; exit 2; }
+  done
+
   results=$(mktemp -d /tmp/belt-ci.XXXXXX) && chmod 1777 "$results" && : >"$results/steps.tsv" || exit 1
   export CI=true
   trap finish EXIT
@@ -31,6 +36,7 @@ begin() {
 
 finish() {
   local status=$?
+  jobs -pr | xargs -r kill 2>/dev/null
   # An engine that was already running belongs to someone else.
   [ -z "${owns_engine-}" ] || .ci/engine stop >/dev/null 2>&1
   bin/node scripts/sum-results.ts "$results" "$SECONDS" || status=1
@@ -38,13 +44,16 @@ finish() {
   exit "$status"
 }
 
+# The command prefix of every step. This one ends the step together with the shell that started it.
+launcher=(setpriv --pdeathsig TERM)
+
 # step NAME SECONDS COMMAND...: runs a command and records its duration. The limit only catches hangs, so set it for a
 # machine that is twice as slow as yours.
 step() {
   local name=$1 limit=$2 start=$SECONDS status=0 outcome='done'
   shift 2
   echo "=== $name"
-  timeout --kill-after=20 "$limit" "$@" </dev/null || status=$?
+  "${launcher[@]}" timeout --kill-after=20 "$limit" "$@" </dev/null || status=$?
   case $status in 0) ;; 124) outcome='FAILED (timed out)' ;; *) outcome="FAILED (exit $status)" ;; esac
   echo "=== $name: $outcome after $((SECONDS - start)) s"
   printf '%s\t%s\t%s\t%s\t%s\n' "$name" "$((SECONDS - start))" "$limit" "$status" "${BELT_TEST_RESULTS-}" >>"$results/steps.tsv"
@@ -54,36 +63,15 @@ step() {
 # suite NAME SECONDS COMMAND...: a step that must write a Vitest report.
 suite() { BELT_TEST_RESULTS=$results/${1//\//-}.json step "$@"; }
 
-# Sets $kept, the folder with the results of this commit. Uncommitted changes leave it empty, and nothing is kept.
-open_kept() {
-  local commit changes
-  kept=''
-  if ! commit=$(git rev-parse HEAD) || ! changes=$(git status --porcelain) || [ -n "$changes" ]; then
-    echo 'The working tree is not a clean commit, so this run neither resumes nor keeps its results.' >&2
-    return 0
-  fi
-  kept=${BELT_CI_HOME:-${XDG_STATE_HOME:-$HOME/.local/state}/belt-ci}/$commit
-  mkdir -p "$kept" && echo "Results are kept in $kept"
-}
-
-# resumed NAME: whether the item has passed on this commit. If so, its result joins the summary.
-resumed() {
-  [ -n "$kept" ] && [ -e "$kept/$1/passed" ] || return 1
-  echo "=== $1: passed in an earlier run"
-  cat "$kept/$1/steps.tsv" >>"$results/steps.tsv"
-}
-
-# keep step|suite NAME SECONDS COMMAND...: runs an item, and keeps its output, report and verdict.
-keep() {
-  local folder=$kept/$2
-  [ -n "$kept" ] || { "$@"; return; }
-  rm -rf "$folder" && mkdir -p "$folder" || exit 1
-
-  # Unlike a pipeline, this does not wait for a daemon that has inherited the output.
-  results=$folder "$@" > >(tee "$folder/output.log") 2>&1
-  cat "$folder/steps.tsv" >>"$results/steps.tsv"
-  # The summary also fails an item that exits with 0, if it has skipped tests or has no report.
-  bin/node scripts/sum-results.ts "$folder" >"$folder/summary.txt" && : >"$folder/passed"
+# in_background NICENESS FUNCTION [ARG...]: runs the function's steps in the background, at a lower priority. From 15, they
+# can get next to no CPU time for minutes. They must then ignore the real clock, and their limits must cover other steps.
+in_background() {
+  # Linux can share the CPU between sessions first, and then applies `nice` only within each.
+  local lower_session='[ ! -e /proc/self/autogroup ] || echo "$0" >/proc/self/autogroup; exec nice -n "$0" "$@"'
+  (
+    launcher+=(setsid sh -c "$lower_session" "$1")
+    "${@:2}"
+  ) &
 }
 
 start_engine() {

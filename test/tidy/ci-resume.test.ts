@@ -1,4 +1,4 @@
-/** `.ci/full` resumes, with the functions of `.ci/steps.sh`. */
+/** `.ci/full` resumes, with the functions of `.ci/items.sh`. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,13 +7,14 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const ROOT = path.join(import.meta.dirname, '../..');
 const COMMIT = 'git add -A && git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test';
-const RUN = `. "${ROOT}/.ci/steps.sh"; results=$PWD/..; : >../ran; : >../steps.tsv; open_kept
+const RUN = `. "${ROOT}/.ci/steps.sh"; . "${ROOT}/.ci/items.sh"
+  results=$PWD/..; : >../ran; : >../steps.tsv; open_kept
   resumed a/good || keep step a/good 60 sh -c 'echo good >>../ran'
   resumed a/bad || keep step a/bad 60 sh -c 'echo bad >>../ran; exit 1'
   resumed a/empty || keep suite a/empty 60 sh -c 'echo empty >>../ran'
   true`;
 
-test('a rerun skips only the items that have passed on the same clean commit', { timeout: 60_000 }, () => {
+test('a rerun skips only the items that have passed on the same code', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-ci-resume-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const cwd = path.join(folder, 'repository');
@@ -36,6 +37,14 @@ test('a rerun skips only the items that have passed on the same clean commit', {
 
   writeFileSync(path.join(cwd, 'edit'), '');
   expect(run()).toEqual(['good', 'bad', 'empty']);
-  shell(COMMIT);
+  shell(`mkdir docs test templates; echo "read('docs/run.md') // See docs/prose.md." >test/a.large.ts; ${COMMIT}`);
   expect(run()).toEqual(['good', 'bad', 'empty']);
+
+  shell(`touch CHANGELOG.md docs/prose.md; ${COMMIT}`);
+  expect(run()).toEqual(['bad', 'empty']);
+
+  for (const file of ['docs/run.md', 'templates/README.md']) {
+    shell(`touch ${file}; ${COMMIT}`);
+    expect(run(), file).toEqual(['good', 'bad', 'empty']);
+  }
 });
