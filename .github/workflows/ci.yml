@@ -3,17 +3,16 @@ on:
   push: { branches: [main] }
   pull_request:
 permissions: { contents: read }
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 jobs:
-  ci:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # .ci/run is written for a fresh Debian machine and root; it installs what it needs.
-    container: { image: 'node:20-trixie', options: '--privileged --cgroupns=host --volume /sys/fs/cgroup:/sys/fs/cgroup' }
-    steps:
-      - uses: actions/checkout@v4
-        # test/release builds earlier releases from git history.
-        with: { fetch-depth: 0 }
-      - run: bash .ci/run
+  linux:
+    strategy:
+      fail-fast: false
+      matrix: { steps: [check site, test root install, component, simulators, integration, e2e] }
+    uses: ./.github/workflows/debian.yml
+    with: { command: '.ci/run ${{ matrix.steps }}', minutes: 90 }
   macos:
     runs-on: macos-latest
     timeout-minutes: 30
@@ -21,9 +20,9 @@ jobs:
       fail-fast: false
       matrix: { node: [20, 24] }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v5
         with: { node-version: '${{ matrix.node }}' }
       - run: npm install --global --allow-git=root "git+file://$PWD"
       - name: Run the README's first example
