@@ -1,40 +1,44 @@
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { defineConfig } from 'vitest/config';
 
-import { INTEGRATION, LEFT_OUT, UNIT } from './test/suites.ts';
+import { filesInTiers, filesMatching, INTEGRATION } from './test/suites.ts';
 import { LOOPBACK_ONLY } from './test/shared-cache.ts';
 
-const filesWith = (pattern: RegExp): string[] =>
-  globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((file) =>
-    pattern.test(readFileSync(path.join(import.meta.dirname, file), 'utf8')),
-  );
+const SCENARIOS = filesMatching(INTEGRATION);
 
-/** Files that replace modules, which requires Vitest's module loader. */
-const MOCKED = filesWith(/\bvi\.(mock|doMock)\(/);
-/** Files that change their process, and so cannot share it. */
-const ISOLATED = [...MOCKED, ...filesWith(/\bvi\.(spyOn|stub)|node:v8|XDG_CACHE_HOME|\/workbench\.ts/)];
+/** How a file runs. Sharing a process saves loading belt and the clouds' SDKs again. */
+function projectOf(file: string, tier: string): string {
+  const source = readFileSync(path.join(import.meta.dirname, file), 'utf8');
+  // Replacing a module requires Vitest's module loader.
+  if (/\bvi\.(mock|doMock)\(/.test(source)) return 'mocked';
+  if (tier === 'simulators') return 'simulators';
+
+  const changesProcess = /\bvi\.(spyOn|stub)|node:v8|XDG_CACHE_HOME|\/workbench\.ts/.test(source);
+  return changesProcess || (tier === 'integration' && SCENARIOS.includes(file)) ? 'isolated' : 'shared';
+}
+
+const FILES = Map.groupBy(filesInTiers(process.env['BELT_TEST_TIERS']?.split(',')), (entry) => projectOf(...entry));
 
 /** Node.js imports belt's modules itself, which is much faster than Vitest's loader but rules out `vi.mock`. */
 const NATIVE = {
   server: { deps: { external: [new RegExp(`^${import.meta.dirname.replaceAll(/\W/g, '\\$&')}/(src|drivers)/`)] } },
 };
-const SHARED = { ...NATIVE, isolate: false };
 
-const project = (name: string, include: string[], exclude: string[], options = {}) => ({
+const project = (name: string, options = {}) => ({
   extends: true as const,
-  test: { name, include, exclude: [...exclude, 'test/e2e/**'], ...options },
+  test: { name, include: (FILES.get(name) ?? []).map(([file]) => file), ...options },
 });
 
-/** `npm test` runs all but `integration`. Tests that require root or Docker Engine are in `test/e2e`. */
+/** BELT_TEST_TIERS selects among the tiers in `test/suites.ts`. Tests that require Docker Engine are in `test/e2e`. */
 export default defineConfig({
   test: {
     projects: [
-      project('unit', UNIT, [...ISOLATED, ...INTEGRATION], SHARED),
-      project('component', ['test/**/*.test.ts'], [...UNIT, ...ISOLATED, ...INTEGRATION], SHARED),
-      project('isolated', ISOLATED, [...MOCKED, ...INTEGRATION], NATIVE),
-      project('mocked', MOCKED, INTEGRATION),
-      project('integration', INTEGRATION, LEFT_OUT, NATIVE),
+      project('shared', { ...NATIVE, isolate: false }),
+      project('isolated', NATIVE),
+      project('mocked'),
+      // In CI, these can wait for CPU time until all other tests have ended.
+      project('simulators', { ...NATIVE, isolate: false, testTimeout: 4_800_000 }),
     ],
     setupFiles: ['test/setup.ts'],
     // Without credentials, the AWS SDK would ask this machine's metadata service.
@@ -44,9 +48,9 @@ export default defineConfig({
     execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32'],
     // Much of the time is spent waiting for cloud fakes and elections, so two cores can run three files at once.
     maxWorkers: 3,
-    // These limits only catch hangs, so they leave room for a slow, busy machine.
-    testTimeout: 180_000,
-    hookTimeout: 180_000,
+    // These limits only catch hangs, so they leave room for a low priority on a slow, busy machine.
+    testTimeout: 600_000,
+    hookTimeout: 600_000,
     expect: { poll: { timeout: 60_000 } },
     retry: 0,
     // A failure message has belt's whole output, because the CI log is often all that is kept.

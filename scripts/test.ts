@@ -1,8 +1,9 @@
 /**
- * Runs Vitest with the given arguments (`npm test -- test/range`), or every project except `integration` without any.
+ * Runs Vitest with the given arguments (`npm test -- test/range`), or the fast tier without any.
+ * `--tiers=NAME,NAME` selects tiers of `test/suites.ts`, and the last such flag counts.
  * BELT_TEST_RESULTS names a file for a JSON report.
  *
- * A run of whole projects first builds the CLI, which then starts several times faster than the sources. A run of
+ * A run of whole tiers first builds the CLI, which then starts several times faster than the sources. A run of
  * paths below `test/` uses the sources, unless `--built` is passed.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -27,17 +28,19 @@ const results = process.env['BELT_TEST_RESULTS'];
 const REPORTERS = ['--reporter=default', '--reporter=./scripts/failure-reporter.ts', '--reporter=json'];
 const reporters = results ? [...REPORTERS, `--outputFile.json=${results}`] : [];
 const vitest = path.join(root, 'node_modules/vitest/vitest.mjs');
-const asked = process.argv.slice(2).filter((word) => word !== '--built');
-const which = asked.length === 0 ? ['--project=!integration'] : asked;
-const isBuilt = process.argv.includes('--built') || !asked.some((word) => word.includes('test/') || word === 'unit');
+const isTiersFlag = (word: string): boolean => word.startsWith('--tiers=');
+const asked = process.argv.slice(2).filter((word) => word !== '--built' && !isTiersFlag(word));
+const tiers = process.argv.findLast(isTiersFlag)?.split('=')[1] ?? (asked.length === 0 ? 'fast' : undefined);
+const usesSources = tiers === 'simulators' || asked.some((word) => word.includes('test/'));
+const isBuilt = process.argv.includes('--built') || !usesSources;
 const build = isBuilt ? mkdtempSync(path.join(tmpdir(), 'belt-test-build-')) : undefined;
 // Ctrl-C stops Vitest. This process stays to remove the build.
 process.on('SIGINT', () => undefined);
 try {
   if (build !== undefined) await buildInto(build);
-  const { status, signal } = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...which], {
+  const { status, signal } = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...asked], {
     stdio: 'inherit',
-    env: { ...process.env, BELT_TEST_BUILD: build },
+    env: { ...process.env, BELT_TEST_BUILD: build, BELT_TEST_TIERS: tiers },
   });
   process.exitCode = status ?? (signal === 'SIGINT' ? 130 : 1);
 } finally {

@@ -1,6 +1,8 @@
-/** Which suite each test file belongs to. `npm test` runs every `*.test.ts` that is not in {@link INTEGRATION}. */
+/** Which suite each test file belongs to. `npm test` runs every `*.test.ts` that no list here names. */
+import { globSync } from 'node:fs';
+import path from 'node:path';
 
-/** Whole scenarios on `local`, on the cloud fakes and on clusters of agents: `npm run test:integration`. */
+/** Whole scenarios on `local`, on the cloud fakes and on clusters of agents. */
 export const INTEGRATION = [
   'test/{clouds,crash,faults,lifecycle,release,sessions,soak,stores}/**/*.test.ts',
   'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
@@ -14,13 +16,71 @@ export const INTEGRATION = [
   'test/swarm/recovery/swarm-folder.test.ts',
 ];
 
-/** Tests that mostly run in memory: `npm run test:unit`. */
-export const UNIT = [
-  'test/{hint,quote,tidy}.test.ts',
-  'test/{certs,concurrency,config,files,machines,net,planning,provision,raft,range,state,swarm,workspace}/**/*.test.ts',
-  'test/{operations,cli/args,cli/output}/**/*.test.ts',
-  'test/swarm-agent/{protocol,raft,store}/**/*.test.ts',
+/** Other slow files whose elections, sessions or connections can time out on the real clock. */
+const REAL_TIME = [
+  'test/library.test.ts',
+  'test/cli/{memory,progress}.test.ts',
+  'test/drivers/{generic/driver,plugin/faults}.test.ts',
+  'test/operations/cluster/share-cluster.test.ts',
+  'test/security/*.test.ts',
+  'test/ssh/{bastion*,client,logins,server}.test.ts',
+  'test/state/lock.test.ts',
+  'test/swarm/client/swarm.test.ts',
+  'test/swarm-agent/{bundle,engine/controller,identity/renewal,mesh/link,recovery/restore,transport/listener}.test.ts',
+  'test/swarm-agent/node/{call-handlers,endpoints,log-memory,relay,role-races}.test.ts',
+  'test/swarm-agent/store/requests.test.ts',
 ];
+
+/** Slow files that run no swarm. CI runs them at a lower priority, beside the tests on real engines. */
+const COMPONENT = [
+  'test/bootstrap/{bootstrap-machine,steps/engine}.test.ts',
+  'test/cli/{bad-input,damaged-files,invalid-*,machines}.test.ts',
+  'test/clouds/!(booting|*controller*|doctor|first-hour|original-belt|user-bastion).test.ts',
+  'test/conformance/!(generic|local|plugin).test.ts',
+  'test/drivers/{azure,digitalocean,ec2,hetzner,openstack}/*.test.ts',
+  'test/fakes/{azure,ec2,independent-clients}.test.ts',
+  'test/files/object-store-faults.test.ts',
+  'test/formats/released-*.test.ts',
+  'test/input/{other-tools,properties,refusals}.test.ts',
+  'test/install/{audit,repository}.test.ts',
+  'test/monitoring/alerts.test.ts',
+  'test/operations/{groups/providers,logs/store,machines/create-request}.test.ts',
+  'test/swarm/{backups/{disks,restic},volumes/changes}.test.ts',
+  'test/swarm-agent/{log/raft-log,rpc/authorize}.test.ts',
+  'test/workspace/network/network-plan.test.ts',
+  'test/{sum-results,tidy/ci-*}.test.ts',
+];
+
+/** Slow files that only compute. CI runs them on idle CPU time, so they must set no time limit of their own. */
+const SIMULATORS = [
+  'test/{lifecycle,sim}/*.test.ts',
+  'test/planning/volumes/{reachable-records,sequences}.test.ts',
+  'test/planning/steps/interrupted-plans.test.ts',
+  'test/release/released-types.test.ts',
+];
+
+/** A file belongs to the first tier that matches it. `npm test` runs `fast`, and `npm run test:slow` the others. */
+const TIERS = {
+  simulators: SIMULATORS,
+  component: COMPONENT,
+  integration: [...INTEGRATION, ...REAL_TIME],
+  fast: ['test/**/*.test.ts'],
+};
+
+/** Returns the files that match the patterns, relative to the repository. */
+export const filesMatching = (patterns: string[]): string[] =>
+  globSync(patterns, { cwd: path.dirname(import.meta.dirname) });
+
+/** Returns the tier of every test file in the named tiers. Throws for an unknown name. */
+export function filesInTiers(names: readonly string[] = Object.keys(TIERS)): Map<string, string> {
+  const unknown = names.find((name) => !Object.hasOwn(TIERS, name));
+  if (unknown !== undefined) throw new Error(`Unknown tier ${unknown}. Choose from: ${Object.keys(TIERS).join(', ')}`);
+
+  const tiers = new Map<string, string>();
+  for (const [tier, patterns] of Object.entries(TIERS))
+    for (const file of filesMatching(patterns)) if (!tiers.has(file)) tiers.set(file, tier);
+  return new Map([...tiers].filter(([file, tier]) => names.includes(tier) && !LEFT_OUT.includes(file)));
+}
 
 /** Tests on real engines: `npm run test:e2e`. */
 export const E2E = ['test/e2e/**/*.e2e.ts'];
@@ -43,7 +103,7 @@ const ROOT = [
 ];
 
 /** Integration and end-to-end files that `.ci/run` leaves to `.ci/full deferred`. */
-const DEFERRED = [
+export const DEFERRED = [
   // Long scenarios on each cloud's fake. CI runs the drivers' own tests, conformance, faults and the firewall rules.
   'test/clouds/azure-first-run.test.ts',
   'test/clouds/first-hour.test.ts',
@@ -93,8 +153,6 @@ const DEFERRED = [
   'test/e2e/hosts.e2e.ts',
   // Each refusal waits for sessions to expire. CI runs the workers' own refusal, and these commands in the simulator.
   'test/sessions/witnesses.test.ts',
-  // The mesh on real engines. CI runs its WireGuard interfaces, and its migration on real agents.
-  'test/e2e/lab-mesh.e2e.ts',
   // Backup schedules and facts across an upgrade. CI runs the other folders' cases in local-facts.test.ts.
   'test/release/facts.test.ts',
   // MinIO behind TLS, and SeaweedFS. CI runs the stores' errors on a stand-in, and backups to MinIO without TLS.

@@ -71,7 +71,7 @@ describe('the book’s session', () => {
         .map((row) => row[2]),
     ).toEqual(['16384', '16384', '16384']);
     expect([fake.account.droplets.size, fake.violations]).toEqual([7, []]);
-  }, 120_000);
+  });
 
   test('every machine boots with its call’s throw-away host key, which is pinned until first contact and kept nowhere else', () => {
     const { hostKeys, orders } = line.state('swarm2k');

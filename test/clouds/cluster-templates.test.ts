@@ -42,7 +42,7 @@ test.each([
       await ec2.close();
     }
   },
-  60_000,
+  600_000,
 );
 
 test('suggests the command that sets allow_from if the file omits it', async () => {
@@ -60,4 +60,4 @@ test('suggests the command that sets allow_from if the file omits it', async () 
     cli.remove();
     await fake.close();
   }
-}, 120_000);
+});

@@ -64,7 +64,7 @@ test('every command of the cloud example succeeds', async () => {
     true,
     false,
   ]);
-}, 120_000);
+});
 
 test('create fails early at a cloud’s firewall rule limit, and suggests a command that works', async () => {
   const fake = await startEc2();
@@ -80,4 +80,4 @@ test('create fails early at a cloud’s firewall rule limit, and suggests a comm
   expect(fake.region('us-east-1').instances.size).toBe(0);
   await cli.belt('cluster', 'update', 'members_from=anywhere');
   expect(await cli.belt(...args, '--no-wait')).toMatchObject({ exit: 0 });
-}, 120_000);
+});

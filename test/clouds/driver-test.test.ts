@@ -37,5 +37,5 @@ test.concurrent.each(Object.keys(EVERY_CLOUD))(
       rmSync(cwd, { recursive: true, force: true });
     }
   },
-  120_000,
+  600_000,
 );

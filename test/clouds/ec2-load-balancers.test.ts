@@ -17,7 +17,7 @@ const region = 'eu-west-1';
 const SETTINGS = { ports: [80, 443], health: { port: 80, path: '/ping' }, proxyProtocol: true };
 const WEB = { name: 'web', region, settings: SETTINGS };
 
-describe.skipIf(!motoFound)('load balancers on moto', { timeout: 120_000 }, () => {
+describe.skipIf(!motoFound)('load balancers on moto', () => {
   const pace = scaledPace(20);
   let [moto, options, driver, cloud, api, client] = [];
   let [first, second, address] = [];
@@ -41,7 +41,7 @@ describe.skipIf(!motoFound)('load balancers on moto', { timeout: 120_000 }, () =
     api = await Ec2Region.open(region, options, { pace });
     const credentials = { accessKeyId: 'AKIAFAKE', secretAccessKey: 'x' };
     client = new elb.ElasticLoadBalancingV2Client({ region, endpoint: moto.url, credentials });
-  }, 150_000);
+  });
   afterAll(() => moto.close());
 
   test('a balancer is created with its rules, and grows into the zone of a new member', async () => {

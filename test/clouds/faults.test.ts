@@ -139,6 +139,6 @@ describe.each(Object.keys(FIXTURES))('%s', (cloud) => {
       for (const [name, fault] of Object.entries(FAULTS))
         expect([name, await outcomeAfter(cloud, command, fault)]).toEqual([name, baseline]);
     },
-    60_000,
+    600_000,
   );
 });

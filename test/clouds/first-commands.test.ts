@@ -152,7 +152,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     const proxied = commandLine(config(['allow_from: 203.0.113.7']), { ...env, HTTP_PROXY: url, HTTPS_PROXY: url });
     try {
       const running = proxied.start('create', '1gb', 'node1', '--dry-run');
-      await expect.poll(() => seen.join(' '), { timeout: 20_000, interval: 20 }).toContain('cloud.invalid');
+      await expect.poll(() => seen.join(' '), { interval: 20 }).toContain('cloud.invalid');
       running.child.kill('SIGINT');
       await running.ended;
     } finally {

@@ -47,7 +47,7 @@ interface Fixture {
 async function formed(cli: CommandLine): Promise<Fixture> {
   cleanups.push(() => cli.remove());
   const env = { ...cli.env, AZURE_CA_FILE: path.join(cli.folder, 'ca.pem') };
-  const ports = { cwd: cli.folder, env, now: Date.now, signal: AbortSignal.timeout(100_000) };
+  const ports = { cwd: cli.folder, env, now: Date.now, signal: AbortSignal.timeout(500_000) };
   const actual: string[] = [];
   const terminal = {
     stdout: { write: () => true },
@@ -168,7 +168,7 @@ describe('traffic allowed by cloud firewalls', () => {
     const fake = await startEc2();
     cleanups.push(() => fake.close());
     await expectFlows(ec2Line(fake), () => ec2Passes(fake.url, 'eu-west-1'));
-  }, 120_000);
+  });
 
   test.skipIf(!motoFound)(
     'on moto',
@@ -177,7 +177,7 @@ describe('traffic allowed by cloud firewalls', () => {
       cleanups.push(() => moto.close());
       await expectFlows(motoLine(moto), () => ec2Passes(moto.url, moto.region));
     },
-    120_000,
+    600_000,
   );
 
   test('on DigitalOcean', async () => {
@@ -189,25 +189,25 @@ describe('traffic allowed by cloud firewalls', () => {
     await expectFlows(digitalOceanLine(fake), (machines) =>
       digitalOceanPasses(fake, (id) => machines.find((machine) => machine.id === String(id))?.privateIpv4 ?? ''),
     );
-  }, 120_000);
+  });
 
   test('on Azure', async () => {
     const fake = await startAzure();
     cleanups.push(() => fake.close());
     // The fake assigns addresses from 10.0.0.0/8, regardless of the network's own range.
     await expectFlows(azureLine(fake), () => azurePasses(fake, '10.0.0.0/8'));
-  }, 120_000);
+  });
 
   test('on Hetzner', async () => {
     const fake = await startHetzner(FAST_HETZNER);
     cleanups.push(() => fake.close());
     await expectFlows(hetznerLine(fake), () => hetznerPasses(fake), { isOpenInside: true });
     expect(fake.violations).toEqual([]);
-  }, 120_000);
+  });
 
   test('on OpenStack', async () => {
     const fake = await startOpenStack();
     cleanups.push(() => fake.close());
     await expectFlows(openStackLine(fake), () => openStackPasses(fake.region('RegionOne')));
-  }, 120_000);
+  });
 });

@@ -18,7 +18,7 @@ const FILE = `groups:
 load_balancers:
   edge: { group: web, ports: [443], health: { port: 80, path: /ping } }
 `;
-vi.setConfig({ testTimeout: 120_000 });
+vi.setConfig({ testTimeout: 600_000 });
 const pace = scaledPace(100);
 let [fake, on] = [];
 const belt = (command) => on.belt(...command.split(' '));

@@ -62,4 +62,4 @@ test('every member gets the name it is recorded under as a tag, however often be
     await fake.close();
     line.remove();
   }
-}, 120_000);
+});

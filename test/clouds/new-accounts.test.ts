@@ -31,19 +31,19 @@ test('EC2: the free plan, then the vCPU quota', async () => {
   expect((await belt('create 16gb big')).stderr).toContain(
     'aws freetier upgrade-account-plan --account-plan-type PAID',
   );
-}, 90_000);
+});
 
 test('EC2: apply prints the fix for the free plan too', async () => {
   const { belt, line: cli } = await onEc2();
   const groups = "groups:\n  managers: { role: manager, topology: 1/1, size: 4gb, names: 'mg[0:3]' }\n";
   writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), groups);
   expect((await belt('apply --yes')).stderr).toContain(FREE_PLAN);
-}, 60_000);
+});
 
 test('EC2: a region that is not enabled is not reported as bad credentials', async () => {
   const { belt } = await onEc2('', [OPT_IN_REGION]);
   expect((await belt('create 1gb node1')).stderr).toContain(`aws account enable-region --region-name ${OPT_IN_REGION}`);
-}, 60_000);
+});
 
 test('EC2: the controller’s policy passes the configured role and no other', async () => {
   const { belt } = await onEc2('  instance_profile: backups\n');
@@ -51,7 +51,7 @@ test('EC2: the controller’s policy passes the configured role and no other', a
   expect(Statement.filter(({ Action }) => Action === 'iam:PassRole')).toMatchObject([
     { Resource: 'arn:*:iam::*:role/backups' },
   ]);
-}, 60_000);
+});
 
 test('DigitalOcean: the first droplets are created, and the limits are named', async () => {
   const fake = await startDigitalOcean({ token: 'right', ...NEW_DIGITALOCEAN_ACCOUNT });
@@ -61,7 +61,7 @@ test('DigitalOcean: the first droplets are created, and the limits are named', a
   const result = await cli.belt('create', '512mb', 'node[1:10]');
   expect([result.exit, fake.account.droplets.size]).toEqual([3, 3]);
   expect(result.stderr).toContain('higher droplet limit');
-}, 90_000);
+});
 
 test('Hetzner: a read-only token, a type that is sold out, then the server limit', async () => {
   const fake = await startHetzner({ ...FAST_HETZNER, ...NEW_HETZNER_ACCOUNT, isReadOnly: true });
@@ -73,4 +73,4 @@ test('Hetzner: a read-only token, a type that is sold out, then the server limit
   const result = await cli.belt('create', '4gb', 'node[1:8]', '--region', 'hel1');
   expect([result.exit, fake.project.all('servers').length, fake.violations]).toEqual([3, 5, []]);
   expect(result.stderr).toContain('Request a higher limit');
-}, 90_000);
+});

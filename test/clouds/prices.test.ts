@@ -67,4 +67,4 @@ test('EC2 tells what spot costs now, and nothing else', async () => {
     line.remove();
     await fake.close();
   }
-}, 120_000);
+});

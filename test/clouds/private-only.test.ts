@@ -43,19 +43,19 @@ describe('machines without public addresses', () => {
     await cli.belt('stop', 'node1');
     expect(await cli.belt('start', 'node1')).toMatchObject({ exit: 0 });
     expect((await cli.belt('ip', 'node1')).stdout).toMatch(/^172\.31\./);
-  }, 120_000);
+  });
 
   test('on DigitalOcean', async () => {
     const fake = await startDigitalOcean({ token: 'right' });
     cleanups.push(() => fake.close());
     await expectPrivate(digitalOceanLine(fake, PRIVATE));
-  }, 120_000);
+  });
 
   test('on Azure', async () => {
     const fake = await startAzure();
     cleanups.push(() => fake.close());
     await expectPrivate(azureLine(fake, PRIVATE));
-  }, 120_000);
+  });
 
   test('on OpenStack, where the cluster’s router provides outbound access', async () => {
     const fake = await startOpenStack();
@@ -64,5 +64,5 @@ describe('machines without public addresses', () => {
     expect([fake.region('RegionOne').of('floatingips').size, fake.region('RegionOne').of('routers').size]).toEqual([
       0, 1,
     ]);
-  }, 120_000);
+  });
 });

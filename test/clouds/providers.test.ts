@@ -23,4 +23,4 @@ test('plans the example of the guide', async () => {
   expect(stdout).toContain('survives the loss of any one provider');
   expect(stdout).toMatch(/Highest possible price: [\d.]+ EUR \+ [\d.]+ USD/);
   expect(stdout).toContain('managers on ec2');
-}, 120_000);
+});

@@ -17,7 +17,7 @@ const CLOUDS = {
   },
 } as const;
 
-test.each(['digitalocean', 'ec2'] as const)('on %s', { timeout: 120_000 }, async (cloud) => {
+test.each(['digitalocean', 'ec2'] as const)('on %s', async (cloud) => {
   const { fake, cli, stopCall } = await CLOUDS[cloud]();
   try {
     expect((await cli.belt('create', '1gb', 'node[1:2]')).exit).toBe(0);

@@ -42,5 +42,5 @@ test.each([
     expect((await request({ image: 'web1@deleted' })).withdrawn).toContain('web1@deleted');
     await expect(request({ image }, false)).rejects.toMatchObject({ code: 'config' });
   },
-  60_000,
+  600_000,
 );

@@ -32,7 +32,7 @@ async function pythonWith(module: string): Promise<string | null> {
 async function say(python: string, script: string, env: Readonly<Record<string, string>>): Promise<unknown> {
   const { stdout } = await run(python, ['-c', script], {
     env: { PATH: process.env['PATH'] ?? '', HOME: '/nonexistent', ...env },
-    timeout: 60_000,
+    timeout: 300_000,
   });
   return JSON.parse(stdout) as unknown;
 }

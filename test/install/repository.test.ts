@@ -53,4 +53,4 @@ test('npm pack sets the repository from the Git remote once, and warns if there 
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
-}, 120_000);
+});

@@ -34,11 +34,11 @@ test('every operation and a sample of pairs keep their rows, and no command that
   const paths = summaries.flatMap(({ commands }) => Object.keys(commands));
   const covered = paths.flatMap((path) => [path, ...(SAME_AS[path] ?? [])]);
   expect((await commandsThatChangeData()).filter((path) => !covered.includes(path))).toEqual([]);
-}, 600_000);
+});
 
 test('a killed operation loses no rows', async () => {
   const only = 'a restore while the node is off on a disk, go back';
   const summary = await launch('--enumerate', '1', '--kills', '3', '--only', only);
   expect(reportsOf(summary)).toBe('');
   expect(summary.histories).toBeGreaterThan(10);
-}, 600_000);
+});

@@ -6,7 +6,7 @@ import { launch } from './launch.ts';
 const REGRESSIONS = fileURLToPath(new URL('regressions.json', import.meta.url));
 const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
 
-describe('the lifecycle simulator', { timeout: 600_000 }, () => {
+describe('the lifecycle simulator', () => {
   test('finds no fault in 60 histories, in which every command succeeds at least once', async () => {
     const summary = await launch('--seeds', '60');
     expect(reportsOf(summary)).toBe('');

@@ -1,5 +1,5 @@
 /**
- * Sizes the attacks in this folder: a sample in `npm test`, and the full set in `npm run suite -- security`
+ * Sizes the attacks in this folder: a sample in `npm run test:slow`, and the full set in `npm run suite -- security`
  * (BELT_ATTACKS=long). BELT_SEED sets the random seed.
  */
 export const isLong = process.env['BELT_ATTACKS'] === 'long';

@@ -7,7 +7,7 @@ import { balancerCalls, checkBalancers, killedWhileDraining } from '../../confor
 import { allows } from '../../fakes/azure/load-balancers.ts';
 import { azureFixture, CLUSTER, signal } from '../azure-fixture.ts';
 
-vi.setConfig({ testTimeout: 180_000 });
+vi.setConfig({ testTimeout: 600_000 });
 const KEY = { name: 'web', region: 'swedencentral' };
 
 async function createFixture() {

@@ -623,5 +623,5 @@ describe.skipIf(!motoFound)('the ec2 driver on moto (needs moto_server)', () => 
     expect(await disks.get(CLUSTER, disk, never)).toMatchObject({ machineId: null });
     await disks.remove(CLUSTER, disk, never);
     expect(await disks.list(CLUSTER, never)).toEqual([]);
-  }, 120_000);
+  });
 });

@@ -6,7 +6,7 @@ import { controllerPolicy } from '../../../src/operations/controller/controller-
 import { balancerCalls, checkBalancers, killedWhileDraining, SETTINGS } from '../../conformance/load-balancers.ts';
 import { CLUSTER, resourceCounts, openStackFixture, signal } from '../openstack-fixture.ts';
 
-vi.setConfig({ testTimeout: 180_000 });
+vi.setConfig({ testTimeout: 600_000 });
 const KEY = { name: 'web', region: 'RegionOne' };
 const TCP = { ports: [80], health: { port: 80, path: null }, proxyProtocol: false };
 

@@ -123,4 +123,4 @@ test('every reachable record is stable under a second look, has one current copy
 
   expect(Object.fromEntries(examples)).toEqual({});
   expect(records.size).toBeGreaterThan(100);
-}, 300_000);
+});

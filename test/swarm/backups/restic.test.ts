@@ -17,7 +17,7 @@ import { Repository } from '../../../src/swarm/backups/repository.ts';
 import { ResticSnapshot } from '../../../src/swarm/backups/snapshot.ts';
 import { ownIdentities } from '../../../src/swarm/recovery/backup-keys.ts';
 
-describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through the relay', { timeout: 300_000 }, () => {
+describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through the relay', () => {
   const { signal } = new AbortController();
   const PLACE = 'restic/db';
   const large = randomBytes(10 * 1024 * 1024);
