@@ -279,7 +279,7 @@ async function briefly<T>(promise: Promise<T> | undefined): Promise<T | undefine
 }
 
 /** What a program's last lines say of why it ended: the error of one that threw, not the places that it passed. */
-function lastReason(errors: string): string {
+export function lastReason(errors: string): string {
   const lines = errors.trim().split('\n');
   return lines.findLast((line) => /^\w*Error\b.*: /.test(line)) ?? lines.slice(-3).join(' / ');
 }

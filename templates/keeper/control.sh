@@ -19,7 +19,7 @@ belt() {
 }
 
 remove() {
-  rm -rf "$R/opt/belt/controller"
+  rm -rf "$R/opt/belt/controller" "$R/opt/belt/controller.old"
   [ -z "$R" ] || return 0
   rm -rf /var/cache/belt-controller
   systemctl disable -q belt-controller 2>/dev/null

@@ -27,21 +27,34 @@ case $action in
   revision) if [ -x "$home/control" ] && "$home/control" running; then cat "$home/revision"; fi ;;
   pack) tar -czf - -C "$home" . | base64 ;;
   stage)
-    rm -rf "$home.new"
+    rm -rf "$home.new" "$home.old"
     mkdir "$home.new"
     tar -xzof - -C "$home.new"
     chmod 0700 "$home.new" ;;
   staged) cat "$home.new/revision" 2>/dev/null || : ;;
   check) "$home.new/control" check ;;
   verify) "$home/control" running && "$home/control" check ;;
-  discard) rm -rf "$home.new" ;;
-  activate)
+  discard) rm -rf "$home.new" "$home.old" ;;
+  # `replace` keeps the installed controller for `revert`.
+  activate | replace)
     "$home.new/control" stop
-    rm -rf "$home"
+    rm -rf "$home.old"
+    if [ "$action" = replace ] && [ -d "$home" ]; then mv "$home" "$home.old"; else rm -rf "$home"; fi
     mv "$home.new" "$home"
     "$home/control" start ;;
+  # Returns to the state before `replace`, from which an interrupted installation resumes.
+  revert)
+    if [ -d "$home.old" ]; then
+      "$home.old/control" stop || ! "$home.old/control" running
+      [ ! -d "$home" ] || mv "$home" "$home.new"
+      mv "$home.old" "$home"
+    fi
+    "$home/control" start ;;
+  log)
+    if [ -z "$R" ]; then journalctl -q -u belt-controller -n 40 -o cat; else tail -n 40 "$R/var/log/belt-controller.log"; fi |
+      grep -vE '^(Start|Stopp)(ed|ing) |\.service: (Consumed|Scheduled restart|Failed with result|Deactivated)' | tail -c 2000 ;;
   remove)
-    rm -rf "$home.new"
+    rm -rf "$home.new" "$home.old"
     if [ -x "$home/control" ]; then
       "$home/control" stop
       "$home/control" remove

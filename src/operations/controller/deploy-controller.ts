@@ -2,16 +2,13 @@
 import { randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 
-import { lookFor } from '../../concurrency/poll.ts';
 import { failureIn, BeltError, cmd, isBeltError } from '../../errors.ts';
-import { AGENT_PORT } from '../../net/ports.ts';
 import { areConnected } from '../../planning/network/place.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { hasQuorum, noSwarm, quorumError, type Survey } from '../../planning/swarm/survey.ts';
 import { onManager } from '../../swarm/controller/manager-files.ts';
 import {
-  activityRecord,
   healthRecord,
   type Installation,
   installationRecord,
@@ -30,7 +27,7 @@ import { type Program, packController } from './program.ts';
 import { setupIn } from './setup.ts';
 import { revokeFormerControllers } from '../../swarm/controller/revoke-former.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
-import type { Swarm } from '../../swarm/client/swarm.ts';
+import { activateController } from './activate-controller.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 
 /** The controller's check may be running, and is worth waiting for, ms. */
@@ -123,12 +120,9 @@ export async function finishInstallation(ws: Workspace, installation: Installati
         state.hasController = true;
       });
       await applyRules(leased, store, await planCluster(leased, store.state));
-      const { now: since = 0 } = (await activityRecord.read(access.swarm)) ?? {};
-      for (const machine of await findWaiting(access)) {
-        await onManager(access, machine, 'check');
-        await onManager(access, machine, 'activate');
-      }
-      await awaitActive(leased, access.swarm, since);
+      const managers = await findWaiting(access);
+      for (const machine of managers) await onManager(access, machine, 'check');
+      await activateController(access, managers, null);
     });
   await withLease(ws, activate, LEASE);
 }
@@ -182,29 +176,6 @@ export async function reconfigureController(ws: Workspace, { installation, secre
   return names;
 }
 
-/** A standby takes over from an unreachable controller after 30 s. */
-const ACTIVE = { forMs: 90_000, everyMs: 250 } as const;
-
-/** Waits for a heartbeat from after `since`, the leader's time. Throws `timeout`. */
-async function awaitActive(ws: Workspace, swarm: Swarm, since: number): Promise<void> {
-  const look = async (): Promise<string | null> => {
-    const { active, heartbeatAt } = await activityRecord.value(swarm);
-    return heartbeatAt >= since ? active : null;
-  };
-  if ((await lookFor(look, ACTIVE, ws.signal)) !== null) return;
-
-  throw new BeltError(
-    'timeout',
-    `The controller was installed, but did not become active within ${ACTIVE.forMs / 1000}s`,
-    {
-      hint: {
-        commands: [cmd`belt controller logs`],
-        text: `It must reach the agents of most managers on port ${AGENT_PORT}/tcp.`,
-      },
-    },
-  );
-}
-
 /** Uploads and verifies a new revision on every reachable manager before any of them switches to it. */
 export async function deployController(
   ws: Workspace,
@@ -243,6 +214,10 @@ export async function deployController(
       const version = buildVersion();
       const { heals } = setupIn(secrets, options);
       await revokeFormerControllers(access.swarm, voters);
+      const [installation, health] = await Promise.all([
+        readInstallation(access.swarm),
+        healthRecord.value(access.swarm),
+      ]);
       await healthRecord.update(access.swarm, (before) => ({
         version: 1,
         revision,
@@ -255,10 +230,8 @@ export async function deployController(
         state.hasController = true;
       });
       await applyRules(ws, store, planned);
-      const { now: replacedAt = 0 } = (await activityRecord.read(access.swarm)) ?? {};
-      await onAll('activate');
       report({ note: 'waiting for it to become active' });
-      await awaitActive(ws, access.swarm, replacedAt);
+      await activateController(access, reached, installation && { installation, health });
     });
     await journalDecision(access.swarm, {
       action: 'keep --install',

@@ -20,6 +20,9 @@ const ACTIONS = {
   verify: "verify the installed controller's access to the cloud",
   discard: 'remove the uploaded controller',
   activate: 'start the controller',
+  replace: 'start the new controller',
+  revert: 'start the previous controller',
+  log: "read the controller's log",
   remove: 'remove the controller',
 } as const;
 

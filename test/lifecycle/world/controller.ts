@@ -34,8 +34,12 @@ export async function manageController(machine, action, stdin) {
     );
     machine.controller = { ...machine.controller, secrets, pack: gzipSync(archive).toString('base64') };
   }
-  if (action === 'activate') machine.controller = machine.staged;
-  if (['activate', 'discard', 'remove'].includes(action)) delete machine.staged;
+  if (action === 'replace') machine.replaced = machine.controller;
+  if (action === 'revert' && machine.replaced)
+    Object.assign(machine, { staged: machine.controller, controller: machine.replaced });
+  if (['activate', 'replace'].includes(action)) machine.controller = machine.staged;
+  if (['activate', 'replace', 'discard', 'remove'].includes(action)) delete machine.staged;
+  if (['stage', 'activate', 'revert', 'discard', 'remove'].includes(action)) delete machine.replaced;
   if (action === 'remove') delete machine.controller;
   return '';
 }
