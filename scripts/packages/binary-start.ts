@@ -8,30 +8,15 @@ import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { getRawAsset } from 'node:sea';
-import { pathToFileURL } from 'node:url';
-import { setFlagsFromString } from 'node:v8';
-import { constants, Script } from 'node:vm';
 import { gunzipSync } from 'node:zlib';
 import { unpackTar } from 'modern-tar';
 
 import { cacheFolder } from '../../src/files/user-folders.ts';
 import { requireOwnFolder } from '../../src/files/own-folder.ts';
+import { actAsNode } from './act-as-node.ts';
 
 /** The first characters of the package's checksum. */
 declare const BELT_PACKAGE: string;
-
-/** Runs a script, like `node [FLAG…] FILE [ARG…]`. */
-async function runFile(args: readonly string[]): Promise<void> {
-  const at = args.findIndex((arg) => !arg.startsWith('-'));
-  for (const flag of args.slice(0, at)) setFlagsFromString(flag);
-  const [file = '', ...rest] = args.slice(at);
-  process.argv = [process.execPath, path.resolve(file), ...rest];
-  // A single-executable application has no module loader of its own, so use the default Node.js loader.
-  const load = new Script('(url) => import(url)', {
-    importModuleDynamically: constants.USE_MAIN_CONTEXT_DEFAULT_LOADER,
-  }).runInThisContext() as (url: string) => Promise<unknown>;
-  await load(pathToFileURL(path.resolve(file)).href);
-}
 
 async function runBelt(): Promise<void> {
   const folder = path.join(cacheFolder(), `package-${BELT_PACKAGE}`);
@@ -54,7 +39,7 @@ async function unpack(folder: string): Promise<void> {
   await rename(staging, folder).catch(() => rm(staging, { recursive: true, force: true }));
 }
 
-const run = path.basename(process.argv0) === 'node' ? runFile(process.argv.slice(2)) : runBelt();
+const run = path.basename(process.argv0) === 'node' ? actAsNode(process.argv.slice(2)) : runBelt();
 run.catch((error: unknown) => {
   console.error(`belt: ${(error as Error).message}`);
   process.exitCode = 1;

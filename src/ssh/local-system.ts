@@ -19,7 +19,8 @@ export function localSystem(env: HostQuery['env']): LocalSystem {
     localHost: hostname(),
     uid: process.getuid?.() ?? 0,
     succeeds: (command) => spawnSync(command, { ...options, shell: env['SHELL'] || true }).status === 0,
-    resolves: (name) => spawnSync(process.execPath, ['-e', LOOKUP, '--', name], options).status === 0,
+    resolves: (name) =>
+      spawnSync(process.execPath, ['-e', LOOKUP, '--', name], { ...options, argv0: 'node' }).status === 0,
     version: () =>
       /^OpenSSH_[^\s,]+/.exec(String(spawnSync('ssh', ['-V'], { env, timeout: EXEC_MS }).stderr))?.[0] ?? '',
     isLocalNetwork,
