@@ -14,6 +14,8 @@ import { checkForeignIdentity, type OtherHost, duplicateMachineIdWarning, foreig
 import { renderShell } from '../files/template.ts';
 import type { Deed, StepTools, BootstrapStep } from './step.ts';
 import { notStarted } from './steps/certificate.ts';
+import { keepPreviousAgent, rollbackError } from './previous-agent.ts';
+import { runtimeWarnings } from './steps/runtime.ts';
 import { STEPS } from './steps/index.ts';
 import type { DesiredState } from './desired-state.ts';
 
@@ -108,11 +110,13 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     const found = facts.host === null ? null : describeHost(facts.host);
     const remarks = [
       ...hostWarnings(facts, wanted),
+      ...runtimeWarnings(facts, wanted),
       ...(twin === null ? [] : [duplicateMachineIdWarning(wanted, twin)]),
     ];
     const skippedConfig = skippedConfigKeys(facts, wanted);
     if (job.dryRun || steps.length === 0)
       return { planned, found, skippedConfig, notes: remarks, signed: null, ...describe(facts.certificate) };
+    if (steps.some(({ id }) => id === 'start')) await keepPreviousAgent(conversation, facts, signal);
     const exchanges = steps.map((step) => ({ step, exchange: step.exchange?.(facts, wanted, job) ?? null }));
     const scripted = exchanges.flatMap(({ step, exchange }) => (exchange === null ? [step] : []));
     const early = scripted.length < steps.length ? overlappingSteps(scripted, facts, wanted) : [];
@@ -230,6 +234,8 @@ async function act(
     if (said.word === 'begin') job.onStep?.(said.rest);
     if (said.word === 'note') notes.push(said.rest);
     if (said.word === 'engine') notes.push(...newEngineRemarks(said.rest, facts, wanted));
+    if (said.word === 'restored')
+      throw await rollbackError(conversation, { machine: job.machine.name, restored: said.rest }, job.signal);
     if (said.word === 'said' && said.rest !== 'ready') {
       if (answer === undefined) throw notStarted(job.machine.name, said.rest);
       const reply = answer(said.rest);

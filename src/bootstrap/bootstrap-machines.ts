@@ -13,7 +13,7 @@ import type { Facts } from './facts.ts';
 import { rootCommand } from './login.ts';
 import { type OtherHost, sameHostError } from './origin.ts';
 import { type ArchiveTarget, keptAgent, runtimeArchive, type RuntimeArchive, runtimeDigest } from './runtime.ts';
-import { hostRuntime } from './runtime-program.ts';
+import { findRuntime, hostRuntime } from './runtime-program.ts';
 import { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
 import type { RecordedIdentity } from './recorded-identity.ts';
@@ -81,7 +81,7 @@ export interface BootstrapOrder {
   /** What another machine of the cluster says of the host it stands on. Default: it is gone. */
   readonly hostOf?: ((machine: string) => Promise<OtherHost>) | undefined;
   readonly now?: (() => number) | undefined;
-  /** The packed runtime for an architecture; default: the one belt runs on. */
+  /** The packed runtime for an architecture; default: the pinned one. */
   readonly archiveOf?: ((target: ArchiveTarget) => Promise<RuntimeArchive>) | undefined;
   /** Told of each step that begins, `node1: agent`. */
   readonly report?: Report | undefined;
@@ -180,15 +180,21 @@ async function openStream(
 async function runtimeFor(
   { name }: Machine,
   facts: Facts,
-  { archiveOf, report }: Pick<BootstrapOrder, 'archiveOf' | 'report'>,
+  { archiveOf, only, report }: Pick<BootstrapOrder, 'archiveOf' | 'only' | 'report'>,
   isLocal: boolean,
 ): Promise<DesiredState['runtime']> {
-  if (!isLocal) return { sha256: (await archiveOf?.(facts))?.sha256 ?? (await runtimeDigest(facts.arch)) };
-  return {
-    link: await hostRuntime(() =>
-      report?.({ note: `${name}: downloading Node.js for the agents from npm (first time only)` }),
-    ),
-  };
+  const onFetch = (): void =>
+    report?.({ note: `${name}: downloading Node.js for the agents from npm (first time only)` });
+  if (isLocal) return { link: await hostRuntime(onFetch) };
+  if (archiveOf !== undefined) return { sha256: (await archiveOf(facts)).sha256 };
+
+  const working = facts.runtime !== null && 'sha256' in facts.runtime ? facts.runtime.sha256 : null;
+  if (working !== null && only?.includes('runtime') === false) return { sha256: working };
+
+  const { failedDownload } = await findRuntime(facts.arch, onFetch);
+  if (failedDownload === undefined) return { sha256: await runtimeDigest(facts.arch) };
+  // A substitute never replaces a runtime that starts.
+  return { sha256: working ?? (await runtimeDigest(facts.arch)), failedDownload };
 }
 
 /** What each machine shall be. What is the same for all is made once. */

@@ -10,6 +10,7 @@ import type { AgentConfig } from '../swarm-agent/identity/config.ts';
 import type { Machine } from '../machines/machine.ts';
 import { renderFile, renderShell } from '../files/template.ts';
 import type { RecordedIdentity } from './recorded-identity.ts';
+import type { FailedDownload } from './runtime-program.ts';
 
 /** The cluster a machine is made part of. */
 export interface BootstrapCluster {
@@ -68,7 +69,7 @@ export interface DesiredState {
   /** `link`: the machine is a folder of this host. */
   readonly delivery: 'link' | 'send';
   /** SHA-256 of the runtime's program, or where it is linked to. */
-  readonly runtime: { readonly sha256: string } | { readonly link: string };
+  readonly runtime: { readonly sha256: string; readonly failedDownload?: FailedDownload } | { readonly link: string };
   readonly unit: WantedFile;
   readonly start: WantedFile;
   readonly sysctl: WantedFile;

@@ -14,7 +14,7 @@ export interface Facts {
   readonly hostname: string | null;
   /** The host itself; null where the machine is a folder of another (`local`). */
   readonly host: HostFacts | null;
-  /** The runtime's SHA-256, or where it is linked to; null where there is none. */
+  /** The runtime's SHA-256, or where it is linked to; null where there is none, or it does not start. */
   readonly runtime: { readonly sha256: string } | { readonly link: string } | null;
   /** SHA-256 by path, of the files of belt that are there. */
   readonly files: ReadonlyMap<string, string>;

@@ -1,6 +1,7 @@
 /**
- * Finds the agents' Node.js on this computer: the npm package next to belt, belt's own runtime if it is new enough, or
- * a cached download. npm downloads it, so the user's registry, proxy and certificates apply. Its SHA-512 is pinned.
+ * Finds the agents' Node.js on this computer: the pinned npm package next to belt, or a cached download. npm downloads
+ * it, so the user's registry, proxy and certificates apply. Its SHA-512 is pinned. Another Node.js may require
+ * libraries that a server lacks, so it is only a substitute for a failed download.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
@@ -9,7 +10,7 @@ import { machine } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 
-import { BeltError, cmd } from '../errors.ts';
+import { BeltError, cmd, type HintInput } from '../errors.ts';
 import { clearTemporaries, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import { isOwn, requireOwnFolder, currentUser } from '../files/own-folder.ts';
@@ -20,6 +21,8 @@ import { programOutput } from '../concurrency/subprocess.ts';
 const AGENT_NODE = 24;
 /** The timeout for npm to download a runtime of about 50 MB, in ms. */
 const FETCH_MS = 900_000;
+/** With its defaults, npm would delay every bootstrap of an offline installation by minutes. */
+const FAIL_FAST = ['--fetch-retries=0', '--fetch-timeout=30000'];
 
 /** `uname -m` → the npm package that carries the runtime. */
 const PACKAGES: Readonly<Record<string, string>> = {
@@ -67,13 +70,26 @@ const isNewEnough = (version: string): boolean => Number(version.split('.')[0]) 
 /** Returns the executable that local machines link to. `onFetch` is called before a download. */
 export async function hostRuntime(onFetch: () => void = () => undefined): Promise<string> {
   if (isNewEnough(process.versions.node)) return realpathSync(process.execPath);
-  return runtimeProgram(process.platform === 'darwin' ? `darwin-${process.arch}` : machine(), onFetch);
+  return (await findRuntime(process.platform === 'darwin' ? `darwin-${process.arch}` : machine(), onFetch)).program;
 }
 
-const lookups = new Map<string, Promise<string>>();
+/** A failed download of the pinned runtime. */
+export interface FailedDownload {
+  /** The npm package, as `NAME@VERSION`. */
+  readonly spec: string;
+  readonly reason: string;
+}
+
+interface FoundRuntime {
+  readonly program: string;
+  /** Set if the program is a substitute for the pinned runtime. */
+  readonly failedDownload?: FailedDownload;
+}
+
+const lookups = new Map<string, Promise<FoundRuntime>>();
 
 /** Returns the runtime for an architecture (`uname -m`). Throws `config` if none is found or can be downloaded. */
-export function runtimeProgram(arch: string, onFetch: () => void = () => undefined): Promise<string> {
+export function findRuntime(arch: string, onFetch: () => void = () => undefined): Promise<FoundRuntime> {
   const known = lookups.get(arch) ?? findProgram(arch, onFetch);
   lookups.set(arch, known);
   // Do not cache failures, because the cause may be fixed before the next call.
@@ -81,66 +97,111 @@ export function runtimeProgram(arch: string, onFetch: () => void = () => undefin
   return known;
 }
 
-async function findProgram(arch: string, onFetch: () => void): Promise<string> {
+/** Like {@link findRuntime}, but accepts no substitute. */
+export async function runtimeProgram(arch: string): Promise<string> {
+  const { program, failedDownload } = await findRuntime(arch);
+  if (failedDownload !== undefined) throw downloadError(failedDownload);
+  return program;
+}
+
+async function findProgram(arch: string, onFetch: () => void): Promise<FoundRuntime> {
   const runtime = runtimes().find(({ name }) => name === PACKAGES[arch]);
   if (runtime === undefined)
     throw new BeltError('config', `Unsupported machine architecture ${arch}`, {
       hint: 'Use x86_64 or aarch64 machines.',
     });
-  const installed = findInstalledRuntime(runtime.name);
-  if (installed !== null) return installed;
-  if (isCompatibleRuntime(arch, process) && isNewEnough(process.versions.node)) return realpathSync(process.execPath);
-  const cached = cachedProgram(runtime);
-  if (existsSync(cached)) {
-    // The checksum was verified only on download, so trust the cached file only if no other user can write to it.
-    requireOwnFolder(dirname(cached));
-    return cached;
-  }
+
+  const installed = installedRuntimes(runtime.name);
+  const pinned = installed.find(({ version }) => version === runtime.version)?.program ?? findCached(runtime);
+  if (pinned !== null) return { program: pinned };
+
+  const isUsable = isCompatibleRuntime(arch, process) && isNewEnough(process.versions.node);
+  const own = isUsable ? realpathSync(process.execPath) : null;
+  if (own !== null && isShippedByBelt(own)) return { program: own };
+
+  const substitute = installed.find(({ version }) => isNewEnough(version))?.program ?? own;
+  const cache = await prepareCache();
   onFetch();
-  return fetchProgram(runtime);
+  try {
+    return { program: await fetchProgram(runtime, cache, substitute === null ? [] : FAIL_FAST) };
+  } catch (error) {
+    const [reason = ''] = (error as Error).message.trim().split('\n');
+    const failedDownload = { spec: specOf(runtime), reason };
+    if (substitute === null) throw downloadError(failedDownload, error);
+    return { program: substitute, failedDownload };
+  }
 }
 
-/** Finds the runtime that npm installed next to belt or in its clone. Skips one that is too old or another user's. */
-function findInstalledRuntime(name: string): string | null {
+/** The single binary is built from the pinned runtime, and a controller runs on the one that a bootstrap installed. */
+function isShippedByBelt(ownProgram: string): boolean {
+  return process.getBuiltinModule('node:sea').isSea() || existsSync(`${ownProgram}.sha256`);
+}
+
+/** Lists the copies of a runtime package in belt's clone, next to belt, or running it. Skips other users'. */
+function installedRuntimes(name: string): { program: string; version: string }[] {
   const root = packageRoot();
   const user = currentUser();
-  for (const folder of [
-    join(root, 'node_modules'),
-    ...(basename(dirname(root)) === 'node_modules' ? [dirname(root)] : []),
-  ]) {
+  const candidates = [join(root, 'node_modules'), dirname(root), join(process.execPath, '../../..')];
+  const folders = candidates.filter((folder) => basename(folder) === 'node_modules');
+  return folders.flatMap((folder) => {
     const program = join(folder, name, 'bin/node');
-    if (!existsSync(program) || (user !== null && !isOwn(statSync(program), user))) continue;
+    if (!existsSync(program) || (user !== null && !isOwn(statSync(program), user))) return [];
     const { version } = JSON.parse(readFileSync(join(folder, name, 'package.json'), 'utf8')) as { version: string };
-    if (isNewEnough(version)) return program;
-  }
-  return null;
+    return [{ program, version }];
+  });
 }
+
+function findCached(runtime: RuntimePackage): string | null {
+  const cached = cachedProgram(runtime);
+  if (!existsSync(cached)) return null;
+
+  // The checksum was verified only on download, so trust the cached file only if no other user can write to it.
+  requireOwnFolder(dirname(cached));
+  return cached;
+}
+
+const specOf = ({ name, version }: RuntimePackage): string => `${name}@${version}`;
 
 const cachedProgram = ({ name, version }: RuntimePackage): string => join(cacheFolder(), `${name}-${version}`, 'node');
 
-async function fetchProgram(runtime: RuntimePackage): Promise<string> {
+async function fetchProgram(runtime: RuntimePackage, cache: string, flags: readonly string[]): Promise<string> {
   // npm reads settings from its working directory. Use an empty one so that no project's settings apply.
-  const folder = temporaryName(join(await prepareCache(), 'npm'));
+  const folder = temporaryName(join(cache, 'npm'));
   await mkdir(folder, { mode: 0o700 });
-  const spec = `${runtime.name}@${runtime.version}`;
   try {
-    const args = ['pack', spec, '--ignore-scripts', '--silent', '--pack-destination', folder];
+    const args = [
+      'pack',
+      specOf(runtime),
+      '--ignore-scripts',
+      '--loglevel=error',
+      '--pack-destination',
+      folder,
+      ...flags,
+    ];
     await programOutput('npm', args, { cwd: folder, timeoutMs: FETCH_MS });
     const [file = ''] = await readdir(folder);
     return await unpack(await readFile(join(folder, file)), runtime);
-  } catch (error) {
-    const [reason] = (error as Error).message.trim().split('\n');
-    throw new BeltError('config', `Failed to download Node.js for the agents (${spec}): ${reason}`, {
-      cause: error,
-      // The first command must run on a computer with network access.
-      hint: {
-        commands: [cmd`npm pack ${spec}`, cmd`belt bootstrap --runtime ${spec.replace('@', '-')}.tgz <range>`],
-        text: 'Download the package on a computer with network access, then pass it with --runtime.',
-      },
-    });
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+export const describeDownload = ({ spec, reason }: FailedDownload): string =>
+  `Failed to download Node.js for the agents (${spec}): ${reason}`;
+
+/** How to install the pinned runtime without a registry, on the named machine or on any. */
+export function offlineHint({ spec }: FailedDownload, name?: string): HintInput {
+  const file = `${spec.replace('@', '-')}.tgz`;
+  const bootstrap =
+    name === undefined ? cmd`belt bootstrap --runtime ${file} <range>` : cmd`belt bootstrap --runtime ${file} ${name}`;
+  return {
+    commands: [cmd`npm pack ${spec}`, bootstrap],
+    text: 'Download the package on a computer with network access, then pass it with --runtime.',
+  };
+}
+
+function downloadError(download: FailedDownload, cause?: unknown): BeltError {
+  return new BeltError('config', describeDownload(download), { cause, hint: offlineHint(download) });
 }
 
 /** Imports a runtime from an npm tarball for this and later commands. Throws `config` if it is not a pinned one. */
@@ -151,9 +212,7 @@ export async function importRuntime(file: string): Promise<void> {
   const known = runtimes();
   const runtime = known.find(({ integrity }) => integrity === checksum(bytes));
   if (runtime === undefined) {
-    const specs = known
-      .filter(({ name }) => name.includes('linux') || name.includes(process.platform))
-      .map(({ name, version }) => `${name}@${version}`);
+    const specs = known.filter(({ name }) => name.includes('linux') || name.includes(process.platform)).map(specOf);
     throw new BeltError('config', `${file} is not the package ${specs.join(' or ')}`, {
       hint: cmd`npm pack ${specs.slice(0, 1)}`,
     });

@@ -14,7 +14,7 @@ import { replaceFile, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import { requireOwnFolder } from '../files/own-folder.ts';
 import type { Facts } from './facts.ts';
-import { prepareCache, runtimeProgram } from './runtime-program.ts';
+import { findRuntime, prepareCache } from './runtime-program.ts';
 
 /** zstd is smaller than gzip and about four times as fast in both directions, but not every machine can unpack it. */
 export type ArchiveFormat = 'gz' | 'zst';
@@ -66,7 +66,7 @@ export function runtimeArchive({ arch, hasZstd }: ArchiveTarget): Promise<Runtim
   // Node.js has had zstd since 22.15.
   const format = hasZstd && typeof zlib.createZstdCompress === 'function' ? 'zst' : 'gz';
   const name = `node-${arch}.${format}`;
-  const known = packing.get(name) ?? runtimeProgram(arch).then((program) => pack(program, name, format));
+  const known = packing.get(name) ?? findRuntime(arch).then(({ program }) => pack(program, name, format));
   packing.set(name, known);
   return known;
 }
@@ -75,7 +75,7 @@ const digests = new Map<string, Promise<string>>();
 
 /** The program's SHA-256. It packs nothing, because a machine from a prepared image requires no archive. */
 export function runtimeDigest(arch: string): Promise<string> {
-  const digest = digests.get(arch) ?? runtimeProgram(arch).then((program) => programDigest(program, arch));
+  const digest = digests.get(arch) ?? findRuntime(arch).then(({ program }) => programDigest(program, arch));
   digests.set(arch, digest);
   return digest;
 }

@@ -80,11 +80,12 @@ listen() {
   mkfifo "$pipe"
   exec 3<>"$pipe"
 }
-# relay SECONDS: the agent's next word goes to the operator.
-relay() {
+# hear SECONDS: sets line to the agent's next message.
+hear() {
   line=$(timeout "$1" head -n 1 <&3) || { echo "the agent did not start within ${1}s" >&2; complain; return 1; }
-  say said "$line"
 }
+# relay SECONDS: the agent's next word goes to the operator.
+relay() { hear "$1" && say said "$line"; }
 complain() {
   # systemd's routine lines would push the agent's own error out of the report.
   if systemd; then journalctl -u belt-agent -n 30 -o cat 2>/dev/null | grep -vE '^(Start|Stopp)(ed|ing) |\.service: (Consumed|Scheduled restart|Failed with result|Deactivated)' >&2 || true
@@ -120,6 +121,22 @@ reload_agent() {
   else alive && kill -HUP "$pid"; fi
 }
 
+# The files that decide whether an agent starts, and where those of the last working one are kept during a restart.
+agent_files='opt/belt/node opt/belt/node.sha256 opt/belt/belt-agent.mjs etc/belt/agent.json etc/belt/start etc/systemd/system/belt-agent.service'
+previous=$R/opt/belt/previous
+# duplicate FROM TO: a hard link is enough, because these files are replaced and never written into.
+duplicate() { ln -P "$1" "$2" 2>/dev/null || cp -Pp "$1" "$2"; }
+
+# A new program is tried here under its final name, which Node.js and the single binary depend on.
+trial=$R/opt/belt/trial
+# starts WHAT COMMAND…: runs a new program once. Its own error precedes the verdict.
+starts() (
+  what=$1
+  shift
+  timeout -k 5 120 "$@" </dev/null >/dev/null ||
+    { echo "the new $what failed to start (exit $?), and was not installed" >&2; exit 1; }
+)
+
 # decompress FILE: writes a .gz or .zst file to standard output.
 decompress() {
   if [ "${1##*.}" = gz ]; then gunzip -c "$1"
@@ -127,15 +144,19 @@ decompress() {
   else /usr/lib/apt/apt-helper cat-file "$1"; fi
 }
 
-# unpack_runtime SHA256 ARCHIVE BYTES: installs the runtime, and records its checksum. The caller has verified the
-# archive, which determines the content, so only an incomplete extraction is left to detect.
+# unpack_runtime SHA256 ARCHIVE BYTES: installs the runtime if it starts, and records its checksum. The caller has
+# verified the archive, which determines the content, so only an incomplete extraction is left to detect.
 unpack_runtime() {
-  fresh "$R/opt/belt/node.new" decompress "$2" || { rm -f "$R/opt/belt/node.new" "$2"; return 1; }
-  [ "$(wc -c <"$R/opt/belt/node.new")" -eq "$3" ] ||
-    { rm -f "$R/opt/belt/node.new" "$2"; echo 'the extracted Node.js is incomplete' >&2; return 1; }
-  chmod 0755 "$R/opt/belt/node.new"
+  folder "$trial"
+  fresh "$trial/node" decompress "$2" || { rm -rf "$trial" "$2"; return 1; }
+  [ "$(wc -c <"$trial/node")" -eq "$3" ] ||
+    { rm -rf "$trial" "$2"; echo 'the extracted Node.js is incomplete' >&2; return 1; }
+  chmod 0755 "$trial/node"
   # Where SELinux is in force a service may run what is labelled as a program, and what lies in /opt is not.
-  [ ! -e /sys/fs/selinux/enforce ] || chcon -t bin_t "$R/opt/belt/node.new" 2>/dev/null || :
-  mv -f "$R/opt/belt/node.new" "$R/opt/belt/node"
+  [ ! -e /sys/fs/selinux/enforce ] || chcon -t bin_t "$trial/node" 2>/dev/null || :
+  starts Node.js "$trial/node" -e 0 || { rm -rf "$trial" "$2"; return 1; }
+  gone "$R/opt/belt/node.sha256"
+  mv -f "$trial/node" "$R/opt/belt/node"
   fresh "$R/opt/belt/node.sha256" printf '%s\n' "$1"
+  rm -rf "$trial"
 }

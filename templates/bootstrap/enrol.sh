@@ -9,6 +9,8 @@ fi
 if [ -p "$pipe" ]; then
   if systemd; then systemctl stop belt-agent; else stop_agent; fi
 fi
+# A configuration that an interrupted bootstrap has kept may belong to the former identity.
+[ ! -d "$previous" ] || rm -rf "$previous"
 listen
 restart_agent
 relay 60

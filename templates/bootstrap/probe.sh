@@ -25,7 +25,9 @@ probe() {
     survey
   fi
   if [ -h "$R/opt/belt/node" ]; then say fact runtime-link "$(readlink "$R/opt/belt/node")"; fi
-  if [ -x "$R/opt/belt/node" ] && [ -r "$R/opt/belt/node.sha256" ]; then read -r sum <"$R/opt/belt/node.sha256" && say fact runtime "$sum"; fi
+  if [ -r "$R/opt/belt/node.sha256" ] && timeout 20 "$R/opt/belt/node" --version </dev/null >/dev/null 2>&1; then
+    read -r sum <"$R/opt/belt/node.sha256" && say fact runtime "$sum"
+  fi
   set --
   for path in opt/belt/belt-agent.mjs etc/belt/agent.json etc/belt/start etc/systemd/system/belt-agent.service etc/sysctl.d/60-belt.conf \
     etc/systemd/system/docker.service.d/belt-proxy.conf opt/belt/mesh etc/systemd/system/belt-mesh.service; do

@@ -231,7 +231,7 @@ test.each([
     linked: () => false,
   });
   expect(summary(outcome)).toMatch(message);
-  expect(['node', 'node.new', 'node.gz'].filter((file) => bench.has('a1', `opt/belt/${file}`))).toEqual([]);
+  expect(['node', 'trial', 'node.gz'].filter((file) => bench.has('a1', `opt/belt/${file}`))).toEqual([]);
 });
 
 test.each(['curl', 'wget', 'bash'])('a machine fetches the runtime with %s', async (tool) => {

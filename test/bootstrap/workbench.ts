@@ -171,10 +171,10 @@ export class Workbench {
   }
 
   /** A runtime that is a line of shell around this one: small, and yet it runs. */
-  archive(padding = 300_000, format: RuntimeArchive['format'] = 'gz'): RuntimeArchive {
+  archive(padding = 300_000, format: RuntimeArchive['format'] = 'gz', prelude = ''): RuntimeArchive {
     const program = Buffer.concat(
       [
-        Buffer.from(`#!/bin/sh\nexec ${process.execPath} "$@"\n# `),
+        Buffer.from(`#!/bin/sh\n${prelude}\nexec ${process.execPath} "$@"\n# `),
         createHash('shake256', { outputLength: padding }).update('x').digest('hex').slice(0, padding),
       ].map((part) => Buffer.from(part)),
     );

@@ -10,6 +10,7 @@ const PATH = '/opt/belt/belt-agent.mjs';
 /** The agent's one file, compared by its checksum. */
 export const agent: BootstrapStep = {
   id: 'agent',
+  usesRuntime: () => true,
   check: (facts, wanted) => {
     const has = facts.files.get(PATH);
     if (has === wanted.agent.sha256) return null;

@@ -6,6 +6,10 @@
  * the archive. If the engine has to be installed, the runtime travels over a second connection meanwhile. The runtime
  * is compressed with zstd, or with gzip if the machine or the operator's Node.js lacks zstd. One update of the package
  * index serves all steps.
+ *
+ * A new runtime or agent runs once before it replaces the installed file. Two agents cannot share their ports and
+ * state, so that trial cannot show everything. The files of a running agent are therefore kept until its successor is
+ * ready, and restored otherwise (`../previous-agent.ts`).
  */
 import type { BootstrapStep } from '../step.ts';
 import { agent } from './agent.ts';

@@ -10,14 +10,15 @@ import {
   readFileSync,
   writeFileSync,
 } from 'node:fs';
+import { machine } from 'node:os';
 import path from 'node:path';
 
-import { hostRuntime } from '../../bootstrap/runtime-program.ts';
+import { findRuntime, hostRuntime } from '../../bootstrap/runtime-program.ts';
 import { BeltError } from '../../errors.ts';
 import { templateFolder } from '../../files/template.ts';
 import { readUserText, writeUserText } from '../../files/user-text.ts';
 import { closest } from '../../input/closest.ts';
-import { programOutput } from '../../concurrency/subprocess.ts';
+import { programOutput, tryProgram } from '../../concurrency/subprocess.ts';
 import { hasOnlyOwnLines } from '../../planning/images/dockerignore.ts';
 
 const IGNORE = '.dockerignore';
@@ -75,7 +76,11 @@ function readOwnPatterns(file: string): string | null {
 
 /** Copies the agents' Node.js and the libraries that it loads, which is all that an image needs to run it. */
 async function copyRuntime(folder: string): Promise<void> {
-  const node = await hostRuntime();
+  const { program } = await findRuntime(machine());
+  // A computer without glibc does not have the libraries of the pinned runtime.
+  const { failure } = await tryProgram(program, ['--version'], { timeoutMs: 60_000 });
+  const node = failure === null ? program : await hostRuntime();
+
   const stdout = await programOutput('ldd', [node], { timeoutMs: 60_000 }).catch((cause: unknown) => {
     throw new BeltError('failed', 'The hello template requires a Linux computer with ldd', { cause });
   });
