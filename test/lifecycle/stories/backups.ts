@@ -189,6 +189,15 @@ export const BACKUP_STORIES = {
     { do: 'delete-files', matching: 'alice/.*ca.key' },
     refused('swarm backup', 1, 'requires the CA key'),
   ],
+  'a schedule continues if a new controller never becomes active': [
+    start('db'),
+    setUp(SCHEDULE),
+    assume({ controllerCrash: 'TypeError: no such duty' }),
+    run('controller install --no-heal', 4, 'TypeError: no such duty', 'previous controller is active again'),
+    { ...ok(KEEP), isBackupDue: true },
+    assume({ controllerCrash: null }),
+    ok('controller install --no-heal'),
+  ],
   'the cluster file declares the schedule': [
     start('db'),
     declare({ more: 'backup: { to: s3://backups/volumes, every: 1h }\n' }),

@@ -11,9 +11,10 @@ import { ShellExit } from './shell-exit.ts';
 const KEY = '0'.repeat(64);
 const WEBHOOK = { name: 'notify.webhook', value: 'http://webhook.invalid/', label: 'The webhook' };
 
-/** `templates/keeper/manage.sh` */
-export async function manageController(machine, action, stdin) {
+/** `templates/keeper/manage.sh`. With `crash`, an uploaded controller logs that text and never becomes active. */
+export async function manageController(machine, action, stdin, crash) {
   if (action === 'key') return KEY;
+  if (action === 'log') return machine.controller?.crash ?? '';
   if (action === 'revision') return machine.controller?.revision ?? '';
   if (action === 'staged') return machine.staged?.revision ?? '';
   if (action === 'secrets' || action === 'pack') {
@@ -22,7 +23,7 @@ export async function manageController(machine, action, stdin) {
   }
 
   if (action === 'stage') {
-    machine.staged = { pack: stdin.toString('base64') };
+    machine.staged = { pack: stdin.toString('base64'), crash };
     for (const { header, data } of await unpackTar(gunzipSync(stdin)))
       machine.staged[header.name] = Buffer.from(data).toString();
   }
@@ -44,7 +45,8 @@ export async function manageController(machine, action, stdin) {
   return '';
 }
 
-export const activeManager = (world) => world.managers.map((node) => world.hostOf(node)).find((one) => one?.controller);
+export const activeManager = (world) =>
+  world.managers.map((node) => world.hostOf(node)).find((one) => one?.controller && !one.controller.crash);
 
 /** The record that a running controller keeps current, or undefined if none runs. */
 export function controllerActivity(world) {

@@ -23,8 +23,8 @@ const SCRIPTS = {
   'bootstrap/generalize.sh': ({ machine }) => Object.assign(machine, { isGeneralized: true }) && '',
   'engine/copy-swarm.sh': ({ world }) => copySwarm(world),
   'engine/put-swarm.sh': ({ world, machine, script, stdin }) => putSwarm(world, machine, script, stdin),
-  'keeper/manage.sh': ({ machine, script, stdin }) =>
-    manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin),
+  'keeper/manage.sh': ({ world, machine, script, stdin }) =>
+    manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin, world.state.controllerCrash),
 };
 
 /** The lines that rendering leaves as they are. */
