@@ -29,3 +29,18 @@ test('a drill restores a named backup of 73b2d3bc, and a later one with a disk',
   // The fixture leaves out the layers with BusyBox and Traefik.
   expect(problems.filter((problem) => !problem.includes('images/'))).toEqual([]);
 });
+
+test('a drill restores the stamped data of b617b9f8, with a project from Compose', { timeout: 300_000 }, async () => {
+  const site = releasedData('b617b9f8');
+  const command = 'backup drill --force --cluster lost --from engine/store --identity engine/cluster/backup.key --json';
+  const { data, problems } = JSON.parse((await site.belt(command.split(' '))).stdout);
+
+  expect(data.map(({ name }) => name).sort()).toEqual([
+    '/srv/blog/uploads',
+    'blog_web_posts-1swjuu1',
+    'shop_data',
+    'shop_data.replaced',
+  ]);
+  // The fixture leaves out the layer with BusyBox.
+  expect(problems).toEqual([expect.stringContaining('images/9d83586f')]);
+});

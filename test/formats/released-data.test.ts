@@ -13,6 +13,7 @@ import { ReplicatedState } from '../../src/swarm-agent/store/state.ts';
 import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';
 import { readArchive } from '../../src/swarm/recovery/backup-archive.ts';
 import { readIdentities } from '../../src/swarm/recovery/backup-keys.ts';
+import { RELEASES } from '../interfaces/surface.ts';
 import { releasedData } from './released.ts';
 
 const text = (...parts: string[]) => readFileSync(path.join(...parts), 'utf8');
@@ -23,7 +24,7 @@ const NODES = [
 const byName = <T extends { name: string }>(nodes: Iterable<T>) =>
   [...nodes].sort((a, b) => a.name.localeCompare(b.name));
 
-describe.each(['15f9483', '2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe', '73b2d3bc'])('data of %s', (commit) => {
+describe.each(['15f9483', ...RELEASES])('data of %s', (commit) => {
   test('the cluster folder', () => {
     const folder = path.join(releasedData(commit).folder, '.belt/default');
     const state = decodeState(text(folder, 'state.json'), 'state.json');

@@ -22,7 +22,7 @@ import { Checksum, decrypt, readManifest } from '../../src/swarm/volumes/backup-
 import { readVolumeBackups } from '../../src/swarm/volumes/backup-record.ts';
 import { releasedData, releasedRecords } from './released.ts';
 
-describe.each(['078ddfa0', 'd74d8bfe', '73b2d3bc'])('data of %s', (commit) => {
+describe.each(['078ddfa0', 'd74d8bfe', '73b2d3bc', 'b617b9f8'])('data of %s', (commit) => {
   let folder;
   beforeEach(() => {
     ({ folder } = releasedData(commit));
@@ -87,6 +87,7 @@ describe.each(['078ddfa0', 'd74d8bfe', '73b2d3bc'])('data of %s', (commit) => {
 describe.each([
   ['d74d8bfe', 'default'],
   ['73b2d3bc', 'recorded'],
+  ['b617b9f8', 'recorded'],
 ])('data of %s', (commit, cluster) => {
   const recordsOf = (cluster) => releasedRecords(path.join(releasedData(commit).folder, cluster));
 
