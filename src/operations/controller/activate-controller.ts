@@ -52,8 +52,12 @@ async function tryStart(
   const since = await leaderTime(access);
   for (const outcome of await onEachManager(access, managers, (machine) => onManager(access, machine, action))) {
     if (outcome.ok) continue;
-    if (outcome.error.code === 'remote_command') return outcome.error;
-    throw outcome.error;
+    const { code, message, hint } = outcome.error;
+    if (code !== 'remote_command') throw outcome.error;
+
+    const failed = managers.filter(({ name }) => name === outcome.name);
+    const cause = await loggedCause(access, failed);
+    return new BeltError(code, message + cause, { machine: outcome.name, hint, cause: outcome.error });
   }
   return (await becomesActive(access, since)) ? null : inactiveError(access, managers);
 }
@@ -90,11 +94,15 @@ async function becomesActive({ swarm, signal }: SwarmAccess, since: number): Pro
   return (await lookFor(look, ACTIVE, signal)) !== null;
 }
 
-async function inactiveError(access: SwarmAccess, managers: Managers): Promise<BeltError> {
+/** The end of the first manager's log that has any text, as a sentence to append. */
+async function loggedCause(access: SwarmAccess, managers: Managers): Promise<string> {
   const logs = await onEachManager(access, managers, (machine) => onManager(access, machine, 'log'));
   const log = logs.find((outcome) => outcome.ok && outcome.value !== '');
-  const cause = log?.ok ? `. ${quoteMachine(log.name, lastReason(log.value))}` : '';
+  return log?.ok ? `. ${quoteMachine(log.name, lastReason(log.value))}` : '';
+}
 
+async function inactiveError(access: SwarmAccess, managers: Managers): Promise<BeltError> {
+  const cause = await loggedCause(access, managers);
   const message = `The controller was installed, but did not become active within ${ACTIVE.forMs / 1000}s${cause}`;
   return new BeltError('timeout', message, {
     hint: {
