@@ -9,7 +9,9 @@ test.skipIf(skipReason !== null)(
   'commands that require an engine print the released JSON keys',
   { timeout: 900_000 },
   async () => {
-    const released = ['078ddfa0', 'd74d8bfe', '73b2d3bc'].flatMap((commit) => recorded(`${commit}.engine-json.txt`));
+    const released = ['078ddfa0', 'd74d8bfe', '73b2d3bc', 'b617b9f8'].flatMap((commit) =>
+      recorded(`${commit}.engine-json.txt`),
+    );
     expect(missingKeys(released, await engineKeys(process.cwd()))).toEqual([]);
   },
 );

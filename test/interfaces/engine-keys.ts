@@ -39,6 +39,7 @@ const SCRIPT = `apply; swarm status; image push ${IMAGE}; swarm drain node1; sta
   swarm backup verify latest; volume restore shop_data --overwrite; volume move shop_data node1 --dry-run;
   volume move shop_data node1; service ps shop_db; stack token ci --stack shop --allow port=443;
   stack token; backup create --to store; backup ls; backup show; backup verify; backup drill; backup prune;
+  stack env set --stack shop EDITION=c; stack env ls --stack shop --show-values; stack env unset --stack shop EDITION;
   stack rm shop; image prune --dry-run; image prune; volume rm shop_data --node node1 --force`;
 
 /** Rejects if a command fails. */
