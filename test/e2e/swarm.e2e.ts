@@ -1,213 +1,232 @@
 /**
- * Plain machines become a swarm: bootstrap installs everything, three managers over three datacenters and two workers,
- * docker through 2376.
+ * The README's fleet, from the installed package under the newest Node.js. That Node.js does not start on these
+ * machines, because they lack libatomic. Only node1 has to install Docker.
  */
-import { once } from 'node:events';
-import { connect } from 'node:tls';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-
+import { buildVersion } from '../../src/swarm-agent/bundle.ts';
+import { DASHBOARD_CHECK, ROOT } from '../install/context.ts';
+import { dockerPortTests } from './docker-port.ts';
+import { installPackage, NEWEST_NODE, PINNED, PINNED_FILE, startRegistry } from './installed-package.ts';
 import { asOneSession } from './one-session.ts';
-import { noMesh, skipReason, until } from './stage.ts';
-import { TestCluster } from './swarm-kit.ts';
+import { Session } from './session.ts';
+import { writeWebContext } from './stack-images.ts';
+import { sh, skipReason, until } from './stage.ts';
 
-const ALL = ['m0', 'm1', 'm2', 'w0', 'w1'];
+const ALL = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
+const IMAGE = 'belt-test-package-web';
+const VERSION = buildVersion();
 
-describe.skipIf(skipReason !== null)('3/3 with two workers from plain machines', () => {
-  const cluster = new TestCluster();
-  const docker = cluster.docker.bind(cluster);
+const COMPOSE = `name: shop
+services:
+  web:
+    image: ${IMAGE}
+    build: web
+    ports: [{ target: 80, published: 8080, mode: host }]
+    deploy:
+      mode: global
+      endpoint_mode: dnsrr
+      update_config: { parallelism: 2 }
+      placement: { constraints: ['node.labels.belt.datacenter==docker:b'] }
+`;
+
+describe.skipIf(skipReason !== null)('the installed package', () => {
+  const user = new Session('package');
+  let registry;
+  let installed;
+
+  const json = async (command) => JSON.parse(await user.belt(`${command} --json`));
+  const clearCache = () => rmSync(user.env.XDG_CACHE_HOME, { recursive: true });
+
+  async function succeeds(script) {
+    const { code, stdout, stderr } = await user.shell(script);
+    expect(code, stdout + stderr).toBe(0);
+    return stdout.trim();
+  }
+  const on = (machine, command) => succeeds(`docker exec ${user.container(machine)} ${command}`);
+
+  async function fails(command) {
+    const { code, stdout, stderr } = await user.tried(command);
+    console.log(`$ belt ${command}\n${stdout}${stderr}`);
+    expect(code).not.toBe(0);
+    return stdout + stderr;
+  }
+
+  async function expectPinned(machines) {
+    for (const name of machines) expect(await on(name, '/opt/belt/node --version'), name).toBe(`v${PINNED.version}`);
+  }
+
+  /** Changes a file of the package until the test ends, as a faulty release would. */
+  function damage(name, change) {
+    const file = path.join(installed, name);
+    const text = readFileSync(file, 'utf8');
+    onTestFinished(() => writeFileSync(file, text));
+    writeFileSync(file, change(text));
+  }
+
+  async function deploy(page) {
+    writeWebContext(path.join(user.folder, 'web'), page);
+    await user.belt('deploy --build --healthy-for 1s --yes');
+
+    const tasks = await user.docker('mg0', "service ps shop_web -f desired-state=running --format '{{.Node}}'");
+    expect(tasks.trim().split('\n').sort()).toEqual(['mg1', 'node2']);
+    for (const name of ['mg1', 'node2']) {
+      const address = (await user.belt(`ip ${name}`)).trim();
+      expect(await until('the page', 60_000, async () => (await fetch(`http://${address}:8080/`)).text())).toBe(page);
+    }
+  }
 
   asOneSession();
-  beforeAll(() =>
-    cluster.create([
-      ['m0', 'x'],
-      ['m1', 'y'],
-      ['m2', 'z'],
-      ['w0', 'x'],
-      ['w1', 'y'],
-    ]),
-  );
-  afterAll(() => cluster.close());
-
-  test('bootstrap installs engine, runtime and agent on each; a second run changes nothing', async () => {
-    const started = Date.now();
-    const first = await cluster.bootstrap();
-    expect(
-      first.map((outcome) => (outcome.ok ? `${outcome.name} ok` : `${outcome.name}: ${outcome.error.message}`)),
-    ).toEqual(ALL.map((name) => `${name} ok`));
-    console.log(`five machines bootstrapped in ${Date.now() - started} ms`);
-    const second = await cluster.bootstrap();
-    expect(second.map((outcome) => outcome.ok && outcome.value.planned)).toEqual(ALL.map(() => []));
-    // Of 100; without the fences of its unit the agent has 96.
-    const exposure = await cluster.on('m0', 'systemd-analyze security --no-pager --threshold=25 belt-agent');
-    expect(exposure.code, exposure.stdout).toBe(0);
+  beforeAll(async () => {
+    registry = await startRegistry();
+    installed = await user.timed('pack and install', () => installPackage(user, registry));
+    writeFileSync(path.join(user.folder, 'compose.yaml'), COMPOSE);
+  });
+  afterAll(async () => {
+    registry?.close();
+    await user.close();
+    await sh('docker', ['image', 'rm', '-f', IMAGE]);
   });
 
-  test('the agents’ roles are Docker’s, and the nodes are labelled with where they stand', async () => {
-    const started = Date.now();
-    await cluster.init('m0');
-    await cluster.join('m0', 'manager', ['m1', 'm2']);
-    await cluster.join('m0', 'worker', ['w0', 'w1']);
-    console.log(`joined after ${Date.now() - started} ms`);
-    await cluster.formed('m0', 3, 5);
-    console.log(`formed after ${Date.now() - started} ms`);
-    const labels = await docker('m0', [
-      'node',
-      'inspect',
-      '--format',
-      '{{index .Spec.Labels "belt.datacenter"}}',
-      ...ALL,
-    ]);
-    expect(labels.stdout.trim().split('\n')).toEqual(['docker:x', 'docker:y', 'docker:z', 'docker:x', 'docker:y']);
+  test('has its commit, every template and example, the library and the dashboard', async () => {
+    const { belt, commit, node } = await json('--version');
+    expect(`${belt}+${commit}`).toBe(VERSION);
+    expect(`v${node}`).toBe(await succeeds(`${NEWEST_NODE} --version`));
+
+    for (const folder of ['templates', 'examples'])
+      await succeeds(`diff -r '${ROOT}/${folder}' ${installed}/${folder}`);
+    const script = `import * as belt from 'swarmbelt'; console.log(typeof belt.deployStack)`;
+    expect(await succeeds(`cd prefix/lib && node --input-type=module -e "${script}"`)).toBe('function');
+    await succeeds(`node '${DASHBOARD_CHECK}' belt`);
+    await succeeds(`node --check ${installed}/dist/belt-exporter.mjs`);
   });
 
-  test('a service runs where its constraint says, and answers', async () => {
-    await cluster.loadImage(ALL, ['nginx']);
-    if (noMesh !== null) console.log(noMesh);
-    const made = await docker('m0', [
-      'service',
-      'create',
-      '--detach',
-      '--no-resolve-image',
-      '--endpoint-mode',
-      'dnsrr',
-      '--name',
-      'web',
-      '--mode',
-      'global',
-      '--constraint',
-      'node.labels.belt.datacenter==docker:y',
-      '--publish',
-      'mode=host,target=80,published=8080',
-      'nginx',
-    ]);
-    expect(made.stderr).toBe('');
-    const nodes = await until('two tasks run', 90_000, async () => {
-      const said = await docker('m0', ['service', 'ps', 'web', '--format', '{{.Node}} {{.CurrentState}}']);
-      const running = said.stdout
-        .split('\n')
-        .filter((line) => / Running/.test(line))
-        .map((line) => line.split(' ')[0])
-        .sort();
-      return running.length === 2 && running;
-    });
-    expect(nodes).toEqual(['m1', 'w1']);
-    const page = await until('the page', 60_000, async () =>
-      (await fetch(`http://${cluster.machine('w1').publicIpv4!}:8080/`)).text(),
+  test("simulated machines run on this computer's Node.js, without a download", async () => {
+    registry.isDown = true;
+    await succeeds(`set -e; mkdir -p simulated/.belt; cd simulated
+      trap 'belt cluster rm default --yes' EXIT
+      belt create 512mb mg0; belt swarm init mg0`);
+  });
+
+  test('creates machines from ranges', async () => {
+    await user.belt('cluster new --driver docker package');
+    await user.belt("create 1gb 'mg[0:2]' --region a,b,c --image debian-13-docker");
+    await user.belt('create 1gb node1 --region a');
+    await user.belt('create 1gb node2 --region b --image debian-13-docker');
+
+    expect((await json('ls')).map(({ name }) => name)).toEqual(ALL);
+  });
+
+  test("offline, reports why this computer's Node.js does not start, and the way to the pinned one", async () => {
+    const output = await fails('swarm init mg0');
+
+    expect(output).toContain('libatomic.so.1');
+    expect(output).toContain('ECONNRESET');
+    expect(output).toContain(`belt bootstrap --runtime ${path.basename(PINNED_FILE)} mg0`);
+    expect(await on('mg0', 'ls /opt/belt')).toBe('');
+  });
+
+  test("offline, uses this computer's Node.js on a server where it starts", async () => {
+    const library = await succeeds(`ldd ${NEWEST_NODE} | grep -o '/[^ ]*libatomic[^ ]*'`);
+    await succeeds(`docker cp -L ${library} ${user.container('mg0')}:/usr/lib/libatomic.so.1`);
+
+    const [{ notes }] = await json('bootstrap mg0');
+    expect(notes).toContainEqual(expect.stringContaining("gets this computer's Node.js"));
+    await user.belt('swarm init mg0');
+    expect(await on('mg0', '/opt/belt/node --version')).toBe(await succeeds('node --version'));
+  });
+
+  test('bootstrap --runtime repairs the only manager, whose runtime does not start', async () => {
+    // `swarm upgrade --agent` of 0.6.0 left a server in this state.
+    await on('mg0', "sh -c 'rm /usr/lib/libatomic.so.1 && systemctl restart belt-agent'");
+
+    await user.belt(`bootstrap --runtime ${PINNED_FILE} mg0`);
+    await expectPinned(['mg0']);
+    await user.belt('service ls');
+  });
+
+  test('offline, keeps a runtime that works', async () => {
+    clearCache();
+    const [{ steps, notes }] = await json('bootstrap mg0');
+    expect(steps).toEqual([]);
+    expect(notes).toContainEqual(expect.stringContaining('keeps its Node.js'));
+  });
+
+  test('forms 3/3 and joins workers with the downloaded runtime, and a later bootstrap changes nothing', async () => {
+    registry.isDown = false;
+    await user.belt("swarm form 3/3 'mg[0:2]'");
+    await user.belt("swarm join mg0 'node[1:2]'");
+    await user.shown('mg0', 3, 5);
+
+    await expectPinned(ALL);
+    expect(await json(`bootstrap ${ALL}`)).toMatchObject(ALL.map((name) => ({ name, ok: true, steps: [] })));
+    const labels = await user.docker(
+      'mg0',
+      `node inspect -f '{{index .Spec.Labels "belt.datacenter"}}' ${ALL.join(' ')}`,
     );
-    expect(page).toBe('hello from busybox\n');
+    expect(labels.trim().split('\n')).toEqual(['docker:a', 'docker:b', 'docker:c', 'docker:a', 'docker:b']);
+    // The exposure is 96 of 100 without the unit's restrictions.
+    await on('mg0', 'systemd-analyze security --no-pager --threshold=25 belt-agent');
   });
 
-  describe('port 2376', () => {
-    beforeAll(async () => {
-      const said = await docker('m0', [
-        'run',
-        '-d',
-        '--name',
-        'box',
-        'nginx',
-        'sh',
-        '-c',
-        'while true; do echo tick; sleep 1; done',
-      ]);
-      expect(said.stderr).toBe('');
-    });
+  test('deploys a service to the nodes that its constraint selects', () => deploy('first'));
 
-    test.each([
-      ['no certificate', null],
-      ['a worker’s', 'worker'],
-      ['a manager’s', 'manager'],
-      ['a machine’s', 'machine'],
-      ['another cluster’s operator', 'stranger'],
-    ])('%s is refused with the reason', async (_name, who) => {
-      const identity =
-        who === null
-          ? null
-          : who === 'stranger'
-            ? cluster.identity('operator', 'alice', cluster.stranger)
-            : cluster.identity(who as 'worker', 'somebody');
-      const said = await docker('m0', ['ps'], identity);
-      expect(said.code).not.toBe(0);
-      expect(said.stderr).toMatch(
-        who === null || who === 'stranger' ? /certificate/ : /not allowed to use the Docker API/,
-      );
-    });
+  describe('port 2376', () => dockerPortTests(user, 'mg0', 'web'));
 
-    test('exec with a terminal: what the other side sees is one, keys go in, the code comes back', async () => {
-      // script(1) gives the docker client a terminal to stand on.
-      const said = await cluster.dockerOnTerminal('m0', 'exec -it box sh -c "tty && exit 7"');
-      expect(said.stdout).toContain('/dev/pts/');
-      expect(said.code).toBe(7);
-    });
+  test('an upgrade to an agent that fails under systemd restores the previous one', async () => {
+    const checksums = 'sha256sum /opt/belt/belt-agent.mjs /etc/systemd/system/belt-agent.service';
+    const before = await on('node1', checksums);
+    damage('dist/belt-agent.mjs', (text) => `${text}// the next release\n`);
+    damage('templates/belt-agent.service', (text) => text.replace('AF_INET AF_INET6 ', ''));
 
-    test('exec -i: stdin to its end, then the answer', async () => {
-      const said = await docker('m0', ['exec', '-i', 'box', 'wc', '-c'], undefined, { input: 'x'.repeat(300_000) });
-      expect(said.stdout.trim()).toBe('300000');
-    });
-
-    test('logs -f and events stream while things happen', async () => {
-      // From a moment ago on, so that an event before the stream stands is heard too.
-      const since = String(Math.floor(Date.now() / 1000));
-      const events = cluster.dockerProcess('m0', [
-        'events',
-        '--since',
-        since,
-        '--filter',
-        'type=container',
-        '--format',
-        '{{.Action}} {{.Actor.Attributes.name}}',
-      ]);
-      const logs = cluster.dockerProcess('m0', ['logs', '-f', '--tail', '1', 'box']);
-      await until('two ticks', 60_000, () => Promise.resolve(logs.text().split('tick').length > 3));
-      await docker('m0', ['run', '--rm', '--name', 'brief', 'nginx', 'true']);
-      await until('the event', 60_000, () => Promise.resolve(/start brief/.test(events.text())));
-      await Promise.all([events.stop(), logs.stop()]);
-    });
-
-    test('build', async () => {
-      const said = await docker('m0', ['build', '-t', 'built', '-'], undefined, {
-        input: 'FROM nginx\nRUN echo made > /made\nCMD cat /made\n',
-        legacyBuild: true,
-      });
-      expect(`${said.stdout}${said.stderr}`).toMatch(/Successfully tagged built|naming to/);
-      expect((await docker('m0', ['run', '--rm', 'built'])).stdout).toBe('made\n');
-    });
-
-    test('a client that does not read holds nobody else', async () => {
-      await docker('m0', ['run', '-d', '--name', 'flood', 'nginx', 'yes', 'x'.repeat(200)]);
-      const machine = cluster.machine('m0');
-      const slow = connect({
-        host: machine.publicIpv4!,
-        port: 2376,
-        key: cluster.operator.key,
-        cert: cluster.operator.cert,
-        ca: cluster.authority.certificate,
-        checkServerIdentity: () => undefined,
-      });
-      await once(slow, 'secureConnect');
-      slow.pause();
-      slow.write('GET /v1.41/containers/flood/logs?follow=1&stdout=1 HTTP/1.1\r\nHost: docker\r\n\r\n');
-      const started = Date.now();
-      for (let call = 0; call < 10; call += 1) expect((await docker('m0', ['version'])).code).toBe(0);
-      console.log(`ten calls beside a stalled one: ${Date.now() - started} ms`);
-      slow.destroy();
-      await docker('m0', ['rm', '-f', 'flood']);
-    });
+    expect(await fails('swarm upgrade --agent node1 --yes')).toMatch(/EAFNOSUPPORT.*previous agent is running again/s);
+    expect(await on('node1', checksums)).toBe(before);
+    await on('node1', 'systemctl is-active belt-agent');
   });
 
-  test('a machine is rebooted: engine, agent and their places in both planes come back by themselves', async () => {
-    await cluster.driver.power([cluster.machine('m2').id], 'reboot', AbortSignal.timeout(60_000));
-    // Asked of the machine itself: the others take a moment to see that it was away.
-    await until(
-      'its own agent, engine and place among the managers',
-      120_000,
-      async () => (await cluster.nodeRows('m2')).length === 5,
+  test('a rebooted manager returns by itself', async () => {
+    await user.belt('restart mg2 --yes');
+    // The other managers take a moment to notice that it was away.
+    await user.shown('mg2', 3, 5);
+    await user.shown('mg0', 3, 5);
+    await until('every agent is ready', 60_000, async () =>
+      (await user.nodes()).every(({ status }) => status === 'ready'),
     );
-    await cluster.formed('m0', 3, 5, 120_000);
-    await until('the agent', 60_000, async () =>
-      (await cluster.client.cluster([cluster.agent('m0')], 'cluster.nodes', {})).nodes.every(
-        (node) => node.status === 'ready',
-      ),
+  });
+
+  test('managers-lost.sh recovers from the loss of two managers', async () => {
+    await succeeds(`docker rm -fv ${user.container('mg1')} ${user.container('mg2')}`);
+    console.log(await succeeds(`sh ${installed}/examples/recovery/managers-lost.sh 2>&1`));
+
+    await user.shown('mg1', 3, 5);
+    await expectPinned(['mg1', 'mg2']);
+  });
+
+  test('the recovered swarm deploys and is backed up', async () => {
+    await deploy('second');
+
+    await user.belt('backup create --to store --yes');
+    expect(await json('backup verify')).toMatchObject({ nodes: 5, services: 1 });
+  });
+
+  test('a controller that does not start leaves the previous one active', async () => {
+    await user.belt('controller install --no-heal --yes');
+    const revision = await on('mg0', 'cat /opt/belt/controller/revision');
+    damage('templates/keeper/belt-controller.service', (text) =>
+      text.replace('[Service]', '[Service]\nExecStartPre=/bin/false'),
     );
+
+    expect(await fails('controller install --no-heal --yes')).toMatch(
+      /status=1\/FAILURE.*previous controller is active again/s,
+    );
+    expect(await on('mg0', "sh -c 'cat /opt/belt/controller*/revision'")).toBe(revision);
+    await user.belt('controller status');
+  });
+
+  test('the hello template gets the pinned runtime', async () => {
+    await user.belt('stack init hello hello');
+    expect(await succeeds('hello/runtime/node --version')).toBe(`v${PINNED.version}`);
   });
 });
