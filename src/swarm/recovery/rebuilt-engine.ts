@@ -64,7 +64,7 @@ async function restartIfStuck(access: SwarmAccess, name: string): Promise<void> 
     script: 'systemctl restart docker',
     ms: REPAIR_MS,
     action: 'restart Docker',
-    hint: { rerun: true },
+    hint: { rerun: true } as const,
   };
   // The wait for the managers reports one that has not rejoined.
   await runScript(access, machine, request).catch(failureIn);
