@@ -135,7 +135,7 @@ export class EngineAttachment {
     const mesh = this.#mesh?.problem() ?? null;
     const { storage } = this;
     return [
-      ...(storage === null ? [] : storageWarnings(storage)),
+      ...(storage === null ? [] : storageWarnings(storage, this.#options.identity.config.machine)),
       ...agentProblems({
         proxy: this.#proxyProblem,
         engine: engine && `engine: ${engine}`,

@@ -31,6 +31,8 @@ const TIMING_MS = { interval: 60_000, day: 86_400_000, hour: 3_600_000 } as cons
 const SAMPLES_MAX = 1_500;
 const FILES_MAX = 10_000;
 const MB = 1024 * 1024;
+/** Docker allocates two log files of 64 MB when a manager starts, and more as it rotates them. That is no trend. */
+const NEW_SWARM_BYTES = 256 * MB;
 
 /** Where new installations of Docker Engine 29 store images, whatever `data-root` is. */
 const CONTAINERD_ROOT = '/var/lib/containerd';
@@ -55,9 +57,10 @@ async function fullestDisk(state: string, others: readonly string[]): Promise<Di
 }
 
 /** Returns a warning and a remedy for each imminent storage problem. Pure. */
-export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageSample): AgentProblem[] {
+export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageSample, name: string): AgentProblem[] {
   const mb = (bytes: number): string =>
     bytes >= 10 * 1024 * MB ? `${Math.round(bytes / MB / 1024)} GB` : `${Math.round(bytes / MB)} MB`;
+  const recreate = `If there are other managers, recreate it with: belt swarm replace ${name} ${name}`;
   const daysLeft = grown > 0 ? free / grown : Infinity;
   return [
     ...(isLow({ free, size })
@@ -69,18 +72,13 @@ export function storageWarnings({ free, size, swarm, grown, snapshots }: Storage
         ]
       : []),
     ...(swarm !== null && swarm > 1024 * MB
-      ? [
-          agentProblem(
-            'swarm-size',
-            `Docker's Swarm directory uses ${mb(swarm)}. To recreate it, run: belt swarm replace NODE NODE`,
-          ),
-        ]
+      ? [agentProblem('swarm-size', `Docker's Swarm directory uses ${mb(swarm)}. ${recreate}`)]
       : []),
-    ...(grown > 100 * MB && daysLeft < 14
+    ...(grown > NEW_SWARM_BYTES && daysLeft < 14
       ? [
           agentProblem(
             'swarm-growth',
-            `Docker's Swarm directory grows by ${mb(grown)} a day and will fill the disk in ${Math.floor(daysLeft)} days. To recreate it, run: belt swarm replace NODE NODE`,
+            `Docker's Swarm directory grows by ${mb(grown)} a day and will fill the disk in ${Math.floor(daysLeft)} days. ${recreate}`,
           ),
         ]
       : []),

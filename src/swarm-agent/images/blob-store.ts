@@ -66,7 +66,7 @@ export class BlobStore {
     if (bytes > Math.min(available, isManifest ? IMAGE_LIMITS.manifestBytes : IMAGE_LIMITS.blobBytes))
       throw new BeltError(
         'disk',
-        `Not enough disk space for a layer of ${Math.ceil(bytes / 1e6)} MB (1 GB stays free)`,
+        `Not enough disk space for a layer of ${Math.ceil(bytes / 1e6)} MB: ${Math.floor((bavail * bsize) / 1e6)} MB are free, and 1 GB must stay free`,
       );
     const partial = join(this.#folder, `partial-${randomUUID()}`);
     this.#pendingBytes += bytes;

@@ -35,10 +35,11 @@ test.each([
   ['healthy', {}, []],
   ['low free space', { free: GB }, [/1024 MB of 40 GB free.*docker system prune/]],
   ['a small disk that is half empty', { free: GB, size: 2 * GB }, []],
-  ['Docker’s directory is large', { swarm: 2 * GB }, [/2048 MB.* belt swarm replace NODE NODE/]],
+  ['Docker’s directory is large', { swarm: 2 * GB }, [/2048 MB.* belt swarm replace mg0 mg0/]],
+  ['a new swarm on a full disk', { free: 0, grown: GB / 8 }, [/low disk space/]],
   ['fast growth', { grown: 4 * GB }, [/grows by 4096 MB a day and will fill the disk in 5 days/]],
   ['a crash-looping service', { snapshots: 30 }, [/30 snapshots in an hour/]],
 ])('a manager’s disk: %s', (_what, change, expected) => {
-  const warnings = storageWarnings({ ...HEALTHY, ...change }).map(({ message }) => message);
+  const warnings = storageWarnings({ ...HEALTHY, ...change }, 'mg0').map(({ message }) => message);
   expect(warnings).toEqual(expected.map((one) => expect.stringMatching(one)));
 });
