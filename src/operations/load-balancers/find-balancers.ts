@@ -43,11 +43,16 @@ async function storedIfReachable(ws: WorkspaceView, cluster: ClusterView): Promi
   return withSwarm(ws, cluster, readStored).catch((error: unknown) => failureIn(error) && null);
 }
 
-/** Credentials that may not list load balancers cannot have created any, so that refusal counts as none. */
+/** Credentials may lack the right to list load balancers. That counts as none, unless the cluster declares some there. */
 export function findBalancers(ws: WorkspaceView, cluster: ClusterView, driver: string): Promise<FoundBalancer[]> {
-  return listOn(ws, cluster, driver).catch((error: unknown) => {
-    if (isBeltError(error, 'driver_auth')) return [];
-    throw error;
+  return listOn(ws, cluster, driver).catch(async (error: unknown) => {
+    if (!isBeltError(error, 'driver_auth')) throw error;
+
+    const stored = await storedIfReachable(ws, cluster);
+    if (stored === null)
+      ws.tell('load_balancer_problem', `Failed to check for load balancers on ${driver}: ${error.message}`);
+    else if ([...driversOf(stored)].includes(driver)) throw error;
+    return [];
   });
 }
 

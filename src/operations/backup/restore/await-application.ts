@@ -1,10 +1,10 @@
 /** The end of a restore: waits until the services and the controller run, and every resource serves them. */
 import { lookFor } from '../../../concurrency/poll.ts';
-import { failureIn } from '../../../errors.ts';
+import { failureIn, isBeltError } from '../../../errors.ts';
 import type { Report } from '../../../machines/progress.ts';
 import { quoteMachine } from '../../../swarm/client/agent-errors.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import { readControllerStatus } from '../../../swarm/controller/status.ts';
+import { requestControllerStatus } from '../../../swarm/controller/status.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { servicesOf } from '../../tasks/check-services.ts';
@@ -54,7 +54,9 @@ async function readHealth(ws: Workspace, swarm: Swarm, stopped: readonly string[
         `Service ${name} runs ${running} of ${desired} tasks${error === null ? '' : `: ${quoteMachine('Docker', error)}`}`,
     );
   if (services?.error != null) problems.push(`Failed to check the services: ${services.error}`);
-  if ((await readControllerStatus(swarm))?.active === null) problems.push('No manager runs the controller');
+  const controller = await requestControllerStatus(swarm).catch(failureIn);
+  if (isBeltError(controller)) problems.push(`Failed to check the controller: ${controller.message}`);
+  else if (controller?.active === null) problems.push('No manager runs the controller');
   if (problems.length > 0 || !services?.total) return { services, problems };
 
   for (const { restore } of KINDS) problems.push(...((await restore?.pending?.(ws, swarm)) ?? []));
