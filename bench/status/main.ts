@@ -1,12 +1,12 @@
-/** `npm run bench -- status [NODES]`: `belt swarm status` of this checkout and of a released commit, in turns. */
+/** `npm run bench -- status [NODES [COMMIT]]`: `belt swarm status` of this checkout and of a released commit, in turns. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-/** The last release whose status does not report services. */
-const BASELINE = '623212b7';
+/** By default, the last release whose status does not report services. */
+const BASELINE = process.argv[3] ?? '623212b7';
 const ROUNDS = 31;
 const nodes = process.argv[2] ?? '5000';
 const current = path.join(import.meta.dirname, '../..');

@@ -14,6 +14,8 @@ export interface CheckContext {
   readonly status: CallResult<'cluster.status'>;
   /** Set for `belt doctor`, which may take longer to see more. */
   readonly isThorough: boolean;
+  /** Set if a person reads the result once, so that a problem is worth a costly explanation. */
+  readonly explains?: boolean;
   /** Calls `reader` only once, however many checks require its result. */
   read<T>(reader: (context: CheckContext) => Promise<T>): Promise<T>;
 }

@@ -27,7 +27,7 @@ export interface EarlyReader extends Pick<Swarm, 'cluster' | 'engine' | 'observe
 }
 
 /** Its result and its failure are ignored. */
-export type EarlyRead = (reader: EarlyReader) => Promise<unknown>;
+export type EarlyRead = (reader: EarlyReader, machines?: number) => Promise<unknown>;
 
 export const recordReads = (...names: readonly string[]): EarlyRead[] =>
   names.map((name) => (reader) => reader.cluster('notes.read', { name }));
@@ -77,7 +77,8 @@ async function send(ws: WorkspaceView, link: CommandLink, reads: readonly EarlyR
   if (managers.length === 0) return;
 
   const { connectMs, answerMs } = managerWait('current');
-  const client = createAgentClient(readCredentials(files, state.cluster.id), {
+  const createClient = ws.ports.agents?.createClient ?? createAgentClient;
+  const client = createClient(readCredentials(files, state.cluster.id), {
     route: (await routesOf(ws)).toAgents(state),
     connectTimeoutMs: connectMs,
     identify: (x509) => ({ ...factsOf(x509), der: x509.raw }),
@@ -89,7 +90,8 @@ async function send(ws: WorkspaceView, link: CommandLink, reads: readonly EarlyR
 
   const quick = { timeoutMs: answerMs, signal: ws.signal };
   const reader = readerOf(client, managers, ws.signal);
-  const isSmall = Object.keys(state.machines).length <= MACHINES_MAX;
+  const machines = Object.keys(state.machines).length;
+  const isSmall = machines <= MACHINES_MAX;
   const sent = Promise.allSettled([
     ...managers.map((manager) => client.call(manager, 'node.health', {}, quick)),
     link.knowsRevocations || reader.cluster('certs.list', { revoked: true }, quick),
@@ -97,7 +99,7 @@ async function send(ws: WorkspaceView, link: CommandLink, reads: readonly EarlyR
       client.call(manager, 'node.cluster', {}, quick),
       client.cluster([manager], 'certs.list', { revoked: true }, quick),
     ]),
-    ...(isSmall ? reads : []).map((read) => read(reader)),
+    ...(isSmall ? reads : []).map((read) => read(reader, machines)),
   ]);
   void sent.then(() => client.close());
 }
@@ -108,7 +110,7 @@ async function send(ws: WorkspaceView, link: CommandLink, reads: readonly EarlyR
  */
 export async function readAhead(ws: WorkspaceView, reads: readonly EarlyRead[]): Promise<void> {
   const { link } = ws.choice;
-  if (link === undefined || ws.ports.agents !== undefined) return;
+  if (link === undefined) return;
   if (link.isChangingManagers && !link.reads.isOpen) return;
 
   if (!link.reads.isOpen) link.reads.begin();

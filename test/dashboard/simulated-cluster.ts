@@ -3,7 +3,7 @@
  * JSON and Prometheus text, so that the dashboard's own readers and parsers run.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { gzipSync } from 'node:zlib';
+import { deflateRawSync, gzipSync } from 'node:zlib';
 
 import { BeltError } from '../../src/errors.ts';
 import { priceKey } from '../../src/operations/dashboard/cluster/prices.ts';
@@ -151,7 +151,9 @@ export class SimulatedCluster {
       healths: async (names) => names.map((machine) => ({ machine, health: null })),
       cluster: async (call, params) => this.#answer(() => this.#cluster(call, params)),
       engine: async ({ path }) => this.#answer(() => this.#docker(path)),
-      node: async (name, call) => {
+      node: async (name, call, params) => {
+        if (call === 'node.worker-metrics')
+          return { packed: deflateRawSync(this.#metrics(params.name)).toString('base64') };
         if (call === 'node.data-record') throw new BeltError('forbidden', 'The data record is not simulated');
         await sleep(5);
         if (this.down.has(name)) throw new BeltError('unreachable', `${name} is unreachable`, { machine: name });

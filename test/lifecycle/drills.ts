@@ -113,7 +113,7 @@ const DRILLS = {
     'backup rm kept --allow-data-loss',
   ],
   twoBackups: [
-    { ...run(CREATE, 0), during: { change: 6, step: { belt: 'backup prune --keep 1', by: 'bob' } } },
+    { ...run(CREATE, 0), during: { change: 5, step: { belt: 'backup prune --keep 1', by: 'bob' } } },
     'backup verify --read-data',
   ],
   schedule: [

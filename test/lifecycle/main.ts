@@ -21,6 +21,7 @@ import { takeoverHistories } from './takeovers.ts';
 import { strandedMoves } from './stranded-moves.ts';
 import { returningSurvivors } from './returning-survivors.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
+import { VERDICTS } from './verdicts/tables.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -40,6 +41,7 @@ const { values: options } = parseArgs({
     logs: { type: 'boolean' },
     servers: { type: 'boolean' },
     stories: { type: 'boolean' },
+    verdicts: { type: 'boolean' },
     only: { type: 'string' },
     update: { type: 'boolean' },
     images: { type: 'boolean' },
@@ -81,6 +83,7 @@ function* histories() {
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
   if (options.images) return yield* Object.entries(IMAGE_STORIES).map(([name, steps]) => [name, { steps }]);
+  if (options.verdicts) return yield* Object.entries(VERDICTS).filter(isSelected);
   if (options.stories) return yield* stories().filter(isSelected);
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
@@ -150,6 +153,7 @@ async function search(patches) {
       options['no-shrink'] ||
       options.images ||
       options.drills ||
+      options.verdicts ||
       options.stories ||
       options['disk-stories'] ||
       options.takeovers ||

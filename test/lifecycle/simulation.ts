@@ -38,6 +38,7 @@ import { DISK_EVENTS } from './disk-steps.ts';
 import { IMAGE_EVENTS } from './prepared-images.ts';
 import { TAKEOVER_EVENTS } from './takeovers.ts';
 import { Transcript } from './stories/transcript.ts';
+import { VERDICT_EVENTS } from './verdicts/events.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -64,6 +65,7 @@ const EVENTS = {
   ...DISK_EVENTS,
   ...DRILL_EVENTS,
   ...STORY_EVENTS,
+  ...VERDICT_EVENTS,
   ...DUTY_EVENTS,
   ...LOG_EVENTS,
   ...SERVER_EVENTS,

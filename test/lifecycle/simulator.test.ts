@@ -49,6 +49,10 @@ describe('the lifecycle simulator', () => {
     expect(reportsOf(await launch('--stories', '--failures', '100'))).toBe('');
   });
 
+  test('all views agree on each breakage, and no failed request passes for a good result', async () => {
+    expect(reportsOf(await launch('--verdicts', '--failures', '100'))).toBe('');
+  });
+
   test('prepared images are used, renewed and cleaned up', async () => {
     expect(reportsOf(await launch('--images', '--failures', '100'))).toBe('');
   });

@@ -4,14 +4,17 @@
  */
 import { EXIT } from '../../errors.ts';
 import { examine, remedy, selectFindings } from '../../operations/doctor/doctor.ts';
-import { diagnose, failsStrict, NO_DIAGNOSIS } from '../../operations/doctor/advice.ts';
+import { diagnose, NO_DIAGNOSIS, type Advice, type Diagnosis, withProblem } from '../../operations/doctor/advice.ts';
 import { labelOf } from '../../operations/doctor/findings.ts';
 import { subjectOf, fixCommandsOf } from '../../operations/doctor/fix-commands.ts';
 import { fixNodes, fixFindings } from '../../operations/doctor/fix-findings.ts';
 import { counted } from '../../range/counted.ts';
 import { printableLine } from '../output/printable.ts';
 import { defineCommand } from '../command.ts';
-import { DATA_LOSS, DRY_RUN, flag } from '../options.ts';
+import { DATA_LOSS, DRY_RUN, flag, oneOf } from '../options.ts';
+import { passes } from '../../operations/doctor/verdict.ts';
+import type { Ui } from '../output/ui.ts';
+import { isInScope } from '../../planning/problems/problem.ts';
 
 export const command = defineCommand({
   positionals: { names: 'any' },
@@ -20,18 +23,26 @@ export const command = defineCommand({
     ...DATA_LOSS,
     adopt: flag('Adopt unknown machines, complete partial cloud resources and drop stale records'),
     fix: flag('Like --adopt, and also remove nodes whose machines no longer exist'),
-    strict: flag('Also exit with 1 for unhealthy services, unfinished operations and rejected backups'),
+    strict: flag('Also exit with 1 for unhealthy services, unfinished operations and failing backups'),
+    'fail-on': oneOf(['warning', 'critical'], 'Exit with 1 from this severity, or if a check could not run'),
     remove: flag('Destroy unknown or duplicate machines and unused resources, and drop stale records'),
   },
-  examples: ['belt doctor', 'belt doctor --fix', 'belt doctor --adopt stray', 'belt doctor --remove --yes'],
-  async run(ctx, { names, adopt, fix, remove, strict }) {
+  examples: [
+    'belt doctor --fail-on warning',
+    'belt doctor --fix',
+    'belt doctor --adopt stray',
+    'belt doctor --remove --yes',
+  ],
+  async run(ctx, { names, adopt, fix, remove, strict, 'fail-on': failOn }) {
     const cluster = ctx.cluster();
-    const { fleet, findings: all } = await ctx.ui.progress('checking the cluster', null, () => examine(ctx, cluster));
+    const {
+      fleet,
+      findings: all,
+      isSilent,
+    } = await ctx.ui.progress('checking the cluster', null, () => examine(ctx, cluster));
     const findings = selectFindings(all, names);
     const scoped = <Row extends { readonly next?: string | null }>(row: Row): Row =>
       row.next == null ? row : { ...row, next: ctx.ui.suggest(row.next) };
-    const rows = findings.map(({ document }) => scoped(document));
-    const isSilent = all.some(({ document }) => document.finding === 'silent swarm');
     const diagnosis =
       names.length > 0 || isSilent
         ? NO_DIAGNOSIS
@@ -40,19 +51,22 @@ export const command = defineCommand({
             findings.map(({ document }) => document.name),
           );
     const advice = diagnosis.advice.map(scoped);
-    const healthy = strict && advice.some(failsStrict) ? EXIT.failed : EXIT.done;
+    const rows = findings.map(({ document }) => scoped(withProblem(document, diagnosis)));
+    // A cron job in the wrong directory must not pass.
+    const isMissing = !cluster.exists && (strict || failOn !== undefined);
+    const exitWith = (open: typeof rows) =>
+      !isMissing && passes(open, diagnosis, { strict, failOn }) ? EXIT.done : EXIT.failed;
+    for (const failure of diagnosis.unchecked) ctx.ui.warn(printableLine(failure));
     const mends = adopt || fix || remove;
     // A dry run prints its steps instead of the findings.
     if (mends && ctx.choice.dryRun === true) await fixFindings(ctx, findings, remove, fix);
     ctx.ui.report([...rows, ...advice], (ui) => {
-      for (const { finding, message, next } of advice) {
-        ui.line(printableLine(`${finding}: ${message}`));
-        ui.line(printableLine(`  next: ${next}`));
-      }
+      showAdvice(ui, advice);
       for (const { message } of diagnosis.notices) ui.note(printableLine(`notice: ${message}`));
-      const verdict = advice.length === 0 ? 'no problems found' : counted(advice.length, 'warning');
       if (rows.length === 0)
-        return ui.text(`Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${verdict}`);
+        return ui.text(
+          `Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${summaryOf(diagnosis)}`,
+        );
       ui.table(rows, {
         FINDING: labelOf,
         NAME: subjectOf,
@@ -61,16 +75,36 @@ export const command = defineCommand({
       });
       const open = findings.filter((finding) => !mends || remedy(finding, remove) === null);
       if (open.length > 0) ui.line('');
-      for (const [way, of] of fixCommandsOf(open.map(({ document }) => document)))
+      for (const [way, of] of fixCommandsOf(open.map(({ document }) => withProblem(document, diagnosis))))
         ui.text(printableLine(`${of}: ${way}`));
     });
-    if (rows.length === 0) return healthy;
-    if (!mends) return EXIT.failed;
+    if (rows.length === 0 || !mends) return exitWith(rows);
     const { done, left } = await fixFindings(ctx, findings, remove, fix);
     const fixed = fix ? await fixNodes(ctx, names) : 0;
     ctx.ui.note(`Fixed ${Math.min(done + fixed, rows.length)} of ${counted(rows.length, 'problem')}`);
     if (left > 0)
       ctx.ui.note(`Skipped ${counted(left, 'problem')}. Try: belt doctor ${remove ? '--adopt' : '--remove'}`);
-    return done + fixed < rows.length ? EXIT.partly : healthy;
+    return done + fixed < rows.length ? EXIT.partly : exitWith([]);
   },
 });
+
+/** Prints each cause with its command, and its consequences below it. */
+function showAdvice(ui: Ui, advice: readonly Advice[]): void {
+  const ids = new Set<string | undefined>(advice.map(({ problem }) => problem));
+  const byCause = Map.groupBy(advice, ({ cause }) => (ids.has(cause) ? cause : undefined));
+  for (const { finding, message, next, problem, cause } of byCause.get(undefined) ?? []) {
+    ui.line(printableLine(`${finding}: ${message}${cause === undefined ? '' : ` (caused by ${cause})`}`));
+    ui.line(printableLine(`  next: ${next}`));
+    for (const one of byCause.get(problem) ?? []) {
+      ui.line(printableLine(`  ${one.finding}: ${one.message}`));
+      if (isInScope(one.problem, ['data'])) ui.line(printableLine(`    next: ${one.next}`));
+    }
+  }
+}
+
+function summaryOf({ advice, unchecked }: Diagnosis): string {
+  const parts: string[] = [];
+  if (advice.length > 0) parts.push(counted(advice.length, 'warning'));
+  if (unchecked.length > 0) parts.push(`${counted(unchecked.length, 'check')} could not run`);
+  return parts.join(', ') || 'no problems found';
+}

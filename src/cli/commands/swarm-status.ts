@@ -12,8 +12,9 @@ import { flag, oneOf } from '../options.ts';
 import { showServices } from '../views/services.ts';
 import { controllerLine } from '../views/controller.ts';
 import { backupsDocument, backupsLine } from '../../operations/backup-schedules/status.ts';
-import { isInScope, problemDocument, problemLine } from '../../planning/problems/problem.ts';
+import { isInScope, problemDocument, problemLine, type Problem } from '../../planning/problems/problem.ts';
 import { compressNames } from '../../range/compress.ts';
+import { ENGINE_PROBLEM } from '../../operations/engines/problems.ts';
 
 /** Of the status, what scripts may use. */
 const FIELDS = [
@@ -37,6 +38,7 @@ export const command = defineCommand({
       problems: seen.problems
         .map(problemDocument)
         .map((one) => ({ ...one, commands: one.commands.map(ctx.ui.suggest) })),
+      unchecked: seen.unchecked,
       raft: status.raft,
       storage,
       services,
@@ -47,7 +49,7 @@ export const command = defineCommand({
     ctx.ui.report(document, (ui) => show(ui, seen, ctx.ports.now(), output === 'wide'));
     const time = (): string => new Date(ctx.ports.now()).toISOString().slice(11, 19);
     if (watch) await watchSwarm(ctx, seen, (now) => ctx.ui.line(`${time()}  ${now}`));
-    return seen.isEngineStopped ? EXIT.partly : EXIT.done;
+    return seen.problems.some(({ id }) => id === ENGINE_PROBLEM) ? EXIT.partly : EXIT.done;
   },
 });
 
@@ -78,17 +80,32 @@ function show(ui: Ui, report: SwarmReport, now: number, isWide: boolean): void {
 }
 
 /** Services are listed above the table, and the leader's warnings name the unreachable managers. */
-function showProblems(ui: Ui, { status, problems, awaitedWorkers, isEngineStopped }: SwarmReport): void {
-  for (const warning of status.warnings) ui.warn(warning);
+function showProblems(ui: Ui, { status, problems, awaitedWorkers, unchecked }: SwarmReport): void {
+  const byCause = Map.groupBy(problems, ({ cause }) => cause);
+  const roots = byCause.get(undefined) ?? [];
+  const showConsequences = ({ id }: Problem): void => {
+    // Data may have to be restored if its node does not return, so that command stays.
+    for (const one of byCause.get(id) ?? [])
+      if (isInScope(one.id, ['data'])) ui.warn(`  ${problemLine(one)}`);
+      else if (!isInScope(one.id, ['service'])) ui.warn(`  ${one.message}`);
+  };
 
-  const down = problems.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
+  const explained = new Set(problems.flatMap(({ cause, message }) => (cause === undefined ? [] : message)));
+  for (const warning of status.warnings) if (!explained.has(warning)) ui.warn(warning);
+
+  const down = roots.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
   const workers = down.filter((name) => !status.managers.some((manager) => manager.name === name));
   if (workers.length > 0) ui.warn(`Unreachable workers: ${compressNames(workers)}. Run: belt doctor`);
-  if (awaitedWorkers.length > 0) ui.warn(`The new leader has not heard from ${compressNames(awaitedWorkers)} yet`);
 
-  const shown = ['swarm', 'node', 'service'];
-  if (!isEngineStopped) shown.push('docker');
-  for (const problem of problems) if (!isInScope(problem.id, shown)) ui.warn(problemLine(problem));
+  const isShown = ({ id }: Problem): boolean => isInScope(id, ['swarm', 'node', 'service']);
+  for (const problem of roots.filter(isShown)) showConsequences(problem);
+  for (const problem of roots.filter((one) => !isShown(one))) {
+    ui.warn(problemLine(problem));
+    showConsequences(problem);
+  }
+
+  if (awaitedWorkers.length > 0) ui.warn(`The new leader has not heard from ${compressNames(awaitedWorkers)} yet`);
+  if (unchecked.length > 0) ui.warn(`${unchecked.join('. ')}. Run: belt doctor`);
 }
 
 function raftLine({ term, raft }: SwarmReport['status']): string {

@@ -14,8 +14,8 @@ import { lastBackupAt, staleBackup } from './stale-backup.ts';
 import { backupFindings } from './fact-findings.ts';
 import { backupProblems, swarmBackupProblems, volumeBackupProblems } from './schedule-problems.ts';
 import { readServices } from '../engines/problems.ts';
-import { toService } from '../../swarm/tasks/read-workload.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
+import { type DataMount, serviceData } from '../../planning/volumes/service-data.ts';
 
 export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestVisibleBackups> =>
   requestVisibleBackups(swarm);
@@ -31,7 +31,10 @@ async function whyRejected({ ws, files, isThorough }: CheckContext, file: string
   return isBeltError(result) ? `The newest backup cannot be restored: ${result.message}` : undefined;
 }
 
-/** Services store data in volumes, and no backup of data has been taken or scheduled. */
+const requiresBackup = ({ source, isReadOnly, isOnNetwork, skipsBackup }: DataMount): boolean =>
+  source !== null && !isReadOnly && !isOnNetwork && !skipsBackup;
+
+/** Services store data, and no backup of data has been taken or scheduled. */
 const missingBackupCheck: ProblemCheck = {
   scopes: ['backup/none'],
   async run({ read }) {
@@ -40,9 +43,7 @@ const missingBackupCheck: ProblemCheck = {
     if (isBeltError(services)) return { problems: [], unknown: ['backup/none'] };
 
     const names = (services ?? [])
-      .map(({ service }) => toService(service))
-      .filter(({ disposable, skipsBackup }) => !disposable && !skipsBackup)
-      .filter(({ mounts }) => mounts.some((one) => one.kind === 'volume' && !one.isReadOnly && !one.skipsBackup))
+      .filter(({ service }) => serviceData(service.Spec).some(requiresBackup))
       .map(({ name }) => name);
     if (names.length === 0) return { problems: [] };
 

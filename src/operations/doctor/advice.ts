@@ -1,7 +1,7 @@
 /** The cluster's problems as rows of `belt doctor`. */
 import { cmd, failureIn, isBeltError } from '../../errors.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
-import { firstCommand, isInScope, type Problem } from '../../planning/problems/problem.ts';
+import { firstCommand, isInScope, type Problem, type Severity } from '../../planning/problems/problem.ts';
 import { describeService, type UnhealthyService } from '../../planning/tasks/service-health.ts';
 import { compressNames } from '../../range/compress.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
@@ -15,6 +15,7 @@ import { readServices } from '../engines/problems.ts';
 import { exposureWarnings } from '../hosts/exposed-ports.ts';
 import { readEngineHealths } from '../images/problems.ts';
 import { findProblems } from '../status/find-problems.ts';
+import type { FindingDocument } from './findings.ts';
 
 /** The findings that fail `--strict`, by the scope of their problems. `name` stands in for a missing subject. */
 const STRICT_FINDINGS: readonly (readonly [scope: string, finding: string, name?: string])[] = [
@@ -36,6 +37,9 @@ const OTHER_FINDING = 'problem';
 export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
   readonly finding: string;
   readonly severity: 'warning';
+  /** The problem's severity. Scripts rely on `severity` to tell these rows from the other findings. */
+  readonly level: Severity;
+  readonly cause?: string | undefined;
   /** The problem's ID. */
   readonly problem: string;
   readonly name: string;
@@ -46,7 +50,17 @@ export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
   readonly next: string;
 }
 
-export const failsStrict = ({ finding }: Advice): boolean => finding !== OTHER_FINDING;
+/** These fail `--strict` too, but have no finding of their own. */
+const FAILING_BACKUPS = [
+  'backup/failing',
+  'backup/overdue',
+  'backup/partial',
+  'swarm-backup/schedule',
+  'volume-backup',
+];
+
+export const failsStrict = ({ finding, problem }: Advice): boolean =>
+  finding !== OTHER_FINDING || isInScope(problem, FAILING_BACKUPS);
 
 function adviceOf(problem: Problem, unhealthy: readonly UnhealthyService[]): Advice {
   const { id, subject, message } = problem;
@@ -56,6 +70,8 @@ function adviceOf(problem: Problem, unhealthy: readonly UnhealthyService[]): Adv
     ...service,
     finding,
     severity: 'warning',
+    level: problem.severity,
+    cause: problem.cause,
     problem: id,
     name: subject?.name ?? name,
     driver: '',
@@ -94,32 +110,65 @@ export interface Diagnosis {
   readonly advice: readonly Advice[];
   /** The problems of severity `notice`, which are no findings. */
   readonly notices: readonly Problem[];
+  /** The problems that a finding about their node already reports, by the node's name. */
+  readonly ofFindings: ReadonlyMap<string | null, Problem>;
+  /** Why checks could not run. */
+  readonly unchecked: readonly string[];
 }
 
-export const NO_DIAGNOSIS: Diagnosis = { advice: [], notices: [] };
+export const NO_DIAGNOSIS: Diagnosis = { advice: [], notices: [], ofFindings: new Map(), unchecked: [] };
 
-/** Nothing if there is no swarm. A swarm that does not answer is a finding of its own, so it adds nothing here. */
+/** Nothing if there is no swarm. `examined` has the names in the other findings. */
 export async function diagnose(ws: WorkspaceView, examined: readonly (string | null)[] = []): Promise<Diagnosis> {
   const cluster = ws.cluster();
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return NO_DIAGNOSIS;
 
   const diagnosis = await withSwarm(ws, cluster, async (swarm) => {
-    const context = checkContext({ ws, swarm, status: await swarm.cluster('cluster.status', {}), isThorough: true });
-    // `examine()` reports engine bugs and most unreachable nodes, together with what it knows of the machines.
-    const problems = (await findProblems(context, ['engine-bug'])).problems.flatMap((problem): Problem[] => {
-      const node = isInScope(problem.id, ['node']) ? problem.subject?.name : undefined;
-      if (node === undefined) return [problem];
-      return examined.includes(node) ? [] : [{ ...problem, commands: [cmd`belt start ${node}`] }];
+    const context = checkContext({
+      ws,
+      swarm,
+      status: await swarm.cluster('cluster.status', {}),
+      isThorough: true,
+      explains: true,
     });
+    // `examine()` reports engine bugs and most unreachable nodes, together with what it knows of the machines.
+    const { problems: all, unchecked = [] } = await findProblems(context, ['engine-bug']);
+    const ofFindings = new Map<string, Problem>();
+    const failures: Problem[] = [];
+    const problems: Problem[] = [];
+    for (const problem of all) {
+      const { id, subject } = problem;
+      const name = subject?.name ?? '';
+      if (isInScope(id, ['check'])) failures.push(problem);
+      else if (isInScope(id, ['node', 'engine']) && examined.includes(name)) ofFindings.set(name, problem);
+      else if (isInScope(id, ['node'])) problems.push({ ...problem, commands: [cmd`belt start ${name}`] });
+      else problems.push(problem);
+    }
     await warnOfUnboundedLogs(context);
 
     const { unhealthy, error } = serviceHealthOf((await context.read(readServices)) ?? []);
     if (error === null) await warnOfExposedPorts(context);
 
     return {
+      ofFindings,
+      unchecked: [...failures.flatMap(({ cause, message }) => (cause === undefined ? message : [])), ...unchecked],
       advice: problems.filter(({ severity }) => severity !== 'notice').map((one) => adviceOf(one, unhealthy)),
       notices: problems.filter(({ severity }) => severity === 'notice'),
     };
   }).catch(failureIn);
-  return isBeltError(diagnosis) ? NO_DIAGNOSIS : diagnosis;
+  return isBeltError(diagnosis)
+    ? { ...NO_DIAGNOSIS, unchecked: [`Failed to run the checks: ${diagnosis.message}`] }
+    : diagnosis;
+}
+
+/** Adds the ID and severity of the problem that a finding stands for. The engine's check has also found its repair. */
+export function withProblem(
+  document: FindingDocument,
+  { ofFindings }: Diagnosis,
+): FindingDocument & Partial<Pick<Advice, 'problem' | 'level'>> {
+  const problem = ofFindings.get(document.name);
+  if (problem === undefined) return document;
+
+  const next = document.finding === 'node without engine' ? firstCommand(problem) : document.next;
+  return { ...document, problem: problem.id, level: problem.severity, next };
 }

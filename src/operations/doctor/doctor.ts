@@ -29,6 +29,8 @@ const CLOUDS_AT_ONCE = 8;
 export interface Examination {
   readonly fleet: MachineFleet;
   readonly findings: readonly Finding[];
+  /** The swarm's agents do not answer. */
+  readonly isSilent?: boolean;
 }
 
 /** Asks all clouds for machines and parts at once. */
@@ -52,7 +54,7 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
     merged.missing.filter(({ driver }) => elsewhere.has(driver) === is),
   );
   const fleet = { ...merged, missing };
-  const { mismatches: discords, nodes } = await examineNodes(ctx, cluster, fleet);
+  const { mismatches: discords, nodes, isSilent = false } = await examineNodes(ctx, cluster, fleet);
   const unheard = parts.down.filter(
     (one) =>
       !fleet.down.some(({ driver, region }) => driver === one.driver && (region === null || region === one.region)),
@@ -65,6 +67,7 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
   const lost = missing.filter((machine) => !ctx.listLags(machine.driver) || !isStillToCome(machine, ctx.ports.now()));
   return {
     fleet,
+    isSilent,
     findings: [
       ...[...fleet.down, ...unheard].map(downFinding),
       ...hidden.map(unlisted),

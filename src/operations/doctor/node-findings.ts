@@ -21,6 +21,8 @@ export interface NodesExamined {
   readonly mismatches: readonly NodeMismatch[];
   /** The address of each node by name, or null if unknown. */
   readonly nodes: ReadonlyMap<string, string> | null;
+  /** The agents do not answer, so no other check can run. */
+  readonly isSilent?: boolean;
 }
 
 /**
@@ -65,12 +67,12 @@ export async function examineNodes(
   try {
     return await withSwarm(ws, seen, inspect, discovered);
   } catch (error) {
-    const { message, reason, machine } = failureIn(error);
+    const { code, message, reason, machine } = failureIn(error);
     ws.tell('swarm_unknown', `Failed to check the swarm's nodes: ${message}`);
 
     const next = reason === ENGINE_STOPPED ? `belt bootstrap ${machine} # starts Docker` : 'belt swarm status';
     const unreachable = { finding: 'silent swarm', name: cluster.name, id: null, next } as const;
-    return { mismatches: [unreachable], nodes: null };
+    return { mismatches: [unreachable], nodes: null, isSilent: code !== 'engine' && code !== 'timeout' };
   }
 }
 
@@ -91,6 +93,8 @@ async function diagnoseUnreachable(
     responses.map((one): [string, string] => {
       const command = `belt logs ${one.name}`;
       if (!one.ok && one.error.code === 'certificate') return [one.name, `${one.error.message}: ${one.error.next}`];
+      if (!one.ok && one.error.code === 'unreachable')
+        return [one.name, `belt bootstrap ${one.name} # starts the agent; for the cause, run ${command}`];
       const [problem] = one.ok ? one.value.problems : [];
       return [one.name, problem === undefined ? command : `${quoteMachine(one.name, problem)}: ${command}`];
     }),

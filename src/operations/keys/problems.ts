@@ -47,11 +47,13 @@ const imageCheck: ProblemCheck = {
   scopes: [KEYS_IN_IMAGES],
   isThorough: true,
   async run({ ws, swarm }) {
-    const exposed = await (await import('./stored-images.ts')).findExposedKeys(ws, swarm);
+    const { findExposedKeys } = await import('./stored-images.ts');
+    const unchecked: string[] = [];
+    const exposed = await findExposedKeys(ws, swarm, () => unchecked.push('The check of stored images is incomplete'));
     const problems = exposed.map(({ kind, name, message, next }) =>
       warning(`${KEYS_IN_IMAGES}/${kind}`, message, shellLine(next), { kind: 'image', name }),
     );
-    return { problems };
+    return { problems, unchecked };
   },
 };
 

@@ -73,12 +73,13 @@ async function scanImage(swarm: Swarm, image: StoredImage, signal: AbortSignal):
   throw failure;
 }
 
-/** Checks the newest image first, and warns of the images that it could not check. */
+/** Checks the newest image first, and reports the images that it could not check. */
 async function findLeaks(
   ws: WorkspaceView,
   swarm: Swarm,
   images: readonly StoredImage[],
   timeoutMs: number,
+  onFailure: () => void = () => undefined,
 ): Promise<Leak[]> {
   if (images.length === 0) return [];
   const signal = within(timeoutMs, ws.signal);
@@ -96,11 +97,13 @@ async function findLeaks(
     }
   }
 
-  if (failures.length > 0)
+  if (failures.length > 0) {
+    onFailure();
     ws.tell(
       'keys_at_risk',
       `Failed to check ${counted(failures.length, 'stored image')} for cluster keys (${failures[0]}). To continue the check, run: belt doctor`,
     );
+  }
   return leaks;
 }
 
@@ -125,8 +128,8 @@ export interface ExposedKey {
 }
 
 /** The findings of `belt doctor`: one for each kind of key that must be replaced. */
-export async function findExposedKeys(ws: WorkspaceView, swarm: Swarm): Promise<ExposedKey[]> {
-  const leaks = await findLeaks(ws, swarm, await readCatalog(swarm), TIMEOUT_MS.doctor);
+export async function findExposedKeys(ws: WorkspaceView, swarm: Swarm, onFailure: () => void): Promise<ExposedKey[]> {
+  const leaks = await findLeaks(ws, swarm, await readCatalog(swarm), TIMEOUT_MS.doctor, onFailure);
   const own = readOwnKeys(ws.home);
 
   const exposed = leaks.flatMap(({ name, found }) => {

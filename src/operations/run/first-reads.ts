@@ -17,12 +17,16 @@ const engine =
 const nodes: EarlyRead = (reader) => reader.cluster('cluster.nodes', {});
 const status: EarlyRead = (reader) => reader.cluster('cluster.status', {});
 const services = engine('/services?status=true&filters=%7B%7D');
-const counts = [engine('/services?status=true'), engine('/nodes')];
+/** A larger cluster may have more ended tasks than the check for crash loops reads. */
+const HISTORY_MACHINES_MAX = 10;
+const endedTasks = engine(`/tasks?filters=${encodeURIComponent('{"desired-state":["shutdown"]}')}`);
+const history: EarlyRead = async (reader, machines = 0) => machines <= HISTORY_MACHINES_MAX && endedTasks(reader);
+const counts = [engine('/services?status=true'), engine('/nodes'), history];
 
 export const FIRST_READS = {
   none: [],
   nodes: [nodes, engine('/nodes')],
-  status: [status, engine('/services?status=true'), engine('/services')],
+  status: [status, engine('/services?status=true'), engine('/services'), history],
   counts,
   tasks: [services, nodes],
   logs: [services, nodes, record('logs')],

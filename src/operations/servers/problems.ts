@@ -4,11 +4,13 @@ import { type Problem, warning } from '../../planning/problems/problem.ts';
 import { describeConflicts, remedyOf } from '../../planning/servers/verdict.ts';
 import { readTakeover } from '../../swarm/stacks/takeover-record.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
+import { readNodeRows, uncheckedOn } from '../engines/node-readings.ts';
+import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 const conflictCheck: ProblemCheck = {
   scopes: ['conflict'],
   isThorough: true,
-  async run({ ws, swarm, status }) {
+  async run({ ws, swarm, status, read }) {
     if (status.engines === null) return { problems: [] };
     const { conflicts, unchecked } = await (await import('./ongoing-conflicts.ts')).findOngoingConflicts(ws, swarm);
 
@@ -22,7 +24,16 @@ const conflictCheck: ProblemCheck = {
         commands: [remedyOf(conflict)],
       };
     });
-    return { problems, unknown: [...unchecked.keys()].map((node) => `conflict/${node}`) };
+    // A node that is down is a problem of its own.
+    const silent = (await read(readNodeRows)).filter((row) => unchecked.has(row.name) && mayAnswer(row));
+    return {
+      problems,
+      unknown: [...unchecked.keys()].map((node) => `conflict/${node}`),
+      unchecked: uncheckedOn(
+        'other programs',
+        silent.map(({ name }) => name),
+      ),
+    };
   },
 };
 

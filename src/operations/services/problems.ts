@@ -2,10 +2,10 @@
 import { cmd, type Command } from '../../hint.ts';
 import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
-import { readServices } from '../engines/problems.ts';
+import { readServices, readOutageCauses } from '../engines/problems.ts';
 import { isBeltError } from '../../errors.ts';
 import { readUnavailableData } from '../volumes/problems.ts';
-import { describeService } from '../../planning/tasks/service-health.ts';
+import { describeService, isOutage } from '../../planning/tasks/service-health.ts';
 import { isCronjob, SCHEDULE_LABEL, scheduleStateOf } from '../../planning/docker/jobs.ts';
 import type { ApiSpec } from '../../planning/docker/objects.ts';
 import { quoteText } from '../../swarm/client/agent-errors.ts';
@@ -17,15 +17,17 @@ const serviceCheck: ProblemCheck = {
     if (isBeltError(services)) return { problems: [], unknown: ['service'] };
     // The data check reports its own failure.
     const data = await read(readUnavailableData).catch(() => null);
+    const causes = await read(readOutageCauses);
 
     const problems = services.flatMap(({ name, unhealthy }): Problem | [] => {
       if (unhealthy === null) return [];
       const repairs = (data ?? []).filter((one) => one.services.includes(name)).map(({ next }) => shellLine(next));
       return {
         id: `service/${name}`,
-        severity: unhealthy.running === 0 && unhealthy.error !== null ? 'critical' : 'warning',
+        severity: isOutage(unhealthy) ? 'critical' : 'warning',
         subject: { kind: 'service', name },
         message: `Service ${describeService(unhealthy)}`,
+        cause: causes.get(name),
         commands: [...repairs, cmd`belt docker service ps --no-trunc ${name}`],
       };
     });

@@ -20,6 +20,8 @@ import type { StoredLogs, StoreFlags } from '../logs/stored-logs.ts';
 import { logStoreRecord } from '../logs/records.ts';
 import { failureLines } from '../../machines/outcome-error.ts';
 import { isCollecting } from '../logs/request-collection.ts';
+import { historyStart } from '../../planning/docker/task-history.ts';
+import type { LiveService } from '../../planning/stacks/live.ts';
 
 export interface LogRequest extends StoreFlags {
   /** Each is `SERVICE`, `SERVICE.SLOT` or `SERVICE.SLOT.ID`. */
@@ -112,6 +114,27 @@ async function warnIfToken(ws: WorkspaceView, swarm: Swarm): Promise<void> {
     ws.tell('logs_omitted', 'A deploy token cannot read stored logs, so removed tasks and services are left out');
 }
 
+/** Without this notice, a search of a period whose tasks are gone would read as if nothing had happened. */
+function warnIfPruned(
+  ws: WorkspaceView,
+  service: LiveService,
+  containers: readonly ServiceContainer[],
+  { since }: LogQuery,
+): void {
+  const start = historyStart(
+    service,
+    containers.map(({ task }) => task),
+    ws.ports.now(),
+  );
+  if (start === null || start <= Date.parse(since)) return;
+
+  const time = `${new Date(start).toISOString().slice(0, 19)}Z`;
+  ws.tell(
+    'logs_omitted',
+    `The logs of ${service.Spec.Name} may be incomplete before ${time}, because Docker deletes them with old tasks. To keep them, see: belt log-store enable --help`,
+  );
+}
+
 /** A failing store is only a warning here, because the name is more likely a typo. */
 async function findRemoved(ws: WorkspaceView, stored: StoredLogs | null, name: string): Promise<string | undefined> {
   const found = await stored?.findService(name).catch(failureIn);
@@ -151,6 +174,7 @@ async function findTarget(ws: WorkspaceView, swarm: Swarm, stored: StoredLogs | 
   // The last lines of current tasks require no store, so the everyday command also works without its credentials.
   const { service, containers } = found;
   const isFiltered = query.since !== EARLIEST || query.until !== LATEST || query.grep !== null;
+  if (isFiltered && stored === null && !selector?.includes('.')) warnIfPruned(ws, service, containers, query);
   const usesStore =
     isFiltered || query.lines === null || selector?.includes('.') || containers.every(({ isNodeDown }) => isNodeDown);
   return { containers, parts: usesStore ? await storedParts(service.Spec.Name, containers) : [] };

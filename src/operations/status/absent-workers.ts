@@ -2,6 +2,8 @@
 import type { Pace } from '../../concurrency/clock.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import type { CheckContext } from '../../workspace/problem-check.ts';
+import { readNodeRows } from '../engines/node-readings.ts';
+import { isAgentDown, isAgentUnknown } from '../../planning/nodes/liveness.ts';
 
 /** How long a report waits for workers to find a new leader. Those of a frozen leader need up to 10 s. */
 const RECONNECTION = { forMs: 5_000, everyMs: 250 };
@@ -9,10 +11,10 @@ const RECONNECTION = { forMs: 5_000, everyMs: 250 };
 /** The names of the workers without a session. One is `unknown` until it has had time to find a new leader. */
 export async function readAbsentWorkers(context: CheckContext): Promise<Record<'down' | 'unknown', string[]>> {
   const { ready, total } = context.status.workers;
-  const nodes = ready < total ? (await context.swarm.cluster('cluster.nodes', {})).nodes : [];
-  const named = (wanted: string): string[] =>
-    nodes.flatMap(({ name, role, status }) => (role === 'worker' && status === wanted ? name : []));
-  return { down: named('down'), unknown: named('unknown') };
+  const nodes = ready < total ? await context.read(readNodeRows) : [];
+  const named = (is: typeof isAgentDown): string[] =>
+    nodes.flatMap((row) => (row.role === 'worker' && is(row) ? row.name : []));
+  return { down: named(isAgentDown), unknown: named(isAgentUnknown) };
 }
 
 /** Whether each worker counts as ready or is down. The node check reports a failure to list them. */

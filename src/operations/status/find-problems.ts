@@ -33,6 +33,7 @@ import { KEY_CHECKS } from '../keys/problems.ts';
 import { DISK_CHECKS } from '../images/problems.ts';
 import { SERVER_CHECKS } from '../servers/problems.ts';
 import { KINDS } from '../resources/kinds.ts';
+import { withCauses } from '../../planning/problems/causes.ts';
 
 export const CHECKS: readonly ProblemCheck[] = [
   ...SWARM_CHECKS,
@@ -58,9 +59,15 @@ async function runCheck(check: ProblemCheck, context: CheckContext): Promise<Che
   } catch (error) {
     const { code, message } = failureIn(error);
     const [scope] = check.scopes;
-    if (EXPECTED_FAILURES.includes(code)) return { problems: [], unknown: [...check.scopes, `check/${scope}`] };
+    const failure = `Failed to run the ${scope} check: ${message}`;
+    if (EXPECTED_FAILURES.includes(code))
+      return {
+        problems: [],
+        unknown: [...check.scopes, `check/${scope}`],
+        unchecked: context.isThorough ? [failure] : [],
+      };
 
-    const problem = warning(`check/${scope}`, `Failed to run the ${scope} check: ${message}`, cmd`belt doctor`);
+    const problem = warning(`check/${scope}`, failure, cmd`belt doctor`);
     return { problems: [{ ...problem, severity: 'notice' }], unknown: check.scopes };
   }
 }
@@ -85,7 +92,8 @@ export async function findProblems(context: CheckContext, skipped: readonly stri
   );
 
   return {
-    problems: SEVERITIES.flatMap((severity) => problems.filter((one) => one.severity === severity)),
+    problems: withCauses(SEVERITIES.flatMap((severity) => problems.filter((one) => one.severity === severity))),
+    unchecked: results.flatMap(({ unchecked = [] }) => unchecked.map((text) => redact(text))),
     checked: checks.flatMap(({ scopes }) => [...scopes, `check/${scopes[0]}`]),
     unknown: results.flatMap(({ unknown = [] }) => unknown),
     succeededAt: Object.fromEntries(results.flatMap(({ succeededAt = {} }) => Object.entries(succeededAt))),

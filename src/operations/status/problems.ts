@@ -11,6 +11,9 @@ import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { JOURNAL_MAX } from '../../swarm/records/journal.ts';
 import { isLeaseHeld } from '../../swarm/records/lease.ts';
 import { describeUnfinished, unfinishedIn } from '../../swarm/records/unfinished.ts';
+import { readVitals, uncheckedOn } from '../engines/node-readings.ts';
+import { wrongClocks } from '../../planning/metrics/vitals.ts';
+import { spanOf } from '../../range/counted.ts';
 
 /** The maximum number of problems to report per agent. */
 const PROBLEMS_MAX = 5;
@@ -74,16 +77,26 @@ export function problemsOfAgents(answers: readonly Answer[]): Problem[] {
 
 const agentCheck: ProblemCheck = {
   scopes: ['agent'],
-  async run({ read }) {
+  async run({ read, status }) {
     const answers = await read(readManagerHealths);
     const unseen = answers.filter(({ health }) => health === null || health.problems.length > PROBLEMS_MAX);
-    return { problems: problemsOfAgents(answers), unknown: unseen.map(({ machine }) => `agent/${machine}`) };
+    const silent = status.managers.filter(
+      (one) => one.status !== 'unreachable' && answers.some(({ machine, health }) => machine === one.name && !health),
+    );
+    return {
+      problems: problemsOfAgents(answers),
+      unknown: unseen.map(({ machine }) => `agent/${machine}`),
+      unchecked: uncheckedOn(
+        'agent',
+        silent.map(({ name }) => name),
+      ),
+    };
   },
 };
 
 const nodeCheck: ProblemCheck = {
   scopes: ['node'],
-  async run({ read, status: { managers } }) {
+  async run({ read, isThorough, status: { managers } }) {
     const { down, unknown } = await read(readAbsentWorkers);
     const unreachable = managers.flatMap(({ name, status }) => (status === 'unreachable' ? name : []));
     return {
@@ -91,6 +104,27 @@ const nodeCheck: ProblemCheck = {
         warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
       ),
       unknown: unknown.map((name) => `node/${name}`),
+      unchecked: uncheckedOn('state', isThorough ? unknown : []),
+    };
+  },
+};
+
+const clockCheck: ProblemCheck = {
+  scopes: ['clock'],
+  async run({ read }) {
+    const report = await read(readVitals);
+    if (report === null) return { problems: [], unknown: ['clock'] };
+
+    const { vitals, failures, names } = report;
+    const problems = wrongClocks(vitals).map(([name, offsetMs]) => {
+      const reference = vitals.size > 1 ? 'the other clocks' : "this computer's";
+      const message = `The clock of ${name} is ${spanOf(Math.abs(offsetMs))} ${offsetMs > 0 ? 'ahead of' : 'behind'} ${reference}`;
+      return warning(`clock/${name}`, message, cmd`belt exec ${name} -- timedatectl`, { kind: 'node', name });
+    });
+    return {
+      problems,
+      unknown: names.flatMap((name) => (vitals.has(name) ? [] : `clock/${name}`)),
+      unchecked: uncheckedOn('clock', [...failures.keys()]),
     };
   },
 };
@@ -111,4 +145,4 @@ const operationCheck: ProblemCheck = {
   },
 };
 
-export const SWARM_CHECKS: readonly ProblemCheck[] = [leaderCheck, agentCheck, nodeCheck, operationCheck];
+export const SWARM_CHECKS: readonly ProblemCheck[] = [leaderCheck, agentCheck, nodeCheck, clockCheck, operationCheck];

@@ -40,7 +40,7 @@ export function readMetrics(
     for (const name of names ?? []) if (!targets.has(name)) swarm.endpoint(name);
     const options = { limit: CONCURRENCY, signal: ws.signal, nameOf: (name: string) => name };
     const [cluster, nodes] = await Promise.all([
-      names === null ? source.cluster() : [],
+      names === null ? source.awaitChecks().then(() => source.cluster()) : [],
       runAll(
         names ?? [...targets.keys()],
         async (name) => withLabels(await source.node(name), { node: name }),

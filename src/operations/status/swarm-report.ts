@@ -13,7 +13,7 @@ import type { ControllerStatus } from '../../swarm/controller/status.ts';
 import type { BackupState } from '../../swarm/backups/record.ts';
 import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
-import { isEngineStopped, readServices } from '../engines/problems.ts';
+import { readServices } from '../engines/problems.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { awaitWorkers, readAbsentWorkers } from './absent-workers.ts';
 import { findProblems } from './find-problems.ts';
@@ -24,7 +24,7 @@ import { readController } from '../controller/problems.ts';
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
 /** The scopes that are not added to `warnings`, whose content scripts rely on. The leader's warnings are copied. */
-const NOT_WARNINGS = ['swarm', 'node', 'service', 'docker', 'group', 'autoscale', 'disk', 'check'];
+const NOT_WARNINGS = ['swarm', 'node', 'service', 'docker', 'group', 'autoscale', 'disk', 'check', 'engine', 'clock'];
 
 export interface SwarmReport {
   readonly status: CallResult<'cluster.status'>;
@@ -36,8 +36,8 @@ export interface SwarmReport {
   readonly storage: Readonly<Record<string, Storage>>;
   /** Null if no node has an engine. */
   readonly services: ServiceHealth | null;
-  /** Docker is stopped on the managers, so the swarm cannot run or change services. */
-  readonly isEngineStopped: boolean;
+  /** What the checks could not look at. */
+  readonly unchecked: readonly string[];
   /** Null if the record cannot be read, as with a read-only certificate. */
   readonly volumeBackups: VolumeBackups | null;
   /** Null unless `belt backup` is in use. */
@@ -55,7 +55,7 @@ function withStatus<T>(ws: WorkspaceView, act: (look: () => Promise<CheckContext
         const answers = await swarm.healths(Object.keys(cluster.state.machines));
         throw expiredCertificatesError(ws, answers) ?? withStoppedManagerProblems(answers, error);
       });
-      return checkContext({ ws, swarm, status, isThorough: false });
+      return checkContext({ ws, swarm, status, isThorough: false, explains: true });
     });
   });
 }
@@ -72,7 +72,7 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
   return withStatus(ws, async (look) => {
     const context = await awaitWorkers(look, ws.signal);
     const { status, read } = context;
-    const { problems } = await findProblems(context);
+    const { problems, unchecked = [] } = await findProblems(context);
 
     // The checks have already read all of this, and have reported what failed.
     const storage = (await read(readManagerHealths)).flatMap(({ machine, health }) =>
@@ -80,7 +80,7 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
     );
     return {
       ...(await readSummary(context)),
-      isEngineStopped: isEngineStopped(await read(readServices)),
+      unchecked,
       problems,
       awaitedWorkers: (await read(readAbsentWorkers).catch(() => null))?.unknown ?? [],
       warnings: [...status.warnings, ...problems.filter(({ id }) => !isInScope(id, NOT_WARNINGS)).map(problemLine)],

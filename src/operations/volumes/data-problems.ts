@@ -8,6 +8,7 @@ import { lastKnownRecords } from '../../swarm/volumes/data-record.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { within } from '../../concurrency/clock.ts';
 import { readServices } from '../../swarm/tasks/read-workload.ts';
+import { BeltError } from '../../errors.ts';
 
 /** Docker blocks for 20 s when it has no quorum. */
 const SERVICES_MS = 5_000;
@@ -54,7 +55,11 @@ export async function readDataProblems(swarm: Swarm, signal: AbortSignal): Promi
 /** Whether a service has data that it could be running without. Outside an outage, a pinned service is with its data. */
 export async function mayHaveDataProblems(swarm: Swarm, signal: AbortSignal): Promise<boolean> {
   const limit = within(SERVICES_MS, signal);
-  const services = await readServices({ engine: (request) => swarm.engine(request, limit) });
+  const services = await readServices({ engine: (request) => swarm.engine(request, limit) }).catch((error: unknown) => {
+    // A request that reaches the limit rejects with `interrupted`, which would end the whole command.
+    if (signal.aborted || !limit.aborted) throw error;
+    throw new BeltError('timeout', `Docker did not respond within ${SERVICES_MS / 1000}s`);
+  });
   return services.some(
     ({ mounts, disposable, pinned, replicas }) => mounts.length > 0 && !disposable && replicas === 1 && !pinned,
   );

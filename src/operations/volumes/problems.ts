@@ -2,7 +2,7 @@
 import { cmd } from '../../hint.ts';
 import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
-import { readServices } from '../engines/problems.ts';
+import { readServices, readOutageCauses } from '../engines/problems.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from './data-problems.ts';
 import { listHolds } from '../../swarm/volumes/holds.ts';
@@ -34,10 +34,12 @@ const dataCheck: ProblemCheck = {
   scopes: ['data'],
   async run({ read }) {
     const data = await read(readUnavailableData);
+    const causes = await read(readOutageCauses);
     const problems = (data ?? []).map(
-      ({ volume, message, next }): Problem => ({
+      ({ volume, message, next, services }): Problem => ({
         ...warning(`data/${volume}`, message, shellLine(next), { kind: 'volume', name: volume }),
         severity: 'critical',
+        cause: services.map((name) => causes.get(name)).find(Boolean),
       }),
     );
     return { problems, unknown: data === null ? ['data'] : [] };

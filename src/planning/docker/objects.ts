@@ -100,6 +100,8 @@ const Ports = v.nullish(
 export const ApiService = v.object({
   ID: v.string(),
   Version: v.optional(v.object({ Index: count }), {}),
+  CreatedAt: v.optional(v.string()),
+  UpdatedAt: v.optional(v.string()),
   Spec: ApiSpec,
   PreviousSpec: v.nullish(v.object({ TaskTemplate })),
   Endpoint: v.nullish(
@@ -120,6 +122,7 @@ export type ApiService = v.InferOutput<typeof ApiService>;
 /** Leaves out the task's specification, which is large and contains its environment. */
 export const ApiTask = v.object({
   ID: text,
+  CreatedAt: v.optional(v.string()),
   ServiceID: text,
   NodeID: text,
   Slot: v.optional(v.number()),

@@ -20,6 +20,8 @@ export interface Problem {
   readonly message: string;
   /** Alternative commands that fix or investigate the problem, the most useful first. */
   readonly commands: readonly Command[];
+  /** The ID of the open problem that this one follows from. */
+  readonly cause?: string | undefined;
 }
 
 /** What a check has seen. */
@@ -27,6 +29,8 @@ export interface CheckResult {
   readonly problems: readonly Problem[];
   /** The scopes that the check could not see. */
   readonly unknown?: readonly string[];
+  /** What kept the check from looking, one sentence each. Unlike `unknown`, this fails a verdict. */
+  readonly unchecked?: readonly string[];
   /** When the work in a scope last succeeded, in ms since 1970. A problem that began later is not known to be gone. */
   readonly succeededAt?: Readonly<Record<string, number>>;
 }

@@ -1,7 +1,7 @@
 /** Which services run fewer tasks than they should, and how that is reported. Pure. */
 import { quotation } from '../../hint.ts';
 
-/** A service that is below its replica count. */
+/** A service that is below its replica count, or in a crash loop. */
 export interface UnhealthyService {
   readonly name: string;
   readonly running: number;
@@ -10,7 +10,13 @@ export interface UnhealthyService {
   readonly error: string | null;
   /** The hostname of that task's node; null if the task has no node. */
   readonly node: string | null;
+  /** How many of its tasks keep crashing, if any. */
+  readonly crashing?: number;
 }
+
+/** Whether errors leave the service without a task that stays up. */
+export const isOutage = ({ running, desired, error, crashing = 0 }: UnhealthyService): boolean =>
+  error !== null && (running === 0 || crashing >= desired);
 
 export interface ServiceHealth {
   readonly total: number;
@@ -22,9 +28,10 @@ export interface ServiceHealth {
 const LISTED_MAX = 20;
 
 /** `web: 0/2 tasks running, last error on node1: "No such image"`. */
-export function describeService({ name, running, desired, error, node }: UnhealthyService): string {
+export function describeService({ name, running, desired, error, node, crashing }: UnhealthyService): string {
   const cause = error === null ? '' : `, last error${node === null ? '' : ` on ${node}`}: ${quotation(error)}`;
-  return `${name}: ${running}/${desired} tasks running${cause}`;
+  const loop = crashing === undefined ? '' : ' (crash loop)';
+  return `${name}: ${running}/${desired} tasks running${cause}${loop}`;
 }
 
 /** A summary line, followed by one indented line for each unhealthy service. */

@@ -100,9 +100,15 @@ export interface AgentClient {
   close(): void;
 }
 
+/** How a client reaches the agents. The simulator replaces only this, so its commands share reads as real ones do. */
+type AgentConnections = Pick<Connections, keyof Connections>;
+
 /** A client with connections of its own; nothing is dialed before the first call. */
-export function createAgentClient(credentials: OperatorCredentials, options: AgentClientOptions): AgentClient {
-  const connections = new Connections(credentials, options);
+export function createAgentClient(
+  credentials: OperatorCredentials,
+  options: AgentClientOptions,
+  connections: AgentConnections = new Connections(credentials, options),
+): AgentClient {
   const reads = options.link?.reads;
 
   async function openManager(agent: AgentEndpoint): Promise<CallClient | null> {

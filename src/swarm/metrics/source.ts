@@ -1,6 +1,5 @@
 /** Reads the metrics of a cluster and its nodes from the agents, with a reader's certificate and without quorum. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { inflateRawSync } from 'node:zlib';
 
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
@@ -9,6 +8,7 @@ import { type ManagerStatus, quorumMetrics } from '../../planning/metrics/quorum
 import type { Swarm } from '../client/swarm.ts';
 import { problemMetric } from '../../planning/metrics/problems.ts';
 import { type Observation, wasChecked } from '../../planning/problems/problem.ts';
+import { parseNodeText, parsePacked } from './node-text.ts';
 
 /** A node to scrape. */
 export interface Target {
@@ -34,7 +34,6 @@ export interface AgentAccess extends Pick<Swarm, 'node'> {
 /** The limit for a call, and how long the managers' status and the node list are reused, ms. */
 const TIME_MS = { call: 6_000, managers: 2_000, targets: 10_000, problems: 15_000 } as const;
 const CALL = { timeoutMs: TIME_MS.call } as const;
-const NODE_TEXT_MAX = 4 * 1024 * 1024;
 /** With more nodes than this, connections to workers are closed after each call. */
 export const CONNECTIONS_MAX = 250;
 
@@ -133,6 +132,12 @@ export class MetricsSource {
     ];
   }
 
+  /** Waits for the checks however long they take, for a caller that has no next scrape. */
+  async awaitChecks(): Promise<void> {
+    const { leader } = await this.#managers.current();
+    if (leader !== null) await this.#problems.current();
+  }
+
   /** Slow checks must not fail the scrape, so they continue for the next one. */
   #observe(): Promise<Observation | null> {
     return Promise.race([this.#problems.current(), sleep(TIME_MS.call, this.#problems.last, { ref: false })]);
@@ -152,7 +157,7 @@ export class MetricsSource {
     try {
       const isLast = !isManager && (this.#targets.last?.size ?? 0) > CONNECTIONS_MAX;
       const { text } = await this.#access.node(name, 'node.metrics', {}, { ...CALL, isLast });
-      return parseMetrics(text.slice(0, NODE_TEXT_MAX));
+      return parseNodeText(text);
     } catch (error) {
       if (isManager || !(isBeltError(error, 'unreachable') || isBeltError(error, 'certificate'))) throw error;
       // Another operator may have replaced the machine, which the managers know.
@@ -165,7 +170,7 @@ export class MetricsSource {
     const { packed } = await firstAnswer(leaderFirst(status), (manager) =>
       this.#access.node(manager, 'node.worker-metrics', { name }, CALL),
     );
-    return parseMetrics(inflateRawSync(Buffer.from(packed, 'base64'), { maxOutputLength: NODE_TEXT_MAX }).toString());
+    return parsePacked(packed);
   }
 
   async #listTargets(): Promise<ReadonlyMap<string, Target>> {

@@ -15,6 +15,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { ApiNode, filtered } from '../../planning/docker/objects.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
 import { redact } from '../../input/secrets.ts';
+import { readCrashLoops } from './read-crashes.ts';
 
 /** Docker blocks for 20 s when it has no quorum, and a status report must not. */
 const TIMEOUT_MS = 10_000;
@@ -22,15 +23,21 @@ const ERROR_LENGTH_MAX = 300;
 
 const Nodes = v.array(v.pick(ApiNode, ['ID', 'Description', 'Status']));
 
+interface HealthOptions {
+  /** Only count tasks. For a command that has just restarted services, whose earlier crashes are expected. */
+  readonly ignoresHistory?: boolean;
+}
+
 /** `down`: Docker's ids of the nodes that are down, if already known. Rejects only with `interrupted`. */
 export async function tryReadingServices(
   swarm: Pick<Swarm, 'engine'>,
   signal: AbortSignal,
   down?: readonly string[],
+  options?: HealthOptions,
 ): Promise<ServiceState[] | BeltError> {
   const limit = within(TIMEOUT_MS, signal);
   try {
-    return await readServiceStates({ engine: (request) => swarm.engine(request, limit) }, down);
+    return await readServiceStates({ engine: (request) => swarm.engine(request, limit) }, down, options);
   } catch (error) {
     if (signal.aborted || !isBeltError(error)) throw error;
     return limit.aborted ? new BeltError('timeout', `Docker did not respond within ${TIMEOUT_MS / 1000}s`) : error;
@@ -47,7 +54,7 @@ export async function readServiceHealth(
   signal: AbortSignal,
   down?: readonly string[],
 ): Promise<ServiceHealth> {
-  return serviceHealthOf(await tryReadingServices(swarm, signal, down));
+  return serviceHealthOf(await tryReadingServices(swarm, signal, down, { ignoresHistory: true }));
 }
 
 export interface ServiceState extends ServiceCount {
@@ -59,12 +66,17 @@ export interface ServiceState extends ServiceCount {
 export async function readServiceStates(
   swarm: Pick<Swarm, 'engine'>,
   knownDown?: readonly string[],
+  { ignoresHistory = false }: HealthOptions = {},
 ): Promise<ServiceState[]> {
   const get = validatingGet((path) => swarm.engine({ method: 'GET', path }));
   const readDown = async (): Promise<string[]> =>
     (await get('/nodes', Nodes)).filter(({ Status }) => Status.State !== 'ready').map(({ ID }) => ID);
-  const services = await countServices(get, knownDown ?? readDown);
-  const short = services.filter((service) => !isHealthy(service));
+  const counts = await countServices(get, knownDown ?? readDown);
+  const loops = await readCrashLoops(get, ignoresHistory ? [] : counts);
+  const services = counts.map((one) => ({ ...one, failure: one.failure ?? loops.get(one.name)?.[0] }));
+  const crashingOf = ({ name }: ServiceCount): number => loops.get(name)?.length ?? 0;
+
+  const short = services.filter((service) => !isHealthy(service) || crashingOf(service) > 0);
   const hostnames = await hostnamesOf(
     get,
     short.flatMap(({ failure }) => failure?.NodeID || []),
@@ -74,6 +86,8 @@ export async function readServiceStates(
     const error =
       stopped ?? (failure ? redact(failure.Status.Err).replace(/\s+/g, ' ').slice(0, ERROR_LENGTH_MAX) : null);
     const node = hostnames.get(failure?.NodeID ?? '') ?? null;
+    const crashing = crashingOf(service);
+    if (crashing > 0) return { ...service, unhealthy: { name, running, desired, error, node, crashing } };
     return { ...service, unhealthy: isHealthy(service) ? null : { name, running, desired, error, node } };
   });
   return states.toSorted((a, b) => (a.name < b.name ? -1 : 1));

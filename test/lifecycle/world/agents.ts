@@ -1,5 +1,5 @@
 /** The agents' calls. Raft has its own simulator, so the managers share one state here. */
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { deflateRawSync, gunzipSync, gzipSync } from 'node:zlib';
 
 import { BeltError } from '../../../src/errors.ts';
 import { bindCandidate, candidatesOf } from '../../../src/planning/volumes/engine-lists.ts';
@@ -59,7 +59,8 @@ export function syncNodes(world) {
   docker.nodes = kept;
   for (const node of belt.nodes) {
     const own = docker.nodes.find(({ ID }) => ID === node.dockerId);
-    const [State, manages] = [statusOf(world, node), node.role === 'manager' && managerStatus(world, node)];
+    const State = world.hostOf(node)?.engineFault ? 'down' : statusOf(world, node);
+    const manages = node.role === 'manager' && managerStatus(world, node);
     const seen = `${node.revision} ${State} ${manages}`;
     if (own.hidden === seen) continue;
     Object.assign(world.touch(own), {
@@ -256,6 +257,7 @@ export const AGENT_CALLS = {
   },
   'node.reform': (world, { epoch }, machine) => {
     for (const node of world.managers) if (!world.hostOf(node)) node.missedRebuild = true;
+    delete world.state.lacksDockerQuorum;
     Object.assign(world.belt, { epoch, leader: machine.nodeId });
     return { changed: true, raft: AGENT_CALLS['node.health'](world, {}, machine).raft };
   },
@@ -278,6 +280,12 @@ export const AGENT_CALLS = {
   },
   ...PROXY_HANDLERS,
   'node.metrics': nodeMetrics,
+  'node.worker-metrics': (world, { name }) => {
+    const machine = world.hostOf(findNode(world, name));
+    if (machine === undefined) throw new BeltError('timeout', `${name} did not send its metrics`);
+    return { packed: deflateRawSync(nodeMetrics(world, {}, machine).text).toString('base64') };
+  },
+  'node.cluster-metrics': () => ({ text: '' }),
   'node.conflicts': (world, params, machine) =>
     conflictsOn(machine, async (path) => dockerApi(world, machine, { method: 'GET', path }), params),
   'node.reach': () => ({ unreached: [] }),
@@ -295,7 +303,7 @@ export const AGENT_CALLS = {
     const workers = rows(world).filter(({ role }) => role === 'worker');
     const managers = world.managers.map((node) => ({
       ...member(node),
-      status: managerStatus(world, node),
+      status: world.state.stoppedAgent === node.name ? 'unreachable' : managerStatus(world, node),
       matchIndex: 1,
       lag: 0,
       rttMs: 1,

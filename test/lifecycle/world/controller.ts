@@ -52,7 +52,16 @@ export const activeManager = (world) =>
 export function controllerActivity(world) {
   const active = activeManager(world)?.name;
   const problem = world.state.checkProblem ?? null;
-  return active && { text: JSON.stringify({ active, heartbeatAt: clock.now, checkedAt: clock.now, problem }) };
+  return (
+    active && {
+      text: JSON.stringify({
+        active,
+        heartbeatAt: activeManager(world).controller.stoppedAt ?? clock.now,
+        checkedAt: clock.now,
+        problem,
+      }),
+    }
+  );
 }
 
 /** Decrypts the active controller's setup into `home`, and returns the variables with which belt reads it. */

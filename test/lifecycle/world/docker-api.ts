@@ -145,13 +145,14 @@ export function dockerApi(world, machine, request) {
       : localRequest(world, machine, request, parts);
   if (kind in world.docker || kind === 'swarm') {
     if (nodeOn(world, machine)?.role !== 'manager') fail(503, 'This node is not a swarm manager');
-    if (!world.leader) fail(503, 'The swarm does not have a leader');
+    if (!world.leader || world.state.lacksDockerQuorum) fail(503, 'The swarm does not have a leader');
     return kind === 'swarm'
       ? { ID: 'swarm', Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [] }
       : swarmObjects(world, request, parts, query);
   }
   if (request.method !== 'GET') return localRequest(world, machine, request, parts);
   if (kind === 'version') return { Version: ENGINE_VERSION, ApiVersion: '1.52', MinAPIVersion: '1.44' };
+  if (kind === 'system') return { LayersSize: 1e9, Volumes: [{ UsageData: { Size: 18e9 } }], Containers: null };
   if (kind === 'info') return { Swarm: { LocalNodeState: machine.dockerId ? 'active' : 'inactive' } };
   if (kind === 'distribution') fail(403, 'requested access to the resource is denied');
   if (kind === 'images')

@@ -3,7 +3,7 @@ import { PassThrough, Readable } from 'node:stream';
 
 import * as v from 'valibot';
 
-import { interruption } from '../../../src/concurrency/clock.ts';
+import { interruption, untilAborted } from '../../../src/concurrency/clock.ts';
 import { BeltError, UNVERIFIED_PEER } from '../../../src/errors.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
@@ -20,6 +20,9 @@ import { ShellExit } from './shell-exit.ts';
 import { decodeScript, findScript } from './scripts.ts';
 import { PROXY_PROJECT } from './proxy.ts';
 import { hostKeyOf } from './hosts.ts';
+import { createAgentClient } from '../../../src/swarm/client/agent-client.ts';
+import { connectionTo } from './connection.ts';
+import { ENGINE_STOPPED } from '../../../src/swarm/client/engine-call.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
 const READ_ONLY_SHELL = new Set([
@@ -39,6 +42,19 @@ const unreachable = (machine) => new BeltError('unreachable', `${machine} is unr
 
 const agentError = ({ code = 'failed', message }) => new BeltError(code, message);
 const shellError = ({ status, message }) => new ShellExit(message, status);
+
+/** `machine.engineFault` is `stopped` or `hanging`. */
+async function failEngine({ name: machine, engineFault }, signal) {
+  if (engineFault === 'stopped')
+    throw new BeltError('engine', `Docker is not running on ${machine}`, {
+      machine,
+      reason: ENGINE_STOPPED,
+      retryable: true,
+      hint: { commands: [['belt', 'bootstrap', machine]] },
+    });
+  await untilAborted(clock.sleep(30_000), signal ?? new AbortController().signal);
+  throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${machine}`, { machine });
+}
 
 /** The session in which the first manager gets the CA. Nodes have no certificates here. */
 function authorityShell() {
@@ -60,19 +76,27 @@ function setupShell() {
   };
 }
 
+function restartDocker(machine) {
+  delete machine.engineFault;
+  return { ...setupShell(), stdout: Readable.from([]) };
+}
+
 function emptyJournal() {
   const stdout = Readable.from([]);
   return { stdin: { end() {} }, stdout, stderr: { resume() {} }, exit: Promise.resolve({ code: 0 }), close() {} };
 }
 
 export class ProcessIo {
+  /** Answers are shared by connection, so the clients of a process get the same ones. */
+  #connections = new Map();
+
   constructor(world, process) {
     Object.assign(this, { world, process });
   }
 
   ports() {
     return {
-      agents: { install: (order) => this.bootstrap(order), createClient: (own) => this.agentClient(own) },
+      agents: { install: (order) => this.bootstrap(order), createClient: (...args) => this.agentClient(...args) },
       engines: { call: (...args) => this.engine(...args), connect: (...args) => this.connect(...args) },
       ssh: {
         connect: (options) => this.ssh(options),
@@ -115,12 +139,14 @@ export class ProcessIo {
         machine: name,
         reason: UNVERIFIED_PEER,
       });
-    if (machine && (machine.hasAgent || options.isSsh)) return act(machine);
+    const runsAgent = machine?.hasAgent && this.world.state.stoppedAgent !== machine.name;
+    if (machine && (runsAgent || options.isSsh)) return act(machine);
     await clock.sleep(LATENCY_MS.unreachable);
     throw unreachable(name);
   }
 
-  agentClient({ clusterId }) {
+  agentClient(credentials, options) {
+    const { clusterId } = credentials;
     const { world } = this;
     const call = (agent, name, params, { signal } = {}) =>
       this.#on(agent, { signal, changes: CALLS[name].write || /^node\.(join|leave)$/.test(name) }, (machine) => {
@@ -146,26 +172,18 @@ export class ProcessIo {
         const checked = v.parse(CALLS[name].params, params);
         return isToken ? this.#asToken(handlerOf, name, checked) : handlerOf(name)(checked);
       });
-    return {
-      call,
-      cluster: async (managers, ...request) => {
-        for (const manager of managers)
-          try {
-            return await call(manager, ...request);
-          } catch (error) {
-            if (error.code !== 'unreachable') throw error;
-          }
-        throw new BeltError('no_quorum', `None of the ${managers.length} known managers is reachable`);
-      },
-      identityOf: ({ address }) => {
-        const machine = world.machines.find(({ listed }) => address.startsWith(`${listed.privateIpv4}:`));
-        const node = machine && !machine.isDetached && nodeOn(world, machine);
-        return node ? { role: node.role, name: node.id } : null;
-      },
-      certificateOf: () => undefined,
-      dropOthersThanManagers: () => undefined,
-      close: () => undefined,
+    const identityOf = ({ address }) => {
+      const machine = world.machines.find(({ listed }) => address.startsWith(`${listed.privateIpv4}:`));
+      const node = machine && !machine.isDetached && nodeOn(world, machine);
+      return node ? { role: node.role, name: node.id } : null;
     };
+    const to = async (agent) => {
+      const key = [clusterId, agent.machine, agent.address, agent.mayBeRevoked, agent.anyMachine].join();
+      if (!this.#connections.has(key)) this.#connections.set(key, connectionTo(this, agent, call));
+      return { client: this.#connections.get(key), identity: identityOf(agent) ?? { role: 'machine' } };
+    };
+    const has = () => options.link?.reads.isOpen === true;
+    return createAgentClient(credentials, options, { to, has, identityOf, dropOthersThanManagers() {}, close() {} });
   }
 
   #asToken(handlerOf, name, params) {
@@ -205,6 +223,7 @@ export class ProcessIo {
   engine(agent, request, { signal }) {
     return this.#on(agent, { signal, changes: request.method !== 'GET', ms: LATENCY_MS.engine }, (machine) => {
       this.world.failIfBroken(`${machine.name} engine ${request.method} ${request.path}`, agentError);
+      if (machine.engineFault) return failEngine(machine, signal);
       const answer = dockerApi(this.world, machine, request);
       return answer === undefined ? this.unsupported(`${request.method} ${request.path}`) : answer;
     });
@@ -225,6 +244,8 @@ export class ProcessIo {
 
   bootstrap({ machines, cluster, signal, connect, only, restartEngine }) {
     const install = (machine, { name, datacenter }) => {
+      if (machine.engineFault === 'stopped') delete machine.engineFault;
+      if (this.world.state.stoppedAgent === name) this.world.state.stoppedAgent = null;
       if (machine.isServer) Object.assign(machine, { name, listed: { ...machine.listed, name, datacenter } });
       // The base image already runs Docker, so its configuration is incomplete without a restart.
       if (only?.includes('engine') && !only.includes('certificate')) machine.hasSoftware = restartEngine === true;
@@ -275,6 +296,8 @@ export class ProcessIo {
       if (command.includes('belt: hello')) return authorityShell();
       if (/; exec sh\W*$/.test(command))
         return this.#on(target, { ...options, isSsh: true, changes: true }, setupShell);
+      if (command.includes('systemctl restart docker'))
+        return this.#on(target, { ...options, isSsh: true, changes: true }, restartDocker);
       if (command.includes('journalctl')) return this.#on(target, { ...options, isSsh: true }, emptyJournal);
       const line = decodeScript(command.slice(command.lastIndexOf('\\012') + 4));
       const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);

@@ -4,6 +4,7 @@ import { clock } from '../runtime/clock.ts';
 export const CORES = 2;
 /** What a node uses besides its tasks, as a share of their CPU. */
 export const OVERHEAD = 0.05;
+const ROOT_DISK = '{mountpoint="/"}';
 const MEMORY = { system: 200 * 2 ** 20, task: 50 * 2 ** 20 };
 
 /** The cores that each running task gets, by ID. Requests are spread evenly, and a task can use one core. */
@@ -33,7 +34,10 @@ export function nodeMetrics(world, _params, machine) {
   Object.assign(cpu, { at: clock.now, total: cpu.total + CORES * seconds });
   const labels = ({ service, task }) => `service="${service}",slot="${task}"`;
   const metrics = {
-    node_time_seconds: [['', clock.now / 1000]],
+    node_time_seconds: [['', (clock.now + (machine.clockOffsetMs ?? 0)) / 1000]],
+    belt_data_filesystem_info: [[ROOT_DISK, 1]],
+    node_filesystem_size_bytes: [[ROOT_DISK, 20e9]],
+    node_filesystem_free_bytes: [[ROOT_DISK, machine.isFull ? 0 : 15e9]],
     node_cpu_seconds_total: Array.from({ length: CORES }, (_, core) => [
       [`{cpu="${core}",mode="user"}`, cpu.busy / CORES],
       [`{cpu="${core}",mode="idle"}`, (cpu.total - cpu.busy) / CORES],

@@ -103,7 +103,7 @@ export async function drillServices(
     let states: ServiceState[] = [];
     let readings = 0;
     const check = async (): Promise<true | null> => {
-      states = await readServiceStates({ engine });
+      states = await readServiceStates({ engine }, undefined, { ignoresHistory: true });
       readings = states.every(({ unhealthy }) => unhealthy === null) ? readings + 1 : 0;
       return readings >= 4 || null;
     };

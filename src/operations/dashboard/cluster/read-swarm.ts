@@ -21,6 +21,7 @@ import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { findProblems } from '../../status/find-problems.ts';
 import { problemsOfAgents } from '../../status/problems.ts';
 import { readBackups } from '../../backup-schedules/problems.ts';
+import { isOutage } from '../../../planning/tasks/service-health.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;
@@ -103,7 +104,7 @@ function toService(
   const failedAt = error === null ? (before?.failedAt ?? 0) : Date.now();
   const stateOf = (): Service['state'] => {
     if (error === null && isUpdating(live)) return 'updating';
-    if (unhealthy !== null) return running === 0 && error !== null ? 'failed' : 'degraded';
+    if (unhealthy !== null) return isOutage(unhealthy) ? 'failed' : 'degraded';
     if (hasCompleted(live) || (desired === 0 && isOneTime(Spec))) return 'completed';
     if (desired === 0) return 'stopped';
     return Date.now() - failedAt < RECOVERY_MS ? 'recovering' : 'healthy';

@@ -9,7 +9,7 @@ export function problemView(problem: Problem): ProblemView {
     id,
     severity,
     title: message,
-    detail: null,
+    detail: problem.cause === undefined ? null : `Caused by ${problem.cause}`,
     commands,
     subject: kind === 'node' || kind === 'service' ? { kind, name } : null,
   };

@@ -45,7 +45,7 @@ export function problemViews(facts: Facts): Problem[] {
             'docker',
             'critical',
             'Failed to check the services',
-            [cmd`belt docker service ls`],
+            [cmd`belt swarm status`, cmd`belt docker service ls`],
             errors.services.message,
           ),
         ]
@@ -103,7 +103,7 @@ function leaderProblems({ status }: Managers): Problem[] {
 const nodeOf = ([name, ...more]: readonly string[]): Problem['subject'] =>
   name === undefined || more.length > 0 ? null : { kind: 'node', name };
 
-function nodeProblems({ observed, nodes, quorum }: Facts): Problem[] {
+function nodeProblems({ observed, nodes, quorum, errors, isReader }: Facts): Problem[] {
   /** One problem for all nodes that match, with their range in its ID. */
   const about = (
     scope: string,
@@ -134,13 +134,16 @@ function nodeProblems({ observed, nodes, quorum }: Facts): Problem[] {
         ];
       },
     );
+  const checked = new Set(observed.checks?.problems.map(({ id }) => id));
+  const isDockerDown = errors.services !== null && !isReader;
   const isAtLimit = quorum !== null && quorum.reachable === quorum.needed;
   return [
     ...unreachable('manager', isAtLimit ? 'Losing one more manager would lose quorum.' : null),
     ...unreachable('worker', null),
     ...about(
       'engine',
-      ({ reason }) => reason === DOWN.engine,
+      // The slower check names the repair.
+      ({ name, reason }) => reason === DOWN.engine && !isDockerDown && !checked.has(`engine/${name}`),
       (label, range) => [`Docker Engine is down on ${label}`, [cmd`belt logs --unit engine ${range}`]],
     ),
     ...about(
@@ -171,7 +174,10 @@ function serviceProblems(services: readonly Service[]): Problem[] {
     const subject = { kind: 'service', name } as const;
     const commands = [cmd`belt docker service ps --no-trunc ${name}`];
     if (state === 'failed' || state === 'degraded') {
-      const title = `Service ${name} has ${running} of ${desired} tasks running`;
+      const title =
+        running < desired
+          ? `Service ${name} has ${running} of ${desired} tasks running`
+          : `Service ${name} keeps crashing`;
       return [problem(id, state === 'failed' ? 'critical' : 'warning', title, commands, error, subject)];
     }
     if (state === 'recovering')

@@ -1,0 +1,44 @@
+/** Links each consequence to its cause, so that a report asks for one repair. Pure. */
+import { isInScope, type Problem } from './problem.ts';
+
+/** The scopes of consequences, and the IDs that explain them. `*` is the name of the problem's subject. */
+const RULES: readonly (readonly [consequences: readonly string[], causes: readonly string[]])[] = [
+  [['node/*', 'agent/*/certificate', 'agent/*/renewal'], ['clock/*']],
+  [['agent/*/low-disk-space', 'agent/*/swarm-growth', 'agent/*/raft', 'engine/*'], ['disk/*']],
+  [['agent/*/engine'], ['engine/*', 'docker']],
+  [['engine/*', 'swarm/docker-state', 'controller/check', 'controller/duty', 'domains/unchecked', 'check'], ['docker']],
+];
+
+/** Consequences without a subject, and the scope in which any problem explains them. */
+const ANY_IN_SCOPE: Readonly<Record<string, string>> = {
+  'controller/duty/image-pruning': 'disk',
+  'swarm/docker-state': 'engine',
+  docker: 'swarm/locked',
+};
+
+function directCause({ id, subject, cause }: Problem, open: ReadonlyMap<string, Problem>): Problem | undefined {
+  const named = (ids: readonly string[]): string[] => ids.map((one) => one.replace('*', subject?.name ?? ''));
+  const candidates = RULES.flatMap(([consequences, causes]) =>
+    isInScope(id, named(consequences)) ? named(causes) : [],
+  );
+  const found = [cause ?? '', ...candidates].find((one) => open.has(one));
+  if (found !== undefined) return open.get(found);
+
+  const scope = ANY_IN_SCOPE[id];
+  return scope === undefined ? undefined : [...open.values()].find((one) => isInScope(one.id, [scope]));
+}
+
+/** Sets `cause` to the open problem at the root of each chain. A cause that a check has suggested comes first. */
+export function withCauses(problems: readonly Problem[]): Problem[] {
+  const open = new Map(problems.map((problem) => [problem.id, problem]));
+  const rootOf = (problem: Problem): string => {
+    const cause = directCause(problem, open);
+    return cause === undefined ? problem.id : rootOf(cause);
+  };
+
+  return problems.map((problem) => {
+    const { cause: _suggested, ...own } = problem;
+    const root = rootOf(problem);
+    return root === problem.id ? own : { ...own, cause: root };
+  });
+}

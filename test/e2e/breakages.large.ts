@@ -1,0 +1,80 @@
+/** Confirms on real engines what `sim:lifecycle --verdicts` shows for the breakages of a node. */
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+
+import { asOneSession } from './one-session.ts';
+import { eventually, ProductionCluster } from './production/cluster.ts';
+import { skipReason } from './stage.ts';
+
+/** Containers share the host's disk, so Docker gets a small one of its own. */
+const SMALL_DISK = `systemctl stop docker.socket docker && cp -a /var/lib/docker/swarm /root/swarm &&
+  mount -t tmpfs -o size=400m tmpfs /var/lib/docker && mv /root/swarm /var/lib/docker/ &&
+  systemctl start docker && systemctl restart belt-agent`;
+const FILLER = '/var/lib/docker/filler';
+const FILL = `fallocate -l $(($(df -B1 --output=avail /var/lib/docker | tail -1) - 20000000)) ${FILLER}`;
+
+describe.skipIf(skipReason !== null)('breakages', { timeout: 900_000 }, () => {
+  const cluster = new ProductionCluster();
+  const isHealthy = async () => (await cluster.tried('doctor --fail-on warning')).code === 0;
+
+  /** Waits until status has `id` as its only cause, and returns doctor's row for it. */
+  async function reported(id) {
+    await eventually(`status reports only ${id}`, async () => {
+      const { problems } = await cluster.read('swarm status');
+      const causes = problems.filter(({ cause, severity }) => cause === undefined && severity !== 'notice');
+      return causes.map((one) => one.id).join() === id;
+    });
+    expect((await cluster.tried('swarm status')).code).toBe(id === 'docker' ? 3 : 0);
+    expect((await cluster.tried('metrics')).stdout).toContain(`belt_problem{id="${id}"`);
+
+    const { code, stdout } = await cluster.tried('doctor --fail-on warning --json');
+    const row = JSON.parse(stdout).find(({ problem }) => problem === id);
+    expect([code, row?.problem], stdout).toEqual([1, id]);
+    return row;
+  }
+
+  async function repair(id) {
+    const { next } = await reported(id);
+    const { code, stderr } = await cluster.shell(next.replace(/^belt/, `"${cluster.program}"`));
+    expect(code, stderr).toBe(0);
+    await eventually(`${next} has ended ${id}`, isHealthy);
+  }
+
+  asOneSession();
+  beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics()));
+  beforeAll(async () => {
+    await cluster.belt(`cluster new --driver docker ${cluster.cluster}`);
+    await cluster.belt('cluster update image=debian-13-docker');
+    await cluster.belt('create 2gb mg0 node1');
+    await cluster.belt('swarm init mg0');
+    await cluster.belt('swarm join mg0 node1');
+    await cluster.open();
+    await eventually('the new cluster is healthy', isHealthy);
+  });
+  afterAll(() => cluster.close());
+
+  test.each([
+    ['node1', 'systemctl stop docker.socket docker', 'engine/node1'],
+    ['mg0', 'systemctl stop docker.socket docker', 'docker'],
+    ['node1', 'systemctl kill --kill-whom=main --signal=STOP docker', 'engine/node1'],
+    ['mg0', 'systemctl kill --kill-whom=main --signal=STOP docker', 'docker'],
+    ['node1', 'systemctl stop belt-agent', 'node/node1'],
+  ])('on %s, %s is reported as %s, and the printed command repairs it', async (node, script, id) => {
+    await cluster.inside(node, script);
+    await repair(id);
+  });
+
+  test('a node that is off is reported, and the printed command starts it', async () => {
+    await cluster.belt('kill node1 --yes');
+    await repair('node/node1');
+  });
+
+  test.each(['node1', 'mg0'])('a full disk on %s is reported with what fills it', async (node) => {
+    await cluster.inside(node, SMALL_DISK);
+    await eventually('Docker runs on the small disk', isHealthy);
+    await cluster.inside(node, FILL);
+    expect((await reported(`disk/${node}`)).message).toMatch(/free\): logs and other files/);
+
+    await cluster.inside(node, `rm ${FILLER}`);
+    await eventually('the disk has space', isHealthy);
+  });
+});

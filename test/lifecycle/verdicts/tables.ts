@@ -1,0 +1,122 @@
+/** `--verdicts`: every view reports a breakage alike, and no failed request turns a verdict into "fine". */
+import { ALWAYS, assume, breaks, CREATE, DEPLOY, edit, ok, REPAIR, run, start, wait } from '../stories/steps.ts';
+
+const set = (node, values) => ({ do: 'set-machine', node, set: values });
+const FOLLOW = { do: 'follow-advice' };
+const KEEP = { belt: 'keep --once' };
+const DATABASE = ['critical data/shop_data', 'critical service/shop_db'];
+const CONTROLLER = [ok('controller install --no-heal'), { do: 'listen' }];
+const DAY = 86_400;
+
+/** Each row has the steps that break something, the problems with their cause first, and the repair. */
+const ofNode = (node, outage) => [
+  [set(node, { engineFault: 'stopped' }), [`warning engine/${node}`, ...outage], FOLLOW],
+  [set(node, { engineFault: 'hanging' }), [`warning engine/${node}`, ...outage], FOLLOW],
+  [assume({ stoppedAgent: node }), [`warning node/${node}`], FOLLOW],
+  [{ do: 'power-off', node }, [`warning node/${node}`, ...outage], FOLLOW],
+  [
+    { do: 'fill-disk', node },
+    [`warning disk/${node}`],
+    [ok('doctor --fail-on critical', 'volumes 1\\d.* images', `belt volume ls --all ${node}`), { do: 'free-disks' }],
+  ],
+  [set(node, { clockOffsetMs: 600_000 }), [`warning clock/${node}`], set(node, { clockOffsetMs: 0 })],
+];
+
+const OF_ONLY_MANAGER = [
+  [set('mg0', { engineFault: 'stopped' }), ['critical docker'], FOLLOW],
+  [set('mg0', { engineFault: 'hanging' }), ['critical docker'], FOLLOW],
+  [
+    assume({ lacksDockerQuorum: true }),
+    ['critical docker'],
+    [run('swarm status', 3, 'Run: belt swarm rebuild$'), FOLLOW],
+  ],
+];
+
+const CRASH_LOOP = [
+  { do: 'crash-loop', service: 'shop_db' },
+  ['critical service/shop_db'],
+  [
+    ...Array(8).fill(ok('service ls', 'unhealthy')),
+    run('doctor --fail-on critical', 1, 'crash loop'),
+    ok('service logs db --since 1d', 'may be incomplete before'),
+    ok('service logs db --since 10s', '!may be incomplete'),
+    assume({ crashLoop: null }),
+  ],
+];
+const FAILING_BACKUPS = [
+  [
+    ok('backup schedule --every 1h --to @bucket --timeout 1s'),
+    KEEP,
+    breaks('bucket', 'Denied', ALWAYS),
+    wait(3_700),
+    KEEP,
+  ],
+  ['warning backup/failing'],
+  // A backup from this computer does not prove that the controller can take one.
+  [run('doctor --strict', 1), REPAIR, FOLLOW, wait(3_700), KEEP],
+];
+const INACTIVE_CONTROLLER = [[{ do: 'stop-controller' }, wait(600)], ['warning controller/inactive'], FOLLOW];
+const EXPIRING_CERTIFICATE = [wait(85 * DAY), ['warning certificate/operator'], FOLLOW];
+
+const stepsOf = ([breakage, problems, repair]) =>
+  [breakage, wait(40), { do: 'expect-problems', problems }, repair, wait(70), { do: 'expect-resolved' }].flat();
+const table = (rows, ...setup) => [...start('db'), ...setup, ...rows.flatMap(stepsOf)];
+
+const failingEach = (rows) => rows.map(([command, code, fact]) => ({ do: 'fail-each-request', command, code, fact }));
+
+export const VERDICTS = {
+  'a worker, without a controller': { steps: table(ofNode('node1', DATABASE)) },
+  'one of three managers': { managers: 3, steps: table(ofNode('mg2', []), ...CONTROLLER) },
+  'the only manager': { steps: table(OF_ONLY_MANAGER, ...CONTROLLER) },
+  'a crash loop': { steps: table([CRASH_LOOP], ...CONTROLLER) },
+  'failing backups': { steps: table([FAILING_BACKUPS], ...CONTROLLER) },
+  'an inactive controller': { steps: table([INACTIVE_CONTROLLER], CONTROLLER[0]) },
+  'an expiring certificate': { steps: table([EXPIRING_CERTIFICATE]) },
+  'a bind mount without a backup': {
+    steps: [
+      ...start('files'),
+      ...['swarm status', 'doctor --fail-on warning'].map((belt) => ok(belt, 'shop_files has no backup')),
+      ok('metrics', 'backup/none'),
+      ok(CREATE),
+      ok('swarm status', '!has no backup'),
+    ],
+  },
+  'a stopped agent is not a stopped engine': {
+    steps: [
+      assume({ stoppedAgent: 'node3' }),
+      edit('db'),
+      run(DEPLOY, 5, 'runs under Compose on node3'),
+      ok('swarm remove node3 --dry-run', 'drain'),
+    ],
+  },
+  'failed requests of verdicts': {
+    steps: [
+      ...start('db'),
+      ok(CREATE),
+      { do: 'flip-object', matching: '/data/' },
+      ...failingEach([['backup verify --read-data', 1, 'damaged']]),
+      { do: 'fill-disk', node: 'node2' },
+      set('node1', { engineFault: 'stopped' }),
+      wait(40),
+      ...failingEach([
+        ['doctor --fail-on critical', 1, 'shop_db'],
+        ['swarm status', 0, '(?=[^]*shop_db: 0/1)(?=[^]*disk of node2 is)(?=[^]*Docker .* on node1)'],
+        ['service ls', 0, 'unhealthy'],
+        ['volume ls', 0, 'shop_data'],
+      ]),
+    ],
+  },
+  'failed requests of removals': {
+    steps: [
+      ...start('db'),
+      wait(15),
+      ...failingEach(
+        ['rm node1', 'swarm remove node1 --destroy', 'volume rm shop_data --node node1'].map((belt) => [
+          belt,
+          5,
+          'shop_d',
+        ]),
+      ),
+    ],
+  },
+};
