@@ -42,7 +42,11 @@ step() {
 limited() {
   left=$((deadline - $(date +%s)))
   [ "$left" -gt 0 ] || return 124
-  timeout -k 10 "$left" "$@"
+  timeout -k 10 "$left" "$@" && return
+  limited_status=$?
+  # With -k, older Rust coreutils report a timeout as 125.
+  [ "$limited_status" != 125 ] || [ "$(date +%s)" -lt "$deadline" ] || return 124
+  return "$limited_status"
 }
 
 install_packages() {
