@@ -70,7 +70,7 @@ type Refuse = (reason: string, hint?: HintInput) => Entitlement;
 
 /** Returns the hint for a node whose certificate cannot be renewed. */
 export function rejoin(machine: string): HintInput {
-  const commands = [cmd`belt swarm leave ${machine} --force`, cmd`belt swarm join <manager> ${machine}`];
+  const commands = [cmd`belt swarm leave ${machine}`, cmd`belt swarm join <manager> ${machine}`];
   return { commands, text: 'Remove the node from the swarm, then join it again.' };
 }
 

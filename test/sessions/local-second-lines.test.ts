@@ -160,7 +160,7 @@ describe('a swarm of three', { timeout: 120_000 }, () => {
     await done('swarm remove --yes node1');
     await done('start node1');
     await expect.poll(async () => (await belt('doctor')).stdout, { timeout: 20_000 }).toMatch(/^lost node +node1 /m);
-    await done('swarm leave --yes --force node1');
+    await done('swarm leave --yes node1');
     expect(await done('network apply')).toBe('Firewall rules and addresses are up to date\n');
     await done('swarm join mg0 node1');
   });

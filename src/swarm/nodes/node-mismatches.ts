@@ -59,7 +59,7 @@ export function compareLists({ machines, nodes, docker, lost, unreachable }: Lis
         finding: 'lost node',
         name,
         id: null,
-        next: `belt swarm leave --force ${name} # the swarm continued without this node; join it again afterwards`,
+        next: `belt swarm leave ${name} # the swarm continued without this node; join it again afterwards`,
       }),
     ),
   ];

@@ -88,7 +88,7 @@ test.each<[string, Partial<Lists>, readonly string[]]>([
   [
     'an agent of a former swarm',
     { lost: ['w9'] },
-    [expect.stringMatching(/^lost node w9: belt swarm leave --force w9/) as string],
+    [expect.stringMatching(/^lost node w9: belt swarm leave w9/) as string],
   ],
 ])('%s', (_name, change, found) => {
   const findings = compareLists({ ...ALL, ...change });
