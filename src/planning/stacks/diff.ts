@@ -9,6 +9,7 @@ import { isIdle } from '../docker/jobs.ts';
 import { isPin } from '../volumes/pin-label.ts';
 import { clamp, validPolicy } from '../autoscaling/labels.ts';
 import { withoutDiskSize } from './disk-label.ts';
+import type { ApiSpec } from '../docker/objects.ts';
 
 export interface ServiceChange {
   readonly service: string;
@@ -50,8 +51,8 @@ export function definitionOf(file: StackFile, service: StackService): Record<str
 }
 
 /** The settings that people change by hand with `docker service update` or `scale`. */
-export function settingsOf({ Mode, TaskTemplate, EndpointSpec, Labels }: LiveSpec): string {
-  const container = pick(TaskTemplate.ContainerSpec, [
+export function settingsOf({ Mode, TaskTemplate, EndpointSpec, Labels }: ApiSpec): string {
+  const container = pick(TaskTemplate.ContainerSpec ?? {}, [
     'Image',
     'Env',
     'Command',

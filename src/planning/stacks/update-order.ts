@@ -24,18 +24,28 @@ export function exclusiveData(spec: ApiSpec, options?: DataOptions): string[] {
 /** A job has no rolling updates. */
 export const mustStopFirst = (spec: ApiSpec): boolean => !isJob(spec) && exclusiveData(spec).length > 0;
 
-function unsafeConfigs(spec: ApiSpec): string[] {
+/** Whether `spec` writes to data that the tasks of `other` do not share. A label counts only if both have it. */
+function writesDataOf(spec: ApiSpec, other: ApiSpec): boolean {
+  const exclusive = exclusiveData(other);
+  return (
+    !isJob(spec) && serviceData(spec).some(({ source, isReadOnly }) => !isReadOnly && exclusive.includes(source ?? ''))
+  );
+}
+
+function unsafeConfigs(spec: ApiSpec, replaced = spec): string[] {
   // A task that is held back gets its host port only after the old task has ended.
   const awaitsPort = isHeldBack(spec) && hostPortsOf(spec).length > 0;
   const keys = awaitsPort ? ['RollbackConfig'] : ['UpdateConfig', 'RollbackConfig'];
-  return keys.filter((key) => orderOf(spec[key]) === 'start-first' && mustStopFirst(spec));
+  return keys.filter(
+    (key) => orderOf(spec[key]) === 'start-first' && (mustStopFirst(spec) || writesDataOf(spec, replaced)),
+  );
 }
 
-export const hasUnsafeOrder = (spec: ApiSpec): boolean => unsafeConfigs(spec).length > 0;
+export const hasUnsafeOrder = (spec: ApiSpec, replaced?: ApiSpec): boolean => unsafeConfigs(spec, replaced).length > 0;
 
-/** The specification with `stop-first` for updates and rollbacks, if its data requires that. */
-export function withSafeOrder<S extends ApiSpec>(spec: S): S {
-  const configs = unsafeConfigs(spec).map((key) => [key, { ...(spec[key] as object), Order: 'stop-first' }]);
+/** The specification with `stop-first` for updates and rollbacks, if its data or the `replaced` tasks require that. */
+export function withSafeOrder<S extends ApiSpec>(spec: S, replaced?: ApiSpec): S {
+  const configs = unsafeConfigs(spec, replaced).map((key) => [key, { ...(spec[key] as object), Order: 'stop-first' }]);
   return { ...spec, ...Object.fromEntries(configs) };
 }
 

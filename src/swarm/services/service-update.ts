@@ -7,6 +7,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { ApiService, type ApiSpec } from '../../planning/docker/objects.ts';
 import { loginForUpdate, type UpdateLogin } from '../../planning/images/registry-login.ts';
 import { hasUnsafeOrder, mustStopFirst, withSafeOrder } from '../../planning/stacks/update-order.ts';
+import { settingsOf } from '../../planning/stacks/diff.ts';
 
 const Inspected = v.pick(ApiService, ['Version', 'Spec', 'PreviousSpec']);
 export type ServiceSpec = ApiSpec;
@@ -45,8 +46,9 @@ export async function updateService(
     if (wanted === null) return true;
 
     // Docker rolls back in the order of the previous specification, so a separate update corrects that one first.
-    const prepares = !isPrepared && hasUnsafeOrder(live) && mustStopFirst(wanted);
-    const body = withSafeOrder(prepares ? live : wanted);
+    const prepares = !isPrepared && hasUnsafeOrder(live, wanted) && mustStopFirst(wanted);
+    const replaced = settingsOf(live) === settingsOf(wanted) ? undefined : live;
+    const body = prepares ? withSafeOrder(live, wanted) : withSafeOrder(wanted, replaced);
     try {
       await sendUpdate(
         swarm,

@@ -53,6 +53,15 @@ test('the order follows a mount that is added or removed', async () => {
   expect(await sent(specOf([data]), specOf([]))).toMatchObject([both(START)]);
 });
 
+test('tasks overlap only if the old and the new specification both share the data', async () => {
+  const exclusive = specOf([data], both(STOP));
+  const shared = (Image) => specOf([data], { Image, Labels: { 'belt.data': 'shared' } });
+
+  expect(await sent(exclusive, shared('db:2'))).toMatchObject([both(STOP)]);
+  expect(await sent(shared('db:2'), exclusive)).toMatchObject([both(STOP), both(STOP)]);
+  expect(await sent(exclusive, shared('db:1'))).toMatchObject([both(START)]);
+});
+
 test('a job gets no additional update, which would run it again', async () => {
   const job = specOf([data], { Mode: { ReplicatedJob: {} } });
   expect(await sent(job, job)).toEqual([job]);
