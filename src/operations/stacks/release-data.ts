@@ -26,7 +26,13 @@ import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { syncData } from '../volumes/sync-data.ts';
 import { type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
-import { type Carry, carryData, findAnonymous, imageVolumesOn } from '../volumes/anonymous-data.ts';
+import {
+  type Carry,
+  carryData,
+  findAnonymous,
+  refuseCarriesOfToken,
+  imageVolumesOn,
+} from '../volumes/anonymous-data.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { awaitPins } from '../../swarm/volumes/volume-services.ts';
@@ -320,6 +326,7 @@ async function keepAnonymous(
       if (!targets.get(name)?.includes(target))
         warn(`The data of service ${name} at ${target} is no longer used. It is kept in volume ${volume} on ${node}.`);
   }
+  refuseCarriesOfToken(ws, carries);
   return { file: withKeptVolumes(file, stack, targets), carries };
 }
 

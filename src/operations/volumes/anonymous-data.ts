@@ -134,6 +134,22 @@ export async function imageVolumesOn(
   });
 }
 
+/** Throws `refused` before anything is pinned, because {@link carryData} requires SSH. */
+export function refuseCarriesOfToken({ choice }: Workspace, [first]: readonly Carry[]): void {
+  if (first === undefined || choice.grant === undefined || choice.allowDataLoss) return;
+  throw new BeltError(
+    'refused',
+    `A deploy token cannot keep the anonymous volume of service ${first.service} on ${first.node}`,
+    {
+      machine: first.node,
+      hint: {
+        commands: [cmd`belt stack token --help`],
+        text: "Run this command once with the cluster's folder, or pass --allow-data-loss.",
+      },
+    },
+  );
+}
+
 /** Renames each anonymous volume's data into its named volume. The tasks keep running. */
 export async function carryData(ws: Workspace, access: VolumeAccess, carries: readonly Carry[]): Promise<void> {
   for (const [name, own] of Map.groupBy(carries, ({ node }) => node)) {
