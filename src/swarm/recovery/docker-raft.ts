@@ -2,7 +2,7 @@
 import { within } from '../../concurrency/clock.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { readTemplate, renderShell } from '../../files/template.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
 import type { EngineLog, EngineSourceInput } from '../../planning/recovery/engine-source.ts';
@@ -14,7 +14,7 @@ import { readList } from '../stacks/read-stack.ts';
 
 /** Docker elects a leader within 20 s. */
 const ELECTION = { forMs: 25_000, everyMs: 1_000 } as const;
-const TIMEOUT_MS = { probe: 10_000, log: 60_000 } as const;
+const TIMEOUT_MS = { probe: 10_000, log: 60_000, start: 180_000 } as const;
 export const MANAGER_NODES = `/nodes?filters=${encodeURIComponent('{"role":["manager"]}')}`;
 
 /**
@@ -65,4 +65,13 @@ export async function readEngineLogs(
     logs: outcomes.flatMap((one) => (one.ok ? one.value : [])),
     failures: outcomes.flatMap((one) => (one.ok ? [] : one.error)),
   };
+}
+
+/** Ignores a failure, because the caller then checks whether Docker has recovered. */
+export async function controlEngine(access: SwarmAccess, name: string, verb: 'start' | 'restart'): Promise<void> {
+  const machine = access.swarm.machine(name);
+  if (machine === undefined) return;
+
+  const request = { script: `systemctl ${verb} docker`, ms: TIMEOUT_MS.start, action: `${verb} Docker`, hint: '' };
+  await runScript(access, machine, request).catch(failureIn);
 }

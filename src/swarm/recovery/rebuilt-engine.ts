@@ -9,7 +9,7 @@ import type { SwarmAccess } from '../client/access.ts';
 import { runScript } from '../client/machine-script.ts';
 import { compactDockerLog } from '../network/compact-log.ts';
 import { readList } from '../stacks/read-stack.ts';
-import { MANAGER_NODES } from './docker-raft.ts';
+import { controlEngine, MANAGER_NODES } from './docker-raft.ts';
 import { within } from '../../concurrency/clock.ts';
 import { eachOf } from '../../concurrency/fan-out.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
@@ -57,17 +57,7 @@ async function restartIfStuck(access: SwarmAccess, name: string): Promise<void> 
     await swarm.engineOn(swarm.endpoint(name), { method: 'GET', path: '/info' }, deadline).catch(() => undefined);
     return !deadline.aborted;
   };
-  const machine = swarm.machine(name);
-  if (machine === undefined || (await pollUntil(responds, Boolean, STUCK, signal))) return;
-
-  const request = {
-    script: 'systemctl restart docker',
-    ms: REPAIR_MS,
-    action: 'restart Docker',
-    hint: { rerun: true } as const,
-  };
-  // The wait for the managers reports one that has not rejoined.
-  await runScript(access, machine, request).catch(failureIn);
+  if (!(await pollUntil(responds, Boolean, STUCK, signal))) await controlEngine(access, name, 'restart');
 }
 
 const incompleteState = (machine: string): BeltError =>

@@ -2,8 +2,10 @@
 import { chooseEngineSource } from '../../../planning/recovery/engine-source.ts';
 import type { Survey } from '../../../planning/swarm/survey.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
-import { hasDockerQuorum, readEngineLogs } from '../../../swarm/recovery/docker-raft.ts';
+import { controlEngine, hasDockerQuorum, readEngineLogs } from '../../../swarm/recovery/docker-raft.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
+import { eachOf } from '../../../concurrency/fan-out.ts';
+import { compressNames } from '../../../range/compress.ts';
 
 /** Returns the manager to rebuild from, or null if Docker requires no rebuild. Throws `refused`. */
 export type DockerLossCheck = (access: SwarmAccess, survey: Survey) => Promise<string | null>;
@@ -18,7 +20,20 @@ export function dockerLossCheck(ws: WorkspaceView, from: string | undefined): Do
     if (managers.length === 0 || nodes.every(({ dockerId }) => dockerId === null)) return null;
     if (await hasDockerQuorum(access, managers, { writes: !ws.choice.dryRun })) return null;
 
-    const found = await readEngineLogs(access, managers);
+    let found = await readEngineLogs(access, managers);
+    const stopped = found.logs.filter(({ state }) => state === 'stopped').map(({ machine }) => machine);
+    if (stopped.length > 0) {
+      ws.tell(
+        'agent_problem',
+        `Docker is stopped on ${compressNames(stopped)}. belt starts it, and only rebuilds if the quorum does not return.`,
+      );
+      if (ws.choice.dryRun) return null;
+
+      await eachOf(stopped, (name) => controlEngine(access, name, 'start'));
+      if (await hasDockerQuorum(access, managers, { writes: true })) return null;
+      found = await readEngineLogs(access, managers);
+    }
+
     if (found.logs.every(({ state }) => state !== 'locked'))
       return chooseEngineSource({ ...found, leader, from: from ?? null });
 
