@@ -61,6 +61,28 @@ describe.skipIf(skipReason !== null).each([
     for (const host of ['second', 'third']) expect(await blobs(host)).toBe(await blobs('spare'));
   });
 
+  test('regains its quorum without a rebuild if Docker is only stopped', async () => {
+    for (const host of ['second', 'third']) await site.on(host, 'systemctl stop docker.socket docker');
+    expect(await site.json('swarm rebuild --yes')).toMatchObject({ reformed: false });
+    await site.user.shown('vps1', 3, 3);
+  });
+
+  test('keeps an unreachable manager that has the last copy of an image', async () => {
+    await site.on('third', 'systemctl stop belt-agent');
+    await Promise.all(['spare', 'second'].map((host) => site.on(host, 'rm /var/lib/belt/images/*')));
+    await until('third is down', 120_000, async () =>
+      (await site.user.nodes()).some(({ status }) => status === 'down'),
+    );
+
+    for (const command of ['rm', 'swarm remove', 'swarm leave', 'swarm demote'])
+      expect(await site.user.tried(`${command} third --yes`)).toMatchObject({
+        code: 5,
+        stderr: expect.stringContaining('a copy of image site-web'),
+      });
+    await site.on('third', 'systemctl start belt-agent');
+    await until('the image is back', 120_000, () => site.on('second', 'ls /var/lib/belt/images'));
+  });
+
   test('loses the first manager, and deploys', async () => {
     await site.user.belt('volume move site_data second --yes');
     await sh('docker', ['kill', site.provider.container('spare')]);

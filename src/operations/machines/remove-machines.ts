@@ -40,7 +40,7 @@ import { endWithPreview } from '../preview.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
 import { reattachDisks } from '../volumes/attach-disks.ts';
-import { keepImages } from './keep-images.ts';
+import { keepImages } from '../images/keep-images.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */
 async function previewRemove(

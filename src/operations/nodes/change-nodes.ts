@@ -52,6 +52,7 @@ import { recordBeforeLeave } from '../volumes/sync-data.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 import { isUndecided, mayRunTasks } from '../../planning/nodes/liveness.ts';
+import { keepImages } from '../images/keep-images.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -166,6 +167,9 @@ function planAndRun(
     };
     checkPlan(plan);
     if (!plan.force) await guardDockerQuorum(access, plan);
+    const forgotten = steps.flatMap((step) => (step.do === 'forget' ? step.on : []));
+    // A group only warns, because a lost image must not keep it from replacing a dead manager.
+    if (view.workload) await keepImages(ws, forgotten, { force: force || isDataChecked });
     const evacuation =
       view.workload && (copiesVolumes || onDisks.length > 0)
         ? await planEvacuation(ws, access, steps, moveVolumes ?? { nodes: [] })

@@ -23,6 +23,7 @@ import { holdServices } from '../volumes/restart-holds.ts';
 import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { endWithPreview } from '../preview.ts';
 import { beforeRemoval } from '../declaration/kind-hooks.ts';
+import { keepImages } from '../images/keep-images.ts';
 
 /** Throws `unknown_machine` if a name is neither a machine nor a node. */
 function previewLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Preview> {
@@ -47,6 +48,7 @@ export async function leaveSwarm(
     await guardLoss(swarm, 'leave', names, options.force);
   });
   await guardForeignSwarm(ws, names, options);
+  if (mayHoldData(cluster, names)) await keepImages(ws, names, { force: options.force, onlyUnreachable: true });
   const message = `Remove ${compressNames(names)} from the swarm?`;
   if (!options.drain) {
     const inspection = await inspectMachines(ws, names);

@@ -14,12 +14,13 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { warnAboutMovedData } from '../tasks/evacuate.ts';
-import { inspectMachines } from '../volumes/inspect.ts';
+import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance, WITHOUT_WAITING } from '../load-balancers/maintenance.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 import { endWithPreview } from '../preview.ts';
+import { keepImages } from '../images/keep-images.ts';
 
 const NODE_CONCURRENCY = 20;
 
@@ -47,6 +48,8 @@ export function changeNodeRoles(
     await requireNodes(swarm, names);
     const { refusal, warnings } = await assessRoleChange(ws, operation, names, force);
     if (operation === 'demote') await guardLoss(swarm, 'demote', names, force);
+    if (operation === 'demote' && mayHoldData(ws.cluster(), names))
+      await keepImages(ws, names, { force, onlyUnreachable: true });
     if (ws.choice.dryRun)
       endWithPreview(ws, {
         steps: roleSteps(operation, names, await swarm.census()),

@@ -1,14 +1,20 @@
-/** Keeps the uploaded images when managers are destroyed without leaving the swarm first. */
+/** Keeps the uploaded images when managers are destroyed, or are removed while they are unreachable. */
 import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { imagesOnlyOn, lastImageCopy } from '../../swarm/images/catalog.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
+interface KeepOptions {
+  readonly force: boolean;
+  /** A reachable manager hands over its images when it is demoted or leaves. */
+  readonly onlyUnreachable?: boolean;
+}
+
 /** Has the other managers copy the images. Throws `refused` if one would be lost, unless the operator accepts that. */
 export async function keepImages(
   ws: WorkspaceView,
   names: readonly string[],
-  { force }: { readonly force: boolean },
+  { force, onlyUnreachable = false }: KeepOptions,
 ): Promise<void> {
   const managers = agentCache(ws.cluster().files)
     .managers.map(({ name }) => name)
@@ -16,8 +22,9 @@ export async function keepImages(
   if (managers.length === 0) return;
 
   const risk = await withSwarm(ws, ws.cluster(), async (swarm) => {
+    const { leader, reachable } = await swarm.census();
     // Without a quorum, the catalog is unreadable, and removing dead managers is part of the recovery.
-    if ((await swarm.census()).leader === null) return null;
+    if (leader === null || (onlyUnreachable && managers.every((name) => reachable.includes(name)))) return null;
     const lost = await imagesOnlyOn(swarm, managers, ws.signal);
     return lost.length === 0 ? null : lastImageCopy(managers, lost);
   }).catch((error: unknown) => {
