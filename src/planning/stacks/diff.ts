@@ -4,12 +4,11 @@ import { EXTENSION, extensionOf, pick, type StackFile, type StackService, unesca
 import { cleanPath } from '../volumes/storage-kinds.ts';
 import { writtenBy } from './replacement.ts';
 import { canonical, DEFINITION_LABEL, EXTRAS_LABEL, type LiveService, type LiveSpec, shortName } from './live.ts';
-import { modeOf } from '../docker/objects.ts';
+import { type ApiSpec, modeOf } from '../docker/objects.ts';
 import { isIdle } from '../docker/jobs.ts';
 import { isPin } from '../volumes/pin-label.ts';
 import { clamp, validPolicy } from '../autoscaling/labels.ts';
 import { withoutDiskSize } from './disk-label.ts';
-import type { ApiSpec } from '../docker/objects.ts';
 
 export interface ServiceChange {
   readonly service: string;
