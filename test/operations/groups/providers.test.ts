@@ -222,7 +222,8 @@ test.each([
   const applied = ws.change(async ({ store }) =>
     applyRules(ws, store, { ...(await planCluster(ws, store.state, { ...roles, plannedMachines })), firewalls }),
   );
-  if (outcome === 'fails') return expect(applied).rejects.toMatchObject({ code, message: 'no response' });
+  const message = code === 'config' ? 'no response' : 'Failed to update the firewall on hetzner: no response';
+  if (outcome === 'fails') return expect(applied).rejects.toMatchObject({ code, message });
   expect(await applied).toEqual(['opened']);
   expect(events.at(-1)).toMatch(/firewall on hetzner.*belt network apply/);
 });
