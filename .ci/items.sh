@@ -23,17 +23,24 @@ resumed() {
   cat "$kept/$1/steps.tsv" >>"${results:?}/steps.tsv"
 }
 
+# Whether the working tree still has the code that $kept is for. A run takes hours.
+has_same_code() {
+  [ -z "$(git status --porcelain)" ] && [ "$(bin/node scripts/gate-key.ts)" = "${kept##*/}" ] && return
+  echo 'The working tree has changed during this run, so this result is not kept.' >&2
+  return 1
+}
+
 # keep step|suite NAME SECONDS COMMAND...: runs an item, and keeps its output, report and verdict.
 keep() {
   local folder=$kept/$2
-  [ -n "$kept" ] || { "$@"; return; }
+  if [ -z "$kept" ] || ! has_same_code; then "$@"; return; fi
   rm -rf "$folder" && mkdir -p "$folder" || exit 1
 
   # Unlike a pipeline, this does not wait for a daemon that has inherited the output.
-  results=$folder "$@" > >(tee "$folder/output.log") 2>&1
+  item_results=$folder "$@" > >(tee "$folder/output.log") 2>&1
   cat "$folder/steps.tsv" >>"$results/steps.tsv"
   # The summary also fails an item that exits with 0, if it has skipped tests or has no report.
-  bin/node scripts/sum-results.ts "$folder" >"$folder/summary.txt" && : >"$folder/passed"
+  bin/node scripts/sum-results.ts "$folder" >"$folder/summary.txt" && has_same_code && : >"$folder/passed"
 }
 
 # Sets $queue to the selected items, without those that have passed unless $fresh is set.

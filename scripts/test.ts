@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 import { agentBundle } from '../src/swarm-agent/bundle.ts';
+import { filesInTiers } from '../test/suites.ts';
 
 const root = path.dirname(import.meta.dirname);
 
@@ -31,6 +32,8 @@ const vitest = path.join(root, 'node_modules/vitest/vitest.mjs');
 const isTiersFlag = (word: string): boolean => word.startsWith('--tiers=');
 const asked = process.argv.slice(2).filter((word) => word !== '--built' && !isTiersFlag(word));
 const tiers = process.argv.findLast(isTiersFlag)?.split('=')[1] ?? (asked.length === 0 ? 'fast' : undefined);
+// Throws for an unknown tier, before the build.
+filesInTiers(tiers?.split(','));
 const usesSources = tiers === 'simulators' || asked.some((word) => word.includes('test/'));
 const isBuilt = process.argv.includes('--built') || !usesSources;
 const build = isBuilt ? mkdtempSync(path.join(tmpdir(), 'belt-test-build-')) : undefined;

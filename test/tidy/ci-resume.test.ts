@@ -47,4 +47,8 @@ test('a rerun skips only the items that have passed on the same code', () => {
     shell(`touch ${file}; ${COMMIT}`);
     expect(run(), file).toEqual(['good', 'bad', 'empty']);
   }
+
+  // The tree changes while the first item runs.
+  shell(`touch code; ${COMMIT}; ${RUN.replace('echo good', 'touch late; echo good')}; rm late`);
+  expect(run()).toEqual(['good', 'bad', 'empty']);
 });
