@@ -11,6 +11,7 @@ open_kept() {
     echo 'The working tree is not a clean commit, so this run neither resumes nor keeps its results.' >&2
     return 0
   fi
+  kept_commit=$(git rev-parse HEAD)
   key=$(bin/node scripts/gate-key.ts) || return
   kept=${BELT_CI_HOME:-${XDG_STATE_HOME:-$HOME/.local/state}/belt-ci}/$key
   mkdir -p "$kept" && echo "Results are kept in $kept"
@@ -25,7 +26,10 @@ resumed() {
 
 # Whether the working tree still has the code that $kept is for. A run takes hours.
 has_same_code() {
-  [ -z "$(git status --porcelain)" ] && [ "$(bin/node scripts/gate-key.ts)" = "${kept##*/}" ] && return
+  if [ -z "$(git status --porcelain)" ]; then
+    [ "$(git rev-parse HEAD)" != "$kept_commit" ] || return 0
+    [ "$(bin/node scripts/gate-key.ts)" != "${kept##*/}" ] || return 0
+  fi
   echo 'The working tree has changed during this run, so this result is not kept.' >&2
   return 1
 }
