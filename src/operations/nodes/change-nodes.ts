@@ -53,6 +53,7 @@ import { volumeAccess } from '../volumes/volume-access.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 import { isUndecided, mayRunTasks } from '../../planning/nodes/liveness.ts';
 import { keepImages } from '../images/keep-images.ts';
+import { prepareForManagers } from '../../swarm/network/compact-log.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -196,7 +197,7 @@ function planAndRun(
       report = taskReport;
       const stepReport: Report = ({ note }) => (note === undefined ? undefined : progress(note));
       const drain = createDrainJob(swarm, { timeoutMs, surge, signal }, stepReport);
-      const actions = { ...nodeActions(ws, access, open, prepared, stepReport), ...drain.actions, ...prepared.actions };
+      const actions = { ...nodeActions(ws, context, prepared, stepReport), ...drain.actions, ...prepared.actions };
       const ports = { ws, swarm, cluster: () => ws.cluster(open.store) };
       const balancers = await BalancerMaintenance.open(ports, { timeoutMs, force, progress });
       try {
@@ -290,8 +291,7 @@ export function planReachableDrain(view: FleetView, names: readonly string[]): D
 
 function nodeActions(
   ws: WorkspaceView,
-  access: SwarmAccess,
-  open: LockedCluster,
+  { access, open, rows, workload }: NodeChangeContext,
   { inheritedSettings }: PreparedChange,
   report: Report,
 ): Actions {
@@ -301,8 +301,9 @@ function nodeActions(
   return {
     promote: async ({ on }) => {
       await openPaths(ws, store, { managers: on });
+      await prepareForManagers(swarm, { nodes: rows, names: on }, signal);
       throwFailure(await changeRoles(swarm, 'promote', on, false, signal, report));
-      await requireDockerManagers({ swarm, signal, report }, on);
+      if (workload !== null) await requireDockerManagers({ swarm, signal, report }, on);
     },
     demote: async ({ on }) => {
       throwFailure(await changeRoles(swarm, 'demote', on, false, signal, report));

@@ -21,6 +21,7 @@ import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 import { endWithPreview } from '../preview.ts';
 import { keepImages } from '../images/keep-images.ts';
+import { prepareForManagers } from '../../swarm/network/compact-log.ts';
 
 const NODE_CONCURRENCY = 20;
 
@@ -71,6 +72,11 @@ export function changeNodeRoles(
         );
         report({ done: outcomes.length, failed: outcomes.filter(({ ok }) => !ok).length });
       };
+      if (operation === 'promote') {
+        const { nodes } = await swarm.cluster('cluster.nodes', {});
+        await prepareForManagers(swarm, { nodes, names: steps.flatMap(({ on }) => on) }, ws.signal);
+      }
+
       // These have no step, but an earlier change of their role may still be under way.
       await apply(names.filter((name) => !steps.some(({ on }) => on.includes(name))));
       const action: Action = ({ on }) => apply(on);

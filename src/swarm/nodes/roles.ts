@@ -15,7 +15,6 @@ import { hasQuorum, isAllOf, quorumError } from '../../planning/swarm/survey.ts'
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
 import { LABELS_MAX } from '../../schemas/shapes.ts';
-import { prepareForManagers } from '../network/compact-log.ts';
 import { mayAnswer } from '../../planning/nodes/liveness.ts';
 
 export type RoleChange = 'promote' | 'demote';
@@ -95,9 +94,6 @@ export async function changeRoles(
   const options = { signal, nameOf: (name: string) => name, onDone };
   if (change === 'promote') {
     if (names.length === 0) return [];
-    const { nodes } = await swarm.cluster('cluster.nodes', {});
-    await prepareForManagers(swarm, { nodes, names }, signal);
-
     const wait = { signal, pace, forMs: LOOK.forMs * names.length };
     const outcomes = await runAll(names, (name) => promote(swarm, name, wait), { ...options, limit: names.length });
 
