@@ -22,6 +22,7 @@ import { changeSizes } from '../machines/resize-machines.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { changeEngines } from './engine-changes.ts';
 import { AGENT_STEPS, type PendingChanges, type UpgradeOptions } from './pending-changes.ts';
+import { reconnectEngines } from '../../swarm/recovery/reconnect-engines.ts';
 
 /** The timeout for sending the reboot command to a host. */
 const REBOOT_MS = 30_000;
@@ -46,7 +47,13 @@ export function rollActions(upgrade: UpgradeContext): Actions {
     awaitHealthy(
       swarm,
       names,
-      { healthyForMs: request.healthyForMs, timeoutMs: changeContext.timeoutMs, signal, ignored: failing },
+      {
+        healthyForMs: request.healthyForMs,
+        timeoutMs: changeContext.timeoutMs,
+        signal,
+        ignored: failing,
+        repair: () => reconnectEngines(changeContext.access, names, changeContext.progress),
+      },
       changeContext.progress,
     );
   return {

@@ -61,18 +61,23 @@ export interface HealthOptions {
   readonly signal: AbortSignal;
   readonly pace?: Pace | undefined;
   readonly ignored?: Ignored;
+  /** Runs once if the nodes are unhealthy after {@link REPAIR_AFTER_MS}. */
+  readonly repair?: () => Promise<void>;
 }
 
 const POLL_MS = 500;
+/** An engine registers with a manager well within this time. */
+const REPAIR_AFTER_MS = 45_000;
 
 /** Waits until all the nodes have been healthy for `healthyForMs`. Rejects with `timeout` and the current problem. */
 export async function awaitHealthy(
   swarm: Pick<Swarm, 'cluster' | 'engine' | 'forgetSurvey'>,
   names: readonly string[],
-  { healthyForMs, timeoutMs, signal, pace = realPace, ignored }: HealthOptions,
+  { healthyForMs, timeoutMs, signal, pace = realPace, ignored, repair }: HealthOptions,
   report: (note: string) => void,
 ): Promise<void> {
   const deadline = pace.now() + timeoutMs;
+  let repairAt = pace.now() + REPAIR_AFTER_MS;
   let since: number | null = null;
   for (;;) {
     if (signal.aborted) throw interruption(signal);
@@ -84,6 +89,10 @@ export async function awaitHealthy(
       throw new BeltError('timeout', `Health check timed out after ${Math.round(timeoutMs / 1000)}s: ${problem}`, {
         hint: cmd`belt swarm status`,
       });
+    if (problem !== null && pace.now() >= repairAt) {
+      repairAt = Infinity;
+      await repair?.();
+    }
     const limit = `timeout in ${Math.max(0, Math.round((deadline - pace.now()) / 10_000) * 10)}s`;
     report(
       problem === null ? `${compressNames(names)}: healthy, verifying stability` : `waiting: ${problem} (${limit})`,

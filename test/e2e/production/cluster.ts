@@ -111,5 +111,7 @@ export class ProductionCluster extends Session {
     for (const name of MANAGERS)
       for (const unit of ['belt-agent', 'belt-controller'])
         console.log(await this.inside(name, `journalctl -q -u ${unit} -n 15`).catch(String));
+    for (const name of [...MANAGERS, 'node1', 'node2'])
+      console.log(await this.inside(name, 'journalctl -q -u docker -n 30').catch(String));
   }
 }
