@@ -54,8 +54,8 @@ test('commands execute the steps that --dry-run prints', { timeout: 240_000 }, a
   await site.done('swarm backup b.age');
   await site.done('rm --yes --force mg[2:3]');
   expect(await stepsOf('swarm rebuild --create')).toEqual([
-    'open mg1',
     'rebuild mg1',
+    'open mg1',
     'forget mg2 mg3',
     'rejoin node1',
     'create mg2 mg3',
