@@ -1,11 +1,10 @@
 /** The phases after the swarm is back: the records, the resources, the controller, and the end of the restore. */
-import { existsSync } from 'node:fs';
 import path from 'node:path';
 
 import { assert, failureIn } from '../../../../errors.ts';
 import { replaceFileSync } from '../../../../files/atomic-file.ts';
 import { STATE, stateMoment } from '../../../../planning/backups/history.ts';
-import { CLUSTER_FILE } from '../../../../state/find-home.ts';
+import { CLUSTER_FILE, clusterFileIn } from '../../../../state/find-home.ts';
 import { claimDestination } from '../../../../swarm/backups/ownership.ts';
 import { resultsOf, updateBackupState } from '../../../../swarm/backups/record.ts';
 import { readRestores, recordMarks } from '../../../../swarm/records/restores.ts';
@@ -92,10 +91,10 @@ export async function restoreController(restore: Restore): Promise<void> {
 }
 
 export async function writeLostClusterFile({ ws }: Restore): Promise<void> {
-  const file = path.join(path.dirname(ws.home.folder), CLUSTER_FILE);
-  if (existsSync(file)) return;
+  const project = path.dirname(ws.home.folder);
+  if (clusterFileIn(project) !== null) return;
 
-  replaceFileSync(file, await describeCluster(ws));
+  replaceFileSync(path.join(project, CLUSTER_FILE), await describeCluster(ws));
   ws.tell('cluster_from_backup', `Wrote ${CLUSTER_FILE} from the backup`);
 }
 
