@@ -12,7 +12,7 @@ import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { DRY_RUN, CLUSTER_FILE_OPTIONS, textOr } from '../options.ts';
 import { showGroupsPlan } from '../views/groups.ts';
-import { showServices } from '../views/services.ts';
+import { showServicesAfterChange } from '../views/services.ts';
 
 const OPTIONS = {
   ...DRY_RUN,
@@ -43,7 +43,7 @@ async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes:
   const services = await checkServices(ctx);
   ctx.ui.report({ ...plan, done: true, services }, (ui) => {
     ui.line(`Cluster ${plan.cluster} matches the cluster file`);
-    showServices(ui, services);
+    showServicesAfterChange(ui, services);
   });
   for (const followUp of new Set(plan.configuration.flatMap(({ next }) => next ?? [])))
     ctx.ui.note(`To update existing machines, run: ${followUp}`);

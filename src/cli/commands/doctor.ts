@@ -14,7 +14,7 @@ import { defineCommand } from '../command.ts';
 import { DATA_LOSS, DRY_RUN, flag, oneOf } from '../options.ts';
 import { passes } from '../../operations/doctor/verdict.ts';
 import type { Ui } from '../output/ui.ts';
-import { isInScope } from '../../planning/problems/problem.ts';
+import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
 
 export const command = defineCommand({
   positionals: { names: 'any' },
@@ -53,7 +53,7 @@ export const command = defineCommand({
         ? NO_DIAGNOSIS
         : await diagnose(
             ctx,
-            findings.map(({ document }) => document.name),
+            findings.map(({ document }) => document),
           );
     const advice = diagnosis.advice.map(scoped);
     const rows = findings.map(({ document }) => scoped(withProblem(document, diagnosis)));
@@ -67,7 +67,7 @@ export const command = defineCommand({
     if (mends && ctx.choice.dryRun === true) await fixFindings(ctx, findings, remove, fix);
     ctx.ui.report([...rows, ...advice], (ui) => {
       showAdvice(ui, advice);
-      for (const { message } of diagnosis.notices) ui.note(printableLine(`notice: ${message}`));
+      for (const notice of diagnosis.notices) ui.note(printableLine(`notice: ${noticeLine(notice)}`));
       if (rows.length === 0)
         return ui.text(
           `Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${isMissing ? 'nothing was checked' : summaryOf(diagnosis)}`,
@@ -92,6 +92,10 @@ export const command = defineCommand({
     return done + fixed < rows.length ? EXIT.partly : exitWith([]);
   },
 });
+
+/** No single command fixes the leader's notices, which are about the placement of managers. */
+const noticeLine = (notice: Problem): string =>
+  isInScope(notice.id, ['swarm']) ? notice.message : problemLine(notice);
 
 /** Prints each cause with its command, and its consequences below it. */
 function showAdvice(ui: Ui, advice: readonly Advice[]): void {

@@ -13,7 +13,7 @@ import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { outcomeDocument } from '../views/outcomes.ts';
-import { showServices } from '../views/services.ts';
+import { showServicesAfterChange } from '../views/services.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, RELOCATE, text } from '../options.ts';
 import { parseRebuild } from '../requests/recovery.ts';
@@ -68,7 +68,7 @@ function report(ctx: Context, rebuilt: Relocated, services: ServiceHealth | null
     for (const outcome of replaced) if (outcome.ok) ui.text(`${outcome.name}: ${outcome.value}`);
     for (const { volume, node, status, takenAt } of rebuilt.volumes)
       if (status === 'restored') ui.text(`${volume} on ${node}: restored as of ${takenAt}`);
-    showServices(ui, services);
+    showServicesAfterChange(ui, services);
   });
   for (const warning of rebuildWarnings(rebuilt, ctx.cluster().state.machines)) ctx.ui.warn(warning);
 }

@@ -6,3 +6,9 @@ import { type ServiceHealth, serviceLines } from '../../planning/tasks/service-h
 export function showServices(ui: Ui, health: ServiceHealth | null): void {
   for (const line of health === null ? [] : serviceLines(health)) ui.line(ui.suggest(line));
 }
+
+/** For the end of an operation. Docker's error does not say that a service waits for a restore, but status does. */
+export function showServicesAfterChange(ui: Ui, health: ServiceHealth | null): void {
+  showServices(ui, health);
+  if (health?.unhealthy.length) ui.note('For the cause, and any data to restore, run: belt swarm status');
+}

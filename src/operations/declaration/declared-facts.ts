@@ -9,6 +9,7 @@ import { isOutdated } from '../../planning/facts/merge.ts';
 import { Limits } from '../../planning/groups/specification.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { updateCommand } from '../../workspace/facts/learn.ts';
+import { noteFacts } from '../../workspace/facts/publish.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Declared } from './declared.ts';
 import { SECTION_KEYS } from '../../config/sections.ts';
@@ -52,12 +53,24 @@ function warnOfOtherFile(ws: WorkspaceView, digest: string): void {
   ws.tell('setting_replaced', `A different cluster file was last applied by ${authorOf(last)}.${detail}`);
 }
 
+const valuesOf = ({ config }: Declared): Record<string, unknown> =>
+  Object.fromEntries(config.map((entry) => [dottedKey(entry), entry.value]));
+
+const digestOf = (declared: Declared): string =>
+  valueDigest([declared.groups, declared.sections, declared.limits, valuesOf(declared)]);
+
+/** For an edit that belt makes in both the file and the cluster. If `before` was the applied file, `after` is now. */
+export function noteAppliedEdit(before: Declared, after: Declared): void {
+  const last = readFactsCache(before.ws).facts['cluster-file'];
+  if (last?.value === digestOf(before)) noteFacts(before.ws, { 'cluster-file': digestOf(after) });
+}
+
 /** The file without its outdated values, with a warning for each. Omitted limits keep their `stored` values. */
 export async function currentDeclaration(declared: Declared, stored: Limits): Promise<CurrentDeclaration> {
-  const { ws, groups, sections } = declared;
-  const values = Object.fromEntries(declared.config.map((entry) => [dottedKey(entry), entry.value]));
+  const { ws, sections } = declared;
+  const values = valuesOf(declared);
   requireUsablePatterns(values['trust'], declared.placeOf('trust'));
-  const digest = valueDigest([groups, sections, declared.limits, values]);
+  const digest = digestOf(declared);
   warnOfOtherFile(ws, digest);
 
   const { facts: layer } = await ws.settings();

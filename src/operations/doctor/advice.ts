@@ -8,6 +8,7 @@ import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
 import { workloadOf } from '../../swarm/tasks/read-workload.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
+import { replaceCommand } from '../../workspace/hints/replace-machine.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -32,6 +33,7 @@ const STRICT_FINDINGS: readonly (readonly [scope: string, finding: string, name?
   ['swarm-backup/rejected', 'rejected backup'],
 ];
 const OTHER_FINDING = 'problem';
+const GONE: readonly FindingDocument['finding'][] = ['missing machine', 'node without machine'];
 
 /** A row of `belt doctor --json`. It has the keys of every other finding, and `severity`. */
 export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
@@ -118,8 +120,16 @@ export interface Diagnosis {
 
 export const NO_DIAGNOSIS: Diagnosis = { advice: [], notices: [], ofFindings: new Map(), unchecked: [] };
 
-/** Nothing if there is no swarm. `examined` has the names in the other findings. */
-export async function diagnose(ws: WorkspaceView, examined: readonly (string | null)[] = []): Promise<Diagnosis> {
+/** The checks ask no cloud, so they also suggest starting a machine that no longer exists. */
+function withoutFutileStart(ws: WorkspaceView, problem: Problem, findings: readonly FindingDocument[]): Problem {
+  const gone = findings.find(({ finding, name }) => GONE.includes(finding) && problem.cause === `node/${name}`);
+  if (gone?.name == null || !firstCommand(problem).startsWith('belt start ')) return problem;
+  return { ...problem, commands: [replaceCommand(ws, gone.name)] };
+}
+
+/** Nothing if there is no swarm. `findings` are those about the machines. */
+export async function diagnose(ws: WorkspaceView, findings: readonly FindingDocument[] = []): Promise<Diagnosis> {
+  const examined = findings.map(({ name }) => name);
   const cluster = ws.cluster();
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return NO_DIAGNOSIS;
 
@@ -142,7 +152,7 @@ export async function diagnose(ws: WorkspaceView, examined: readonly (string | n
       if (isInScope(id, ['check'])) failures.push(problem);
       else if (isInScope(id, ['node', 'engine']) && examined.includes(name)) ofFindings.set(name, problem);
       else if (isInScope(id, ['node'])) problems.push({ ...problem, commands: [cmd`belt start ${name}`] });
-      else problems.push(problem);
+      else problems.push(withoutFutileStart(ws, problem, findings));
     }
     await warnOfUnboundedLogs(context);
 

@@ -68,7 +68,11 @@ export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
       (machine): Finding => ({
         about: 'record',
         machine,
-        document: document(machine, 'missing machine', `belt doctor --adopt, or belt rm ${machine.name}`),
+        document: document(
+          machine,
+          'missing machine',
+          `belt doctor --adopt # drops the record, as does belt rm ${machine.name}`,
+        ),
       }),
     ),
   ];

@@ -8,6 +8,7 @@ import { resolveResize } from '../../provision/sizes.ts';
 import { REBOOT } from '../../swarm/client/machine-script.ts';
 import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { type GuardedAction, guardQuorum } from '../../workspace/quorum-guard.ts';
+import { replaceCommand } from '../../workspace/hints/replace-machine.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -116,10 +117,9 @@ function withReplacementAdvice(ws: WorkspaceView, outcome: Outcome): Outcome {
   const { managers } = agentCache(ws.cluster().files);
   if (managers.length === 0) return outcome;
 
-  const isManager = managers.some(({ name }) => name === outcome.name);
   const hint = {
-    commands: [isManager ? cmd`belt swarm rebuild --create --dry-run` : cmd`belt swarm replace --help`],
-    text: 'Replace the machine, or run belt apply if you use a cluster file. Then belt swarm status names any data to restore.',
+    commands: [replaceCommand(ws, outcome.name)],
+    text: 'Replace the machine. Then belt swarm status names any data to restore.',
   };
   const message = `The driver no longer lists this machine. ${outcome.error.message}`;
   return { ...outcome, error: new BeltError('driver', message, { machine: outcome.name, cause: outcome.error, hint }) };

@@ -8,7 +8,7 @@ const UNBLOCK_ADVICE: Readonly<Record<NonNullable<Verdict['closedBy']>, string>>
   'no listener': 'the agent or Docker Engine is not running there; check belt swarm status',
   'host firewall': 'open the port on that machine',
   'cloud rule': 'run belt network apply to restore the planned rules, and check your own network ACLs',
-  'no route': 'the networks are not connected; see peered_networks',
+  'no route': 'the machine is down, or the networks are not connected; see peered_networks',
   'packet size': 'packets exceed the path MTU; lower the MTU of the machines or of the overlay network',
   mesh: 'the mesh port is open but WireGuard passes no traffic; run belt ssh NAME -- wg show belt0 on both machines',
   'not known': 'the machine cannot count incoming packets; check the cloud rules and the host firewall',

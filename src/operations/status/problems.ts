@@ -4,6 +4,7 @@ import { shellLine, type CheckResult, type Problem, warning } from '../../planni
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import type { AgentProblem } from '../../schemas/agent-problem.ts';
 import { OTHER } from '../../planning/problems/former-ids.ts';
+import { datacenterOutages } from '../../planning/problems/outages.ts';
 import { readAbsentWorkers } from './absent-workers.ts';
 import { fromOldAgent } from './old-agents.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';
@@ -11,7 +12,7 @@ import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { JOURNAL_MAX } from '../../swarm/records/journal.ts';
 import { isLeaseHeld } from '../../swarm/records/lease.ts';
 import { describeUnfinished, unfinishedIn } from '../../swarm/records/unfinished.ts';
-import { readVitals, uncheckedOn, VITALS_NODES_MAX } from '../engines/node-readings.ts';
+import { readNodeRows, readVitals, uncheckedOn, VITALS_NODES_MAX } from '../engines/node-readings.ts';
 import { wrongClocks } from '../../planning/metrics/vitals.ts';
 import { spanOf } from '../../range/counted.ts';
 
@@ -95,15 +96,20 @@ const agentCheck: ProblemCheck = {
 };
 
 const nodeCheck: ProblemCheck = {
-  scopes: ['node'],
+  scopes: ['node', 'datacenter'],
   async run({ read, isThorough, status: { managers } }) {
     const { down, unknown } = await read(readAbsentWorkers);
     const unreachable = managers.flatMap(({ name, status }) => (status === 'unreachable' ? name : []));
+    const names = [...unreachable, ...down];
+    const problems = names.map((name) =>
+      warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
+    );
+    if (names.length > 1) problems.push(...datacenterOutages(await read(readNodeRows), new Set(names)));
+
+    const unseen = unknown.map((name) => `node/${name}`);
     return {
-      problems: [...unreachable, ...down].map((name) =>
-        warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
-      ),
-      unknown: unknown.map((name) => `node/${name}`),
+      problems,
+      unknown: unseen.length === 0 ? [] : [...unseen, 'datacenter'],
       unchecked: uncheckedOn('state', isThorough ? unknown : []),
     };
   },

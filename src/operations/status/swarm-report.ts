@@ -24,7 +24,19 @@ import { readController } from '../controller/problems.ts';
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
 /** The scopes that are not added to `warnings`, whose content scripts rely on. The leader's warnings are copied. */
-const NOT_WARNINGS = ['swarm', 'node', 'service', 'docker', 'group', 'autoscale', 'disk', 'check', 'engine', 'clock'];
+const NOT_WARNINGS = [
+  'swarm',
+  'node',
+  'service',
+  'docker',
+  'group',
+  'autoscale',
+  'disk',
+  'check',
+  'engine',
+  'clock',
+  'datacenter',
+];
 
 export interface SwarmReport {
   readonly status: CallResult<'cluster.status'>;

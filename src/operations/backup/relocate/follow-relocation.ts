@@ -20,6 +20,7 @@ import type { RecordClient } from '../../../swarm/records/cluster-record.ts';
 import { publishFacts, requestKeys } from '../../../workspace/facts/publish.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { balancersRecord, readStored } from '../../declaration/balancers-record.ts';
+import { noteAppliedEdit } from '../../declaration/declared-facts.ts';
 import { findUpward, readDeclared } from '../../declaration/declared.ts';
 import { GroupState, type StoredGroups } from '../../declaration/group-state.ts';
 import { configure } from '../../hosts/host-list.ts';
@@ -152,6 +153,7 @@ async function editClusterFile(ws: Workspace, applied: Groups, relocation: Regio
       if (place[key] !== written[key]) text = editYaml(text, ['groups', name, key], place[key]);
   }
   replaceText(ws, file, text);
+  noteAppliedEdit(declared, await readDeclared(ws, undefined));
 }
 
 function replaceText(ws: Workspace, file: string, text: string): void {
@@ -199,7 +201,7 @@ export async function followRelocation(ws: Workspace, swarm: Swarm, relocation: 
       `Your environment still sends new machines to a lost region. Run: export ${assignments.join(' ')}`,
     );
 
-  if (Object.keys(values).length === 0) return;
+  if (Object.keys(values).length === 0) return publishFacts(ws, swarm);
   await configure(ws, values);
   await requestKeys(ws, Object.keys(values));
   await publishFacts(ws, swarm);
