@@ -4,10 +4,11 @@
  * BELT_TEST_RESULTS names a file for a JSON report.
  *
  * A run of whole tiers first builds the CLI, which then starts several times faster than the sources. A run of
- * paths below `test/` uses the sources, unless `--built` is passed.
+ * paths below `test/` uses the sources, unless `--built` is passed. Runs of the same code can share a build:
+ * the first one creates the folder that BELT_TEST_SHARED_BUILD names.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
@@ -25,6 +26,19 @@ async function buildInto(folder: string): Promise<void> {
   symlinkSync(path.join(root, 'node_modules'), path.join(folder, 'node_modules'));
 }
 
+/** Builds beside `folder` and renames the result, so that no run uses an unfinished build. */
+async function ensureBuild(folder: string): Promise<void> {
+  if (existsSync(folder)) return;
+
+  const draft = mkdtempSync(`${folder}-`);
+  try {
+    await buildInto(draft);
+    if (!existsSync(folder)) renameSync(draft, folder);
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+  }
+}
+
 const results = process.env['BELT_TEST_RESULTS'];
 const REPORTERS = ['--reporter=default', '--reporter=./scripts/failure-reporter.ts', '--reporter=json'];
 const reporters = results ? [...REPORTERS, `--outputFile.json=${results}`] : [];
@@ -36,14 +50,16 @@ const tiers = process.argv.findLast(isTiersFlag)?.split('=')[1] ?? (asked.length
 filesInTiers(tiers?.split(','));
 const usesSources = tiers === 'simulators' || asked.some((word) => word.includes('test/'));
 const isBuilt = process.argv.includes('--built') || !usesSources;
-const build = isBuilt ? mkdtempSync(path.join(tmpdir(), 'belt-test-build-')) : undefined;
+const shared = isBuilt ? process.env['BELT_TEST_SHARED_BUILD'] : undefined;
+const build = isBuilt && shared === undefined ? mkdtempSync(path.join(tmpdir(), 'belt-test-build-')) : undefined;
 // Ctrl-C stops Vitest. This process stays to remove the build.
 process.on('SIGINT', () => undefined);
 try {
+  if (shared !== undefined) await ensureBuild(shared);
   if (build !== undefined) await buildInto(build);
   const { status, signal } = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...asked], {
     stdio: 'inherit',
-    env: { ...process.env, BELT_TEST_BUILD: build, BELT_TEST_TIERS: tiers },
+    env: { ...process.env, BELT_TEST_BUILD: shared ?? build, BELT_TEST_TIERS: tiers },
   });
   process.exitCode = status ?? (signal === 'SIGINT' ? 130 : 1);
 } finally {
