@@ -1,7 +1,8 @@
 /** Handles an operator's requests to join, rejoin and leave the cluster. */
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import { caDigest, parseToken } from '../../certs/join-token.ts';
-import { BeltError, isBeltError, cmd } from '../../errors.ts';
+import { whileFailing } from '../../concurrency/poll.ts';
+import { BeltError, CONNECT_FAILURE, isBeltError, cmd } from '../../errors.ts';
 import { newNonce } from '../recovery/found.ts';
 import { fetchRoots } from '../identity/endorsement.ts';
 import { makeCsr } from '../identity/certificates.ts';
@@ -90,6 +91,10 @@ function wasRemoved({ identity, session, manager }: AgentHandle, listed: string 
   return (session?.current() ?? null) === null && (manager?.group.status().leader ?? null) === null;
 }
 
+/** After a recovery, every node connects to one manager at once, while Docker restarts there. */
+const BUSY_MANAGER = { forMs: 30_000 };
+const isBusy = ({ code, reason }: BeltError): boolean => code === 'timeout' || reason === CONNECT_FAILURE.slow;
+
 /** Rejoins these managers as the same node. A manager discards its Raft state; a worker only adds their addresses. */
 export async function handleRejoin(
   agent: AgentHandle,
@@ -103,7 +108,12 @@ export async function handleRejoin(
       hint: cmd`belt swarm join`,
     });
   // Asks only the specified managers. Any other may be gone or have stale state.
-  const membership = await peers.any(agent.hint(managers), 'member.membership', {}, { timeoutMs: 5000 });
+  const membership = await whileFailing(
+    isBusy,
+    () => peers.any(agent.hint(managers), 'member.membership', {}, { timeoutMs: 5000 }),
+    BUSY_MANAGER,
+    AbortSignal.timeout(Math.max(0, Math.round(deadline - agent.ports.clock.monotonic()))),
+  );
   try {
     if (!force) await requireLeaderLost(agent, membership.managers);
   } catch (error) {

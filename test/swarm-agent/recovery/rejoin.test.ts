@@ -1,5 +1,8 @@
 /** Managers that were off while the cluster was rebuilt come back, and are a majority of the old group. */
 import { existsSync } from 'node:fs';
+import { once } from 'node:events';
+import net from 'node:net';
+import { pipeline } from 'node:stream';
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
@@ -43,6 +46,25 @@ async function allBack(via: TestMachine, managers: number): Promise<void> {
     20_000,
   );
 }
+
+test('a worker rejoins a manager that misses its first handshake', async ({ onTestFinished }) => {
+  const { managers, workers } = await harness.cluster(1, 1);
+  const [host, port] = managers[0].endpoint.address.split(':');
+  let connections = 0;
+  const busy = net.createServer((socket) => {
+    connections += 1;
+    if (connections === 1) socket.on('error', () => undefined).resume();
+    else pipeline(socket, net.connect(Number(port), host), socket, () => undefined);
+  });
+  await once(busy.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void busy.close());
+
+  const params = { managers: [`127.0.0.1:${busy.address().port}`] };
+  const rejoined = await harness.client.call(workers[0].endpoint, 'node.rejoin', params, { timeoutMs: 60_000 });
+
+  expect(rejoined.role).toBe('worker');
+  expect(connections).toBeGreaterThan(1);
+});
 
 describe('a majority of the old group after a rebuild', () => {
   test('yields and comes back by itself; what only it had acknowledged is set aside, not mixed in', async () => {
