@@ -14,6 +14,8 @@ import { readList } from '../stacks/read-stack.ts';
 
 /** Docker elects a leader within 20 s. */
 const ELECTION = { forMs: 25_000, everyMs: 1_000 } as const;
+/** Engines that have just started must first reconnect, and can miss or split an election. */
+const ELECTION_AFTER_START = { ...ELECTION, forMs: 90_000 } as const;
 const TIMEOUT_MS = { probe: 10_000, log: 60_000, start: 180_000 } as const;
 export const MANAGER_NODES = `/nodes?filters=${encodeURIComponent('{"role":["manager"]}')}`;
 
@@ -24,7 +26,7 @@ export const MANAGER_NODES = `/nodes?filters=${encodeURIComponent('{"role":["man
 export function hasDockerQuorum(
   { swarm, signal }: Pick<SwarmAccess, 'swarm' | 'signal'>,
   managers: readonly string[],
-  { writes }: { readonly writes: boolean },
+  { writes, afterStart = false }: { readonly writes: boolean; readonly afterStart?: boolean },
 ): Promise<boolean> {
   const probe = async (name: string): Promise<void> => {
     const deadline = within(TIMEOUT_MS.probe, signal);
@@ -35,7 +37,7 @@ export function hasDockerQuorum(
   };
   const probeAll = async (): Promise<boolean> =>
     (await runAll(managers, probe, { limit: managers.length, signal, nameOf: String })).some(({ ok }) => ok);
-  return pollUntil(probeAll, Boolean, ELECTION, signal);
+  return pollUntil(probeAll, Boolean, afterStart ? ELECTION_AFTER_START : ELECTION, signal);
 }
 
 async function readEngineLog(access: SwarmAccess, name: string): Promise<EngineLog> {

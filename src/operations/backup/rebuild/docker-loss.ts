@@ -30,7 +30,7 @@ export function dockerLossCheck(ws: WorkspaceView, from: string | undefined): Do
       if (ws.choice.dryRun) return null;
 
       await eachOf(stopped, (name) => controlEngine(access, name, 'start'));
-      if (await hasDockerQuorum(access, managers, { writes: true })) return null;
+      if (await hasDockerQuorum(access, managers, { writes: true, afterStart: true })) return null;
       found = await readEngineLogs(access, managers);
     }
 
