@@ -176,7 +176,7 @@ export class EngineController {
     } catch (error) {
       return this.#wait(this.#advice((error as Error).message));
     } finally {
-      this.pace.endPass(this.#record.current ? LOOK.mostMs : LOOK.rebuildingMs);
+      this.pace.endPass(this.#record.current ? LOOK.mostMs : LOOK.rebuildingMs, group.state.tables.nodes.size);
     }
   }
 

@@ -7,12 +7,14 @@ const PAUSE_FACTOR = { usual: 20, promoting: 1 } as const;
 const PROMOTION_MS = 10_000;
 /** After a slower pass, changes wait for the pause to end, so that a large swarm applies them in batches, ms. */
 const SLOW_PASS_MS = 500;
+/** With up to this many nodes, a slow pass means a busy manager. A new node must not stay drained for the pause. */
+const SMALL_SWARM_MAX = 50;
 
 export class ReconcilePace {
   readonly #clock: Pick<Clock, 'monotonic'>;
   #dueAt = 0;
   #startedAt = 0;
-  #lastPassMs = 0;
+  #isBatching = false;
   #hasChange = false;
   #promotions = { count: 0, until: 0 };
 
@@ -21,7 +23,7 @@ export class ReconcilePace {
   }
 
   get isDue(): boolean {
-    return (this.#hasChange && this.#lastPassMs < SLOW_PASS_MS) || this.#clock.monotonic() >= this.#dueAt;
+    return (this.#hasChange && !this.#isBatching) || this.#clock.monotonic() >= this.#dueAt;
   }
 
   /** Docker promotes one node at a time, and no event reports that the next one can start. */
@@ -47,10 +49,11 @@ export class ReconcilePace {
     this.#startedAt = this.#clock.monotonic();
   }
 
-  endPass(maxPauseMs: number): void {
+  endPass(maxPauseMs: number, nodeCount: number): void {
     const now = this.#clock.monotonic();
     const factor = this.isPromoting ? PAUSE_FACTOR.promoting : PAUSE_FACTOR.usual;
-    this.#lastPassMs = now - this.#startedAt;
-    this.#dueAt = now + Math.min(maxPauseMs, factor * this.#lastPassMs);
+    const passMs = now - this.#startedAt;
+    this.#isBatching = passMs >= SLOW_PASS_MS && nodeCount > SMALL_SWARM_MAX;
+    this.#dueAt = now + Math.min(maxPauseMs, factor * passMs);
   }
 }
