@@ -93,7 +93,7 @@ export const ACCEPT_UNPAUSED = {
 };
 
 export const ALLOW_SPLIT_BRAIN = {
-  'allow-split-brain': flag('Continue even if a node reports a running leader, and take its workers'),
+  'allow-split-brain': flag('Take the workers of a running leader, although two swarms may then run'),
 } as const;
 
 /** For commands that decrypt a backup. */

@@ -1,5 +1,5 @@
 /** `belt backup create`, `ls`, `show`, `verify`, `prune`, `rm` and `schedule`. */
-import { DATA_LOSS, DRY_RUN, flag, RECIPIENT, text, textOr } from '../options.ts';
+import { DRY_RUN, flag, RECIPIENT, text, textOr } from '../options.ts';
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { takeFullBackup } from '../../operations/backup/create/create-backup.ts';
@@ -179,7 +179,7 @@ export const prune = defineCommand({
 
 export const rm = defineCommand({
   positionals: { ids: 'many' },
-  options: { ...DRY_RUN, ...BACKUP_FROM, ...DATA_LOSS },
+  options: { ...DRY_RUN, ...BACKUP_FROM, 'allow-data-loss': flag('Remove even the last backup of some data') },
   examples: ['belt backup rm 20300102-030405'],
   run: async (ctx, args) => showPruned(ctx, await removeFromCatalog(ctx, await readDestination(ctx, args), args.ids)),
 });

@@ -6,7 +6,7 @@ export const command = defineCommand({
   positionals: { name: 'optional' },
   options: {
     ...DRY_RUN,
-    force: flag('Continue despite unreachable machines, lost quorum, failed image copies or unfinished operations'),
+    force: flag('Continue even if agents stay behind, images or variables are lost, or operations stay unfinished'),
   },
   examples: ['belt cluster detach --dry-run', 'belt cluster detach --yes shop'],
   async run(outer, args) {

@@ -9,7 +9,7 @@ export const command = defineCommand({
     ...DRY_RUN,
     ...DISSOLVE,
     'allow-data-loss': flag('Also delete its cloud disks'),
-    force: flag('Remove even if a cloud is unreachable or may still be creating machines'),
+    force: flag('Remove even if a cloud is unreachable or still creating machines, which then stay billed'),
     backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
     snapshots: oneOf(
       ['keep', 'remove'],

@@ -10,11 +10,14 @@ const FORCE = {
   force: flag('Continue even if the swarm loses quorum, as with --allow-quorum-loss'),
 } as const;
 
+const IGNORED = flag('No effect; accepted for compatibility');
+const IGNORED_FORCE = { 'allow-quorum-loss': IGNORED, force: IGNORED } as const;
+
 /** Defines a power command with no options of its own. */
 const powerCommand = (action: 'start' | 'kill', pastTense: string) =>
   defineCommand({
     positionals: { ranges: 'many' },
-    options: { ...DRY_RUN, ...FORCE },
+    options: { ...DRY_RUN, ...(action === 'start' ? IGNORED_FORCE : FORCE) },
     examples: [`belt ${action} 'node[1:4]'`],
     async run(ctx, { ranges, force }) {
       reportDone(ctx, await powerMachines(ctx, action, ctx.names(ranges), { force, drain: false }), pastTense);

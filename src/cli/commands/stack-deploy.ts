@@ -32,7 +32,7 @@ const COMPOSE = {
 const RELEASE = {
   'dry-run': flag('Show the changes without deploying them'),
   ...DATA_LOSS,
-  'allow-conflicts': flag('Publish a port even if another program or container uses it'),
+  'allow-conflicts': flag('Publish a port that another program uses, although only one of them can serve it'),
   'allow-outage': flag('Succeed even if a URL stops answering or returns server errors'),
   ...HEALTH_WAIT,
   rollback: { type: 'boolean', default: true, describe: 'Roll back if a service fails (default: true)' },

@@ -12,7 +12,7 @@ export const command = defineCommand({
     ...KEEP_AGENT,
     ...DATA_LOSS,
     ...DISSOLVE,
-    force: flag('Also remove unreachable nodes, or the last managers (which ends the swarm)'),
+    force: flag('Also remove unreachable nodes without a drain, or the last managers (which ends the swarm)'),
   },
   examples: ["belt swarm leave --yes 'node[1:3]'"],
   async run(ctx, args) {

@@ -26,11 +26,11 @@ export const command = defineCommand({
     create: {
       type: 'string',
       requiresArg: false,
-      describe: 'Recreate the lost managers, as they were or with this SIZE',
+      describe: 'Recreate the lost managers. The value is optional, and changes their size',
     },
     ...RELOCATE,
     ...ALLOW_SPLIT_BRAIN,
-    force: flag('Rebuild even with quorum (with --from, or if no leader can be elected)'),
+    force: flag('Rebuild even with quorum, and discard the changes that the --from manager lacks'),
   },
   examples: [
     'belt swarm rebuild --create',
