@@ -16,18 +16,22 @@ export function noCluster({ name, files }: { readonly name: string; readonly fil
       },
     });
 
-  // The machines of a cluster file may exist already.
-  const isDeclared = clusterFileIn(path.resolve(files.folder, '../..')) !== null;
   const home = path.dirname(files.folder);
-  // The file may name another cluster than the default one.
-  const message =
-    isDeclared && !existsSync(home)
-      ? `This project has a cluster file, but no cluster: ${home} does not exist`
-      : `Cluster ${name} not found: ${files.folder} does not exist`;
+  const notFound = `Cluster ${name} not found: ${files.folder} does not exist`;
+  if (clusterFileIn(path.dirname(home)) === null)
+    return new BeltError('unknown_cluster', notFound, {
+      hint: {
+        commands: [cmd`belt create <size> <range>`],
+        text: `Change to the directory that contains .belt, or create machines here. For a server or swarm that you already have, see belt swarm adopt --help. ${LOST_FOLDER}`,
+      },
+    });
+
+  // The file may name another cluster than the default one, and its machines may exist already.
+  const message = existsSync(home) ? notFound : `This project has a cluster file, but ${home} does not exist`;
   return new BeltError('unknown_cluster', message, {
     hint: {
-      commands: isDeclared ? [cmd`belt swarm adopt --help`, cmd`belt plan`] : [cmd`belt create <size> <range>`],
-      text: `Change to the directory that contains .belt, or create machines here. For a server or swarm that you already have, see belt swarm adopt --help. ${LOST_FOLDER}`,
+      commands: [cmd`belt swarm adopt --help`, cmd`belt backup restore --help`],
+      text: `${LOST_FOLDER} For a new, empty cluster, run belt apply.`,
     },
   });
 }

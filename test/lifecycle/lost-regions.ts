@@ -86,8 +86,16 @@ export const REGION_STORIES = {
     BACKED_UP,
     setUp('swarm drain node2 node3 mg0 mg1 mg2', { do: 'destroy', node: 'node1' }, wait(30)),
     run('doctor', 1, 'next: belt apply', '!next: belt start'),
+    ok('swarm status', 'add or activate one'),
     ok('apply', 'any data to restore, run: belt swarm status'),
     ok('swarm status', 'belt backup restore --volume shop_data'),
+  ],
+  'a restore on a new computer leads to the running cluster': [
+    BACKED_UP,
+    setUp(story.lose({ survivors: ['mg0', 'mg1', 'mg2', 'node1', 'node2', 'node3'] })),
+    refused('backup restore latest --from @bucket --identity @key --create --dry-run', 5, 'next: belt swarm adopt'),
+    setUp('backup restore latest --from @bucket --identity @key --folder-only', 'swarm status'),
+    rows(2),
   ],
   'a domain follows a relocation': [
     setUp(edit('web', { domain: 'shop.example.test' }), DEPLOY),

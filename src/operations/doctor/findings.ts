@@ -68,14 +68,16 @@ export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
       (machine): Finding => ({
         about: 'record',
         machine,
-        document: document(
-          machine,
-          'missing machine',
-          `belt doctor --adopt # drops the record, as does belt rm ${machine.name}`,
-        ),
+        document: document(machine, 'missing machine', missingCommand(machine, nodes)),
       }),
     ),
   ];
+}
+
+/** While the swarm does not answer, a rebuild or restore may require the record to recreate the machine. */
+function missingCommand({ name }: Machine, nodes: Nodes): string {
+  if (nodes === null) return 'belt swarm status # recover the swarm before belt doctor --adopt drops the records';
+  return `belt doctor --adopt # drops the record, as does belt rm ${name}`;
 }
 
 const document = (

@@ -25,7 +25,7 @@ export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): 
   throw new BeltError(
     'refused',
     `${message}\nTo manage that cluster, copy .belt/${name} from that directory to this one, or use belt swarm adopt USER@MANAGER if it is lost. Otherwise use another name.`,
-    { hint: cmd`belt cluster new ${name.slice(0, 30)}-2` },
+    { hint: { commands: [cmd`belt swarm adopt --help`, cmd`belt cluster new ${name.slice(0, 30)}-2`] } },
   );
 }
 

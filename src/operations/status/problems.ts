@@ -4,7 +4,7 @@ import { shellLine, type CheckResult, type Problem, warning } from '../../planni
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import type { AgentProblem } from '../../schemas/agent-problem.ts';
 import { OTHER } from '../../planning/problems/former-ids.ts';
-import { datacenterOutages } from '../../planning/problems/outages.ts';
+import { datacenterOutages } from '../../planning/recovery/outages.ts';
 import { readAbsentWorkers } from './absent-workers.ts';
 import { fromOldAgent } from './old-agents.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';

@@ -19,8 +19,9 @@ export const msText = (ms: number | null): string | null =>
 export function statusLines(status: SwarmReport['status'], now: number): string[] {
   const { leader, network, managers, workers, quorum, reachable, tolerates } = status;
   const voters = managers.filter(({ voter }) => voter).length;
-  const datacenters =
-    tolerates.datacenters.length === 0 ? '' : `, or one datacenter (${tolerates.datacenters.join(', ')})`;
+  const running = managers.flatMap((one) => (one.status === 'unreachable' ? [] : one.datacenter));
+  const spare = tolerates.datacenters.filter((datacenter) => running.includes(datacenter));
+  const datacenters = spare.length === 0 ? '' : `, or one datacenter (${spare.join(', ')})`;
   return [
     `Leader: ${leader ?? 'none'}`,
     `Managers: ${reachable} of ${voters} reachable (quorum ${quorum})`,

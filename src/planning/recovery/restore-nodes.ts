@@ -44,6 +44,12 @@ export interface RestoreInput {
  */
 const EPOCH_STEP = 1000;
 
+/** A refused restore in an empty directory leaves no folder, which the other commands require. */
+const SURVIVOR_HINT = {
+  commands: [cmd`belt swarm adopt --help`, cmd`belt swarm status`],
+  text: 'If you have lost .belt, recreate it first: use belt swarm adopt USER@MANAGER, or restore with --folder-only.',
+};
+
 /** Throws `refused` with all problems at once. */
 export function planNodes(input: RestoreInput): NodePlan {
   const { backup, managers, answers } = input;
@@ -51,12 +57,16 @@ export function planNodes(input: RestoreInput): NodePlan {
     answers.flatMap(({ machine, health }) => (health === null ? [] : [[machine, health] as const])),
   );
   const problems = problemsOf(input, answered);
-  if (problems.length > 0) throw new BeltError('refused', problems.join('\n'), { hint: cmd`belt swarm nodes` });
+  const leader = answers.find(({ health }) => health?.raft?.state === 'leader')?.machine;
+  const hasManager = answers.some(({ health }) => health?.raft != null);
+  if (problems.length > 0)
+    throw new BeltError('refused', problems.join('\n'), { hint: hasManager ? SURVIVOR_HINT : cmd`belt swarm nodes` });
+
   const [target, ...others] = managers;
   return {
     target,
     others,
-    leader: answers.find(({ health }) => health?.raft?.state === 'leader')?.machine,
+    leader,
     epoch: epochFor(input, answered),
     workers: [...answered].flatMap(([name, { role, nodeId }]) => (role === 'worker' ? [{ name, id: nodeId }] : [])),
     silent: backup.nodes.flatMap(({ name, role }) => (role === 'worker' && !answered.has(name) ? [name] : [])),
@@ -71,7 +81,7 @@ export function refuseReturnedManagers(answers: readonly Answer[], epoch: number
 
 function describeSurvivors(names: readonly string[]): string {
   const manage = names.length === 1 ? 'is still a manager' : 'are still managers';
-  return `${compressNames(names)} ${manage} with newer state than a backup. Use belt swarm rebuild instead.`;
+  return `${compressNames(names)} ${manage} with newer state than a backup. If the swarm has no quorum, use belt swarm rebuild instead.`;
 }
 
 type HealthByMachine = ReadonlyMap<string, NonNullable<Answer['health']>>;

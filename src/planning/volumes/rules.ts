@@ -128,7 +128,8 @@ export function whyNoHome(volume: string, view: VolumeView, planned: readonly st
     host && home?.backup ? ` If ${outage}, ${formatCommand(startCommand([host]))} keeps the newer writes.` : '';
   const restore = home?.backup ? restoreCommand(volume, view, planned) : undefined;
   const blocked = home?.backup && !restore ? blockedRestoreAdvice(volume, view, planned) : '';
-  const fallback = host === undefined ? cmd`belt volume ls --all` : startCommand([host]);
+  const inspect = blocked === '' ? cmd`belt volume ls --all` : cmd`belt swarm nodes`;
+  const fallback = host === undefined ? inspect : startCommand([host]);
   const kind = host === undefined ? 'lost' : 'unreachable';
   const target = host === undefined || restore ? moveTarget(volume, view) : undefined;
   if (target !== undefined)
@@ -172,7 +173,7 @@ function blockedRestoreAdvice(volume: string, view: VolumeView, planned: readonl
   const services = servicesUsing(volume, view.workload);
   const roles = services.flatMap(({ constraints }) => constraints).filter((one) => one.startsWith('node.role'));
   const [closest] = preferredHosts(eligibleHosts(roles, view), planned, view);
-  if (closest === undefined) return '';
+  if (closest === undefined) return ' A restore requires a node that can run the service, so add or activate one.';
 
   const problems = placementProblems(services, closest, view);
   return problems.length === 0 ? '' : ` No node can take a restore. ${problems.join(' ')}`;

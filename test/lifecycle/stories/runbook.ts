@@ -11,6 +11,7 @@ const destroy = (...nodes) => nodes.map((node) => ({ do: 'destroy', node }));
 /** The database has two rows, and its backup has one. */
 const SITUATIONS = {
   'A node is dead': { cause: [{ do: 'power-off', node: 'node3' }], rows: 2 },
+  'A node with data is dead': { cause: destroy('node1'), rows: 1 },
   'No quorum': { cause: destroy('mg0', 'mg1'), rows: 2 },
   'A region is dead': { cause: [{ do: 'lose-regions', regions: ['fra1'] }], rows: 1 },
   'Everything is lost': { cause: [lose()], rows: 1 },

@@ -158,7 +158,7 @@ describe('the plan of a restore', () => {
     const answers = [answer('mg5', 'machine'), answer('mg6', 'manager', { epoch: 1002 })];
     expect(failure(() => planNodes({ ...question, answers }))).toEqual([
       'refused',
-      'mg6 is still a manager with newer state than a backup. Use belt swarm rebuild instead.',
+      'mg6 is still a manager with newer state than a backup. If the swarm has no quorum, use belt swarm rebuild instead.',
     ]);
   });
 
@@ -171,7 +171,9 @@ describe('the plan of a restore', () => {
       }),
     );
     expect([code, message.split('\n').length]).toEqual(['refused', 3]);
-    expect(message).toContain('mg1 is still a manager with newer state than a backup. Use belt swarm rebuild instead.');
+    expect(message).toContain(
+      'mg1 is still a manager with newer state than a backup. If the swarm has no quorum, use belt swarm rebuild instead.',
+    );
     expect(message).toContain('mg6 is a worker.');
     expect(message).toContain('belongs to cluster prod');
   });

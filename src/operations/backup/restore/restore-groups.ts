@@ -34,6 +34,12 @@ export async function restoreGroups(ws: Workspace, swarm: Swarm, setup: ClusterS
   await state.write(swarm);
 }
 
+/** False once `belt apply` has run, which a rerun of the restore does not undo. */
+export async function hasPausedGroups(swarm: Swarm): Promise<boolean> {
+  const { paused } = (await GroupState.read(swarm)).current.history;
+  return Object.values(paused).some(({ why }) => why === RESTORED_PAUSE);
+}
+
 export const hasSetup = (group: GroupEntry | undefined): boolean => group !== undefined && setupOf(group) !== null;
 
 /** Gives recreated machines the packages, files and setup script of their groups. */

@@ -167,7 +167,7 @@ export async function fullSource(
     catalog: inputs,
     disks: await readDisks(savedRecords(setup.records)),
     notes,
-    warnings: hasGroups ? [...gaps, 'The groups are paused until you run belt apply.'] : gaps,
+    warnings: gaps,
   };
 }
 

@@ -22,7 +22,7 @@ import { publishHistory } from '../../../volumes/publish-history.ts';
 import { followRelocation } from '../../relocate/follow-relocation.ts';
 import { awaitApplication } from '../await-application.ts';
 import type { Restore } from '../context.ts';
-import { repeatGroupSetup, restoreGroups } from '../restore-groups.ts';
+import { hasPausedGroups, repeatGroupSetup, restoreGroups } from '../restore-groups.ts';
 import type { RestoreInputs } from '../restore-inputs.ts';
 import { endClusterRestore } from '../restore-record.ts';
 import { kindsToRestore, savedClusterOf, startController } from '../restore-resources.ts';
@@ -57,6 +57,7 @@ export async function restoreClusterRecords(restore: Restore): Promise<void> {
     await updateBackupState(swarm, (state) => ({ generation, ...resultsOf(destination.to, catalog.entries, state) }));
     await restoreRecords(swarm, setup.records);
     await restoreGroups(leased, swarm, setup);
+    if (await hasPausedGroups(swarm)) restore.findings.warnings.push('The groups are paused until you run belt apply.');
   });
   await attempt(restore, 'take over the destination', () => claimDestination(destination, generation));
 }

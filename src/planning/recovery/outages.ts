@@ -2,8 +2,8 @@
 import { cmd, quoted } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import { driverIn, HOSTS_DRIVER } from '../groups/providers.ts';
-import type { PlacedNode } from '../recovery/relocate-regions.ts';
-import { type Problem, warning } from './problem.ts';
+import type { PlacedNode } from './relocate-regions.ts';
+import { type Problem, warning } from '../problems/problem.ts';
 
 type Node = Pick<PlacedNode, 'name' | 'datacenter'>;
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { datacenterOutages } from '../../../src/planning/problems/outages.ts';
+import { datacenterOutages } from '../../../src/planning/recovery/outages.ts';
 
 const PLACES = {
   a1: 'ec2:east/a',
