@@ -6,6 +6,8 @@ import { BeltError, cmd } from '../errors.ts';
 import { type ClusterFiles, LOST_FOLDER } from '../state/cluster.ts';
 import { clusterFileIn, type Home, listClusters } from '../state/find-home.ts';
 
+const RECOVERIES = [cmd`belt swarm adopt --help`, cmd`belt backup restore --help`];
+
 export function noCluster({ name, files }: { readonly name: string; readonly files: ClusterFiles }): BeltError {
   if (existsSync(files.caCertificate))
     return new BeltError('state_damaged', `${files.state} is missing, but the cluster's keys exist`, {
@@ -21,7 +23,7 @@ export function noCluster({ name, files }: { readonly name: string; readonly fil
   if (clusterFileIn(path.dirname(home)) === null)
     return new BeltError('unknown_cluster', notFound, {
       hint: {
-        commands: [cmd`belt create <size> <range>`],
+        commands: [cmd`belt create <size> <range>`, ...RECOVERIES],
         text: `Change to the directory that contains .belt, or create machines here. For a server or swarm that you already have, see belt swarm adopt --help. ${LOST_FOLDER}`,
       },
     });
@@ -30,7 +32,7 @@ export function noCluster({ name, files }: { readonly name: string; readonly fil
   const message = existsSync(home) ? notFound : `This project has a cluster file, but ${home} does not exist`;
   return new BeltError('unknown_cluster', message, {
     hint: {
-      commands: [cmd`belt swarm adopt --help`, cmd`belt backup restore --help`],
+      commands: RECOVERIES,
       text: `${LOST_FOLDER} For a new, empty cluster, run belt apply.`,
     },
   });

@@ -15,6 +15,8 @@ function told(on: Stage, stderr: string): string {
 const NO_CLUSTER = [
   'Cluster default not found … <here>/.belt/default … contains .belt',
   "belt create 512mb 'node[1:3]'",
+  'belt swarm adopt --help',
+  'belt backup restore --help',
 ] as const;
 
 describe('wrong command lines', () => {

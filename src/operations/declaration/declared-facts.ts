@@ -7,7 +7,7 @@ import { requireUsablePatterns } from '../../config/trust-patterns.ts';
 import { authorOf, type FactValues, isSameValue, valueDigest } from '../../planning/facts/fact.ts';
 import { isOutdated } from '../../planning/facts/merge.ts';
 import { Limits } from '../../planning/groups/specification.ts';
-import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { readFactsCache, updateFactsCache } from '../../workspace/facts/cache.ts';
 import { updateCommand } from '../../workspace/facts/learn.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -63,6 +63,13 @@ const digestOf = (declared: Declared): string =>
 export function noteAppliedEdit(before: Declared, after: Declared): void {
   const last = readFactsCache(before.ws).facts['cluster-file'];
   if (last?.value === digestOf(before)) noteFacts(before.ws, { 'cluster-file': digestOf(after) });
+}
+
+/** For a file that belt has written from the cluster's declaration. Applying it replaces nobody's changes. */
+export function noteDescribedFile(ws: WorkspaceView): void {
+  updateFactsCache(ws, ({ facts, applied }) => ({
+    applied: { ...applied, 'cluster-file': valueDigest(facts['cluster-file']?.value ?? null) },
+  }));
 }
 
 /** The file without its outdated values, with a warning for each. Omitted limits keep their `stored` values. */

@@ -63,6 +63,7 @@ export const RESTORE_STORIES = {
     lose(),
     { do: 'delete-files', matching: 'alice/shop/belt.cluster.yml' },
     ok(`${OLDEST} --create`, 'Wrote belt.cluster.yml'),
+    ok('plan', '!different cluster file'),
     ok('backup ls'),
     lose(),
     { do: 'flip-object', matching: '/state/' },

@@ -14,6 +14,7 @@ import { withLease, withLeasedSwarm } from '../../../../workspace/with-lease.ts'
 import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
 import { shareDestination } from '../../../backup-schedules/write-destination.ts';
 import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
+import { noteDescribedFile } from '../../../declaration/declared-facts.ts';
 import { declaredAddresses } from '../../../load-balancers/find-balancers.ts';
 import { reconnectFromClusterFile } from '../../../load-balancers/lifecycle.ts';
 import { restoreRecords } from '../../../resources/copied-records.ts';
@@ -96,6 +97,7 @@ export async function writeLostClusterFile({ ws }: Restore): Promise<void> {
   if (clusterFileIn(project) !== null) return;
 
   replaceFileSync(path.join(project, CLUSTER_FILE), await describeCluster(ws));
+  noteDescribedFile(ws);
   ws.tell('cluster_from_backup', `Wrote ${CLUSTER_FILE} from the backup`);
 }
 

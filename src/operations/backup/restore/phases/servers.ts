@@ -15,6 +15,7 @@ import { requestKeys } from '../../../../workspace/facts/publish.ts';
 import { agentCache } from '../../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../../workspace/workspace.ts';
 import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
+import { noteDescribedFile } from '../../../declaration/declared-facts.ts';
 import { findUpward } from '../../../declaration/declared.ts';
 import { configure } from '../../../hosts/host-list.ts';
 import { authorizeHosts } from '../../../hosts/new-hosts.ts';
@@ -81,6 +82,7 @@ export async function recordServersInFile(restore: Restore): Promise<void> {
   const content = await describeCluster(ws);
   if (!existsSync(file)) {
     writeUserText(file, content);
+    noteDescribedFile(ws);
     return ws.tell('cluster_from_backup', `Wrote ${CLUSTER_FILE} for the new servers`);
   }
 
