@@ -52,7 +52,7 @@ describe('a swarm of five managers over three datacenters', { timeout: 120_000 }
     do {
       status = JSON.parse(await done('swarm status --json')) as Record<string, unknown>;
       [summary] = JSON.parse(await done('cluster ls --json')) as Record<string, unknown>[];
-    } while (summary?.['leader'] !== status['leader'] || status['workers'].ready < 2);
+    } while (summary?.['leader'] !== status['leader'] || status['workers'].ready < 2 || summary['ready'] < 7);
     expect(Object.keys(status)).toEqual(
       expect.arrayContaining(['leader', 'term', 'managers', 'workers', 'quorum', 'reachable', 'tolerates', 'warnings']),
     );

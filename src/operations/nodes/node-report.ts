@@ -1,7 +1,7 @@
 /** The swarm's nodes with the versions of their engines and agents. */
 import { buildVersion } from '../../swarm-agent/bundle.ts';
 import { readNodeEngines } from '../../swarm/upgrade/node-engines.ts';
-import { listNodes, type NodeList, type NodeRow } from '../../swarm/client/nodes.ts';
+import { listSettledNodes, type NodeList, type NodeRow } from '../../swarm/client/nodes.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type AgentBuild, compareAgentBuild } from './agent-build.ts';
@@ -13,7 +13,7 @@ interface NodeReport extends NodeList {
 /** Without a quorum, resolves with the last known list. Rejects with `no_quorum` if no manager answers. */
 export function reportNodes(ws: WorkspaceView): Promise<NodeReport> {
   return withSwarm(ws, ws.cluster(), async (swarm) => {
-    const list = await listNodes(swarm);
+    const list = await listSettledNodes(swarm, ws.signal);
     const engines = list.stale === null ? await readNodeEngines(swarm, list.nodes, ws.signal) : [];
     const versions = new Map(engines.map(({ name, version }) => [name, version]));
     const own = buildVersion();

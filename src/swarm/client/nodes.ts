@@ -1,12 +1,18 @@
 /** The nodes as the cluster knows them now, or as a manager last knew them when there is no quorum. */
+import type { Pace } from '../../concurrency/clock.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Availability, NodeRow } from '../../schemas/shapes.ts';
+import { isAgentUnknown } from '../../planning/nodes/liveness.ts';
 import { compareViews } from '../../planning/swarm/survey.ts';
 import type { Swarm } from './swarm.ts';
 
 export type { Availability, NodeRow };
+
+/** How long a running node may take to find a new leader. It pauses for up to 5 s between attempts. */
+const RECONNECT_MS = 6_000;
 
 export interface NodeList {
   readonly nodes: readonly NodeRow[];
@@ -40,6 +46,12 @@ export async function listNodes(swarm: Swarm): Promise<NodeList> {
     const nodes = known.nodes.map((node): NodeRow => ({ ...node, status: 'unknown', managerStatus: null }));
     return { nodes, stale: { error, asOf: known.asOf } };
   }
+}
+
+/** Like {@link listNodes}, but waits briefly after an election, when the new leader lists running nodes as `unknown`. */
+export function listSettledNodes(swarm: Swarm, signal: AbortSignal, pace?: Pace): Promise<NodeList> {
+  const isSettled = ({ nodes, stale }: NodeList): boolean => stale !== null || !nodes.some(isAgentUnknown);
+  return pollUntil(() => listNodes(swarm), isSettled, { forMs: RECONNECT_MS, everyMs: 500, pace }, signal);
 }
 
 async function lastKnown(swarm: Swarm): Promise<CallResult<'node.cluster'> | null> {
