@@ -1,5 +1,6 @@
 # Takes a point-in-time copy of Docker's swarm directory. The daemon is frozen meanwhile, and containers keep running.
 # For a directory that is too large for that, BELT_COLD stops the daemon instead, which stops its containers.
+# A daemon with autolock is never stopped, because it would restart locked.
 # Prints `frozen MILLISECONDS open|locked`, then the directory as a base64-encoded .tar.gz.
 info=$(timeout 5 docker info --format '{{.Swarm.NodeID}} {{.DockerRootDir}}' 2>/dev/null)
 self=${info%% *}
@@ -55,8 +56,9 @@ rm -f "$copy/asked" "$copy/applied"
 # Docker preallocates 64 MB for its log. A sparse copy skips the unwritten part, but still reads it.
 # Filling the page cache first shortens the pause.
 timeout 5 cat "$swarm"/raft/wal*/* >/dev/null 2>&1 9>&-
+has_autolock() { grep -qs ENCRYPTED "$1/certificates/swarm-node.key"; }
 begun=$(date +%s%N)
-if [ -n "$BELT_COLD" ]; then
+if [ -n "$BELT_COLD" ] && ! has_autolock "$swarm"; then
   # The watchdog restarts the daemon even if this shell, which holds the lock, is killed.
   setsid sh -c 'exec 8<"$1"; flock -w 300 8; systemctl start docker.socket docker' start "$swarm" >/dev/null 2>&1 </dev/null 9>&- &
   watchdog=$!
@@ -86,12 +88,13 @@ else
   took=$((($(date +%s%N) - begun) / 1000000))
   kill "$watchdog" 2>/dev/null
   if [ "$copied" -ne 0 ] || [ "$took" -ge 2900 ]; then
+    if has_autolock "$swarm"; then fail "timed out copying $need KB, and stopping Docker would lock it (autolock is enabled)"; fi
     echo "timed out copying $need KB (Docker can only be paused for 2.5s)" >&2
     exit 3
   fi
 fi
 lock=open
-if grep -q ENCRYPTED "$copy/certificates/swarm-node.key" 2>/dev/null; then lock=locked; fi
+if has_autolock "$copy"; then lock=locked; fi
 # These files are preallocated for the next log segment, and are empty.
 rm -f "$copy"/raft/wal*/*.tmp
 echo "frozen $took $lock"

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import { renderShell } from '../../src/files/template.ts';
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
@@ -77,6 +78,14 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
     await session.shown(leader, 3, 4);
   });
 
+  test('a cold backup locks no manager', async () => {
+    const { stdout, stderr } = await session.tried('backup create --cold --to backups --yes');
+    expect(stdout + stderr).toContain('cannot be restored, because autolock is enabled');
+
+    for (const name of ['mg0', 'mg1', 'mg2'])
+      expect((await session.on(name, 'docker info --format "{{.Swarm.LocalNodeState}}"')).trim()).toBe('active');
+  });
+
   test('without a quorum a rebuild leaves the engine alone and says what it needs; with the others unlocked all is as before', async () => {
     const ids = (await session.nodes()).map(({ name, dockerId }) => `${name} ${dockerId}`).sort();
     await belt('kill --yes --force mg0 mg1');
@@ -84,6 +93,9 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
     console.log(`$ belt swarm rebuild --yes\n${rebuilt.stdout}${rebuilt.stderr}`);
     expect(rebuilt).toMatchObject({ code: 0, stderr: expect.stringMatching(/autolock is enabled.*unlock each/) });
     await warned(/cannot read Docker's Swarm state: .*lost quorum.*autolock/);
+    // The gossip port is only sometimes closed at this point, so the repair runs again on a port that always is.
+    const repair = renderShell('engine/restore-gossip.sh').replace(':1F0A ', ':0001 ');
+    expect(await session.on('mg2', `(\n${repair}\n) 2>&1 || true`)).toContain('Docker has no leader');
     expect(
       (await session.on('mg2', 'docker info --format "{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}"')).trim(),
     ).toBe('active true');
