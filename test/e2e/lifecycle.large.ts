@@ -113,11 +113,13 @@ describe.skipIf(skipReason !== null).each(KINDS)(
     async function killAtStop(line) {
       const child = session.begin(line);
       const closed = once(child, 'close');
-      await on(
-        'mg0',
-        `timeout 300 sh -c 'until docker service ls -qf label=belt.stopped | grep .; do sleep 0.3; done'`,
-      );
-      child.kill('SIGKILL');
+      // A move may first have to install rsync.
+      const stopped = () => on('mg0', 'docker service ls -qf label=belt.stopped');
+      try {
+        await expect.poll(stopped, { timeout: 300_000, interval: 300 }).not.toEqual([]);
+      } finally {
+        child.kill('SIGKILL');
+      }
       expect(await closed).toEqual([null, 'SIGKILL']);
     }
 
