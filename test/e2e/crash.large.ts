@@ -178,6 +178,12 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       expect(await session.on('node1', 'journalctl --unit docker --no-pager')).not.toContain('level=panic');
     }
 
+    /** Docker's next leader may give its own place in Raft to node1. Runs the repair that belt then prints. */
+    async function repairDisplacedManager() {
+      const commands = /To repair both, run: (.+)/.exec((await session.tried('swarm status')).stderr)?.[1];
+      for (const command of commands?.split(' && ') ?? []) await belt(command.replace(/^belt /, ''));
+    }
+
     test.each([
       ['dockerd of the node', 'its engine manages', DOCKERD, MOMENT.manages, MOMENT.worksOnly],
       ['the agent of the node', 'it manages', AGENT, MOMENT.agentManages, MOMENT.worksOnly],
@@ -204,7 +210,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
             ? ((await session.dockerNodes('mg0')).find((row) => / Leader$/.test(row))?.split(' ')[0] ?? '')
             : ((await session.nodes()).find((node) => node.managerStatus === 'leader')?.name ?? '');
         // node1 may be the leader, and its engine stops answering about nodes as soon as it is demoted.
-        await killedDuring(line, leader, victim, `${roleIs(role)} || ${MOMENT.worksOnly}`);
+        await killedDuring(line, leader, victim, `${roleIs(role)} || ${MOMENT.worksOnly}`, repairDisplacedManager);
         await agreed(managers, workers);
       }
     });

@@ -24,7 +24,7 @@ const JOURNAL_READ = 200;
 /** Kinds that describe how the managers are placed, and no failure. */
 const RISKS = ['quorum-at-risk', 'even-managers', 'datacenter', 'autolock'];
 /** Kinds that the leader finds in Docker's list of nodes. */
-const FROM_DOCKER = ['promoted', 'demoted', 'still-manager', 'former-manager', 'rejoining', 'unmanaged'];
+const FROM_DOCKER = ['promoted', 'demoted', 'still-manager', 'former-manager', 'displaced', 'rejoining', 'unmanaged'];
 
 const REMEDIES = new Map<string, (node: string) => Command>([
   ['entering-mesh', () => cmd`belt network migrate mesh`],

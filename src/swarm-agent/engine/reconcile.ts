@@ -151,6 +151,19 @@ function isLeftoverMember(node: EngineNode, docker: readonly EngineNode[]): bool
   return isRunningWorker && node.reachability === 'unreachable' && mayDemote(node, docker);
 }
 
+/**
+ * If a manager becomes leader while it forwards a new manager's request to join, it takes the request for its own. The
+ * newcomer then runs as that Raft member, and the manager is cut off. Removing the member frees both.
+ */
+function isDisplaced(node: EngineNode, docker: readonly EngineNode[]): boolean {
+  const isNewcomer = ({ role, reachability, state }: EngineNode): boolean =>
+    role === 'manager' && reachability === null && state === 'ready';
+  const isMemberUp = node.reachability === 'reachable' || node.reachability === 'leader';
+  return (
+    isMemberUp && node.state === 'down' && docker.some((other) => isNewcomer(other) && other.address === node.address)
+  );
+}
+
 interface Draft {
   readonly actions: EngineAction[];
   /** At most one of these is carried out at a time: promotions first, the leader's demotion last. */
@@ -244,6 +257,14 @@ function decideNode(node: BeltNode, engine: EngineNode, view: View, draft: Draft
       agentProblem(
         'former-manager',
         `Docker still counts worker ${node.name} as an unreachable manager. Stop Docker there with systemctl stop docker.socket docker, and only then run: belt docker node promote ${engine.id} && belt docker node demote ${engine.id} && belt bootstrap ${node.name}`,
+        node.name,
+      ),
+    );
+  if (node.role === 'manager' && isDisplaced(engine, view.docker))
+    draft.warnings.push(
+      agentProblem(
+        'displaced',
+        `Docker gave the place of ${node.name} in its quorum to a new manager. To repair both, run: belt swarm demote ${node.name} && belt swarm promote ${node.name}`,
         node.name,
       ),
     );

@@ -82,6 +82,18 @@ const withLeftoverMember = (role) =>
     'b-n': agreed('n'),
   });
 
+/** Docker lists m3 as down, and has not finished promoting n. */
+const duringPromotion = (m3) =>
+  view(
+    [...threeBelts, belt('n', { role: 'manager' })],
+    [
+      ...threeManagers.slice(0, 2),
+      manager('m3', { state: 'down', ...m3 }),
+      manager('n', { address: '10.0.0.9', reachability: null }),
+    ],
+    { ...threeAgreed, 'b-n': agreed('n') },
+  );
+
 const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
   ['a node that is only just joining is no news', view([], [ghost]), [], []],
   [
@@ -94,6 +106,19 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     "promotes a worker that remains in Docker's Raft",
     withLeftoverMember('manager'),
     [{ do: 'engine', node: 'b-n', dockerId: 'd-n', change: { role: 'manager' } }],
+    [],
+  ],
+  [
+    'reports a manager whose Raft member answers from the new manager',
+    duringPromotion({ address: '10.0.0.9' }),
+    [],
+    [/belt swarm demote m3 && belt swarm promote m3$/],
+  ],
+  ['a manager that is down at its own address is not displaced', duringPromotion({ address: '10.0.0.3' }), [], []],
+  [
+    'a dead manager whose address was reused is not displaced',
+    duringPromotion({ address: '10.0.0.9', reachability: 'unreachable' }),
+    [],
     [],
   ],
   ['one that never came goes', view([], [ghost], {}, ['d-g']), [{ do: 'drop', dockerId: 'd-g' }], []],
