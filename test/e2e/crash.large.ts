@@ -180,7 +180,11 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
 
     /** Docker's next leader may give its own place in Raft to node1. Runs the repair that belt then prints. */
     async function repairDisplacedManager() {
-      const commands = /To repair both, run: (.+)/.exec((await session.tried('swarm status')).stderr)?.[1];
+      const { stderr } = await session.tried('swarm status');
+      const format = '{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{json .Status}} {{json .ManagerStatus}}';
+      console.log(stderr, await session.on('mg0', `docker node inspect -f '${format}' $(docker node ls -q) 2>&1 || :`));
+
+      const commands = /To repair both, run: (.+)/.exec(stderr)?.[1];
       for (const command of commands?.split(' && ') ?? []) await belt(command.replace(/^belt /, ''));
     }
 
