@@ -1,5 +1,6 @@
 /** Redirects connections for lost managers to the survivor, with real iptables in a network namespace. */
 import { spawnSync } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { removeRedirects, redirectToManager } from '../../../src/swarm-agent/engine/manager-redirect.ts';
@@ -31,16 +32,14 @@ describe.skipIf(!canRun)('a worker’s engine', () => {
     );
   };
 
-  beforeAll(() => {
+  beforeAll(async () => {
     spawnSync('ip', ['netns', 'add', NAMESPACE]);
     runInNamespace('ip', 'link set lo up'.split(' '));
     for (const address of ['198.18.251.1/32', '198.18.251.2/32'])
       runInNamespace('ip', ['address', 'add', address, 'dev', 'lo']);
     const server = `require('net').createServer((socket) => socket.end('manager\\n')).listen(2377, '198.18.251.2')`;
-    runInNamespace('sh', [
-      '-c',
-      `"${process.execPath}" -e "${server}" >/dev/null 2>&1 & echo $! >/tmp/${NAMESPACE}; sleep 0.5`,
-    ]);
+    runInNamespace('sh', ['-c', `"${process.execPath}" -e "${server}" >/dev/null 2>&1 & echo $! >/tmp/${NAMESPACE}`]);
+    for (let tries = 0; tries < 200 && !accepts('198.18.251.2'); tries += 1) await sleep(50);
   });
   afterAll(() => {
     spawnSync('sh', ['-c', `kill $(cat /tmp/${NAMESPACE}); rm /tmp/${NAMESPACE}; ip netns del ${NAMESPACE}`]);
