@@ -281,6 +281,8 @@ export class FakeEngine implements Engine {
     if (node === undefined) throw refuse(`node ${id} not found`);
     if (change.role === 'worker' && swarm.members.size === 1)
       throw refuse('attempting to demote the last manager of the swarm');
+    if (change.role === 'worker' && node.role === 'manager' && !swarm.members.has(id))
+      throw refuse("can't find manager in raft memberlist");
     if (change.role !== undefined) this.#world.roleChanges.push(`${node.hostname} ${change.role}`);
     swarm.nodes.set(id, { ...node, ...change });
     await Promise.resolve();

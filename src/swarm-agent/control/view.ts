@@ -2,7 +2,7 @@
 import type { MemberDisk } from '../member/ports.ts';
 import { privateEndpointOf } from '../protocol/endpoint.ts';
 import { backupStatus } from '../store/backup-schedule.ts';
-import { agreedOn } from '../store/engine-settings.ts';
+import { agreedOn, LEFT_BEHIND } from '../store/engine-settings.ts';
 import type { RaftStatus } from '../raft/types.ts';
 import type { NodeRecord } from '../store/records.ts';
 import { meshOf, subnetInUse } from '../store/mesh.ts';
@@ -87,6 +87,8 @@ function silenceOf({ raft, silentMs }: Sight, id: string, contact: ManagerRow['s
 /** Whether Docker, asked for the node's role, has not come to it yet. */
 function engineLags({ tables }: ReplicatedState, { id, role, engine, dockerId }: NodeRecord): boolean {
   if (engine === 'none' || dockerId === null || tables.swarm === null) return false;
+  // An engine that must rejoin does so as a worker, so its demotion does not wait for it.
+  if (role === 'worker' && tables.settings.has(LEFT_BEHIND + dockerId)) return false;
   const agreed = agreedOn(tables, id);
   // Every engine joins as a worker, and is agreed on when it has come to its role.
   return agreed?.dockerId === dockerId ? agreed.role !== role : role === 'manager';

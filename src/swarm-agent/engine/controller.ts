@@ -220,7 +220,7 @@ export class EngineController {
     options: { readonly force: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     const { engine, clock } = this.#options;
-    for (let asked = false; ; asked = true) {
+    for (let asked = false; ; ) {
       const list = await engine.nodes(within(CALL_MS, options.signal)).catch((error: unknown) => {
         if (options.force) return null;
         throw error;
@@ -229,7 +229,11 @@ export class EngineController {
       if (list === null) return;
       const target = list.find((other) => other.id === node.dockerId);
       if (target === undefined || (target.role === 'worker' && target.reachability === null)) return;
-      if (!asked) {
+      // Docker cannot demote a node whose promotion is unfinished. One that cannot finish it rejoins as a worker.
+      const isBeingPromoted = target.reachability === null;
+      if (isBeingPromoted && (target.state === 'down' || options.force))
+        return this.#record.sendAway(node.id, freshId());
+      if (!asked && !isBeingPromoted) {
         if (!mayDemote(target, list)) {
           if (options.force) return;
           throw new BeltError(
@@ -239,6 +243,7 @@ export class EngineController {
           );
         }
         await engine.updateNode(target.id, { role: 'worker' }, within(CALL_MS, options.signal));
+        asked = true;
       }
       await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
       if (options.signal.aborted)

@@ -406,23 +406,26 @@ describe('afterwards', () => {
     await cluster.desk.stepDown(idOf('m1'), { force: true, signal: new AbortController().signal });
   });
 
-  test('a node is on its way to its role until Docker has come to it too', async () => {
+  function becoming() {
+    const managers = [...cluster.state.tables.nodes.values()].filter(({ role }) => role === 'manager');
     const raft = {
       role: 'leader',
       leader: idOf('m0'),
       peers: [],
-      membership: { members: [...cluster.state.tables.nodes.keys()].map((id) => ({ id, address: '', voter: true })) },
+      membership: { members: managers.map(({ id }) => ({ id, address: '', voter: true })) },
     } as unknown as RaftStatus;
-    const becoming = () =>
-      nodeRows({
-        self: idOf('m0'),
-        state: cluster.state,
-        raft,
-        epoch: 0,
-        disk: { logBytes: 0, snapshotAgeMs: 0 },
-        alive: () => 'ready',
-        silentMs: () => 0,
-      }).find(({ name }) => name === 'w0')?.becoming;
+    return nodeRows({
+      self: idOf('m0'),
+      state: cluster.state,
+      raft,
+      epoch: 0,
+      disk: { logBytes: 0, snapshotAgeMs: 0 },
+      alive: () => 'ready',
+      silentMs: () => 0,
+    }).find(({ name }) => name === 'w0')?.becoming;
+  }
+
+  test('a node is on its way to its role until Docker has come to it too', async () => {
     cluster.world.slowness = 5;
     cluster.write({ type: 'node.role', node: idOf('w0'), role: 'manager' });
     await cluster.run(1_000);
@@ -450,6 +453,33 @@ describe('afterwards', () => {
     cluster.write({ type: 'node.role', node: idOf('w0'), role: 'manager' });
     await cluster.run(3_000);
     expect(cluster.shown()).toEqual({ ...FORMED, w0: 'manager/member/active' });
+  });
+
+  describe('a worker that dies during its promotion', () => {
+    beforeEach(async () => {
+      cluster.world.slowness = 5;
+      cluster.write({ type: 'node.role', node: idOf('w0'), role: 'manager' });
+      while (!cluster.world.roleChanges.includes('w0 manager')) await cluster.run(500);
+      cluster.engines.get('w0').running = false;
+      await cluster.desk.stepDown(idOf('w0'), { force: false, signal: new AbortController().signal });
+      cluster.write({ type: 'all', changes: changeRole(cluster.state, cluster.state.node('w0'), 'worker') });
+      await cluster.run(20_000);
+    });
+
+    test.each([0, 50])('is demoted, and returns as a worker (slowness %i)', async (slowness) => {
+      expect(becoming()).toBeNull();
+      cluster.world.slowness = slowness;
+      cluster.engines.get('w0').running = true;
+      await cluster.run(90_000);
+      expect([cluster.state.node('w0').role, cluster.shown(), warningsOf(cluster)]).toEqual(['worker', FORMED, []]);
+    });
+
+    test('is removed from Docker too', async () => {
+      await cluster.followers.get('w0').stop();
+      cluster.write(removeNode(cluster.state, cluster.state.node('w0')));
+      await cluster.run(20_000);
+      expect((await cluster.engines.get('m0').nodes()).map(({ hostname }) => hostname)).not.toContain('w0');
+    });
   });
 
   test('a manager that is demoted and promoted again before the next look is one on both sides', async () => {
