@@ -178,7 +178,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       expect(await session.on('node1', 'journalctl --unit docker --no-pager')).not.toContain('level=panic');
     }
 
-    /** Docker's next leader may give its own place in Raft to node1. Runs the repair that belt then prints. */
+    /** During the election, Docker may mistake node1 for another manager. Runs the repair that belt then prints. */
     async function repairDisplacedManager() {
       const { stderr } = await session.tried('swarm status');
       const format = '{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{json .Status}} {{json .ManagerStatus}}';
@@ -217,6 +217,38 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         await killedDuring(line, leader, victim, `${roleIs(role)} || ${MOMENT.worksOnly}`, repairDisplacedManager);
         await agreed(managers, workers);
       }
+    });
+
+    /** Leaves node1 as a manager in belt's state and in Docker's spec, with Docker stopped before it joins Raft. */
+    async function interruptPromotion() {
+      await session.on('node1', 'systemctl reset-failed docker; systemctl stop docker.socket docker');
+      await session.docker('mg0', 'node promote node1');
+      expect((await session.tried('swarm promote node1')).stderr).toContain('Timed out');
+    }
+
+    test('a node that goes down during its promotion is demoted, and returns as a worker', async () => {
+      await interruptPromotion();
+      await belt('swarm demote node1');
+      await session.on('node1', 'systemctl start docker');
+      await agreed(MANAGERS, ['node1']);
+    });
+
+    test('the printed repair separates a new manager from the one whose node ID it has', async () => {
+      await interruptPromotion();
+      // The race in Docker cannot be forced, so this installs its result.
+      const archive = await session.on('mg1', `tar -cz -C ${SWARM_FOLDER} certificates | base64 -w0`);
+      await session.on(
+        'node1',
+        `echo ${archive.trim()} | base64 -d | tar -xz -C ${SWARM_FOLDER}; systemctl start docker`,
+      );
+      await until('status reports the mistake', 2 * MINUTES, async () =>
+        (await session.tried('swarm status')).stderr.includes('Docker mistakes node1 for mg1'),
+      );
+
+      await repairDisplacedManager();
+      await agreed([...MANAGERS, 'node1'], []);
+      await belt('swarm demote node1');
+      await agreed(MANAGERS, ['node1']);
     });
   });
 

@@ -67,6 +67,7 @@ export function toEngineNode(node: ApiNode): EngineNode {
     hostname: asHostName(node.Description.Hostname ?? ''),
     // A manager reports its own status address as 0.0.0.0, so use its advertised address.
     address: manager?.Addr === undefined ? (node.Status.Addr ?? '') : manager.Addr.replace(/:\d+$/, ''),
+    connectsFrom: node.Status.Addr,
     role: node.Spec.Role,
     availability: node.Spec.Availability,
     state: states.find((state) => state === node.Status.State) ?? 'unknown',

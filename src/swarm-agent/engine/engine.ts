@@ -11,6 +11,8 @@ export interface EngineNode {
   readonly id: string;
   readonly hostname: string;
   readonly address: string;
+  /** The source address of the node's last session. For a manager, `address` is that of its Raft member. */
+  readonly connectsFrom?: string | undefined;
   readonly role: 'manager' | 'worker';
   readonly availability: 'active' | 'pause' | 'drain';
   readonly state: 'ready' | 'down' | 'disconnected' | 'unknown';

@@ -22,6 +22,7 @@
  * - Expired certificates. While Docker has quorum, an engine whose certificate has expired leaves and rejoins.
  */
 import type { Agreed } from '../store/engine-settings.ts';
+import { displacedManagers, type ListedManager } from './displacement.ts';
 import type { EngineNode } from './engine.ts';
 import { placeLabels, withoutPlace } from './place-labels.ts';
 import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
@@ -151,19 +152,6 @@ function isLeftoverMember(node: EngineNode, docker: readonly EngineNode[]): bool
   return isRunningWorker && node.reachability === 'unreachable' && mayDemote(node, docker);
 }
 
-/**
- * If a manager becomes leader while it forwards a new manager's request to join, it takes the request for its own. The
- * newcomer then runs as that Raft member, and the manager is cut off. Removing the member frees both.
- */
-function isDisplaced(node: EngineNode, docker: readonly EngineNode[]): boolean {
-  const isNewcomer = ({ role, reachability, state }: EngineNode): boolean =>
-    role === 'manager' && reachability === null && state === 'ready';
-  const isMemberUp = node.reachability === 'reachable' || node.reachability === 'leader';
-  return (
-    isMemberUp && node.state === 'down' && docker.some((other) => isNewcomer(other) && other.address === node.address)
-  );
-}
-
 interface Draft {
   readonly actions: EngineAction[];
   /** At most one of these is carried out at a time: promotions first, the leader's demotion last. */
@@ -260,14 +248,6 @@ function decideNode(node: BeltNode, engine: EngineNode, view: View, draft: Draft
         node.name,
       ),
     );
-  if (node.role === 'manager' && isDisplaced(engine, view.docker))
-    draft.warnings.push(
-      agentProblem(
-        'displaced',
-        `Docker gave the place of ${node.name} in its quorum to a new manager. To repair both, run: belt swarm demote ${node.name} && belt swarm promote ${node.name}`,
-        node.name,
-      ),
-    );
   const role = decideRole(node, engine, known, view, draft);
   if (labels === 'docker' || availability === 'docker' || role !== undefined) {
     draft.actions.push({
@@ -351,6 +331,7 @@ export function decide(view: View): Decision {
   const draft: Draft = { actions: [], roles: [], warnings: [] };
   const byId = new Map(view.docker.map((node) => [node.id, node]));
   const claimed = new Set<string>();
+  const managers: ListedManager[] = [];
   for (const node of view.nodes) {
     if (node.dockerId === null) continue;
     claimed.add(node.dockerId);
@@ -362,6 +343,7 @@ export function decide(view: View): Decision {
     const engine = byId.get(node.dockerId);
     if (engine !== undefined) {
       decideNode(node, engine, view, draft);
+      if (node.role === 'manager' && node.ready) managers.push({ name: node.name, engine });
     } else {
       draft.actions.push({ do: 'forget', node: node.id, dockerId: node.dockerId });
       if (view.agreed.has(node.id))
@@ -397,5 +379,5 @@ export function decide(view: View): Decision {
     const [first] = draft.roles.sort((a, b) => a.order - b.order);
     if (first !== undefined) draft.actions.push(first.action);
   }
-  return { actions: draft.actions, warnings: draft.warnings };
+  return { actions: draft.actions, warnings: [...draft.warnings, ...displacedManagers(managers)] };
 }

@@ -83,15 +83,15 @@ const withLeftoverMember = (role) =>
   });
 
 /** Docker lists m3 as down, and has not finished promoting n. */
-const duringPromotion = (m3) =>
+const duringPromotion = (m3, n = {}) =>
   view(
     [...threeBelts, belt('n', { role: 'manager' })],
     [
       ...threeManagers.slice(0, 2),
       manager('m3', { state: 'down', ...m3 }),
-      manager('n', { address: '10.0.0.9', reachability: null }),
+      manager('n', { address: '10.0.0.9', reachability: null, ...n }),
     ],
-    { ...threeAgreed, 'b-n': agreed('n') },
+    { ...threeAgreed, 'b-n': agreed('n', { role: n.state === 'down' ? 'manager' : 'worker' }) },
   );
 
 const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
@@ -113,6 +113,24 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     duringPromotion({ address: '10.0.0.9' }),
     [],
     [/belt swarm demote m3 && belt swarm promote m3$/],
+  ],
+  [
+    'reports a new manager that connects under the node ID of another',
+    duringPromotion({ state: 'ready', hostname: 'n', connectsFrom: '10.0.0.9' }, { state: 'down' }),
+    [],
+    [/demote m3 && belt --host n docker swarm leave --force && belt swarm promote m3 n$/],
+  ],
+  [
+    'managers behind one NAT are not mistaken for each other',
+    duringPromotion({ state: 'ready', connectsFrom: '10.0.0.9' }, { state: 'down' }),
+    [],
+    [],
+  ],
+  [
+    'managers with one hostname are not mistaken for each other',
+    duringPromotion({ state: 'ready', hostname: 'n', connectsFrom: '10.0.0.3' }, { state: 'down' }),
+    [],
+    [],
   ],
   ['a manager that is down at its own address is not displaced', duringPromotion({ address: '10.0.0.3' }), [], []],
   [
