@@ -53,12 +53,59 @@ for _ in 1 2; do
   done
 done
 rm -f "$copy/asked" "$copy/applied"
-# Docker preallocates 64 MB for its log. A sparse copy skips the unwritten part, but still reads it.
-# Filling the page cache first shortens the pause.
-timeout 5 cat "$swarm"/raft/wal*/* >/dev/null 2>&1 9>&-
 has_autolock() { grep -qs ENCRYPTED "$1/certificates/swarm-node.key"; }
-begun=$(date +%s%N)
+
+# Docker preallocates 64 MB for the current log segment, and a spare file for the next. A busy server cannot read both
+# within the pause, so only the start of the segment is copied.
+cd "$swarm" || exit 1
+for segment in raft/wal*/*.wal; do :; done
+size=$(stat -c %s "$segment" 2>/dev/null) || size=0
+is_empty_from() { [ "$1" -lt "$size" ] && cmp -s -n $((size - $1)) -i "$1:0" "$segment" /dev/zero 2>/dev/null; }
+
+# Prints how many bytes hold the segment's entries, with room for more. Prints nothing if that may be all of them.
+written_part() {
+  for megabytes in 1 2 4 8 16 32; do
+    is_empty_from $((megabytes << 20)) && echo $(((megabytes + 1) << 20)) && return
+  done
+}
+
+# Copies every file but the spare one. If $part is set, only that many bytes of the segment are copied.
+copy_files() {
+  set --
+  for file in * raft/* raft/wal*/*; do
+    case $file in
+      raft/wal*/*.tmp) continue ;;
+      "$segment") [ -z "$part" ] || continue ;;
+      raft/wal*/*) ;;
+      raft | raft/wal*) continue ;;
+    esac
+    [ ! -e "$file" ] || set -- "$@" "$file"
+  done
+  timeout 2.5 cp -a --parents --reflink=auto --sparse=always "$@" "$copy/" || return
+  [ -z "$part" ] || timeout 2.5 head -c "$part" "$segment" >"$copy/$segment"
+}
+
+copy_paused() {
+  begun=$(date +%s%N)
+  # The watchdog resumes the daemon after three seconds, even if this shell is killed.
+  setsid sh -c 'sleep 3; kill -CONT "$1"' thaw "$pid" >/dev/null 2>&1 </dev/null 9>&- &
+  watchdog=$!
+  trap 'kill -CONT "$pid"; rm -rf "$copy"' EXIT
+  kill -STOP "$pid" || fail 'failed to pause Docker'
+  copy_files 9>&-
+  copied=$?
+  kill -CONT "$pid"
+  took=$((($(date +%s%N) - begun) / 1000000))
+  kill "$watchdog" 2>/dev/null
+  if [ "$copied" -ne 0 ] || [ "$took" -ge 2900 ]; then
+    if has_autolock "$swarm"; then fail "timed out copying $need KB, and stopping Docker would lock it (autolock is enabled)"; fi
+    echo "timed out copying $need KB (Docker can only be paused for 2.5s)" >&2
+    exit 3
+  fi
+}
+
 if [ -n "$BELT_COLD" ] && ! has_autolock "$swarm"; then
+  begun=$(date +%s%N)
   # The watchdog restarts the daemon even if this shell, which holds the lock, is killed.
   setsid sh -c 'exec 8<"$1"; flock -w 300 8; systemctl start docker.socket docker' start "$swarm" >/dev/null 2>&1 </dev/null 9>&- &
   watchdog=$!
@@ -77,20 +124,17 @@ if [ -n "$BELT_COLD" ] && ! has_autolock "$swarm"; then
   [ "$copied" -eq 0 ] || fail "failed to copy $need KB"
   took=$((($(date +%s%N) - begun) / 1000000))
 else
-  # The watchdog resumes the daemon after three seconds, even if this shell is killed.
-  setsid sh -c 'sleep 3; kill -CONT "$1"' thaw "$pid" >/dev/null 2>&1 </dev/null 9>&- &
-  watchdog=$!
-  trap 'kill -CONT "$pid"; rm -rf "$copy"' EXIT
-  kill -STOP "$pid" || fail 'failed to pause Docker'
-  timeout 2.5 cp -a --reflink=auto --sparse=always "$swarm/." "$copy/" 9>&-
-  copied=$?
-  kill -CONT "$pid"
-  took=$((($(date +%s%N) - begun) / 1000000))
-  kill "$watchdog" 2>/dev/null
-  if [ "$copied" -ne 0 ] || [ "$took" -ge 2900 ]; then
-    if has_autolock "$swarm"; then fail "timed out copying $need KB, and stopping Docker would lock it (autolock is enabled)"; fi
-    echo "timed out copying $need KB (Docker can only be paused for 2.5s)" >&2
-    exit 3
+  umask 077
+  for folder in raft/wal*; do [ ! -d "$folder" ] || mkdir -p "$copy/$folder"; done
+  # Filling the page cache first shortens the pause.
+  timeout 5 cat raft/wal*/*.wal >/dev/null 2>&1 9>&-
+  part=$(written_part)
+  copy_paused
+  # Docker only appends, so what is still empty was empty during the pause.
+  if [ -n "$part" ] && ! { is_empty_from "$part" && truncate -s "$size" "$copy/$segment"; }; then
+    part=
+    find "$copy" -type f -delete
+    copy_paused
   fi
 fi
 lock=open

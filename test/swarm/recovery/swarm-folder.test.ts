@@ -119,6 +119,36 @@ describe('a copy', () => {
     expect(readFileSync(file).equals(log)).toBe(true);
   });
 
+  describe('of a preallocated log', () => {
+    const segment = () => path.join(root, 'swarm/raft/wal-v3-encrypted/1.wal');
+    const restoresTheSameBytes = async () => {
+      const { folder } = await copySwarm(connection, MACHINE, FROZEN);
+      const log = readFileSync(segment());
+      rmSync(path.join(root, 'swarm'), { recursive: true });
+      await putSwarm(connection, MACHINE, { folder, address: '10.0.0.2', gone: [] }, SIGNAL);
+      return readFileSync(segment()).equals(log);
+    };
+    beforeEach(() => {
+      writeFileSync(segment(), Buffer.alloc(8 << 20).fill('entry', 0, 5_000));
+      writeFileSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.tmp'), Buffer.alloc(8 << 20));
+    });
+
+    test('succeeds on a server that is too slow to read the empty space', async () => {
+      stub('cp', '[ -z "$(for one; do find "$one" -size +4M; done 2>/dev/null)" ] || exec sleep 10; exec /bin/cp "$@"');
+      expect(await restoresTheSameBytes()).toBe(true);
+    });
+
+    test('includes entries that were written after the log was measured', async () => {
+      stub('cp', `yes entry | head -c 3M 1<>${segment()}; exec /bin/cp "$@"`);
+      expect(await restoresTheSameBytes()).toBe(true);
+    });
+
+    test('is whole on a server without cmp', async () => {
+      stub('cmp', 'exit 127');
+      expect(await restoresTheSameBytes()).toBe(true);
+    });
+  });
+
   test('is refused on a new manager that does not have the log yet', async () => {
     writeFileSync(path.join(root, 'behind'), '');
     await expect(copySwarm(connection, MACHINE, { cold: false, signal: AbortSignal.timeout(180_000) })).rejects.toThrow(
