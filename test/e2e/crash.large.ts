@@ -233,16 +233,17 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       await agreed(MANAGERS, ['node1']);
     });
 
-    test('the printed repair separates a new manager from the one whose node ID it has', async () => {
+    test.each(['Reachable', 'Leader'])('the printed repair frees a manager whose ID node1 has: %s', async (status) => {
       await interruptPromotion();
+      const [manager] = (await session.dockerNodes('mg0')).findLast((row) => row.endsWith(status)).split(' ');
       // The race in Docker cannot be forced, so this installs its result.
-      const archive = await session.on('mg1', `tar -cz -C ${SWARM_FOLDER} certificates | base64 -w0`);
+      const archive = await session.on(manager, `tar -cz -C ${SWARM_FOLDER} certificates | base64 -w0`);
       await session.on(
         'node1',
-        `echo ${archive.trim()} | base64 -d | tar -xz -C ${SWARM_FOLDER}; systemctl start docker`,
+        `echo ${archive.trim()} | base64 -d | tar -xz -C ${SWARM_FOLDER}; systemctl start --no-block docker`,
       );
       await until('status reports the mistake', 2 * MINUTES, async () =>
-        (await session.tried('swarm status')).stderr.includes('Docker mistakes node1 for mg1'),
+        (await session.tried('swarm status')).stderr.includes(`Docker mistakes node1 for ${manager}`),
       );
 
       await repairDisplacedManager();

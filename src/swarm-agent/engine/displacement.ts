@@ -27,9 +27,14 @@ function hasNodeIdOf(manager: EngineNode, newcomer: EngineNode): boolean {
   return isSameMachine && manager.state === 'ready' && newcomer.state !== 'ready';
 }
 
+/** The newcomer took the Raft member of a follower. It lacks that member's log, so its engine crashes on every start. */
+function crashesAs(manager: EngineNode, newcomer: EngineNode): boolean {
+  return manager.reachability === 'unreachable' && manager.address === newcomer.address && newcomer.state !== 'ready';
+}
+
 function describe({ name, engine }: ListedManager, newcomer: ListedManager): string | undefined {
-  if (hasNodeIdOf(engine, newcomer.engine))
-    return `Docker mistakes ${newcomer.name} for ${name}. To repair both, run: belt swarm demote ${name} && belt --host ${newcomer.name} docker swarm leave --force && belt swarm promote ${name} ${newcomer.name}`;
+  if (hasNodeIdOf(engine, newcomer.engine) || crashesAs(engine, newcomer.engine))
+    return `Docker mistakes ${newcomer.name} for ${name}. To repair both, run: belt swarm demote ${name} && belt bootstrap ${newcomer.name} && belt --host ${newcomer.name} docker swarm leave --force && belt swarm promote ${name} ${newcomer.name}`;
   if (hasRaftMemberOf(engine, newcomer.engine))
     return `Docker gave the place of ${name} in its quorum to a new manager. To repair both, run: belt swarm demote ${name} && belt swarm promote ${name}`;
   return undefined;
