@@ -18,7 +18,7 @@ import type { Assignment, EngineReport } from '../protocol/engine-report.ts';
 import { lockWarnings, SEALED } from './autolock.ts';
 import { changeDockerNodes } from './change-nodes.ts';
 import { EngineClaims } from './claims.ts';
-import { transferLeadership } from './transfer-leadership.ts';
+import { stepAsideIfMistakenFor, transferLeadership } from './transfer-leadership.ts';
 import { type ReportOrigin, JoinQueue } from './join-queue.ts';
 import { EngineList } from './list.ts';
 import { type EngineAction, type BeltNode, decide, mayDemote, pendingPromotions } from './reconcile.ts';
@@ -242,6 +242,7 @@ export class EngineController {
             { machine: node.name, hint: 'Start the other managers first.' },
           );
         }
+        await stepAsideIfMistakenFor(node, { ...this.#options, ready: this.#options.ready() }, options.signal);
         await engine.updateNode(target.id, { role: 'worker' }, within(CALL_MS, options.signal));
         asked = true;
       }

@@ -455,6 +455,14 @@ describe('afterwards', () => {
     expect(cluster.shown()).toEqual({ ...FORMED, w0: 'manager/member/active' });
   });
 
+  test("a leader whose engine has another manager's ID leaves that demotion to a third manager", async () => {
+    cluster.engines.get('m0').info = () => cluster.engines.get('m1').info();
+    await expect(
+      cluster.desk.stepDown(idOf('m1'), { force: false, signal: new AbortController().signal }),
+    ).rejects.toMatchObject({ code: 'no_quorum' });
+    expect(cluster.leader).toBe('m2');
+  });
+
   describe('a worker that dies during its promotion', () => {
     beforeEach(async () => {
       cluster.world.slowness = 5;
