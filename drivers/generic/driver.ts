@@ -29,6 +29,7 @@ export interface GenericPorts {
   /** How the host of a machine is dialed; left out: this computer reaches all of them. */
   readonly wayTo?: WayTo;
   readonly hasLogin?: HostAccess['hasLogin'];
+  readonly currentMachines?: HostAccess['currentMachines'];
 }
 
 /** The block, and what the cluster has recorded of its hosts. */
@@ -47,6 +48,7 @@ class GenericDriver implements Driver {
   readonly #now: () => number;
   readonly #wayTo: WayTo;
   readonly #hasLogin: GenericPorts['hasLogin'];
+  readonly #currentMachines: GenericPorts['currentMachines'];
   /** Ids of hosts that were given back since the record was read. */
   readonly #released = new Set<string>();
 
@@ -56,6 +58,7 @@ class GenericDriver implements Driver {
     this.#now = ports.now ?? Date.now;
     this.#wayTo = ports.wayTo ?? (() => Promise.resolve(null));
     this.#hasLogin = ports.hasLogin;
+    this.#currentMachines = ports.currentMachines;
   }
 
   async validate(): Promise<Problem[]> {
@@ -217,9 +220,18 @@ class GenericDriver implements Driver {
     return greet({ address, port: port ?? SSH_PORT, through }, this.#options.timeout * 1000, signal);
   }
 
+  /** Another instance or command may have released a host. Claiming it again would undo its removal. */
+  #stillRecorded(): Machine[] {
+    const kept = (this.#options.recorded ?? []).filter(({ id }) => !this.#released.has(id));
+    if (kept.length === 0 || this.#currentMachines === undefined) return kept;
+
+    const current = this.#currentMachines();
+    return kept.filter(({ id, name }) => current[name]?.id === id);
+  }
+
   async list(cluster: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
-    const { recorded = [], network } = this.#options;
-    const ours = recorded.filter(({ id }) => !this.#released.has(id));
+    const { network } = this.#options;
+    const ours = this.#stillRecorded();
     const inherited =
       cluster.clusterId === null ? [] : await this.#claims.takeRecorded(ours, cluster, network, this.#now());
     const isWanted = (claim: Claim): boolean =>

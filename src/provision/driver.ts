@@ -20,6 +20,8 @@ export interface HostAccess {
   readonly wayTo: WayTo;
   /** Whether the server at `host:port` responds on a login that this command has open. */
   readonly hasLogin: (endpoint: string) => Promise<boolean>;
+  /** The machines that the folder records now. Some may have been removed since the driver was opened. */
+  readonly currentMachines?: () => Readonly<Record<string, Machine>>;
 }
 
 /** One mistake in configuration or credentials, with the key it stands under and the way out. */

@@ -346,6 +346,7 @@ export class Workspace {
       env: this.ports.env,
       wayTo: async (machine) => (await (await import('./access/routes.ts')).routesOf(this)).toHost(machine),
       hasLogin: async (endpoint) => (await import('../ssh/logins.ts')).hasLogin(endpoint),
+      currentMachines: () => this.cluster().state.machines,
     };
     return checkedDriver(await registered.create(options as never, access));
   }

@@ -220,6 +220,18 @@ describe('hosts that exist already', () => {
     expect(await driver([at(1)]).list({ cluster: 'site', clusterId: 'f'.repeat(32) }, never)).toHaveLength(1);
   });
 
+  test('a driver that was opened before a removal does not claim the host again', async () => {
+    await create(driver([at(0), at(1)]), order(['a', 'b']));
+    const recorded = await driver([]).list(CLUSTER, never);
+    const [removed, kept] = recorded;
+    const options = { ...v.parse(GenericOptions, { home, timeout: 2 }), recorded };
+    const earlier = createDriver(options, { currentMachines: () => ({ [kept.name]: kept }) });
+
+    await createDriver(options).destroy([removed.id], never);
+    expect(await earlier.list(CLUSTER, never)).toEqual([kept]);
+    expect(await driver([]).list(CLUSTER, never)).toEqual([kept]);
+  });
+
   test("an imported cluster keeps a host despite an older cluster's claim", async () => {
     await create(driver([at(0)]), order(['a']));
     const [machine] = await driver([at(0)]).list(CLUSTER, never);
