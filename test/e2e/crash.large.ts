@@ -21,6 +21,7 @@ const CLI_DEATHS = Number(process.env['BELT_CRASH_SEEDS'] ?? 4);
 const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
 const DIE_AT = fileURLToPath(new URL('../crash/die-at.ts', import.meta.url));
 const SWARM_FOLDER = '/var/lib/docker/swarm';
+const PRINT_SUBJECT = `openssl x509 -noout -subject -in ${SWARM_FOLDER}/certificates/swarm-node.crt`;
 
 /** What dies: a process of a machine, by the name systemd knows it under. */
 const DOCKERD = { unit: 'docker.service', what: 'dockerd' } as const;
@@ -157,9 +158,8 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
 
     /** The restarted engine may rejoin Docker's Raft with its old certificate. Runs the repair that belt then prints. */
     async function repairLeftoverMember() {
-      const subject = `openssl x509 -noout -subject -in ${SWARM_FOLDER}/certificates/swarm-node.crt`;
       await until('node1 has a worker certificate', 2 * MINUTES, async () =>
-        (await session.on('node1', subject)).includes('swarm-worker'),
+        (await session.on('node1', PRINT_SUBJECT)).includes('swarm-worker'),
       );
       const commands = await until('node1 is out of Raft, or belt prints the repair', 2 * MINUTES, async () => {
         if ((await session.dockerNodes('mg0')).some((row) => /^node1 Ready Active\s*$/.test(row))) return [];
@@ -178,14 +178,28 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       expect(await session.on('node1', 'journalctl --unit docker --no-pager')).not.toContain('level=panic');
     }
 
+    /** Whether every engine is ready in its role, and node1 has its own certificate for that role. */
+    async function hasDockerSettled() {
+      const nodes = JSON.parse(await session.on('mg0', 'docker node inspect $(docker node ls -q)'));
+      const { dockerId } = (await session.nodes()).find(({ name }) => name === 'node1');
+      const { Role } = nodes.find(({ ID }) => ID === dockerId).Spec;
+      const subject = await session.on('node1', PRINT_SUBJECT);
+      const isInRole = ({ Spec, Status, ManagerStatus }) =>
+        Status.State === 'ready' && (Spec.Role === 'manager') === (ManagerStatus !== undefined);
+      return subject.includes(dockerId) && subject.includes(`swarm-${Role}`) && nodes.every(isInRole);
+    }
+
     /** During the election, Docker may mistake node1 for another manager. Runs the repair that belt then prints. */
     async function repairDisplacedManager() {
-      const { stderr } = await session.tried('swarm status');
-      const format = '{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{json .Status}} {{json .ManagerStatus}}';
-      console.log(stderr, await session.on('mg0', `docker node inspect -f '${format}' $(docker node ls -q) 2>&1 || :`));
-
-      const commands = /To repair both, run: (.+)/.exec(stderr)?.[1];
-      for (const command of commands?.split(' && ') ?? []) await belt(command.replace(/^belt /, ''));
+      const commands = await until('Docker has settled, or belt prints the repair', 3 * MINUTES, async () => {
+        const { stderr } = await session.tried('swarm status');
+        return /To repair both, run: (.+)/.exec(stderr)?.[1].split(' && ') ?? ((await hasDockerSettled()) && []);
+      }).finally(async () => {
+        const format = '{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{json .Status}} {{json .ManagerStatus}}';
+        console.log(await session.on('mg0', `docker node inspect -f '${format}' $(docker node ls -q) 2>&1 || :`));
+        console.log(await session.on('node1', PRINT_SUBJECT));
+      });
+      for (const command of commands) await belt(command.replace(/^belt /, ''));
     }
 
     test.each([
@@ -219,9 +233,11 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       }
     });
 
+    const stopDocker = () => session.on('node1', 'systemctl reset-failed docker; systemctl stop docker.socket docker');
+
     /** Leaves node1 as a manager in belt's state and in Docker's spec, with Docker stopped before it joins Raft. */
     async function interruptPromotion() {
-      await session.on('node1', 'systemctl reset-failed docker; systemctl stop docker.socket docker');
+      await stopDocker();
       await session.docker('mg0', 'node promote node1');
       expect((await session.tried('swarm promote node1')).stderr).toContain('Timed out');
     }
@@ -233,8 +249,12 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       await agreed(MANAGERS, ['node1']);
     });
 
-    test.each(['Reachable', 'Leader'])('the printed repair frees a manager whose ID node1 has: %s', async (status) => {
-      await interruptPromotion();
+    test.each([
+      ['worker', 'Reachable'],
+      ['manager', 'Leader'],
+    ])('the printed repair frees a %s that has the ID of a %s manager', async (role, status) => {
+      if (role === 'manager') await interruptPromotion();
+      else await stopDocker();
       const [manager] = (await session.dockerNodes('mg0')).findLast((row) => row.endsWith(status)).split(' ');
       // The race in Docker cannot be forced, so this installs its result.
       const archive = await session.on(manager, `tar -cz -C ${SWARM_FOLDER} certificates | base64 -w0`);
@@ -247,8 +267,10 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       );
 
       await repairDisplacedManager();
-      await agreed([...MANAGERS, 'node1'], []);
-      await belt('swarm demote node1');
+      if (role === 'manager') {
+        await agreed([...MANAGERS, 'node1'], []);
+        await belt('swarm demote node1');
+      }
       await agreed(MANAGERS, ['node1']);
     });
   });

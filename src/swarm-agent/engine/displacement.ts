@@ -1,13 +1,16 @@
 /**
- * Finds a manager whose identity Docker has given to a node that it was promoting. During an election, swarmkit can
- * attribute a forwarded request to the manager that forwarded it. The promotion then never finishes. Pure.
+ * Finds a manager whose identity Docker has given to another node, the newcomer. During an election, swarmkit can
+ * attribute a forwarded request to the manager that forwarded it. A promotion or demotion sends such requests, to renew
+ * the node's certificate and to join Raft. Pure.
  */
 import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
 import type { EngineNode } from './engine.ts';
 
-/** A manager in belt's state whose agent answers, with its entry in Docker's list. */
-export interface ListedManager {
+/** A node whose agent answers, with its entry in Docker's list. */
+export interface ListedNode {
   readonly name: string;
+  /** The role in belt's state. */
+  readonly role: EngineNode['role'];
   readonly engine: EngineNode;
 }
 
@@ -24,25 +27,26 @@ function hasRaftMemberOf(manager: EngineNode, newcomer: EngineNode): boolean {
  */
 function hasNodeIdOf(manager: EngineNode, newcomer: EngineNode): boolean {
   const isSameMachine = manager.hostname === newcomer.hostname && manager.connectsFrom === newcomer.address;
-  return isSameMachine && manager.state === 'ready' && newcomer.state !== 'ready';
+  return isSameMachine && manager.state === 'ready' && newcomer.state === 'down';
 }
 
 /** The newcomer took the Raft member of a follower. It lacks that member's log, so its engine crashes on every start. */
 function crashesAs(manager: EngineNode, newcomer: EngineNode): boolean {
-  return manager.reachability === 'unreachable' && manager.address === newcomer.address && newcomer.state !== 'ready';
+  return manager.reachability === 'unreachable' && manager.address === newcomer.address && newcomer.state === 'down';
 }
 
-function describe({ name, engine }: ListedManager, newcomer: ListedManager): string | undefined {
+function describe({ name, engine }: ListedNode, newcomer: ListedNode): string | undefined {
+  const managers = newcomer.role === 'manager' ? `${name} ${newcomer.name}` : name;
   if (hasNodeIdOf(engine, newcomer.engine) || crashesAs(engine, newcomer.engine))
-    return `Docker mistakes ${newcomer.name} for ${name}. To repair both, run: belt swarm demote ${name} && belt bootstrap ${newcomer.name} && belt --host ${newcomer.name} docker swarm leave --force && belt swarm promote ${name} ${newcomer.name}`;
+    return `Docker mistakes ${newcomer.name} for ${name}. To repair both, run: belt swarm demote ${name} && belt bootstrap ${newcomer.name} && belt --host ${newcomer.name} docker swarm leave --force && belt swarm promote ${managers}`;
   if (hasRaftMemberOf(engine, newcomer.engine))
     return `Docker gave the place of ${name} in its quorum to a new manager. To repair both, run: belt swarm demote ${name} && belt swarm promote ${name}`;
   return undefined;
 }
 
-export function displacedManagers(managers: readonly ListedManager[]): AgentProblem[] {
-  const members = managers.filter(({ engine }) => engine.reachability !== null);
-  const newcomers = managers.filter(({ engine }) => engine.reachability === null);
+export function displacedManagers(nodes: readonly ListedNode[]): AgentProblem[] {
+  const members = nodes.filter(({ role, engine }) => role === 'manager' && engine.reachability !== null);
+  const newcomers = nodes.filter(({ engine }) => engine.reachability === null);
 
   return members.flatMap((member) => {
     const [message] = newcomers.flatMap((newcomer) => describe(member, newcomer) ?? []);

@@ -22,7 +22,7 @@
  * - Expired certificates. While Docker has quorum, an engine whose certificate has expired leaves and rejoins.
  */
 import type { Agreed } from '../store/engine-settings.ts';
-import { displacedManagers, type ListedManager } from './displacement.ts';
+import { displacedManagers, type ListedNode } from './displacement.ts';
 import type { EngineNode } from './engine.ts';
 import { placeLabels, withoutPlace } from './place-labels.ts';
 import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
@@ -331,7 +331,7 @@ export function decide(view: View): Decision {
   const draft: Draft = { actions: [], roles: [], warnings: [] };
   const byId = new Map(view.docker.map((node) => [node.id, node]));
   const claimed = new Set<string>();
-  const managers: ListedManager[] = [];
+  const listed: ListedNode[] = [];
   for (const node of view.nodes) {
     if (node.dockerId === null) continue;
     claimed.add(node.dockerId);
@@ -343,7 +343,7 @@ export function decide(view: View): Decision {
     const engine = byId.get(node.dockerId);
     if (engine !== undefined) {
       decideNode(node, engine, view, draft);
-      if (node.role === 'manager' && node.ready) managers.push({ name: node.name, engine });
+      if (node.ready) listed.push({ name: node.name, role: node.role, engine });
     } else {
       draft.actions.push({ do: 'forget', node: node.id, dockerId: node.dockerId });
       if (view.agreed.has(node.id))
@@ -379,5 +379,5 @@ export function decide(view: View): Decision {
     const [first] = draft.roles.sort((a, b) => a.order - b.order);
     if (first !== undefined) draft.actions.push(first.action);
   }
-  return { actions: draft.actions, warnings: [...draft.warnings, ...displacedManagers(managers)] };
+  return { actions: draft.actions, warnings: [...draft.warnings, ...displacedManagers(listed)] };
 }

@@ -127,6 +127,20 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     [/^Docker mistakes n for m3/],
   ],
   [
+    "the repair of a demoted node with a manager's ID leaves it a worker",
+    view(
+      [...threeBelts, belt('n')],
+      [
+        ...threeManagers.slice(0, 2),
+        manager('m3', { hostname: 'n', connectsFrom: '10.0.0.9' }),
+        engine('n', { address: '10.0.0.9', state: 'down' }),
+      ],
+      { ...threeAgreed, 'b-n': agreed('n') },
+    ),
+    [],
+    [/--host n docker swarm leave --force && belt swarm promote m3$/],
+  ],
+  [
     'managers behind one NAT are not mistaken for each other',
     duringPromotion({ state: 'ready', connectsFrom: '10.0.0.9' }, { state: 'down' }),
     [],
