@@ -194,10 +194,11 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       const commands = await until('Docker has settled, or belt prints the repair', 3 * MINUTES, async () => {
         const { stderr } = await session.tried('swarm status');
         return /To repair both, run: (.+)/.exec(stderr)?.[1].split(' && ') ?? ((await hasDockerSettled()) && []);
-      }).finally(async () => {
+      }).catch(async (error) => {
         const format = '{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{json .Status}} {{json .ManagerStatus}}';
         console.log(await session.on('mg0', `docker node inspect -f '${format}' $(docker node ls -q) 2>&1 || :`));
         console.log(await session.on('node1', PRINT_SUBJECT));
+        throw error;
       });
       for (const command of commands) await belt(command.replace(/^belt /, ''));
     }
