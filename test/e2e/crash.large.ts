@@ -189,10 +189,11 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       return subject.includes(dockerId) && subject.includes(`swarm-${Role}`) && nodes.every(isInRole);
     }
 
-    /** During the election, Docker may mistake node1 for another manager. Runs the repair that belt then prints. */
-    async function repairDisplacedManager() {
+    /** In an election, Docker may mistake node1 for a manager, or keep it in Raft. Runs the repair that belt prints. */
+    async function repairAfterElection() {
       const commands = await until('Docker has settled, or belt prints the repair', 3 * MINUTES, async () => {
         const { stderr } = await session.tried('swarm status');
+        if (stderr.includes('Docker still counts worker node1')) return 'leftover member';
         return /To repair both, run: (.+)/.exec(stderr)?.[1].split(' && ') ?? ((await hasDockerSettled()) && []);
       }).catch(async (error) => {
         const format = '{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{json .Status}} {{json .ManagerStatus}}';
@@ -200,6 +201,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         console.log(await session.on('node1', PRINT_SUBJECT));
         throw error;
       });
+      if (commands === 'leftover member') return repairLeftoverMember();
       for (const command of commands) await belt(command.replace(/^belt /, ''));
     }
 
@@ -229,7 +231,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
             ? ((await session.dockerNodes('mg0')).find((row) => / Leader$/.test(row))?.split(' ')[0] ?? '')
             : ((await session.nodes()).find((node) => node.managerStatus === 'leader')?.name ?? '');
         // node1 may be the leader, and its engine stops answering about nodes as soon as it is demoted.
-        await killedDuring(line, leader, victim, `${roleIs(role)} || ${MOMENT.worksOnly}`, repairDisplacedManager);
+        await killedDuring(line, leader, victim, `${roleIs(role)} || ${MOMENT.worksOnly}`, repairAfterElection);
         await agreed(managers, workers);
       }
     });
@@ -267,7 +269,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         (await session.tried('swarm status')).stderr.includes(`Docker mistakes node1 for ${manager}`),
       );
 
-      await repairDisplacedManager();
+      await repairAfterElection();
       if (role === 'manager') {
         await agreed([...MANAGERS, 'node1'], []);
         await belt('swarm demote node1');
