@@ -157,7 +157,7 @@ export function images(cluster) {
       'mkdir -p /var/lib/docker/store; mountpoint -q /var/lib/containerd || mount --bind /var/lib/docker/store /var/lib/containerd';
     await cluster.inside(
       'node2',
-      `systemctl stop docker.socket docker containerd; mv /usr/sbin/dockerd.new /usr/sbin/dockerd; echo '${config}' >/etc/docker/daemon.json; ${store}; systemctl start docker`,
+      `systemctl stop docker.socket docker containerd; mv /usr/sbin/dockerd.new /usr/sbin/dockerd; echo '${config}' >/etc/docker/daemon.json; ${store}; systemctl start docker || { journalctl -n 40 -o cat -u docker -u containerd >&2; exit 1; }`,
     );
     expect(await cluster.inside('node2', 'docker info')).toContain('io.containerd.snapshotter');
     await eventually('node2 is back', async () =>
