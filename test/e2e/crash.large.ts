@@ -152,6 +152,24 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
     }
   });
 
+  test('a node joins while the engine of the agents’ leader is cut off from Docker’s quorum', async () => {
+    const leader = async () => (await session.nodes()).find(({ managerStatus }) => managerStatus === 'leader')?.name;
+    const cutOff = await leader();
+    const rule = '-p tcp --dport 2377 -j REJECT --reject-with tcp-reset';
+    await session.on(cutOff, `iptables -I INPUT ${rule} && iptables -I OUTPUT ${rule}`);
+    try {
+      await until('another manager leads', 2 * MINUTES, async () => ((await leader()) ?? cutOff) !== cutOff);
+      await belt('swarm join mg0 node1');
+      expect((await session.tried('swarm status')).stderr).not.toContain('belt swarm rebuild');
+    } finally {
+      await session.on(cutOff, `iptables -D INPUT ${rule} && iptables -D OUTPUT ${rule}`);
+    }
+
+    await agreed(MANAGERS, ['node1']);
+    await belt('swarm leave --yes node1');
+    await agreed(MANAGERS, []);
+  });
+
   describe('a change of role', () => {
     beforeAll(() => belt('swarm join mg0 node1'), 2 * MINUTES);
     afterAll(() => belt('swarm leave --yes node1'), 2 * MINUTES);
@@ -197,7 +215,9 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         return /To repair both, run: (.+)/.exec(stderr)?.[1].split(' && ') ?? ((await hasDockerSettled()) && []);
       }).catch(async (error) => {
         const format = '{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{json .Status}} {{json .ManagerStatus}}';
-        console.log(await session.on('mg0', `docker node inspect -f '${format}' $(docker node ls -q) 2>&1 || :`));
+        for (const name of MANAGERS)
+          console.log(await session.on(name, `docker node inspect -f '${format}' $(docker node ls -q) 2>&1 || :`));
+        console.log((await session.tried('swarm status')).stderr);
         console.log(await session.on('node1', PRINT_SUBJECT));
         throw error;
       });

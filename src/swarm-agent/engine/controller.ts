@@ -21,6 +21,7 @@ import { EngineClaims } from './claims.ts';
 import { stepAsideIfMistakenFor, transferLeadership } from './transfer-leadership.ts';
 import { type ReportOrigin, JoinQueue } from './join-queue.ts';
 import { EngineList } from './list.ts';
+import { DOCKER_DECIDES_MS } from './quorum-watch.ts';
 import { type EngineAction, type BeltNode, decide, mayDemote, pendingPromotions } from './reconcile.ts';
 import { type OwnEngine, Reform } from './reform.ts';
 import { AGREED_SETTING, agreeOn, allAgreed, hasEngine } from '../store/engine-settings.ts';
@@ -57,6 +58,8 @@ const freshId = (): string => randomBytes(16).toString('hex');
 export class EngineController {
   readonly #options: EngineControllerOptions;
   readonly #reports = new Map<string, EngineReport>();
+  /** When each report arrived, monotonic ms. */
+  readonly #receivedAt = new WeakMap<EngineReport, number>();
   readonly list: EngineList;
   readonly #record: SwarmRecorder;
   readonly #reform: Reform;
@@ -109,6 +112,7 @@ export class EngineController {
     const node = group.state.tables.nodes.get(id);
     if (node === undefined) throw new BeltError('unknown_machine', 'The caller is not a node of this cluster');
     remember(this.#reports, id, report, group.state.tables.nodes);
+    this.#receivedAt.set(report, this.#options.clock.monotonic());
     if (report.swarm === 'inactive' && !(await this.#joins.mayJoin(id, passedOnBy === undefined))) return WAIT;
     if (report.swarm !== 'inactive') this.#joins.joined(id);
     // It never comes back as the node that it was; of a swarm without a leader its disk may hold all that is left.
@@ -342,10 +346,27 @@ export class EngineController {
     const info = await engine.info(within(CALL_MS, signal));
     // Made by hand since: what it lists says nothing of the nodes of ours.
     const other = info?.swarmId != null && info.swarmId !== group.state.tables.swarm?.swarmId;
-    if (info?.isManager === true && !other) return false;
+    if (info?.isManager === true && !other) return info.swarmId === null && this.#leaveIfCutOff();
     if (await this.#leaveTo(({ tokens }) => tokens?.swarmId === group.state.tables.swarm?.swarmId)) return true;
     if (!other) return false;
     throw new BeltError('engine', `Docker Engine is a manager of a different swarm (${info.swarmId})`);
+  }
+
+  /**
+   * Transfers leadership if Docker has a quorum without this engine. An early report is no proof of that, because a
+   * leader that has lost its quorum still answers for a while.
+   */
+  async #leaveIfCutOff(): Promise<boolean> {
+    if (this.#unseenSince === null) return false;
+    const decidedAt = this.#unseenSince + DOCKER_DECIDES_MS;
+    const { swarm } = this.#options.group.state.tables;
+
+    const hasLeft = await this.#leaveTo((report, node) => {
+      const readsSwarm = report.tokens?.swarmId === swarm?.swarmId && report.dockerId === node.dockerId;
+      return readsSwarm && (this.#receivedAt.get(report) ?? 0) >= decidedAt;
+    });
+    if (hasLeft) this.#unseenSince = null;
+    return hasLeft;
   }
 
   /** Only an engine that managed the swarm can go on alone: where this one is new to it, another leads the rebuild. */

@@ -463,6 +463,42 @@ describe('afterwards', () => {
     expect(cluster.leader).toBe('m2');
   });
 
+  describe('a leader whose engine has no Docker leader', () => {
+    async function cutOff(...names) {
+      for (const engine of names.map((name) => cluster.engines.get(name))) {
+        const info = { ...(await engine.info()), swarmId: null };
+        engine.info = async () => info;
+        engine.nodes = () => Promise.reject(new Error('The swarm does not have a leader'));
+        engine.tokens = engine.nodes;
+      }
+    }
+
+    test('transfers leadership, so that a node can join', async () => {
+      await cutOff('m0');
+      cluster.add('w2', 'worker');
+      await cluster.run(60_000);
+      expect(cluster.leader).not.toBe('m0');
+      expect(cluster.shown().w2).toBe('worker/-/active');
+    });
+
+    test('skips a manager whose engine has taken its ID', async () => {
+      const info = await cluster.engines.get('m0').info();
+      cluster.engines.get('m1').info = async () => info;
+      await cutOff('m0');
+      await cluster.run(60_000);
+      expect(cluster.leader).toBe('m2');
+    });
+
+    test('stays and suggests a rebuild if the others notice the lost quorum later', async () => {
+      await cutOff('m0');
+      await cluster.run(20_000);
+      await cutOff('m1', 'm2');
+      await cluster.run(60_000);
+      expect(cluster.leader).toBe('m0');
+      expect(warningsOf(cluster).join()).toContain('belt swarm rebuild');
+    });
+  });
+
   describe('a worker that dies during its promotion', () => {
     beforeEach(async () => {
       cluster.world.slowness = 5;
