@@ -94,8 +94,10 @@ complain() {
 
 # engine_error UNIT: prints why the engine stopped. It may log routine messages after the error, while it shuts down.
 engine_error() {
+  stack_trace='^([[:space:]]|$|goroutine |created by |panic: \(|[^ ]+\(.*\)$)'
   timeout 10 journalctl --sync >/dev/null 2>&1 || :
-  journalctl -q "_SYSTEMD_UNIT=$1" -n 30 -o cat 2>/dev/null | grep -vE ' level=(debug|info|warning) ' | tail -n 1
+  journalctl -q "_SYSTEMD_UNIT=$1" -n 100 -o cat 2>/dev/null | grep -vE ' level=(debug|info|warning) ' |
+    grep -vE "$stack_trace" | tail -n 1
 }
 
 stop_agent() {

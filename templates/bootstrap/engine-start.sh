@@ -9,7 +9,11 @@ fail_engine() {
 }
 # With Docker's SysV script, a needless enable reloads systemd several times.
 [ "$(systemctl is-enabled "$unit" 2>/dev/null)" = enabled ] || systemctl enable -q "$unit" >/dev/null 2>&1 || :
-systemctl start "$unit" 2>/dev/null || fail_engine
+if ! systemctl start "$unit" 2>/dev/null; then
+  # After repeated crashes, systemd refuses to start the unit for a minute.
+  systemctl reset-failed "$unit" docker.socket >/dev/null 2>&1 || :
+  systemctl start "$unit" 2>/dev/null || fail_engine
+fi
 tries=0
 until [ -S "$R/var/run/docker.sock" ] && systemctl -q is-active "$unit"; do
   tries=$((tries + 1))

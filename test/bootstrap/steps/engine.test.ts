@@ -212,6 +212,31 @@ describe('apt', () => {
   });
 });
 
+test('starts an engine that has reached systemd’s start limit', async () => {
+  const { messages, errors } = await install(
+    { systemctl: 'case "$1" in reset-failed) : >"$0.reset" ;; start) [ -e "$0.reset" ] ;; esac' },
+    ['engine /usr/bin/dockerd', ...unit('docker.service', 'loaded', 'failed', 'enabled')],
+  );
+  expect(errors).toBe('');
+  expect(messages).not.toContain('failed engine 1');
+});
+
+test('reports the cause of a panic, and not its stack trace', async () => {
+  const cause = 'time=1 level=panic msg="state.commit 0 is out of range [69, 69]"';
+  const trace = [
+    'panic: (*logrus.Entry) 0xc0003bea10',
+    'goroutine 301 [running]:',
+    'github.com/sirupsen/logrus.(*Entry).log(0xc0003be9a0, 0x0, {0xc001, 0x38})',
+    'created by github.com/moby/swarmkit/v2/node.(*Node).runManager in goroutine 270',
+    '\tgithub.com/moby/swarmkit/v2/node/node.go:1035 +0x533',
+  ];
+  const { errors } = await install(
+    { systemctl: 'case "$*" in start*) exit 1 ;; esac', journalctl: `echo '${[cause, ...trace].join('\n')}'` },
+    ['engine /usr/bin/dockerd', ...unit('docker.service', 'loaded', 'failed', 'enabled')],
+  );
+  expect(errors).toBe(`docker.service failed to start\n${cause}`);
+});
+
 test('reports the engine’s last error when it fails to start', async () => {
   const { messages, errors } = await install(
     {
