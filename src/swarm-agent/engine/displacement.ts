@@ -14,6 +14,9 @@ export interface ListedNode {
   readonly engine: EngineNode;
 }
 
+/** Replaces `docker swarm leave --force`, because an engine that has crashed as another member may never start again. */
+const DISCARD_STATE = '$(command -v sudo) sh -ec "systemctl stop docker.socket docker; rm -r /var/lib/docker/swarm"';
+
 /** The newcomer runs as the manager's Raft member, and the manager is cut off. Removing the member frees both. */
 function hasRaftMemberOf(manager: EngineNode, newcomer: EngineNode): boolean {
   const isMemberUp = manager.reachability === 'reachable' || manager.reachability === 'leader';
@@ -38,7 +41,7 @@ function crashesAs(manager: EngineNode, newcomer: EngineNode): boolean {
 function describe({ name, engine }: ListedNode, newcomer: ListedNode): string | undefined {
   const managers = newcomer.role === 'manager' ? `${name} ${newcomer.name}` : name;
   if (hasNodeIdOf(engine, newcomer.engine) || crashesAs(engine, newcomer.engine))
-    return `Docker mistakes ${newcomer.name} for ${name}. To repair both, run: belt swarm demote ${name} && belt bootstrap ${newcomer.name} && belt --host ${newcomer.name} docker swarm leave --force && belt swarm promote ${managers}`;
+    return `Docker mistakes ${newcomer.name} for ${name}. Adjust the path if Docker has another data-root. To repair both, run: belt swarm demote ${name} && belt exec ${newcomer.name} -- '${DISCARD_STATE}' && belt bootstrap ${newcomer.name} && belt swarm promote ${managers}`;
   if (hasRaftMemberOf(engine, newcomer.engine))
     return `Docker gave the place of ${name} in its quorum to a new manager. To repair both, run: belt swarm demote ${name} && belt swarm promote ${name}`;
   return undefined;
