@@ -266,9 +266,13 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
     }
 
     test('a node that goes down during its promotion is demoted, and returns as a worker', async () => {
+      const dockerId = async () => (await session.nodes()).find(({ name }) => name === 'node1').dockerId;
+      const before = await dockerId();
       await interruptPromotion();
       await belt('swarm demote node1');
       await session.on('node1', 'systemctl start docker');
+      // The engine can be ready under its old ID for a moment, before its agent makes it leave.
+      await until('node1 has joined again', 2 * MINUTES, async () => ((await dockerId()) ?? before) !== before);
       await agreed(MANAGERS, ['node1']);
     });
 
