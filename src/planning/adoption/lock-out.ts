@@ -6,7 +6,8 @@ export interface Exposure {
   /** Machines that did not get the new SSH key. */
   readonly absent: readonly string[];
   readonly hasEngines: boolean;
-  readonly hasAutolock: boolean;
+  /** Null if unknown, because Docker reports it only with a quorum. */
+  readonly hasAutolock: boolean | null;
   readonly hasController: boolean;
   readonly hasBackups: boolean;
   /** Whether belt has found the lost folder's SSH key among the authorized ones. */
@@ -38,6 +39,8 @@ export function lockOutSteps(exposure: Exposure): LockOutStep[] {
   add("Replace belt's CA and join tokens. Every node must be running.", cmd`belt certs rotate`);
   if (exposure.hasEngines) add("Replace Docker's CA and join tokens.", cmd`belt docker swarm ca --rotate --quiet`);
   if (exposure.hasAutolock) add("Replace Docker's unlock key.", cmd`belt docker swarm unlock-key --rotate`);
+  if (exposure.hasEngines && exposure.hasAutolock === null)
+    add('Docker did not report whether autolock is enabled. If it is, run belt docker swarm unlock-key --rotate.');
   add('Revoke open invitations, and remove unknown nodes.', cmd`belt swarm invitations`, cmd`belt swarm nodes`);
 
   if (exposure.hasController)

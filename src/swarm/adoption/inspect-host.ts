@@ -23,6 +23,8 @@ const Info = v.object({
     RemoteManagers: v.nullish(v.array(v.object({ Addr: text })), []),
     Cluster: v.nullish(
       v.object({
+        /** Empty without a quorum. The other fields then have default values. */
+        ID: v.optional(text),
         DataPathPort: v.optional(v.number(), 0),
         Spec: v.optional(v.object({ EncryptionConfig: v.optional(v.object({ AutoLockManagers: v.boolean() })) })),
       }),

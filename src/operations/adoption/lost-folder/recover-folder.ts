@@ -115,10 +115,11 @@ export async function recoverFolder(base: Workspace, recovery: FolderRecovery): 
   await runPlan(base, { steps, actions, managers: null, journal: 'caller', withoutLease: true });
 
   const ws = base.with({ cluster });
+  const docker = facts.swarm?.Cluster;
   const lockOut = lockOutSteps({
     absent: skipped.map(({ name }) => name),
     hasEngines: records.nodes.some(({ engine }) => engine === 'docker'),
-    hasAutolock: facts.swarm?.Cluster?.Spec?.EncryptionConfig?.AutoLockManagers === true,
+    hasAutolock: docker?.ID ? docker.Spec?.EncryptionConfig?.AutoLockManagers === true : null,
     hasController: ws.cluster().state.hasController === true,
     hasBackups: (await readClusterKey(ws)).exists,
     knowsSshKey: manager.sshKeys.some((key) => key !== ownSshKey(ws)),
