@@ -7,8 +7,8 @@ export default defineConfig({
     include: ['test/lab/openstack/*.e2e.ts'],
     pool: 'forks',
     fileParallelism: false,
-    // The number of `room` projects in `seed.py`.
-    maxConcurrency: 4,
+    // One case for each of Nova's workers. With more, a list can queue for so long that the region counts as down.
+    maxConcurrency: 2,
     testTimeout: 400_000,
     hookTimeout: 400_000,
     retry: 0,
