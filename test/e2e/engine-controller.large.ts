@@ -253,7 +253,12 @@ describe.skipIf(skipReason !== null)('five engines over three datacenters', () =
       async () =>
         (await list()).filter((node) => node.state === 'ready').length === 3 &&
         (await list()).filter((node) => node.reachability !== null).length === 1,
-    );
+    ).catch(async (error) => {
+      console.log(await list().catch(String), desk.warnings());
+      for (const name of ['m1', 'w0', 'w1'])
+        console.log((await sh('docker', ['exec', machine(name).id, 'journalctl', '-u', 'docker', '-n', '100'])).stdout);
+      throw error;
+    });
     console.log(`rebuilt in ${Date.now() - started} ms`);
     expect(saved).toEqual(['m1']);
     await driver.power([machine('m0').id], 'start', short(30_000));
