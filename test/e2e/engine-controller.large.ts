@@ -3,7 +3,7 @@
  * cluster plane is a state in memory. What swarmkit really does with roles, quorum and a forced new cluster is what the
  * fakes of the unit tests must not be trusted with.
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -17,6 +17,7 @@ import { EngineController } from '../../src/swarm-agent/engine/controller.ts';
 import { dockerEngine } from '../../src/swarm-agent/engine/docker.ts';
 import type { Engine, EngineNode } from '../../src/swarm-agent/engine/engine.ts';
 import { EngineFollower } from '../../src/swarm-agent/engine/follower.ts';
+import { redirectToManager } from '../../src/swarm-agent/engine/manager-redirect.ts';
 import { systemClock } from '../../src/concurrency/clock.ts';
 import { type Change, command } from '../../src/swarm-agent/store/commands.ts';
 import { createSealer } from '../../src/swarm-agent/store/sealer.ts';
@@ -205,6 +206,10 @@ describe.skipIf(skipReason !== null)('five engines over three datacenters', () =
     expect((await list()).find((node) => node.hostname === 'm2')).toMatchObject({ role: 'worker', reachability: null });
     write({ type: 'node.role', node: idOf('m2'), role: 'worker' });
     await settle('agreed', 20_000, async () => !(await desk.work(new AbortController().signal)));
+    // An engine can miss a promotion that arrives while it renews its certificate for the demotion.
+    await until('m2 has a worker certificate', 60_000, async () =>
+      new X509Certificate((await engines.get('m2').prove('')).certificate).subject.includes('swarm-worker'),
+    );
     write({ type: 'node.role', node: idOf('m2'), role: 'manager' });
     await settle(
       'm2 is a manager',
@@ -245,6 +250,13 @@ describe.skipIf(skipReason !== null)('five engines over three datacenters', () =
       ),
     );
     const started = Date.now();
+    // The workers' agents do this in a rebuild. Without it, an engine tries the dead managers at random.
+    for (const name of ['w0', 'w1'])
+      await redirectToManager(machine('m1').publicIpv4, async (program, args, input) => {
+        const result = await sh('docker', ['exec', '-i', machine(name).id, program, ...args], { input });
+        expect(result.code, result.stderr).toBe(0);
+        return result.stdout;
+      });
     epoch = 1;
     write({ type: 'node.remove', node: idOf('m2') });
     await settle(
