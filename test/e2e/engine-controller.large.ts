@@ -3,7 +3,7 @@
  * cluster plane is a state in memory. What swarmkit really does with roles, quorum and a forced new cluster is what the
  * fakes of the unit tests must not be trusted with.
  */
-import { randomBytes, X509Certificate } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -20,6 +20,7 @@ import { EngineFollower } from '../../src/swarm-agent/engine/follower.ts';
 import { redirectToManager } from '../../src/swarm-agent/engine/manager-redirect.ts';
 import { systemClock } from '../../src/concurrency/clock.ts';
 import { type Change, command } from '../../src/swarm-agent/store/commands.ts';
+import { changeRole } from '../../src/swarm-agent/store/engine-settings.ts';
 import { createSealer } from '../../src/swarm-agent/store/sealer.ts';
 import { ReplicatedState } from '../../src/swarm-agent/store/state.ts';
 import { installEngines, Sockets } from './engines.ts';
@@ -204,13 +205,9 @@ describe.skipIf(skipReason !== null)('five engines over three datacenters', () =
     await desk.stepDown(idOf('m2'), { force: false, signal: short(60_000) });
     console.log(`stepped down in ${Date.now() - started} ms`);
     expect((await list()).find((node) => node.hostname === 'm2')).toMatchObject({ role: 'worker', reachability: null });
-    write({ type: 'node.role', node: idOf('m2'), role: 'worker' });
+    write({ type: 'all', changes: changeRole(state, state.node(idOf('m2')), 'worker') });
     await settle('agreed', 20_000, async () => !(await desk.work(new AbortController().signal)));
-    // An engine can miss a promotion that arrives while it renews its certificate for the demotion.
-    await until('m2 has a worker certificate', 60_000, async () =>
-      new X509Certificate((await engines.get('m2').prove('')).certificate).subject.includes('swarm-worker'),
-    );
-    write({ type: 'node.role', node: idOf('m2'), role: 'manager' });
+    write({ type: 'all', changes: changeRole(state, state.node(idOf('m2')), 'manager') });
     await settle(
       'm2 is a manager',
       60_000,
