@@ -118,7 +118,9 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     'reports a new manager that connects under the node ID of another',
     duringPromotion({ state: 'ready', hostname: 'n', connectsFrom: '10.0.0.9' }, { state: 'down' }),
     [],
-    [/demote m3 && belt exec n -- '.*docker\/swarm"' && belt bootstrap n && belt swarm promote m3 n$/],
+    [
+      /demote m3 && belt exec n -- '\$\(command -v sudo\) sh -ec "systemctl stop docker.socket docker; rm -r \/var\/lib\/docker\/swarm"' && belt bootstrap n && belt swarm promote m3 n$/,
+    ],
   ],
   [
     'reports a new manager that crashes as the Raft member of another',
@@ -138,7 +140,7 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
       { ...threeAgreed, 'b-n': agreed('n') },
     ),
     [],
-    [/belt bootstrap n && belt swarm promote m3$/],
+    [/belt exec n -- .* rm -r \/var\/lib\/docker\/swarm"' && belt bootstrap n && belt swarm promote m3$/],
   ],
   [
     'managers behind one NAT are not mistaken for each other',
