@@ -12,6 +12,12 @@ export function rackServer(world, name) {
   return Object.assign(world.machines.at(-1), { isServer: true, hasKey: false });
 }
 
+/** Without a quorum, a manager reports an empty ID and default settings. */
+function clusterInfo(world) {
+  const hasQuorum = world.leader && !world.state.lacksDockerQuorum;
+  return { ID: hasQuorum ? 'swarm' : '', Spec: { EncryptionConfig: { AutoLockManagers: false } } };
+}
+
 export function inspectHost(world, machine) {
   const manages = nodeOn(world, machine)?.role === 'manager';
   const Swarm = {
@@ -19,6 +25,7 @@ export function inspectHost(world, machine) {
     NodeAddr: machine.listed.privateIpv4,
     LocalNodeState: machine.dockerId ? 'active' : 'inactive',
     ControlAvailable: manages,
+    Cluster: manages ? clusterInfo(world) : undefined,
   };
   const facts = {
     hostname: machine.name,
