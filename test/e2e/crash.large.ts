@@ -222,7 +222,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         throw error;
       });
       if (commands === 'leftover member') return repairLeftoverMember();
-      for (const command of commands) await belt(command.replace(/^belt /, ''));
+      for (const command of commands) await belt(`${command.replace(/^belt /, '')} --yes`);
     }
 
     test.each([

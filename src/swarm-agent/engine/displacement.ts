@@ -14,9 +14,6 @@ export interface ListedNode {
   readonly engine: EngineNode;
 }
 
-/** Replaces `docker swarm leave --force`, because an engine that has crashed as another member may never start again. */
-const DISCARD_STATE = '$(command -v sudo) sh -ec "systemctl stop docker.socket docker; rm -r /var/lib/docker/swarm"';
-
 /** The newcomer runs as the manager's Raft member, and the manager is cut off. Removing the member frees both. */
 function hasRaftMemberOf(manager: EngineNode, newcomer: EngineNode): boolean {
   const isMemberUp = manager.reachability === 'reachable' || manager.reachability === 'leader';
@@ -39,9 +36,8 @@ function crashesAs(manager: EngineNode, newcomer: EngineNode): boolean {
 }
 
 function describe({ name, engine }: ListedNode, newcomer: ListedNode): string | undefined {
-  const managers = newcomer.role === 'manager' ? `${name} ${newcomer.name}` : name;
   if (hasNodeIdOf(engine, newcomer.engine) || crashesAs(engine, newcomer.engine))
-    return `Docker mistakes ${newcomer.name} for ${name}. Adjust the path if Docker has another data-root. To repair both, run: belt swarm demote ${name} && belt exec ${newcomer.name} -- '${DISCARD_STATE}' && belt bootstrap ${newcomer.name} && belt swarm promote ${managers}`;
+    return `Docker mistakes ${newcomer.name} for ${name}. To repair both, run: belt swarm demote ${name} && belt swarm replace ${newcomer.name} ${newcomer.name} && belt swarm promote ${name}`;
   if (hasRaftMemberOf(engine, newcomer.engine))
     return `Docker gave the place of ${name} in its quorum to a new manager. To repair both, run: belt swarm demote ${name} && belt swarm promote ${name}`;
   return undefined;

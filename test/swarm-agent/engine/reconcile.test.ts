@@ -118,9 +118,7 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     'reports a new manager that connects under the node ID of another',
     duringPromotion({ state: 'ready', hostname: 'n', connectsFrom: '10.0.0.9' }, { state: 'down' }),
     [],
-    [
-      /demote m3 && belt exec n -- '\$\(command -v sudo\) sh -ec "systemctl stop docker.socket docker; rm -r \/var\/lib\/docker\/swarm"' && belt bootstrap n && belt swarm promote m3 n$/,
-    ],
+    [/demote m3 && belt swarm replace n n && belt swarm promote m3$/],
   ],
   [
     'reports a new manager that crashes as the Raft member of another',
@@ -129,7 +127,7 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     [/^Docker mistakes n for m3/],
   ],
   [
-    "the repair of a demoted node with a manager's ID leaves it a worker",
+    "reports a demoted node that has a manager's ID",
     view(
       [...threeBelts, belt('n')],
       [
@@ -140,7 +138,7 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
       { ...threeAgreed, 'b-n': agreed('n') },
     ),
     [],
-    [/belt exec n -- .* rm -r \/var\/lib\/docker\/swarm"' && belt bootstrap n && belt swarm promote m3$/],
+    [/demote m3 && belt swarm replace n n && belt swarm promote m3$/],
   ],
   [
     'managers behind one NAT are not mistaken for each other',
