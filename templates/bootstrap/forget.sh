@@ -12,6 +12,7 @@ if [ -z "$R" ] && [ -e "$data/swarm/docker-state.json" ]; then
   for unit in docker.service snap.docker.dockerd.service; do if systemctl -q is-active "$unit"; then running=$unit; fi; done
   [ -z "$running" ] || systemctl stop docker.socket "$running" 2>/dev/null || systemctl stop "$running"
   rm -rf "$data/swarm" "$data/engine-id"
+  [ -z "$running" ] || systemctl reset-failed "$running" 2>/dev/null || :
   [ -z "$running" ] || systemctl start "$running"
 fi
 finish

@@ -105,6 +105,8 @@ copy_paused() {
 }
 
 if [ -n "$BELT_COLD" ] && ! has_autolock "$swarm"; then
+  # systemd allows Docker three starts a minute. At that limit, it would leave Docker stopped.
+  systemctl reset-failed docker.service docker.socket 2>/dev/null 9>&-
   begun=$(date +%s%N)
   # The watchdog restarts the daemon even if this shell, which holds the lock, is killed.
   setsid sh -c 'exec 8<"$1"; flock -w 300 8; systemctl start docker.socket docker' start "$swarm" >/dev/null 2>&1 </dev/null 9>&- &

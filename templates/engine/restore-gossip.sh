@@ -20,6 +20,7 @@ case $(swarm_info '{{.Swarm.Cluster.ID}} {{.Swarm.Cluster.Spec.EncryptionConfig.
   ?*' true') fail 'Docker requires a restart, and then docker swarm unlock' ;;
   *) fail 'Docker has no leader. Do not restart it until its quorum is back' ;;
 esac
+systemctl reset-failed docker.service docker.socket 2>/dev/null
 systemctl restart docker || exit 1
 await_gossip 120 || fail 'Docker does not listen on port 7946 after a restart'
 # A new leader lists nodes as Unknown until they reconnect, and their tasks would be reported as unhealthy.

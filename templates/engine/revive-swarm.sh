@@ -15,6 +15,7 @@ if [ ! -d "$saved" ]; then
   touch "$swarm/belt-late"
   mv "$swarm" "$saved"
 fi
+systemctl reset-failed docker.service docker.socket 2>/dev/null
 systemctl start docker || fail 'Docker failed to start without Swarm state'
 rm -rf "$swarm"
 mv "$saved" "$swarm"

@@ -42,6 +42,8 @@ with_dnf() {
 }
 daemon() { systemctl show -p MainPID --value docker 2>/dev/null; }
 before=$(daemon)
+# A package may restart Docker too, and systemd allows it three starts a minute.
+systemctl reset-failed docker.service docker.socket 2>/dev/null
 if command -v apt-get >/dev/null 2>&1; then with_apt; else with_dnf; fi
 # Debian's and Ubuntu's packages do not restart the daemon, and a new revision reports the same version as the old one.
 case $(daemon) in "$before" | 0) systemctl restart docker ;; esac

@@ -66,6 +66,7 @@ describe('with apt', () => {
   test('a daemon that its package has restarted is not restarted again', async () => {
     const calls = await debian({ offered: '26.1.5+dfsg1-10', systemctl: 'echo $$' }).upgrade();
     expect(calls).not.toContain('systemctl restart');
+    expect(calls).toMatch(/^systemctl reset-failed docker\.service [\s\S]* install --no-install-recommends /m);
   });
 
   test('--engine and --os both patch runc', async () => {

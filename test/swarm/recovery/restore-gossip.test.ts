@@ -3,13 +3,16 @@ import { expect, test } from 'vitest';
 
 import { renderShell } from '../../../src/files/template.ts';
 
-/** Runs the script on a manager whose gossip port stays closed until Docker restarts. */
+/** Runs the script on a manager whose gossip port stays closed until Docker restarts, at systemd's start limit. */
 function repair(cluster) {
   const machine = `
     timeout() { shift; "$@"; }
     sleep() { :; }
     grep() { [ -n "$restarted" ]; }
-    systemctl() { restarted=yes; echo "systemctl $*"; }
+    systemctl() {
+      if [ "$1" = reset-failed ]; then may_start=yes; return; fi
+      [ -n "$may_start" ] && restarted=yes && echo "systemctl $*"
+    }
     docker() {
       case $* in
         *ControlAvailable*) echo true ;;

@@ -181,7 +181,7 @@ describe('a copy', () => {
     stub('systemctl', `[ "$1" = show ] && echo ${daemon.pid} || echo "$*" >>"$ROOT/units"`);
     await checkFolder((await copySwarm(connection, MACHINE, { cold: true, signal: SIGNAL })).folder, 'copy');
     const units = (): string => readFileSync(path.join(root, 'units'), 'utf8');
-    expect(units()).toMatch(/^stop docker.socket docker\nstart docker.socket docker\n/);
+    expect(units()).toMatch(/^reset-failed docker.service .*\nstop docker.socket docker\nstart docker.socket docker\n/);
 
     // The engine is started again even if the script is killed while the engine is stopped.
     rmSync(path.join(root, 'units'));
@@ -319,6 +319,15 @@ describe('an engine whose certificate expired while it was off', () => {
     await recoverExpiredSwarm(connection, MACHINE, SIGNAL);
     expect(output()).toEqual(['start', init]);
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
+  });
+
+  test("recovers at systemd's start limit", async () => {
+    stubExpiredEngine();
+    renameSync(path.join(root, 'bin/systemctl'), path.join(root, 'bin/unlimited'));
+    stub('systemctl', 'case $1 in reset-failed) : >"$0.reset" ;; start) [ -e "$0.reset" ] && unlimited "$@" ;; esac');
+
+    await recoverExpiredSwarm(connection, MACHINE, SIGNAL);
+    expect(output()).toEqual(['start', init]);
   });
 
   test.each(['mv', 'rm'])('recovers after an attempt that was killed during %s', async (program) => {
