@@ -1,6 +1,7 @@
 # Takes a point-in-time copy of Docker's swarm directory. The daemon is frozen meanwhile, and containers keep running.
 # For a directory that is too large for that, BELT_COLD stops the daemon instead, which stops its containers.
-# A daemon with autolock is never stopped, because it would restart locked.
+# A daemon with autolock is never stopped, because it would restart locked. Neither is one without a quorum, because it
+# would not start its tasks again.
 # Prints `frozen MILLISECONDS open|locked`, then the directory as a base64-encoded .tar.gz.
 info=$(timeout 5 docker info --format '{{.Swarm.NodeID}} {{.DockerRootDir}}' 2>/dev/null)
 self=${info%% *}
@@ -104,7 +105,7 @@ copy_paused() {
   fi
 }
 
-if [ -n "$BELT_COLD" ] && ! has_autolock "$swarm"; then
+if [ -n "$BELT_COLD" ] && [ -n "$written" ] && ! has_autolock "$swarm"; then
   # systemd allows Docker three starts a minute. At that limit, it would leave Docker stopped.
   systemctl reset-failed docker.service docker.socket 2>/dev/null 9>&-
   begun=$(date +%s%N)

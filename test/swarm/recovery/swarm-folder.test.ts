@@ -190,6 +190,15 @@ describe('a copy', () => {
     await expect.poll(units, { timeout: 60_000 }).toContain('start docker.socket docker');
   });
 
+  test('only pauses an engine that has lost its quorum, despite --cold', async () => {
+    renameSync(path.join(root, 'bin/docker'), path.join(root, 'bin/client'));
+    stub('docker', '[ "$1" != node ] && client "$@"');
+    stub('systemctl', `[ "$1" = show ] && echo ${daemon.pid} || echo "$*" >>"$ROOT/units"`);
+
+    await checkFolder((await copySwarm(connection, MACHINE, { cold: true, signal: SIGNAL })).folder, 'copy');
+    expect(existsSync(path.join(root, 'units'))).toBe(false);
+  });
+
   test('is refused if the engine is not a manager', async () => {
     rmSync(path.join(root, 'swarm/raft'), { recursive: true });
     await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toThrow('Docker is not a Swarm manager');
