@@ -125,6 +125,15 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
     await belt(line);
   }
 
+  test('a join waits for an agent that runs but does not listen yet', async () => {
+    const rule = 'INPUT -p tcp --dport 2378 -j REJECT --reject-with tcp-reset';
+    await session.on('node1', `iptables -I ${rule}; systemd-run -q --collect sh -c "sleep 5; iptables -D ${rule}"`);
+
+    await belt('swarm join mg0 node1');
+    await agreed(MANAGERS, ['node1']);
+    await belt('swarm leave --yes node1');
+  });
+
   test.each([
     ['dockerd', 'was asked to join', 'before it left', DOCKERD, MOMENT.asked, MOMENT.now],
     ['dockerd', 'has its certificate', 'when it left', DOCKERD, MOMENT.certified, MOMENT.out],

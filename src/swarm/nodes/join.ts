@@ -5,8 +5,17 @@ import { failed } from '../../machines/outcome.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
 import { hostOf } from '../../net/addresses.ts';
 import { ownAddress } from '../../planning/network/reach.ts';
-import { asBeltError, BeltError, isBeltError, type ErrorCode, type Outcome, cmd } from '../../errors.ts';
+import {
+  asBeltError,
+  BeltError,
+  CONNECT_FAILURE,
+  isBeltError,
+  type ErrorCode,
+  type Outcome,
+  cmd,
+} from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { together } from '../../concurrency/together.ts';
 import type { Report } from '../../machines/progress.ts';
@@ -44,6 +53,9 @@ interface JoinRequest {
  * joins one at a time.
  */
 const JOIN_MS = 60_000;
+
+/** How long a starting agent may refuse connections, and the interval between attempts, in ms. */
+const AGENT_START = { forMs: 10_000, everyMs: 500 } as const;
 
 /** Why machines got no agent, by their names. */
 type Failures = ReadonlyMap<string, BeltError>;
@@ -120,7 +132,7 @@ async function joinAgain(
   // A node that was taken out while it was off holds what is not believed: it forgets first, and is a machine again,
   // which only a new certificate lets in.
   for (const { name } of disbelieved) if (!listed.has(name)) await access.swarm.forget(name).catch(() => undefined);
-  await rounds.join(await mendAgents(access, rounds, silent, false, report));
+  await rounds.joinOnceListening(await mendAgents(access, rounds, silent, false, report));
   await rounds.join(await mendAgents(access, rounds, disbelieved, 'key', report));
 }
 
@@ -149,6 +161,20 @@ class Rounds {
       onDone: (_, more, failures) => this.#report({ done: done + more, failed: failed + failures }),
     });
     for (const outcome of outcomes) this.#outcomes.set(outcome.name, outcome);
+  }
+
+  /** Bootstrap leaves a running agent alone, even if systemd has just restarted it and its port is still closed. */
+  async joinOnceListening(machines: readonly Machine[]): Promise<void> {
+    let pending = machines;
+    const attempt = async (): Promise<void> => {
+      await this.join(pending);
+      pending = pending.filter(({ name }) => {
+        const outcome = this.outcomeOf(name);
+        return !outcome.ok && outcome.error.reason === CONNECT_FAILURE.refused;
+      });
+    };
+
+    await pollUntil(attempt, () => pending.length === 0, AGENT_START, this.#access.signal);
   }
 
   /** Why machines cannot be asked. */
