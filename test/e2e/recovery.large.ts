@@ -81,6 +81,18 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
     expect((await current.tried('swarm status')).stderr).not.toMatch(/engine|Docker|in the swarm/);
   });
 
+  test('rebuilds from a survivor whose Docker is stopped', async () => {
+    const before = await current.containers();
+    await current.on('mg0', 'systemctl stop docker.socket docker');
+    await current.belt(`rm --yes --force 'mg[1:${current.managers - 1}]'`);
+
+    await current.belt('swarm rebuild --create --yes');
+    await current.waitForAllNodes();
+    expect(await current.containers()).toEqual(expect.arrayContaining(before));
+    await current.belt('--host mg0 docker service update --detach --label-add rebuilt=yes web');
+    await current.waitForContainers(before.length);
+  });
+
   test('unfreezes the engine and retries the backup if agents are killed during a backup', async () => {
     await current.timed('a schedule with its first backup', () =>
       current.belt(`swarm backup --every 1h --keep 3 --to node:${mg}`),

@@ -1,13 +1,15 @@
 /** Reads Docker's Raft group for a rebuild. It can lose its quorum while belt's agents keep theirs. */
 import { within } from '../../concurrency/clock.ts';
+import { eachOf } from '../../concurrency/fan-out.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { BeltError, cmd, failureIn } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { readTemplate, renderShell } from '../../files/template.ts';
+import type { Report } from '../../machines/progress.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
 import type { EngineLog, EngineSourceInput } from '../../planning/recovery/engine-source.ts';
 import type { SwarmAccess } from '../client/access.ts';
-import type { EngineRequest } from '../client/engine-call.ts';
+import { ENGINE_STOPPED, type EngineRequest } from '../client/engine-call.ts';
 import { runScript } from '../client/machine-script.ts';
 import { rewriteNode } from '../nodes/docker-write.ts';
 import { readList } from '../stacks/read-stack.ts';
@@ -74,6 +76,28 @@ export async function controlEngine(access: SwarmAccess, name: string, verb: 'st
   const machine = access.swarm.machine(name);
   if (machine === undefined) return;
 
-  const request = { script: `systemctl ${verb} docker`, ms: TIMEOUT_MS.start, action: `${verb} Docker`, hint: '' };
+  // After repeated crashes, systemd refuses to start the unit for a minute.
+  const script = `systemctl reset-failed docker.service docker.socket 2>/dev/null; systemctl ${verb} docker`;
+  const request = { script, ms: TIMEOUT_MS.start, action: `${verb} Docker`, hint: '' };
   await runScript(access, machine, request).catch(failureIn);
+}
+
+/** Starts Docker on those of `managers` whose agents report that it is stopped. */
+export async function startStoppedEngines(
+  access: SwarmAccess,
+  managers: readonly string[],
+  report: Report,
+): Promise<void> {
+  const { swarm, signal } = access;
+  await eachOf(managers, async (name) => {
+    try {
+      await swarm.engineOn(swarm.endpoint(name), { method: 'GET', path: '/version' }, within(TIMEOUT_MS.probe, signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isBeltError(error) || error.reason !== ENGINE_STOPPED) return;
+
+      report({ note: `starting Docker on ${name}` });
+      await controlEngine(access, name, 'start');
+    }
+  });
 }

@@ -23,7 +23,7 @@ import { restoreGossip } from './restore-gossip.ts';
 import { recoverExpiredSwarm } from './swarm-folder.ts';
 import { confirmManagers } from '../nodes/docker-managers.ts';
 import { checkRebuiltEngine } from './rebuilt-engine.ts';
-import { readEngineLogs } from './docker-raft.ts';
+import { readEngineLogs, startStoppedEngines } from './docker-raft.ts';
 import { newestLog } from '../../planning/recovery/engine-source.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { hasEngines } from '../nodes/scale.ts';
@@ -88,6 +88,8 @@ export class RebuildWork {
     const address = machine === undefined ? swarm.endpoint(survivor).address : agentAddress(machine);
     return {
       rebuild: async () => {
+        const survivors = this.#plan.survivors.map((one) => one.machine);
+        if (!this.#plan.isDockerOnly) await startStoppedEngines(access, survivors, report);
         if (machine !== undefined) await reviveEngine(access, machine, this.#plan.survivors);
         this.#engineSource = await newestEngine(sight, this.#plan);
         // A follower may lack the agents' last writes.

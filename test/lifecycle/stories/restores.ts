@@ -293,6 +293,13 @@ export const QUORUM_STORIES = {
     ok('swarm rebuild'),
     ok('swarm rebuild --managers spare[1:2]'),
   ],
+  'a rebuild starts Docker on the survivor': [
+    start('db'),
+    setUp(QUORUM, { do: 'set-machine', node: 'mg2', set: { engineFault: 'stopped' } }),
+    ok('swarm rebuild --create'),
+    ok('swarm status', '!not running'),
+    HEALTHY,
+  ],
   'a restore brings back three managers': [start('db'), setUp(CREATE), lose(), ok(`${RESTORE} --create`), HEALTHY],
 };
 

@@ -32,6 +32,11 @@ const SCRIPTS = {
     manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin, world.state.controllerCrash),
 };
 
+function startDocker({ machine }) {
+  if (machine.engineFault === 'stopped') delete machine.engineFault;
+  return '';
+}
+
 /** The lines that rendering leaves as they are. */
 const fixedLines = memoize((name) =>
   readTemplate(name)
@@ -49,6 +54,8 @@ export const decodeScript = (command) =>
 export const findScript = memoize((command) => {
   const script = decodeScript(command);
   const name = Object.keys(SCRIPTS).find((one) => fixedLines(one).every((line) => script.includes(line)));
+  if (/; systemctl start docker\W*$/.test(script)) return { name: 'start docker', script, run: startDocker };
+
   const isLoginTest = /belt: root\ntrue\W*$/.test(script);
   return { name, script, run: isLoginTest ? () => '' : SCRIPTS[name] };
 });
