@@ -30,6 +30,10 @@ test.skipIf(skipReason !== null)(
     await until('the schedule has run', 300_000, async () => (await json('backup ls')).length > length);
     expect((await json('backup ls'))[0]).toMatchObject({ status: 'complete', data: [{ name: 'notes' }] });
     await swarm.on('solo', `echo second >${file}`);
+    const backups = await json('backup ls');
+    const unconfirmed = await user.tried('backup create --cold --json');
+    expect(unconfirmed).toMatchObject({ code: 5, stderr: expect.stringContaining('--yes') });
+    expect(await json('backup ls')).toHaveLength(backups.length);
     await user.belt('backup create --cold --yes');
     await swarm.on('solo', `echo third >${file}`);
     await user.belt('backup restore --volume notes --overwrite --yes');

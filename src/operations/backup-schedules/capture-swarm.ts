@@ -41,7 +41,7 @@ export async function sourceManager(swarm: Swarm): Promise<string> {
 export async function captureSwarm(
   ws: Workspace,
   swarm: Swarm,
-  options: Pick<CopyOptions, 'cold' | 'action'>,
+  options: Pick<CopyOptions, 'cold' | 'action' | 'confirmed'>,
 ): Promise<CapturedSwarm> {
   swarm.renewSurvey();
   const [from, survey] = [await sourceManager(swarm), await swarm.survey()];

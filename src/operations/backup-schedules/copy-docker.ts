@@ -1,7 +1,9 @@
 /** Copies Docker's Swarm state from one of the managers. */
+import { isDeepStrictEqual } from 'node:util';
+
 import { HeadStart } from '../../concurrency/head-start.ts';
 import { together } from '../../concurrency/together.ts';
-import { asBeltError, BeltError, isBeltError } from '../../errors.ts';
+import { asBeltError, BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../swarm/nodes/backup-source.ts';
 import { journalOf, withJournalEntry } from '../../swarm/records/journal.ts';
@@ -12,7 +14,15 @@ import { checkFolder, type FolderCopy } from '../../swarm-agent/protocol/encrypt
 import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
+/** The manager whose engine a cold copy stops, and whether Docker keeps its quorum meanwhile. */
+export interface ColdStop {
+  readonly source: DockerManager;
+  readonly keepsQuorum: boolean;
+}
+
 export interface CopyOptions {
+  /** The stop that the operator has already confirmed. Any other requires a new confirmation. */
+  readonly confirmed?: ColdStop | undefined;
   /** Stop the engine instead of freezing it. */
   readonly cold: boolean;
   /** The name of the journal entry. */
@@ -33,9 +43,9 @@ export async function copyDocker(
   ws: Workspace,
   swarm: Swarm,
   agents: Backup,
-  { leader, quorum, cold, action }: CopyOptions,
+  { leader, quorum, cold, action, confirmed }: CopyOptions,
 ): Promise<DockerCopy> {
-  const machines = new Map(agents.nodes.flatMap(({ dockerId, name }) => (dockerId === null ? [] : [[dockerId, name]])));
+  const machines = namesByDockerId(agents.nodes);
   if (machines.size === 0) return { docker: null, failure: null, warnings: [] };
   let failure: BeltError | null = null;
   try {
@@ -45,7 +55,8 @@ export async function copyDocker(
     );
     const managers = dockerManagers(nodes, machines);
     const sources = rankSources({ managers, leader, last });
-    if (cold && sources[0] !== undefined) await confirmStop(ws, swarm, sources[0], canSpare(managers));
+    const stop = sources[0] && { source: sources[0], keepsQuorum: canSpare(managers) };
+    if (cold && stop && !isDeepStrictEqual(stop, confirmed)) await confirmStop(ws, swarm, stop);
     // A busy manager can miss the time limit of the freeze, so the only one gets as many attempts as three would.
     const attempts = sources.length === 1 ? [...sources, ...sources, ...sources] : sources;
     for (const source of cold ? sources.slice(0, 1) : attempts) {
@@ -66,18 +77,33 @@ export async function copyDocker(
   return { docker: null, failure, warnings: [] };
 }
 
+function namesByDockerId(nodes: readonly Pick<Backup['nodes'][number], 'dockerId' | 'name'>[]): Map<string, string> {
+  return new Map(nodes.flatMap(({ dockerId, name }) => (dockerId === null ? [] : [[dockerId, name]])));
+}
+
+/** Confirms a cold copy before a backup saves its data. Returns undefined if Docker cannot list its managers. */
+export async function confirmColdCopy(ws: Workspace, swarm: Swarm): Promise<ColdStop | undefined> {
+  const listed = await swarm.engine({ method: 'GET', path: '/nodes' }).catch(failureIn);
+  if (isBeltError(listed)) return undefined;
+
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  const managers = dockerManagers(listed, namesByDockerId(nodes));
+  const [source] = rankSources({ managers, leader: (await swarm.survey()).leader, last: await lastSource(swarm) });
+  if (source === undefined) return undefined;
+
+  const stop = { source, keepsQuorum: canSpare(managers) };
+  await confirmStop(ws, swarm, stop);
+  return stop;
+}
+
 /** Asks for confirmation, because stopping an engine stops its tasks. */
-async function confirmStop(
-  ws: Workspace,
-  swarm: Swarm,
-  { machine, nodeId }: DockerManager,
-  spared: boolean,
-): Promise<void> {
+async function confirmStop(ws: Workspace, swarm: Swarm, { source, keepsQuorum }: ColdStop): Promise<void> {
+  const { machine, nodeId } = source;
   const filters = encodeURIComponent(JSON.stringify({ node: [nodeId], 'desired-state': ['running'] }));
   const tasks = await swarm.engine({ method: 'GET', path: `/tasks?filters=${filters}` });
   const count = Array.isArray(tasks) ? tasks.length : 0;
   const ends = count === 0 ? 'It runs no tasks.' : `Its containers will restart (service tasks: ${count}).`;
-  const waits = spared ? '' : ' Docker Swarm will not accept changes until it is back.';
+  const waits = keepsQuorum ? '' : ' Docker Swarm will not accept changes until it is back.';
   await ws.ask({ code: 'backup', message: `Stop Docker Engine on ${machine}? ${ends}${waits}`, default: false });
 }
 

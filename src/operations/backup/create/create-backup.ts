@@ -33,6 +33,7 @@ import { endDryRun, propose, stepOn } from '../../../workspace/propose.ts';
 import { hasSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { captureSwarm, missingCaKey } from '../../backup-schedules/capture-swarm.ts';
+import { confirmColdCopy, type CopyOptions } from '../../backup-schedules/copy-docker.ts';
 import { type BackupRun, withBackupRun } from '../../backup-schedules/backup-run.ts';
 import { captureSetup, readSetupAhead } from './capture-setup.ts';
 import { rememberLocation, shareKey } from '../../backup-store/destination.ts';
@@ -150,6 +151,8 @@ export async function writeFullBackup(
   { isFull, resumeMs, name, cold = false, paths = [], beforeWrite, onWritten }: WriteOptions,
 ): Promise<CreatedBackup> {
   const { ws, nodes, destination, startedAt } = base;
+  const confirmed = cold ? await confirmColdCopy(ws, nodes.swarm) : undefined;
+
   const knownHistory = readDataHistory(nodes.swarm);
   knownHistory.catch(() => undefined);
   const opened = await openCatalog(base, name);
@@ -197,7 +200,7 @@ export async function writeFullBackup(
   const reviewed = view === null ? [] : reviewData(run, view, { history, factsBefore });
   // A cold copy of the state stops a Docker Engine that the review may ask.
   if (cold) await reviewed;
-  const [releases, rest] = await together(reviewed, saveCluster(run, view, cold));
+  const [releases, rest] = await together(reviewed, saveCluster(run, view, { cold, confirmed }));
 
   const {
     name: cluster,
@@ -295,7 +298,7 @@ async function noteLostImages(run: SaveRun): Promise<void> {
 async function saveCluster(
   run: SaveRun,
   view: VolumeView | null,
-  cold: boolean,
+  copy: Pick<CopyOptions, 'cold' | 'confirmed'>,
 ): Promise<Pick<BackupManifest, 'state' | 'nodes' | 'services' | 'images' | 'layers'>> {
   const {
     ws,
@@ -306,7 +309,7 @@ async function saveCluster(
   const { files } = ws.cluster();
   try {
     run.report("saving the cluster's state");
-    const { backup, failure } = await captureSwarm(ws, swarm, { cold, action: 'backup' });
+    const { backup, failure } = await captureSwarm(ws, swarm, { ...copy, action: 'backup' });
     const { agents, docker } = backup;
     if (view !== null) dropMovedData(draft, view.record, new Map(backup.data?.map((entry) => [entry.name, entry])));
     if (failure !== null) noteMissing(run, 'state', `Failed to back up Docker's Swarm state: ${failure.message}`);
