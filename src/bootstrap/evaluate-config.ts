@@ -43,6 +43,9 @@ const FLAG_ALIASES: Readonly<Record<string, readonly string[]>> = {
   debug: ['-D'],
 };
 
+/** Flags of dockerd that can select a data directory which the survey has not inspected. */
+const ROOT_FLAGS = ['--config-file', '--graph', '-g'];
+
 /** The engine's default data directory. */
 export const DATA_ROOT = '/var/lib/docker';
 
@@ -116,13 +119,16 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
     );
   const isInstalled = engine.program !== null;
   const root = dataRoot(engine);
-  if (keys.includes('data-root') && isInstalled && desired['data-root'] !== root)
+  const movesRoot = keys.includes('data-root') && isInstalled && desired['data-root'] !== root;
+  const isEmpty = engine.isEmpty && root === DATA_ROOT && !flags.some((flag) => ROOT_FLAGS.includes(flag));
+  if (movesRoot && !isEmpty)
     return refuse(
       `Docker stores its images, volumes and Swarm state in ${root}, and would start empty with data-root ${String(desired['data-root'])}`,
-      inspectCommand,
+      cmd`${asRoot} du -sh ${root}`,
     );
   const method = applyMethod(engine, keys, current);
-  if (method === 'restart' && !mayRestart) return { do: 'wait', keys };
+  // An empty engine has no container to interrupt, and could no longer move once it has joined.
+  if (method === 'restart' && !mayRestart && !movesRoot) return { do: 'wait', keys };
   return { do: 'write', text: `${JSON.stringify({ ...current, ...desired }, null, 2)}\n`, keys, method };
 }
 

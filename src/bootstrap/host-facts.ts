@@ -34,6 +34,8 @@ export interface EngineFacts {
   readonly socket: string | null;
   /** The running engine's storage driver; only surveyed where daemon.json sets `data-root`. */
   readonly storageDriver: string | null;
+  /** Whether /var/lib/docker is known to hold no data. */
+  readonly isEmpty: boolean;
 }
 
 export interface HostFacts {
@@ -115,6 +117,7 @@ const engineIn = ({ all, one, words }: SurveyReader): HostFacts['engine'] => ({
   config: parseConfig(all('engine-config')[0]),
   socket: one('socket'),
   storageDriver: one('storage-driver'),
+  isEmpty: one('engine-empty') === 'yes',
 });
 
 type Disks = Pick<HostFacts, 'fileSystem' | 'freeKb' | 'freeFiles' | 'readOnly' | 'noExec'>;

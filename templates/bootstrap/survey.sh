@@ -40,6 +40,16 @@ survey_disks() {
   done </proc/self/mounts
 }
 
+# Whether Docker's default directory holds no container, volume, image, plugin or Swarm state.
+is_engine_empty() (
+  [ -e /var/lib/docker ] || [ -L /var/lib/docker ] || exit 0
+  cd /var/lib/docker 2>/dev/null && [ -r . ] || exit 1
+  # The last pattern matches the directory of a user namespace.
+  for entry in containers/* volumes/*/ image/*/imagedb/content/*/* plugins/*/config.json swarm/* [0-9]*.[0-9]*; do
+    [ ! -e "$entry" ] || exit 1
+  done
+)
+
 # Reports engines from any source: binaries, processes, the socket, services and packages.
 survey_engines() {
   daemon=$(command -v dockerd 2>/dev/null) && say fact engine "$daemon"
@@ -55,6 +65,7 @@ survey_engines() {
     daemon=${daemon:-$process/exe}
   done
   if [ -n "$daemon" ]; then say fact engine-version "$("$daemon" --version 2>/dev/null)"; fi
+  if [ -n "$daemon" ] && is_engine_empty; then say fact engine-empty yes; fi
   if [ -e /etc/docker/daemon.json ]; then say fact engine-config "$(base64 </etc/docker/daemon.json | tr -d '\n')"; fi
   if [ -S /var/run/docker.sock ] && grep -qs '"data-root"' /etc/docker/daemon.json && systemctl -q is-active docker.service 2>/dev/null; then
     say fact storage-driver "$(timeout 10 docker info --format '{{.Driver}}' 2>/dev/null)"

@@ -95,7 +95,19 @@ describe('daemon.json', () => {
       'a new data-root for an engine with data',
       DOCKER_IO,
       { 'data-root': '/data' },
-      'Docker stores its images, volumes and Swarm state in /var/lib/docker, and would start empty with data-root /data → belt exec mg0 -- cat /etc/docker/daemon.json',
+      'Docker stores its images, volumes and Swarm state in /var/lib/docker, and would start empty with data-root /data → belt exec mg0 -- du -sh /var/lib/docker',
+    ],
+    [
+      'a new data-root for an empty engine',
+      [...DOCKER_IO, 'engine-empty yes'],
+      { 'data-root': '/data' },
+      'restart {"data-root":"/data"}',
+    ],
+    [
+      'a new data-root for an engine whose data is outside the default directory',
+      [...DOCKER_IO, 'engine-empty yes', file({ 'data-root': '/old' })],
+      { 'data-root': '/data' },
+      'Docker stores its images, volumes and Swarm state in /old, and would start empty with data-root /data → belt exec mg0 -- du -sh /old',
     ],
     ['a snap', [SNAP], LOGS, 'keep'],
   ])('%s', (_what, lines, config, verdict) => {
