@@ -230,7 +230,7 @@ function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): 
           }),
       };
       // Which volumes are restored depends on what every machine holds.
-      const required = plan.copies.length > 0 ? [target.name, ...recreated] : [target.name];
+      const required = plan.copies.length > 0 ? [...new Set([target.name, ...recreated])] : [target.name];
 
       const stage: SwarmStage = {
         ...restore,
