@@ -253,6 +253,11 @@ export class Workspace {
     if (!clusterExists(this.home, name) && name === DEFAULT_CLUSTER) {
       const { firstCluster } = await import('./new-cluster.ts');
       await firstCluster(this.home, name, this.command, this.ports);
+
+      const { otherClusterWarning } = await import('./declared-name.ts');
+      const isSelected = this.choice.cluster !== undefined || Boolean(this.ports.env['BELT_CLUSTER']);
+      const warning = isSelected ? null : otherClusterWarning(this.home, this.ports.cwd);
+      if (warning !== null) this.tell('file_ignored', warning);
     }
     return this.change(act);
   }

@@ -51,6 +51,19 @@ test('a manually added driver block does not switch the driver for new machines'
   });
 });
 
+test.each([
+  ['cluster: shop', 'cluster update protected=true', true],
+  ['cluster: shop', 'create 512mb node1', true],
+  ['cluster: shop', '--cluster default cluster update protected=true', false],
+  ['cluster: default', 'cluster update protected=true', false],
+  ['groups: {}', 'cluster update protected=true', false],
+])('with %j in the cluster file, a first %s warns about the default cluster: %s', async (text, command, warns) => {
+  using fixture = stage();
+  writeFileSync(path.join(fixture.folder, 'belt.cluster.yml'), `${text}\n`);
+  const { exit, stderr } = await fixture.belt(...command.split(' '));
+  expect([exit, stderr.includes('belt.cluster.yml declares another one')]).toEqual([0, warns]);
+});
+
 test('warns about a key that has no effect, and names what overrides it', async () => {
   using fixture = stage();
   const update = async (...args: string[]): Promise<string> =>
