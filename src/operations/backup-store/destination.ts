@@ -27,7 +27,7 @@ import {
 import { protectProject } from '../keys/ignore-files.ts';
 import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { requireApproval } from '../../workspace/consent.ts';
-import { learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
+import { DESTINATION_FACT, learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
 import { clusterFolders, describeClusters } from '../../swarm/backups/clusters.ts';
 
 export interface DestinationChoice extends StoreChoice {
@@ -88,9 +88,10 @@ export function destinationClaims(ws: WorkspaceView): FileClaim[] {
   if (isStoreUrl(to)) return placeClaims(files, [{ to, endpoint, region, nodes: [] }]);
   if (to === rememberedLocation(ws)) return [];
 
-  const key = 'backups.to';
+  // Stored approvals were hashed with this name.
+  const hash = claimHash(files.folder, 'backups.to', to);
   const does = `reads and writes backups on this computer in ${to}`;
-  return [{ key, place: 'The cluster', first: 'ask', does, hash: claimHash(files.folder, key, to) }];
+  return [{ key: DESTINATION_FACT, place: 'Shared setting', first: 'ask', does, hash }];
 }
 
 /** The schedule's destination, or else the last one that any operator used. */
@@ -127,11 +128,15 @@ export async function openDestination(
 ): Promise<OpenDestination> {
   const mayBeNew = keyForEmpty !== undefined;
   const isHere = clusterExists(ws.home, ws.clusterName);
-  if (!isHere && (choice.location === undefined || choice.identity === undefined))
+  if (!isHere && choice.location === undefined)
     throw new BeltError(
       'usage',
       `No cluster found here. Specify the destination with --from, and the backup key with --identity. ${LOST_FOLDER}`,
     );
+  if (!isHere && choice.identity === undefined)
+    throw new BeltError('usage', 'No cluster found here, so --identity is required', {
+      hint: 'Pass the path of your copy of backup.key.',
+    });
   if (isHere && mayBeNew) refuseNewerDestination(ws);
   const shared = choice.location === undefined ? await defaultDestination(ws) : undefined;
   const to = resolveLocation(ws, choice.location ?? shared?.to ?? rememberedLocation(ws) ?? ownDirectory(ws));

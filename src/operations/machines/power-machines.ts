@@ -121,7 +121,7 @@ function withReplacementAdvice(ws: WorkspaceView, outcome: Outcome): Outcome {
     commands: [replaceCommand(ws, outcome.name)],
     text: 'Replace the machine. Then belt swarm status names any data to restore.',
   };
-  const message = `The driver no longer lists this machine. ${outcome.error.message}`;
+  const message = 'The driver no longer lists this machine';
   return { ...outcome, error: new BeltError('driver', message, { machine: outcome.name, cause: outcome.error, hint }) };
 }
 

@@ -47,7 +47,7 @@ const EPOCH_STEP = 1000;
 /** A refused restore in an empty directory leaves no folder, which the other commands require. */
 const SURVIVOR_HINT = {
   commands: [cmd`belt swarm adopt --help`, cmd`belt swarm status`],
-  text: 'If you have lost .belt, recreate it first: use belt swarm adopt USER@MANAGER, or restore with --folder-only.',
+  text: 'To restore only a volume, pass --volume NAME. If you have lost .belt, recreate it first: use belt swarm adopt USER@MANAGER, or restore with --folder-only.',
 };
 
 /** Throws `refused` with all problems at once. */
