@@ -1,4 +1,5 @@
 /** The Engine API's lists of services, tasks and nodes, with its filters and the quirks of its status counts. */
+import { BeltError } from '../../src/errors.ts';
 
 export class ServiceApi {
   nodes = [];
@@ -41,6 +42,11 @@ export class ServiceApi {
     if (pathname === '/services') return this.services;
     if (pathname === '/nodes') return this.nodes.filter(({ ID }) => matches('id', ID));
     if (pathname !== '/tasks') return {};
+
+    for (const [kind, objects] of Object.entries({ node: this.nodes, service: this.services })) {
+      const missing = filters[kind]?.find((id) => !objects.some(({ ID }) => ID === id));
+      if (missing !== undefined) throw new BeltError('engine', `${kind} ${missing} not found`, { retryable: false });
+    }
     const tasks = this.tasks.filter(
       (task) =>
         matches('service', task.ServiceID) &&

@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot';
 
-import { BeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import { ApiService, ApiTask, filtered, isJob, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { countedTasks, desiredTasks, hasEnded, isOneTime, isStranded } from '../../planning/docker/health.ts';
@@ -17,6 +17,7 @@ const Services = v.array(
   v.object({ ...ApiService.entries, ServiceStatus: v.unwrap(ApiService.entries.ServiceStatus) }),
 );
 const Tasks = v.array(ApiTask);
+const Ids = v.array(v.object({ ID: v.string() }));
 
 export interface ServiceCount {
   readonly service: ApiService;
@@ -106,7 +107,8 @@ export async function countServices(
   });
 }
 
-async function tasksBy(
+/** The tasks of these nodes or services. One that has been removed has none. */
+export async function tasksBy(
   get: EngineGet,
   key: 'node' | 'service',
   ids: readonly string[],
@@ -114,8 +116,27 @@ async function tasksBy(
 ): Promise<ApiTask[]> {
   const pages: ApiTask[][] = [];
   for (let start = 0; start < ids.length; start += LIMITS.filter)
-    pages.push(await get(filtered('/tasks', { [key]: ids.slice(start, start + LIMITS.filter), ...more }), Tasks));
+    pages.push(await taskPage(get, key, ids.slice(start, start + LIMITS.filter), more));
   return pages.flat();
+}
+
+/** Docker rejects the whole request if the filter names a removed object, and the IDs may come from an earlier list. */
+async function taskPage(
+  get: EngineGet,
+  key: 'node' | 'service',
+  ids: readonly string[],
+  more: object,
+): Promise<ApiTask[]> {
+  try {
+    return await get(filtered('/tasks', { [key]: ids, ...more }), Tasks);
+  } catch (error) {
+    if (!isBeltError(error, 'engine') || error.retryable) throw error;
+
+    const listed = new Set((await get(filtered(`/${key}s`, { id: ids }), Ids)).map(({ ID }) => ID));
+    const remaining = ids.filter((id) => listed.has(id));
+    if (remaining.length === ids.length) throw error;
+    return remaining.length === 0 ? [] : taskPage(get, key, remaining, more);
+  }
 }
 
 const byService = (tasks: readonly ApiTask[]): Map<string, ApiTask[]> =>

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { loopingTasks } from '../../planning/docker/crash-loop.ts';
 import { ApiTask, filtered, isJob } from '../../planning/docker/objects.ts';
-import type { EngineGet, ServiceCount } from '../../swarm-agent/engine/service-counts.ts';
+import { type EngineGet, type ServiceCount, tasksBy } from '../../swarm-agent/engine/service-counts.ts';
 import { isBeltError } from '../../errors.ts';
 
 /**
@@ -42,8 +42,9 @@ export async function readCrashLoops(
   const loops: CrashLoops = new Map(services.map(({ name }) => [name, null]));
 
   const read = async (batch: readonly ServiceCount[]): Promise<void> => {
-    const filters = isSmall ? ENDED : { ...ENDED, service: batch.map(({ service }) => service.ID) };
-    const history = Map.groupBy(await get(filtered('/tasks', filters), v.array(ApiTask)), ({ ServiceID }) => ServiceID);
+    const ids = batch.map(({ service }) => service.ID);
+    const ended = isSmall ? get(filtered('/tasks', ENDED), v.array(ApiTask)) : tasksBy(get, 'service', ids, ENDED);
+    const history = Map.groupBy(await ended, ({ ServiceID }) => ServiceID);
     for (const { name, service } of batch)
       loops.set(name, loopingTasks(service, history.get(service.ID) ?? [], Date.now()));
   };

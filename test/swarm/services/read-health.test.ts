@@ -22,6 +22,25 @@ test('healthy services cost no task', async () => {
 });
 
 test.each([
+  [['removed'], 'Services: 1 of 1 healthy'],
+  [['removed', 'dead'], 'Services: 1 of 1 unhealthy'],
+])('the leader may still list a removed node among the down nodes %j', async (down, summary) => {
+  const docker = api().service('web', replicated(1), [['dead', 'shutdown', 'running']]);
+  const health = await readServiceHealth(docker, new AbortController().signal, down);
+  expect(serviceLines(health)[0]).toBe(summary);
+});
+
+test('a service that is removed during the check does not hide the others', async () => {
+  const docker = api().service('web', replicated(1), [RUNS]).service('old', { Global: {} }, [RUNS]);
+  const engine = async (request) => {
+    const answer = await docker.engine(request);
+    docker.services = docker.services.filter(({ ID }) => ID !== 'old');
+    return answer;
+  };
+  expect(await healthOf({ engine })).toMatchObject({ error: null, unhealthy: [] });
+});
+
+test.each([
   [
     'a missing image',
     replicated(2),
