@@ -112,7 +112,6 @@ export function rebuildWitnesses(
 }
 
 export const hasLeader = (survey: Survey): boolean => hasQuorum(survey) && survey.leader !== null;
-const START = cmd`belt start <range>`;
 
 /** Throws `refused` if a replacement is already a worker. */
 function refuseWorkers({ answers, replacements }: RebuildInput): void {
@@ -132,15 +131,17 @@ function refuseWorkers({ answers, replacements }: RebuildInput): void {
 }
 
 /** Returns the chosen survivor, or the best. Throws `refused` if it is unreachable, and `failed` if all are. */
-function bestOf(survivors: readonly Survivor[], { from, drivers = [] }: RebuildInput): Survivor {
+function bestOf(survivors: readonly Survivor[], { from, survey, machines, drivers = [] }: RebuildInput): Survivor {
   const best = from === null ? survivors[0] : survivors.find(({ machine }) => machine === from);
   if (best !== undefined) return best;
-  if (from === null) throw noSurvivorError(drivers);
+
+  const existing = survey.voters.map(({ name }) => name).filter((name) => machines.has(name));
+  if (from === null) throw noSurvivorError(drivers, existing);
   throw new BeltError('refused', `${from} is not a reachable manager`, {
     machine: from,
     hint:
       survivors.length === 0
-        ? { commands: [START], text: 'Start a manager, then rerun the command.' }
+        ? noSurvivorError(drivers, existing).hint
         : `Choose one of ${survivors.map(({ machine }) => machine).join(', ')}.`,
   });
 }
@@ -202,8 +203,10 @@ function needsRejoin(health: NonNullable<Answer['health']>, epoch: number, membe
   return health.session === null;
 }
 
-export function noSurvivorError(drivers: readonly (string | undefined)[]): BeltError {
-  const start = drivers.includes('generic') ? [] : [START];
+/** `existing` are the managers that still have a machine. */
+export function noSurvivorError(drivers: readonly (string | undefined)[], existing: readonly string[]): BeltError {
+  const canStart = existing.length > 0 && !drivers.includes('generic');
+  const start = canStart ? [cmd`belt start ${compressNames(existing)}`] : [];
   return new BeltError('failed', 'Cannot rebuild the swarm: no manager is reachable', {
     reason: 'no_survivor',
     hint: {

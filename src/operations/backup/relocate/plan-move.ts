@@ -82,7 +82,11 @@ export async function planSwarmMove(
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const { leader, reachable, voters } = await swarm.census();
     const manager = leader ?? reachable[0];
-    if (manager === undefined) throw noSurvivorError(voters.map(({ name }) => swarm.driverOf(name)));
+    if (manager === undefined) {
+      const drivers = voters.map(({ name }) => swarm.driverOf(name));
+      const existing = voters.flatMap(({ name }) => (swarm.machine(name) === undefined ? [] : name));
+      throw noSurvivorError(drivers, existing);
+    }
 
     const records = leader === null ? lastKnownRecords(swarm) : swarm;
     if (leader !== null) await learnDeferred(ws, swarm);
