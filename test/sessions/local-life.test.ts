@@ -154,6 +154,10 @@ describe('a swarm of five managers over three datacenters', { timeout: 120_000 }
     await done(`kill --force ${off.join(' ')}`);
     const { stderr } = await belt('swarm rebuild --yes');
     expect(stderr).toContain('did not respond and missed the rebuild. Managers rejoin automatically');
+    expect((await belt('swarm rebuild --create --yes')).stderr).toMatch(/did not respond\. .* run belt start /);
+    await until('swarm status --json', ({ stdout }) => off.every((name) => stdout.includes(`"node/${name}"`)));
+    expect((await belt('swarm status')).stderr).not.toContain('Unreachable workers');
+    expect((await belt('doctor --fail-on warning')).stdout).toContain('belt start');
     await done('swarm label node1 since=rebuild');
     await done(`start ${off.join(' ')}`);
     await until(

@@ -14,6 +14,7 @@ import { controllerLine } from '../views/controller.ts';
 import { backupsDocument, backupsLine } from '../../operations/backup-schedules/status.ts';
 import { isInScope, problemDocument, problemLine, type Problem } from '../../planning/problems/problem.ts';
 import { compressNames } from '../../range/compress.ts';
+import { unreachableManagers } from '../../operations/engines/node-readings.ts';
 import { ENGINE_PROBLEM } from '../../operations/engines/problems.ts';
 
 /** Of the status, what scripts may use. */
@@ -94,7 +95,8 @@ function showProblems(ui: Ui, { status, problems, awaitedWorkers, unchecked }: S
   for (const warning of status.warnings) if (!explained.has(warning)) ui.warn(warning);
 
   const down = roots.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
-  const workers = down.filter((name) => !status.managers.some((manager) => manager.name === name));
+  const managers = unreachableManagers(status);
+  const workers = down.filter((name) => !managers.includes(name));
   if (workers.length > 0) ui.warn(`Unreachable workers: ${compressNames(workers)}. Run: belt doctor`);
 
   const isShown = ({ id }: Problem): boolean => isInScope(id, ['swarm', 'node', 'service']);

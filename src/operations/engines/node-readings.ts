@@ -1,10 +1,12 @@
 /** What the checks read about the nodes. A healthy cluster requires no list of them. */
+import * as v from 'valibot';
+
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError } from '../../errors.ts';
 import type { Metric } from '../../planning/metrics/exposition.ts';
 import { type Vitals, vitalsOf } from '../../planning/metrics/vitals.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
-import type { NodeRow } from '../../schemas/shapes.ts';
+import { MachineName, type NodeRow } from '../../schemas/shapes.ts';
 import type { CheckContext } from '../../workspace/problem-check.ts';
 import { compressNames } from '../../range/compress.ts';
 
@@ -14,6 +16,13 @@ const CALL = { timeoutMs: 6_000 } as const;
 
 export const readNodeRows = async ({ swarm }: CheckContext): Promise<readonly NodeRow[]> =>
   (await swarm.cluster('cluster.nodes', {})).nodes;
+
+/** Includes the managers that a rebuild has removed from the quorum, which only the leader's report names. */
+export function unreachableManagers({ managers, reported = [] }: CheckContext['status']): string[] {
+  const members = managers.flatMap(({ name, status }) => (status === 'unreachable' ? name : []));
+  const others = reported.flatMap(({ kind, name }) => (kind === 'unreachable' && name !== null ? name : []));
+  return [...new Set([...members, ...others.filter((name) => v.is(MachineName, name))])];
+}
 
 export interface VitalsReport {
   readonly vitals: ReadonlyMap<string, Vitals>;
@@ -25,8 +34,8 @@ export interface VitalsReport {
 
 /** Whether each node can be asked, by name. */
 async function listNodes({ status, read }: CheckContext): Promise<Map<string, boolean>> {
-  const { engines, managers, workers } = status;
-  const unreachable = managers.flatMap((one) => (one.status === 'unreachable' ? one.name : []));
+  const { engines, workers } = status;
+  const unreachable = unreachableManagers(status);
   const names = engines?.versions.flatMap((group) => group.names) ?? [];
   if (names.length > 0 && workers.ready === workers.total)
     return new Map(names.map((name) => [name, !unreachable.includes(name)]));

@@ -12,7 +12,13 @@ import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { JOURNAL_MAX } from '../../swarm/records/journal.ts';
 import { isLeaseHeld } from '../../swarm/records/lease.ts';
 import { describeUnfinished, unfinishedIn } from '../../swarm/records/unfinished.ts';
-import { readNodeRows, readVitals, uncheckedOn, VITALS_NODES_MAX } from '../engines/node-readings.ts';
+import {
+  readNodeRows,
+  readVitals,
+  uncheckedOn,
+  unreachableManagers,
+  VITALS_NODES_MAX,
+} from '../engines/node-readings.ts';
 import { wrongClocks } from '../../planning/metrics/vitals.ts';
 import { spanOf } from '../../range/counted.ts';
 
@@ -97,10 +103,9 @@ const agentCheck: ProblemCheck = {
 
 const nodeCheck: ProblemCheck = {
   scopes: ['node', 'datacenter'],
-  async run({ read, isThorough, status: { managers } }) {
+  async run({ read, isThorough, status }) {
     const { down, unknown } = await read(readAbsentWorkers);
-    const unreachable = managers.flatMap(({ name, status }) => (status === 'unreachable' ? name : []));
-    const names = [...unreachable, ...down];
+    const names = [...unreachableManagers(status), ...down];
     const problems = names.map((name) =>
       warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
     );

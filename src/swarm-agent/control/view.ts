@@ -161,9 +161,23 @@ export function swarmStatus(sight: Sight): Omit<SwarmStatus, 'rebuilding' | 'war
     quorum,
     reachable: reachable.length,
     tolerates: { nodes: Math.max(0, reachable.length - quorum), datacenters: survives },
-    reported: [...warningsOf(voters, quorum, survives), ...(TURNING[meshOf(state.tables)?.phase ?? 'left'] ?? [])],
+    reported: [
+      ...droppedManagers(sight),
+      ...warningsOf(voters, quorum, survives),
+      ...(TURNING[meshOf(state.tables)?.phase ?? 'left'] ?? []),
+    ],
     raft: logFigures(sight),
   };
+}
+
+/** A rebuild removes unreachable managers from Raft. They stay nodes, but the list of managers omits them. */
+function droppedManagers({ raft, state, alive }: Sight): AgentProblem[] {
+  const members = new Set(raft.membership.members.map(({ id }) => id));
+  return [...state.tables.nodes.values()]
+    .filter(({ id, role }) => role === 'manager' && !members.has(id) && alive(id) === 'down')
+    .map(({ name }) =>
+      agentProblem('unreachable', `manager ${name} is unreachable, and has left the quorum. Run: belt doctor`, name),
+    );
 }
 
 /** How far this manager's own log is. */

@@ -176,11 +176,14 @@ function missingWarning(names: readonly string[], { areOwn }: { readonly areOwn:
   return `Lost managers were not replaced: ${compressNames(names)}. ${remedy}`;
 }
 
-function absentWarning(names: readonly string[], { areOwn }: { readonly areOwn: boolean }): string {
+function absentWarning(
+  names: readonly string[],
+  { areOwn, reformed }: { readonly areOwn: boolean; readonly reformed: boolean },
+): string {
   const range = quoted(compressNames(names));
   const start = areOwn ? 'power them on' : `run belt start ${range}`;
   const replace = areOwn ? 'belt swarm add --manager with new servers' : 'belt swarm rebuild --create';
-  return `${compressNames(names)} did not respond and missed the rebuild. Managers rejoin automatically once they are running, so ${start}. If they are permanently lost, run belt rm ${range}, and then ${replace}.${areOwn ? '' : ' If their region is lost, run belt swarm replace --relocate LOST=REGION instead.'}`;
+  return `${compressNames(names)} did not respond${reformed ? ' and missed the rebuild' : ''}. Managers rejoin automatically once they are running, so ${start}. If they are permanently lost, run belt rm ${range}, and then ${replace}.${areOwn ? '' : ' If their region is lost, run belt swarm replace --relocate LOST=REGION instead.'}`;
 }
 
 /** The warnings of a rebuild, including those about managers that are still missing. */
@@ -194,8 +197,7 @@ export function rebuildWarnings(
 
   const warnings = [...rebuilt.warnings];
   for (const [areOwn, names] of Map.groupBy(missing, isOwn)) warnings.push(missingWarning(names, { areOwn }));
-  if (reformed)
-    for (const [areOwn, names] of Map.groupBy(absent, isOwn)) warnings.push(absentWarning(names, { areOwn }));
+  for (const [areOwn, names] of Map.groupBy(absent, isOwn)) warnings.push(absentWarning(names, { areOwn, reformed }));
   return warnings;
 }
 
@@ -271,7 +273,11 @@ async function prepareRebuild(
   const gone = recorded
     .filter(({ id, name }) => !present.has(name) || swarm.cache.isDestroyed(id))
     .map(({ name }) => name);
-  const absent = plan.absent.filter((name) => !gone.includes(name));
+  // An earlier rebuild has removed its unreachable managers from Raft, so only the records name them.
+  const unreachable = recorded.flatMap(({ name }) =>
+    answers.some(({ machine, health }) => machine === name && health === null) ? name : [],
+  );
+  const absent = [...new Set([...plan.absent, ...unreachable])].filter((name) => !gone.includes(name));
   const fullPlan = { ...plan, isDockerOnly: source !== null, absent, gone: [...new Set([...plan.gone, ...gone])] };
   const recreated = namesIn(recreation);
   const chosen = (await chooseSuccessors(swarm, plan, machines, recorded)).map(({ name }) => name);
