@@ -15,7 +15,9 @@ test('warns that an unreachable node missed a rebuild only if one took place', (
   expect(warningsOf({ absent: ['mg0'] })).toEqual([
     expect.stringMatching(/^mg0 did not respond and missed.*belt start mg0.*belt rm mg0.*--create/),
   ]);
-  expect(warningsOf({ absent: ['mg0'], reformed: false })).toEqual([]);
+  expect(warningsOf({ absent: ['mg0'], reformed: false })).toEqual([
+    expect.stringMatching(/^mg0 did not respond\. Managers.*belt start mg0.*belt rm mg0.*--create/),
+  ]);
 });
 
 test("does not suggest starting or creating the operator's own servers", () => {
