@@ -17,6 +17,9 @@ interface AllowedSkip {
 }
 
 const SLOWEST_FILES = 25;
+const EXCERPT = { head: 3, tail: 9, columns: 600 } as const;
+/** A stack frame in Node.js or a package. */
+const FOREIGN_FRAME = /^\s+at .*(node:|node_modules\/|<anonymous>\)$)/;
 const ALLOWED = JSON.parse(readFileSync(new URL('../test/skips.json', import.meta.url), 'utf8')) as AllowedSkip[];
 
 const failures: string[] = [];
@@ -24,8 +27,18 @@ const skipReasons: string[] = [];
 const fileTimes: { readonly seconds: number; readonly label: string }[] = [];
 let passed = 0;
 
+/** Keeps both ends of a long message, because a command prints its error after its progress. */
+function excerpt(message: string): string[] {
+  const lines = message
+    .split('\n')
+    .filter((line) => line.trim() !== '' && !FOREIGN_FRAME.test(line))
+    .map((line) => line.slice(0, EXCERPT.columns));
+  if (lines.length <= EXCERPT.head + EXCERPT.tail) return lines;
+  return [...lines.slice(0, EXCERPT.head), '...', ...lines.slice(-EXCERPT.tail)];
+}
+
 function fail(what: string, message = ''): void {
-  failures.push([what, ...message.slice(0, 1500).split('\n', 12)].join('\n    ').trimEnd());
+  failures.push([what, ...excerpt(message)].join('\n    '));
 }
 
 function listedReason(step: string, file: string, name: string): string | undefined {

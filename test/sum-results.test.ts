@@ -6,19 +6,25 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const ROOT_ONLY = 'test/cli/full-disk.test.ts';
 
-/** Summarizes one step that ran one file, with a test for each status. Returns the exit code and the last line. */
-function summarize({ step = 'test', code = 0, file = 'test/a.test.ts', status = 'passed', tests = ['passed'] }) {
+/** Summarizes one step that ran one file, with a test for each status. */
+function summarize({
+  step = 'test',
+  code = 0,
+  file = 'test/a.test.ts',
+  status = 'passed',
+  tests = ['passed'],
+  error = '',
+}) {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-results-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(`${folder}/steps.tsv`, `${step}\t1\t9\t${code}\t${folder}/report.json\n`);
   if (tests !== null) {
-    const assertionResults = tests.map((one) => ({ status: one, fullName: 'title' }));
+    const assertionResults = tests.map((one) => ({ status: one, fullName: 'title', failureMessages: [error] }));
     const testResults = [{ name: `/clone/${file}`, status, startTime: 0, endTime: 1, assertionResults }];
     const numPassedTests = tests.filter((one) => one === 'passed').length;
     writeFileSync(`${folder}/report.json`, JSON.stringify({ numPassedTests, testResults }));
   }
-  const run = spawnSync(process.execPath, ['scripts/sum-results.ts', folder, '1'], { encoding: 'utf8' });
-  return [run.status, run.stdout.trim().split('\n').at(-1)];
+  return spawnSync(process.execPath, ['scripts/sum-results.ts', folder, '1'], { encoding: 'utf8' });
 }
 
 const tests = ['passed', 'skipped'];
@@ -33,7 +39,21 @@ test.each([
   ['fails on a missing report', { tests: null }, 1, '0 passed, 1 failed, 0 skipped'],
   ['fails on an empty report', { tests: [] }, 1, '0 passed, 1 failed, 0 skipped'],
 ])('the CI summary %s', (_title, run, code, line) => {
-  expect(summarize(run)).toEqual([code, line]);
+  const { status, stdout } = summarize(run);
+  expect([status, stdout.trim().split('\n').at(-1)]).toEqual([code, line]);
+});
+
+test("the CI summary shows a command's error after long progress output", () => {
+  const error = [
+    'Error: belt deploy: exit 3',
+    ...Array(40).fill('Waiting for services (1s)'),
+    'belt: vps0 did not respond',
+    '    at /clone/test/a.test.ts:7:3',
+    ...Array(20).fill('    at file:///clone/node_modules/vitest/runner.js:1:1'),
+  ].join('\n');
+
+  const { stdout } = summarize({ status: 'failed', tests: ['passed', 'failed'], error });
+  expect(stdout).toMatch(/belt deploy: exit 3\n.*belt: vps0 did not respond\n +at \/clone\/test\/a.test.ts:7:3\n/s);
 });
 
 test('every listed skip has a reason, and its file exists', () => {
