@@ -40,3 +40,10 @@ export const patience = (nodes: number, round: number) => ({
   timeoutMs: round === 1 ? Math.min(4000, 500 + nodes) : 4000,
   handshakeMs: 12_000 + 4 * nodes,
 });
+
+/**
+ * How long a worker waits for one dial before it also tries the other managers. A new leader reports a worker as down
+ * sooner than a hung manager's handshake times out. From 256 nodes on, workers wait for the timeout, because further
+ * handshakes would slow the managers down.
+ */
+export const moveOnMs = (nodes: number): number => 1000 + 50 * nodes;

@@ -12,10 +12,11 @@ import type { ManagerAddress, Membership } from '../../schemas/shapes.ts';
 import { pause } from '../../concurrency/clock.ts';
 import { Waiters } from '../../concurrency/waiters.ts';
 import { withChanges } from '../protocol/membership-changes.ts';
-import { backoffMs, patience, sessionTimeoutMs } from './backoff.ts';
+import { backoffMs, moveOnMs, patience, sessionTimeoutMs } from './backoff.ts';
 import { startHeartbeats } from './heartbeats.ts';
 import { LIVENESS } from './liveness.ts';
 import { LeaderSearch } from './search.ts';
+import { SearchDials } from './search-dials.ts';
 import { StandbyConnections } from './standby.ts';
 import { CASUAL, Event, type WorkerSessionOptions } from './worker-protocol.ts';
 
@@ -29,9 +30,8 @@ export class WorkerSession {
   readonly #running: Promise<void>;
   readonly #search: LeaderSearch;
   readonly #standby: StandbyConnections;
+  readonly #dials: SearchDials;
   #client: CallClient | null = null;
-  /** Of the dial under way. */
-  #dialing = new AbortController();
   /** A connection that the next session uses, and the dial of one. */
   #next: { readonly manager: ManagerAddress; readonly client: CallClient } | null = null;
   #renewing = new AbortController();
@@ -58,6 +58,11 @@ export class WorkerSession {
         this.#current === null ? null : options.managers().filter(({ id }) => id !== this.#current?.manager.id),
       nodes: () => this.#nodes,
       dial: (manager, signal) => this.#dial(manager, signal),
+    });
+    this.#dials = new SearchDials({
+      clock: options.clock,
+      dial: (manager, signal) => this.#dial(manager, signal),
+      onLateFailure: (error) => this.#report(error),
     });
     this.#running = this.#run();
   }
@@ -139,12 +144,13 @@ export class WorkerSession {
   reconnect(): void {
     this.#reopen = true;
     this.#search.restart();
-    this.#dialing.abort();
+    this.#dials.cancelAll();
     this.#client?.close();
   }
 
   /** Leaves a manager that is believed no more. */
   review(isBelieved: (certificate: X509Certificate) => boolean): void {
+    this.#dials.cancelSlow();
     this.#standby.close((client) => {
       const shown = this.#options.peers.certificateOf(client);
       return shown !== undefined && isBelieved(shown);
@@ -156,6 +162,7 @@ export class WorkerSession {
   async stop(): Promise<void> {
     this.#stop.abort();
     this.#renewing.abort();
+    this.#dials.cancelAll();
     this.#standby.stop();
     this.#client?.close();
     await this.#running;
@@ -169,8 +176,7 @@ export class WorkerSession {
       try {
         await this.#once(this.#search.next());
       } catch (error) {
-        this.#lastError = asBeltError(error).message;
-        if (!signal.aborted) this.#options.onState(this.#lastError);
+        this.#report(error);
       }
       this.#current = null;
       if (this.#reopen) this.#reopen = false;
@@ -180,18 +186,22 @@ export class WorkerSession {
     }
   }
 
+  #report(error: unknown): void {
+    this.#lastError = asBeltError(error).message;
+    if (!this.#stop.signal.aborted) this.#options.onState(this.#lastError);
+  }
+
   #dial(manager: ManagerAddress, signal: AbortSignal): Promise<CallClient> {
     return this.#options.peers.dial(manager, signal, patience(this.#nodes, this.#search.rounds));
   }
 
-  /** The connection that {@link renew} has made, or a new one. */
-  #connect(manager: ManagerAddress): Promise<CallClient> {
+  /** The connection that {@link renew} has made, or a new one. Null if the manager has not responded yet. */
+  #connect(manager: ManagerAddress): Promise<CallClient | null> {
     const next = this.#next;
     this.#next = null;
     if (next?.manager === manager) return Promise.resolve(next.client);
     next?.client.close();
-    this.#dialing = new AbortController();
-    return this.#dial(manager, AbortSignal.any([this.#stop.signal, this.#dialing.signal]));
+    return this.#dials.connect(manager, moveOnMs(this.#nodes));
   }
 
   /** One session from dial to end. */
@@ -199,6 +209,8 @@ export class WorkerSession {
     const { clock, self } = this.#options;
     const standby = this.#next === null ? this.#standby.take(manager) : undefined;
     const client = standby ?? (await this.#connect(manager));
+    if (client === null) return;
+
     // A standby connection does not notice that its manager's machine is off, so its minimum is that of a dial.
     const minMs = standby === undefined ? 5000 : patience(this.#nodes, this.#search.rounds).timeoutMs;
     const timeoutMs = sessionTimeoutMs(this.#nodes, minMs);
@@ -228,6 +240,7 @@ export class WorkerSession {
         return;
       }
       this.#search.onConnected();
+      this.#dials.cancelSlow();
       this.#current = { manager, since: clock.monotonic() };
       this.#waiting.wake();
       this.#standby.maintain();

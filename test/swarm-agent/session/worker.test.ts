@@ -13,10 +13,10 @@ import { ManualClock } from '../../clock.ts';
 const leader = { id: 'a', name: 'mg0', address: 'mg0:2378' } as ManagerAddress;
 
 /** A session whose connection attempts the test completes manually. */
-function startSession(membership = null) {
+function startSession(membership = null, managers = [leader]) {
   const timeouts = [];
   const events: string[] = [];
-  const dials: Array<{ timeoutMs: number; open: () => void; fail: () => void }> = [];
+  const dials: Array<{ name: string; signal: AbortSignal; timeoutMs: number; open: () => void; fail: () => void }> = [];
   const connection = (name: number): CallClient => {
     const onClose: Array<(why: BeltError) => void> = [];
     return {
@@ -34,10 +34,12 @@ function startSession(membership = null) {
       note: () => undefined,
     } as unknown as CallClient;
   };
-  const dial: ManagerConnections['dial'] = (_manager, _signal, { timeoutMs } = { timeoutMs: 0 }) =>
+  const dial: ManagerConnections['dial'] = (manager, signal, { timeoutMs } = { timeoutMs: 0 }) =>
     new Promise((resolve, reject) => {
       const name = dials.length + 1;
       dials.push({
+        name: manager.name,
+        signal,
         timeoutMs,
         open: () => resolve(connection(name)),
         fail: () => reject(new BeltError('unreachable', 'no answer')),
@@ -48,7 +50,7 @@ function startSession(membership = null) {
     clock,
     random: () => 0,
     peers: { dial } as unknown as ManagerConnections,
-    managers: () => [leader],
+    managers: () => managers,
     membership: () => membership,
     self: () => ({ address: 'node0:2378', agentVersion: '0', engine: 'none' }),
     onMembership: () => undefined,
@@ -108,5 +110,53 @@ test.each([
   dials[0].open();
   await turn();
   expect(timeouts).toEqual([ms]);
+  await session.stop();
+});
+
+test('finds the leader before it would be reported as down, although a hung manager is dialed first', async () => {
+  const hung = { id: 'b', name: 'mg1', address: 'mg1:2378' } as ManagerAddress;
+  const { clock, session, dials } = startSession({ nodes: 8, revoked: { upTo: 0 } }, [hung, leader]);
+  const startedAt = clock.monotonic();
+  clock.step();
+  await turn();
+  expect(dials.map(({ name }) => name)).toEqual(['mg1', 'mg0']);
+
+  dials[1].open();
+  await turn();
+  expect(session.current()?.manager).toBe('a');
+  expect(clock.monotonic() - startedAt).toBeLessThan(LIVENESS.settleMs / 4);
+  expect(dials[0].signal.aborted).toBe(true);
+  await session.stop();
+});
+
+test('a slow leader gets its whole time for one handshake', async () => {
+  const { clock, session, dials, events } = startSession();
+  while (clock.monotonic() < 10_000) {
+    clock.step();
+    await turn();
+  }
+  expect(dials).toHaveLength(1);
+  expect(dials[0].signal.aborted).toBe(false);
+
+  dials[0].open();
+  await turn();
+  clock.step();
+  await turn();
+  expect(events).toEqual(['session on 1']);
+  await session.stop();
+});
+
+test('a slow dial is not used after the certificate has changed', async () => {
+  const { clock, session, dials, events } = startSession();
+  clock.step();
+  await turn();
+  dials[0].open();
+  session.renew();
+  clock.step();
+  await turn();
+
+  dials[1].open();
+  await turn();
+  expect(events).toEqual(['1 closes', 'session on 2']);
   await session.stop();
 });
