@@ -23,19 +23,29 @@ interface OwnedObjects {
   readonly objects: readonly v.InferOutput<typeof StoredConfig>[];
 }
 
-/** A key in a config, so that it is shared and restored. Without `create`, a missing key is random. */
-export async function sharedKey(swarm: EngineApi, name: string, create: boolean): Promise<Buffer> {
+async function readKey(swarm: EngineApi, name: string): Promise<Buffer | null> {
   const configs = await readList(swarm, filtered('/configs', { name: [name] }), StoredConfig);
   const stored = configs.find(({ Spec }) => Spec.Name === name);
-  if (stored !== undefined) return Buffer.from(stored.Spec.Data, 'base64');
+  return stored === undefined ? null : Buffer.from(stored.Spec.Data, 'base64');
+}
+
+/** A key in a config, so that it is shared and restored. Without `create`, a missing key is random. */
+export async function sharedKey(swarm: EngineApi, name: string, create: boolean): Promise<Buffer> {
+  const stored = await readKey(swarm, name);
+  if (stored !== null) return stored;
+
   const key = randomBytes(32);
-  if (create)
-    await swarm.engine({
-      method: 'POST',
-      path: '/configs/create',
-      body: { Name: name, Data: key.toString('base64') },
-    });
-  return key;
+  if (!create) return key;
+
+  try {
+    await swarm.engine({ method: 'POST', path: '/configs/create', body: { Name: name, Data: key.toString('base64') } });
+    return key;
+  } catch (error) {
+    // The controller needs no lease for the proxy's key, so it may have created the config since the read.
+    const created = isBeltError(error, 'engine') ? await readKey(swarm, name) : null;
+    if (created === null) throw error;
+    return created;
+  }
 }
 
 /** The key for the names of secrets. */
