@@ -203,7 +203,11 @@ export class ActiveController {
   }
 
   async #handOver(swarm: Swarm, to: string, why: string): Promise<string> {
-    await activityRecord.update(swarm, (activity, now) => ({ ...activity, active: to, heartbeatAt: now }));
+    await activityRecord.merge(
+      swarm,
+      (activity, now) => ({ ...activity, active: to, heartbeatAt: now }),
+      this.#ws.signal,
+    );
     this.#hasHandedOver = true;
     const message = `Handed over to the controller on ${to}, which ${why}`;
     this.#ws.tell('controller', message);

@@ -70,7 +70,7 @@ async function restore(access: SwarmAccess, managers: Managers, previous: Previo
   if (errors.length === managers.length) return errors.join('; ');
 
   await installationRecord.update(access.swarm, () => previous.installation);
-  await healthRecord.update(access.swarm, () => previous.health);
+  await healthRecord.merge(access.swarm, () => previous.health, access.signal);
   const since = await leaderTime(access);
   await discardUnused(access, managers);
   return (await becomesActive(access, since)) ? null : 'it did not become active';

@@ -218,13 +218,11 @@ export async function deployController(
         readInstallation(access.swarm),
         healthRecord.value(access.swarm),
       ]);
-      await healthRecord.update(access.swarm, (before) => ({
-        version: 1,
-        revision,
-        heals,
-        succeededAt: null,
-        duties: before?.duties ?? {},
-      }));
+      await healthRecord.merge(
+        access.swarm,
+        (before) => ({ version: 1, revision, heals, succeededAt: null, duties: before?.duties ?? {} }),
+        access.signal,
+      );
       await installationRecord.update(access.swarm, () => ({ ...options, revision, version, managers }));
       await store.change((state) => {
         state.hasController = true;

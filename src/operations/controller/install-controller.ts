@@ -177,7 +177,7 @@ export function uninstallController(here: Workspace): Promise<string[]> {
       const { swarm } = access;
       await installationRecord.update(swarm, () => null);
       const outcomes = await onEachManager(access, reached, (machine) => onManager(access, machine, 'remove'));
-      await activityRecord.update(swarm, () => INACTIVE);
+      await activityRecord.merge(swarm, () => INACTIVE, ws.signal);
       const { certificates } = await swarm.cluster('certs.list', {});
       const own = certificates.filter(({ role, name }) => role === 'operator' && name?.startsWith('controller.'));
       for (const name of new Set(own.map((one) => one.name)))

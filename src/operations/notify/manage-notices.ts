@@ -68,7 +68,7 @@ export function testNotices(ws: WorkspaceView): Promise<void> {
 }
 
 async function runTest(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
-  await testRecord.update(swarm, (test) => ({ ...test, isRequested: true, failure: null }));
+  await testRecord.merge(swarm, (test) => ({ ...test, isRequested: true, failure: null }), ws.signal);
   const check = async (): Promise<{ readonly failure: string | null } | null> => {
     const test = (await testRecord.read(swarm))?.value;
     return test?.isRequested === false ? test : null;
