@@ -114,28 +114,34 @@ export async function tasksBy(
   ids: readonly string[],
   more: object = {},
 ): Promise<ApiTask[]> {
+  const read = (page: readonly string[]): Promise<ApiTask[]> =>
+    get(filtered('/tasks', { [key]: page, ...more }), Tasks);
+
   const pages: ApiTask[][] = [];
   for (let start = 0; start < ids.length; start += LIMITS.filter)
-    pages.push(await taskPage(get, key, ids.slice(start, start + LIMITS.filter), more));
+    pages.push(await skippingRemoved(get, key, ids.slice(start, start + LIMITS.filter), read));
   return pages.flat();
 }
 
-/** Docker rejects the whole request if the filter names a removed object, and the IDs may come from an earlier list. */
-async function taskPage(
+/**
+ * Runs `read`, and repeats it without the nodes or services that no longer exist. Docker rejects a whole task list if
+ * its filter names a removed object, and the IDs may come from an earlier list.
+ */
+export async function skippingRemoved<T>(
   get: EngineGet,
   key: 'node' | 'service',
   ids: readonly string[],
-  more: object,
-): Promise<ApiTask[]> {
+  read: (ids: readonly string[]) => Promise<T[]>,
+): Promise<T[]> {
   try {
-    return await get(filtered('/tasks', { [key]: ids, ...more }), Tasks);
+    return await read(ids);
   } catch (error) {
     if (!isBeltError(error, 'engine') || error.retryable) throw error;
 
     const listed = new Set((await get(filtered(`/${key}s`, { id: ids }), Ids)).map(({ ID }) => ID));
     const remaining = ids.filter((id) => listed.has(id));
     if (remaining.length === ids.length) throw error;
-    return remaining.length === 0 ? [] : taskPage(get, key, remaining, more);
+    return remaining.length === 0 ? [] : skippingRemoved(get, key, remaining, read);
   }
 }
 

@@ -7,6 +7,7 @@ import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiNode, ApiService, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { PLACEHOLDER, type ReadStep } from '../../swarm-agent/protocol/relay-calls.ts';
+import { skippingRemoved, validatingGet } from '../../swarm-agent/engine/service-counts.ts';
 import { type Observer, readEngineTogether } from '../client/read-together.ts';
 import { RUN_LABEL } from '../../planning/docker/jobs.ts';
 import { isAgentDown } from '../../planning/nodes/liveness.ts';
@@ -51,9 +52,13 @@ export async function readLiveServices(swarm: EngineApi, scope: Scope | null): P
     .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
 }
 
+/** A service that has been removed since it was listed has no tasks. */
 export async function readLiveTasks(swarm: EngineApi, services: readonly LiveService[]): Promise<LiveTask[]> {
   if (services.length === 0) return [];
-  return readList(swarm, tasksPath(services.map(({ ID }) => ID)), LiveTask);
+
+  const get = validatingGet((path) => swarm.engine({ method: 'GET', path }));
+  const ids = services.map(({ ID }) => ID);
+  return skippingRemoved(get, 'service', ids, (existing) => readList(swarm, tasksPath(existing), LiveTask));
 }
 
 /** The names of the nodes by Docker's node ID, and the IDs of those whose agents are down. Their tasks may still run. */

@@ -1,9 +1,9 @@
 import { compareNames } from '../../../range/compare-names.ts';
 import type { TaskUsage } from '../../../swarm/metrics/usage.ts';
-import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
+import type { EngineApi } from '../../../swarm/stacks/read-stack.ts';
+import { tasksBy, validatingGet } from '../../../swarm-agent/engine/service-counts.ts';
 import type { Subject, TaskList, TaskView } from '../model.ts';
 import type { Observed } from './watcher.ts';
-import { ApiTask, filtered } from '../../../planning/docker/objects.ts';
 import { isStranded, isWanted } from '../../../planning/docker/health.ts';
 
 const TASKS_MAX = 500;
@@ -13,7 +13,8 @@ export async function readTasks(api: EngineApi, observed: Observed, { kind, name
   const nodes = new Map(observed.nodes?.nodes.map((node) => [node.dockerId, node.name]));
   const services = new Map(observed.services?.map((service) => [service.id, service.name]));
   const [id] = [...(kind === 'node' ? nodes : services)].find(([, own]) => own === name) ?? [];
-  const tasks = id == null ? [] : await readList(api, filtered('/tasks', { [kind]: [id] }), ApiTask);
+  const get = validatingGet((path) => api.engine({ method: 'GET', path }));
+  const tasks = id == null ? [] : await tasksBy(get, kind, [id]);
   const down = new Set(observed.managers?.status?.engines?.down);
   const views = tasks.flatMap((own): TaskView[] => {
     const { ID, ServiceID, NodeID, Slot, Status } = own;
