@@ -28,6 +28,8 @@ import { copySwarm, putSwarm, recoverExpiredSwarm } from '../../../src/swarm/rec
 const MACHINE = { name: 'mg1', driver: 'docker', sshUser: 'root' } as Machine;
 const SIGNAL = AbortSignal.timeout(180_000);
 const FROZEN = { cold: false, signal: SIGNAL };
+/** Kills the script's shell before `timeout`. Otherwise the shell could continue, and do its watchdog's job. */
+const KILL_SCRIPT = 'kill -9 $(ps -o ppid= -p $PPID) $PPID; exec sleep 4 >/dev/null 2>&1';
 let root: string;
 let daemon: ChildProcess;
 
@@ -169,7 +171,7 @@ describe('a copy', () => {
   });
 
   test('leaves no engine frozen if its shell is killed', async () => {
-    stub('cp', 'kill -9 $PPID $(ps -o ppid= -p $PPID); exec sleep 4 >/dev/null 2>&1');
+    stub('cp', KILL_SCRIPT);
     await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toThrow('Failed to copy');
     await expect.poll(() => stateOf(daemon.pid ?? 0), { timeout: 60_000 }).toBe('S');
   });
@@ -185,7 +187,7 @@ describe('a copy', () => {
 
     // The engine is started again even if the script is killed while the engine is stopped.
     rmSync(path.join(root, 'units'));
-    stub('cp', 'kill -9 $PPID $(ps -o ppid= -p $PPID); exec sleep 4 >/dev/null 2>&1');
+    stub('cp', KILL_SCRIPT);
     await expect(copySwarm(connection, MACHINE, { cold: true, signal: SIGNAL })).rejects.toThrow('Failed to copy');
     await expect.poll(units, { timeout: 60_000 }).toContain('start docker.socket docker');
   });
