@@ -6,7 +6,7 @@ import type { LiveService, LiveSpec } from '../../planning/stacks/live.ts';
 import { stoppedSpec } from '../../planning/stacks/replacement.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
-import { readLiveTasks } from '../../swarm/stacks/read-stack.ts';
+import { requireLiveTasks } from '../../swarm/stacks/read-stack.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { readLostNodes } from '../../swarm/nodes/read-liveness.ts';
 
@@ -18,9 +18,10 @@ export async function stopServices(
   deadline: number,
 ): Promise<void> {
   const names = services.map(({ Spec }) => Spec.Name).join(', ');
+  const ids = services.map(({ ID }) => ID);
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const areStopped = async (): Promise<boolean> => {
-    const open = (await readLiveTasks(swarm, services)).filter((task) => !hasEnded(task) && task.NodeID !== '');
+    const open = (await requireLiveTasks(swarm, ids)).filter((task) => !hasEnded(task) && task.NodeID !== '');
     const hosts = new Set<string | null>(open.map(({ NodeID }) => NodeID));
     const lost = await readLostNodes(
       swarm,

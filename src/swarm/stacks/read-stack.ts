@@ -52,13 +52,16 @@ export async function readLiveServices(swarm: EngineApi, scope: Scope | null): P
     .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
 }
 
-/** A service that has been removed since it was listed has no tasks. */
-export async function readLiveTasks(swarm: EngineApi, services: readonly LiveService[]): Promise<LiveTask[]> {
-  if (services.length === 0) return [];
+/** Throws `engine` if one of the services has been removed. Docker no longer lists its tasks, but they may still run. */
+export async function requireLiveTasks(swarm: EngineApi, serviceIds: readonly string[]): Promise<LiveTask[]> {
+  return serviceIds.length === 0 ? [] : readList(swarm, tasksPath(serviceIds), LiveTask);
+}
 
+/** Skips a service that has been removed since it was listed. The result is no proof that a task has stopped. */
+export function readLiveTasks(swarm: EngineApi, services: readonly LiveService[]): Promise<LiveTask[]> {
   const get = validatingGet((path) => swarm.engine({ method: 'GET', path }));
   const ids = services.map(({ ID }) => ID);
-  return skippingRemoved(get, 'service', ids, (existing) => readList(swarm, tasksPath(existing), LiveTask));
+  return skippingRemoved(get, 'service', ids, (existing) => requireLiveTasks(swarm, existing));
 }
 
 /** The names of the nodes by Docker's node ID, and the IDs of those whose agents are down. Their tasks may still run. */

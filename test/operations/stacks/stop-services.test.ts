@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 
+import { BeltError } from '../../../src/errors.ts';
 import { stopServices } from '../../../src/operations/stacks/stop-services.ts';
 import { liveService, liveTask } from '../../planning/stacks/live.ts';
 
@@ -16,4 +17,16 @@ test.each([
   };
   const ws = { signal: new AbortController().signal, during: (_kind, _title, _total, act) => act() };
   expect(await stopServices(ws, swarm, [service], 0).catch((error) => error.code)).toBe(code);
+});
+
+test('a service that is removed during the wait does not count as stopped', async () => {
+  const service = liveService('web');
+  const notFound = new BeltError('engine', 'service web not found', { retryable: false });
+  const engine = async ({ path }) => {
+    if (path.startsWith('/tasks')) throw notFound;
+    return path.startsWith('/services?') ? [] : service;
+  };
+  const swarm = { cluster: async () => ({ nodes: [] }), engine };
+  const ws = { signal: new AbortController().signal, during: (_kind, _title, _total, act) => act() };
+  await expect(stopServices(ws, swarm, [service], 0)).rejects.toBe(notFound);
 });
