@@ -47,7 +47,7 @@ export class Context extends Workspace {
 }
 
 /** Prints events on stderr and prompts on the terminal. */
-function terminalListener(ui: Ui, { debug, progress }: GlobalFlags): Listener {
+function terminalListener(ui: Ui, { debug, progress, yes }: GlobalFlags): Listener {
   // A polling loop reports each finding once.
   const printed = new Set<string>();
   // Host key notices are held back until the running tasks end, and then printed as one line.
@@ -73,6 +73,7 @@ function terminalListener(ui: Ui, { debug, progress }: GlobalFlags): Listener {
       await ui.confirm(message, instead === undefined ? undefined : [{ shell: instead }]);
       return true;
     },
+    confirmsInAdvance: yes,
     choose: ({ message, default: fallback }) => ui.choose(message, fallback),
     during: ({ code, title, total }, action) => {
       if ((total ?? 0) >= MANY_MACHINES) keepHeapSmall();

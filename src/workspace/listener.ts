@@ -82,6 +82,7 @@ export const EVENTS = {
   manager_chosen: 'note',
   remote_environment: 'warning',
   group_step: 'note',
+  plan_changed: 'note',
   containers_end: 'warning',
   group_setup: 'warning',
   group_wait: 'warning',
@@ -202,6 +203,8 @@ export interface Listener {
   tell(event: WorkspaceEvent): void;
   /** Returns whether to continue. May throw `protected` with its own reason. */
   ask(question: Question): Promise<boolean>;
+  /** True if every confirmation is given in advance, as with `--yes`. No time then passes at a prompt. */
+  readonly confirmsInAdvance?: boolean | undefined;
   /** Returns null if nobody can answer. belt then warns, and stores nothing. */
   choose?(preference: Preference): Promise<boolean | null>;
   /** Runs `action`, which reports its progress. Resolves and rejects as `action` does. */

@@ -42,6 +42,7 @@ import type { SharedLock } from '../state/shared-lock.ts';
 import { openWithWait } from './open-with-wait.ts';
 import { settingsReader } from './read-settings.ts';
 import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } from './listener.ts';
+import { Grants, type IrreversibleAct } from '../planning/steps/grants.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { DryRun } from './propose.ts';
 import type { Grant } from '../planning/tokens/grant.ts';
@@ -136,6 +137,7 @@ export interface Choice {
   /** Shared by all workspaces of a command. */
   readonly unsaved?: UnsavedChanges | undefined;
   readonly recent?: RecentAnswers | undefined;
+  readonly grants?: Grants | undefined;
   /** Set if parts of the command change the cluster concurrently. */
   readonly sharedLock?: SharedLock | undefined;
   /** Shares {@link SwarmAccess.prepared} between the rounds of a command. */
@@ -162,6 +164,8 @@ export class Workspace {
   readonly consents: Consents;
   readonly unsaved: UnsavedChanges;
   readonly recent: RecentAnswers;
+  /** The irreversible acts that this command may perform. */
+  readonly grants: Grants;
   #home: Home | undefined;
   readonly #settings = settingsReader(this, () => this.#drivers.clear());
   readonly #drivers = new Map<string, Promise<Driver>>();
@@ -171,7 +175,8 @@ export class Workspace {
     this.listener = listener;
     this.unsaved = choice.unsaved ?? new UnsavedChanges();
     this.recent = choice.recent ?? new RecentAnswers();
-    this.choice = { ...choice, unsaved: this.unsaved, recent: this.recent };
+    this.grants = choice.grants ?? new Grants();
+    this.choice = { ...choice, unsaved: this.unsaved, recent: this.recent, grants: this.grants };
     this.command = command;
     this.consents = consents;
     if (choice.driver !== undefined && findDriver(choice.driver, ports.env) === undefined)
@@ -194,12 +199,13 @@ export class Workspace {
     this.listener.tell({ code, level: EVENTS[code], message });
   }
 
-  /** Asks whether to go on. Throws `protected` where the answer is no. */
-  async ask(question: Question): Promise<void> {
+  /** Asks whether to continue, and grants the acts that the question names. Throws `protected` if it is declined. */
+  async ask(question: Question, acts: readonly IrreversibleAct[] = []): Promise<void> {
     if (!(await this.listener.ask(question)))
       throw new BeltError('protected', `Not confirmed: ${question.message}`, {
         hint: question.instead === undefined ? undefined : [{ shell: question.instead }],
       });
+    this.grants.add(acts, 'confirmed');
   }
 
   /** Runs what takes time, with the listener told how far it is. */
