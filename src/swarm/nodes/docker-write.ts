@@ -1,15 +1,17 @@
 /** Proves that Docker's Raft group works. Its node list is no proof: a member is "reachable" before it has the log. */
 import * as v from 'valibot';
 
-import { within } from '../../concurrency/clock.ts';
+import { pause, systemClock, within } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError } from '../../errors.ts';
 import { requestOn } from '../../swarm-agent/protocol/images.ts';
 import { readLines } from '../../ssh/lines.ts';
 import type { Swarm } from '../client/swarm.ts';
 import type { DockerManager } from './backup-source.ts';
 
-/** The time limit for one write and its event, ms. */
+/** The time limit for a write to reach one manager, ms. */
 const PROOF_MS = 15_000;
+/** The interval between writes while belt waits for an event, ms. */
+const REPEAT_MS = 250;
 const EVENT_BYTES_MAX = 65_536;
 
 const StoredNode = v.object({
@@ -63,9 +65,12 @@ async function awaitOwnEvent(
   signal: AbortSignal,
 ): Promise<void> {
   const socket = await swarm.connect(machine, 'engine', signal);
+  const done = new AbortController();
+  let repeating: Promise<void> | undefined;
   try {
     await rewriteNode(swarm, nodeId, signal);
     const writtenAt = Date.parse((await readNode(swarm, nodeId, signal)).UpdatedAt);
+    repeating = repeatWrite(swarm, nodeId, AbortSignal.any([signal, done.signal]));
 
     // An event has the time that the leader stored with the write. `since=1` includes the events that have passed.
     const filters = encodeURIComponent(JSON.stringify({ type: ['node'], node: [nodeId] }));
@@ -76,6 +81,22 @@ async function awaitOwnEvent(
     }
     throw new Error('Docker ended its event stream');
   } finally {
+    done.abort();
     socket.destroy();
+    await repeating;
+  }
+}
+
+/**
+ * Writes until `signal` aborts. A new manager starts to report events some time after Docker lists it as reachable,
+ * and never reports a write that it applied before then.
+ */
+async function repeatWrite(api: DockerApi, id: string, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await pause(systemClock, REPEAT_MS, signal);
+    if (signal.aborted) return;
+
+    // A write can conflict with Docker's own update of the node. Only an event counts as proof, so the next one follows.
+    await rewriteNode(api, id, signal).catch(() => undefined);
   }
 }

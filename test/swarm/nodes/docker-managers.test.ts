@@ -12,13 +12,22 @@ const listed = (ID, Reachability) => ({
   ManagerStatus: Reachability && { Reachability, Leader: ID === 'mg0', Addr: '10.0.0.1:2377' },
 });
 
-/** Each list takes the next state of mg1. `lag` is the number of writes that mg1 has not applied. */
-function waitFor(states, forMs, { lag = 0, commits = true } = {}) {
+/**
+ * Each list takes the next state of mg1. `lag` is the number of writes that mg1 has not applied, and `unreported` the
+ * number that it applies before it starts to report events.
+ */
+function waitFor(states, forMs, { lag = 0, commits = true, unreported = 0 } = {}) {
   const versions = { mg0: 5, mg1: 5 };
+  const streams = [];
+  const report = () => {
+    if (versions.mg1 <= 5 + unreported) return;
+    for (const response of streams.splice(0)) response.end(`{"timeNano":${(versions.mg1 - lag) * 1e9}}\n`);
+  };
   const engine = async ({ method, path }) => {
     const id = path.split('/')[2];
     if (method === 'POST' && !commits) throw new BeltError('engine', 'The swarm does not have a leader');
     if (method === 'POST') versions[id] += 1;
+    report();
     if (id)
       return { Version: { Index: versions[id] }, UpdatedAt: new Date(versions[id] * 1000).toISOString(), Spec: {} };
 
@@ -26,7 +35,10 @@ function waitFor(states, forMs, { lag = 0, commits = true } = {}) {
     if (state instanceof Error) throw state;
     return [listed('mg0', 'reachable'), listed('mg1', state)];
   };
-  const events = createServer((_, response) => response.end(`{"timeNano":${(versions.mg1 - lag) * 1e9}}\n`));
+  const events = createServer((_, response) => {
+    streams.push(response);
+    report();
+  });
   const connect = async () => {
     const [client, server] = duplexPair();
     events.emit('connection', server);
@@ -55,4 +67,10 @@ test.each([{ lag: 1 }, { commits: false }])('a reachable manager does not count 
     code: 'timeout',
     message: expect.stringContaining('write did not reach mg1'),
   });
+});
+
+test('repeats the write within one attempt if the new manager does not report the first one', async () => {
+  const wait = waitFor(['reachable'], -1, { unreported: 1 });
+  const joined = [{ name: 'mg1', ok: true, value: 1 }];
+  expect(await confirmManagers(wait, joined)).toEqual(joined);
 });
