@@ -111,3 +111,13 @@ describe.each([
     expect(decodeGrant(token.facts.grant)).toEqual({ stacks: ['shop'], allow: ['port=443'] });
   });
 });
+
+test('a volume manifest of version 2, from 6212358b', () => {
+  const { folder } = releasedData('6212358b');
+  const text = (file) => readFileSync(path.join(folder, file), 'utf8');
+  const { version, manifest } = JSON.parse(text('written/manifest.json'));
+  const trust = { roots: [text('.belt/default/ca.crt')], revoked: new Set() };
+
+  expect([version, manifest.consistency]).toEqual([2, 'dump']);
+  expect(readManifest(text('written/manifest.json'), 'manifest', manifest.clusterId, trust)).toMatchObject(manifest);
+});

@@ -11,7 +11,7 @@ import { readTakeover } from '../../src/swarm/stacks/takeover-record.ts';
 import { readStore, stacksWithValues } from '../../src/swarm/stacks/variables.ts';
 import { readDataRecord } from '../../src/swarm/volumes/data-record.ts';
 import { readStamps } from '../../src/swarm/volumes/stamps.ts';
-import { releasedData, releasedRecords } from './released.ts';
+import { releasedData, releasedEngine, releasedRecords } from './released.ts';
 
 describe.each(['b617b9f8'])('data of %s', (commit) => {
   let folder;
@@ -19,16 +19,7 @@ describe.each(['b617b9f8'])('data of %s', (commit) => {
     folder = path.join(releasedData(commit).folder, 'engine');
   });
   const text = (file) => readFileSync(path.join(folder, file), 'utf8');
-
-  /** Answers Docker's lists of configs and services, with their filters. */
-  async function engine(request) {
-    const { pathname, searchParams } = new URL(request.path, 'http://docker');
-    const { label = [], name = [] } = JSON.parse(searchParams.get('filters') ?? '{}');
-    return JSON.parse(text(`${pathname}.json`)).filter(({ Spec }) => {
-      const labels = Object.entries(Spec.Labels).flatMap(([key, value]) => [key, `${key}=${value}`]);
-      return label.every((one) => labels.includes(one)) && name.every((one) => Spec.Name.startsWith(one));
-    });
-  }
+  const engine = (request) => releasedEngine(folder)(request);
 
   test('stored variables', async () => {
     const { index, store } = await readStore({ engine }, 'blog');
@@ -75,5 +66,20 @@ describe.each(['b617b9f8'])('data of %s', (commit) => {
     const data = await readDataRecord(swarm);
     for (const name of ['blog_web_posts-1swjuu1', '/srv/blog/uploads'])
       expect(data.get(name).copies).toMatchObject([{ node: 'mg0', state: 'current' }]);
+  });
+});
+
+describe.each(['6212358b'])('data of %s', (commit) => {
+  test('variables of version 2, with an env file or compressed', async () => {
+    const engine = releasedEngine(path.join(releasedData(commit).folder, 'written'));
+
+    expect((await readStore({ engine }, 'blog')).store).toMatchObject({
+      variables: [
+        { name: 'HOST', value: 'db', revision: 1 },
+        { name: 'URL', value: 'postgres://db/blog', revision: 2, file: 'app.env' },
+      ],
+      files: [{ path: 'app.env', text: expect.stringMatching(/\$\{HOST\}/), sources: ['app.env'] }],
+    });
+    expect((await readStore({ engine }, 'large')).store.variables).toMatchObject([{ value: 'x'.repeat(400_000) }]);
   });
 });

@@ -13,6 +13,16 @@ export function releasedRecords(folder: string) {
   return { swarm: { cluster: read }, stored: (name) => JSON.parse(texts[name]) };
 }
 
+/** Answers Docker's lists of configs and services from the files in `folder`, with their filters. */
+export const releasedEngine = (folder: string) => async (request) => {
+  const { pathname, searchParams } = new URL(request.path, 'http://docker');
+  const { label = [], name = [] } = JSON.parse(searchParams.get('filters') ?? '{}');
+  return JSON.parse(readFileSync(path.join(folder, `${pathname}.json`), 'utf8')).filter(({ Spec }) => {
+    const labels = Object.entries(Spec.Labels).flatMap(([key, value]) => [key, `${key}=${value}`]);
+    return label.every((one) => labels.includes(one)) && name.every((one) => Spec.Name.startsWith(one));
+  });
+};
+
 /** Unpacks the fixture of `commit` into a folder that is removed after the test. No machine of it is running. */
 export function releasedData(commit: string, { withLog = false } = {}): CrashSite {
   const site = new CrashSite();

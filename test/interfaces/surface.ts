@@ -75,10 +75,12 @@ export async function declaredSurface(root) {
   ];
 }
 
+export const isRecorded = (file) => existsSync(new URL(`released/${file}`, import.meta.url));
+
 /** The recorded interfaces of a release. */
 export const recorded = (file) =>
   readFileSync(new URL(`released/${file}`, import.meta.url), 'utf8')
     .split('\n')
     .filter((line) => line !== '');
 
-export const RELEASES = ['2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe', '73b2d3bc', 'b617b9f8'];
+export const RELEASES = ['2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe', '73b2d3bc', 'b617b9f8', '6212358b'];
