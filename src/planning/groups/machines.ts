@@ -7,7 +7,8 @@ import type { Failure, RoundPolicy, ObservedMember } from './observed-state.ts';
 import { isPlain, lacksSetup } from './setup-state.ts';
 import { evictionBudget, evictionsOf } from './evictions.ts';
 import { whyUnavailable } from './outages.ts';
-import { addAmounts, costAt, exceededLimit, priceAt } from './prices.ts';
+import { addAmounts, costAt, exceededLimit, isAffordable, priceAt } from './prices.ts';
+import { maxNodes } from './positions.ts';
 import { isAgentReady } from '../nodes/liveness.ts';
 
 /** The retry backoff in ms. It starts at `first` and doubles up to `max`. */
@@ -85,8 +86,19 @@ function freeNames(planner: RoundPlanner, group: Group, more: number): string[] 
 }
 
 /** Whether a new machine of the group may have this name. */
-export function isFree({ observed }: RoundPlanner, { outdated }: Group, name: string): boolean {
+function isFree({ observed }: RoundPlanner, { outdated }: Group, name: string): boolean {
   return !observed.members.has(name) && !outdated.has(name);
+}
+
+/** Whether the group has a free name, and the limits allow one more of its machines on top of all declared ones. */
+export function hasRoomForSuccessor(planner: RoundPlanner, group: Group): boolean {
+  const { desired } = planner;
+  const machines = desired.groups.reduce((sum, { count }) => sum + count, 1);
+  return (
+    machines <= desired.machinesMax &&
+    isAffordable(desired, (one) => one.count + Number(one === group)) &&
+    group.names.some((name) => isFree(planner, group, name))
+  );
 }
 
 /** Plans new machines for the group, as far as names, regions and limits allow. `members` are those that stay. */
@@ -198,9 +210,8 @@ export function awaitStarting(planner: RoundPlanner, group: Group): void {
 export function joiners(planner: RoundPlanner, group: Group): ObservedMember[] {
   const members = planner.of(group);
   const nodes = members.filter(({ node }) => node !== null).length;
-  const updates = members.some((member) => outdatedReason(group, member) !== null);
   // Surplus machines do not join, because they would only be removed again.
-  const max = group.count + (updates ? Math.max(1, group.update.surge) : 0) - nodes;
+  const max = maxNodes(planner, group) - nodes;
   const ready = members.filter(
     (member) =>
       !isPlain(group, member) &&

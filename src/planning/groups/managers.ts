@@ -2,8 +2,16 @@
 import { removalOrder, type FleetMember } from '../steps/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Group } from './group.ts';
-import { planMachines, awaitStarting, pauseIfWithdrawn, waitsForCapacity, withoutBootstrapping } from './machines.ts';
-import { outdatedReason, regionOf } from './regions.ts';
+import {
+  hasRoomForSuccessor,
+  planMachines,
+  awaitStarting,
+  pauseIfWithdrawn,
+  waitsForCapacity,
+  withoutBootstrapping,
+} from './machines.ts';
+import { assignPositions } from './positions.ts';
+import { outdatedReason } from './regions.ts';
 import { bySeverity, type RoundPlanner } from './round-planner.ts';
 import { lacksSetup } from './setup-state.ts';
 import type { ObservedMember } from './observed-state.ts';
@@ -22,7 +30,7 @@ export function formSwarm(planner: RoundPlanner): void {
     return;
   }
   if (withoutBootstrapping(planner, group, members).length < members.length) return;
-  const { assigned } = assignPositions(group, members, () => false);
+  const { assigned } = assignPositions(planner, group);
   if (assigned.some((observedMember) => lacksSetup(group, observedMember))) return;
   const [first = '', ...rest] = assigned.map(({ name }) => name);
   planner.list
@@ -77,9 +85,16 @@ export function promoteManagers(planner: RoundPlanner): void {
   const { managerPlanner } = planner;
   const group = planner.managers;
   if (managerPlanner === null || group === undefined) return;
-  const { assigned } = assignPositions(group, planner.of(group), (observedMember) => planner.isVoter(observedMember));
-  const candidates = assigned
-    .filter((one) => !planner.isVoter(one) && planner.health(one, group).state === 'healthy')
+  const { assigned, spare } = assignPositions(planner, group);
+  const healthy = assigned.filter((one) => !planner.isVoter(one) && planner.health(one, group).state === 'healthy');
+
+  // The promotion of a successor leads to the destruction of a working manager, so it has to prove itself as a worker.
+  const isReplacing = managerPlanner.managers.length >= group.count && spare.some((one) => planner.isVoter(one));
+  const unproven = isReplacing ? healthy.filter((one) => !planner.isSettled(one, group)) : [];
+  if (unproven.length > 0) awaitSettled(planner, group, unproven);
+
+  const candidates = healthy
+    .filter((one) => !unproven.includes(one))
     .map(({ name, place }) => ({ name, datacenter: place, alive: true }));
   const why = 'required by the manager topology';
 
@@ -97,7 +112,7 @@ export function trimManagers(planner: RoundPlanner): void {
   const { managerPlanner } = planner;
   const group = planner.managers;
   if (managerPlanner === null || group === undefined || !isComplete(planner, group)) return;
-  const { spare } = assignPositions(group, planner.of(group), (observedMember) => planner.isVoter(observedMember));
+  const { spare } = assignPositions(planner, group);
   const workers = spare.filter(
     (observedMember) => !planner.isVoter(observedMember) && observedMember.machine !== 'ordered',
   );
@@ -133,25 +148,22 @@ export function trimManagers(planner: RoundPlanner): void {
 }
 
 /**
- * Recreates one outdated manager under the same name. With only one or two managers, its replacement is created first.
+ * Creates the successor of one outdated manager. Later rounds set it up, promote it and then remove the old one. If
+ * there is no room for another machine, one of three or more managers is removed first, and recreated under its name.
  */
 export function updateManagers(planner: RoundPlanner): void {
   const { managerPlanner } = planner;
   const group = planner.managers;
   if (managerPlanner === null || group === undefined) return;
   const members = planner.of(group);
-  const { misplaced } = assignPositions(group, members, (observedMember) => planner.isVoter(observedMember));
+  const { misplaced } = assignPositions(planner, group);
   const old = members.filter(
     (observedMember) => outdatedReason(group, observedMember) !== null || misplaced.includes(observedMember),
   );
   if (old.length === 0 || members.length !== group.count || !isComplete(planner, group)) return;
   const unsettled = members.filter((observedMember) => !planner.isSettled(observedMember, group));
   if (unsettled.length > 0) {
-    planner.wait(
-      group.name,
-      `${compressNames(unsettled.map(({ name }) => name))}: must stay healthy before the next manager is replaced`,
-      5_000,
-    );
+    awaitSettled(planner, group, unsettled);
     return;
   }
   const names = old.map(({ name }) => name);
@@ -160,12 +172,19 @@ export function updateManagers(planner: RoundPlanner): void {
   if (next === undefined || observedMember === undefined || !planner.mayDestroy(group, observedMember)) return;
   const why = outdatedReason(group, observedMember) ?? `in ${observedMember.place}, which has too many managers`;
   if (waitsForCapacity(planner, group)) return;
-  if (group.count < 3) {
+
+  if (group.count < 3 || (group.update.surge > 0 && hasRoomForSuccessor(planner, group))) {
     const staying = members.filter((one) => one !== observedMember);
     planMachines(planner, group, staying, 1, `${observedMember.name} is ${why}`);
     return;
   }
-  removeManager(planner, next, `${why}; will be recreated`, names);
+  const cause = group.update.surge === 0 ? 'update.surge is 0' : 'names or limits allow no extra machine';
+  removeManager(planner, next, `${why}; will be recreated afterwards, because ${cause}`, names);
+}
+
+function awaitSettled(planner: RoundPlanner, group: Group, members: readonly ObservedMember[]): void {
+  const names = compressNames(members.map(({ name }) => name));
+  planner.wait(group.name, `${names}: must stay healthy before the next manager is replaced`, 5_000);
 }
 
 function removeManager(
@@ -181,41 +200,11 @@ function removeManager(
 
 /** Whether every position in the topology has a reachable manager, and no manager is down. */
 function isComplete(planner: RoundPlanner, group: Group): boolean {
-  const { assigned } = assignPositions(group, planner.of(group), (observedMember) => planner.isVoter(observedMember));
+  const { assigned } = assignPositions(planner, group);
   const alive = new Set(planner.managerPlanner?.managers.filter((one) => one.alive).map(({ name }) => name));
   return (
     assigned.length === group.count &&
     assigned.every(({ name }) => alive.has(name)) &&
     planner.managerPlanner?.managers.every((one) => one.alive) === true
   );
-}
-
-/** Assigns members to the topology's positions, preferring up-to-date machines and then current managers. */
-function assignPositions(
-  group: Group,
-  members: readonly ObservedMember[],
-  isVoter: (observedMember: ObservedMember) => boolean,
-): { assigned: ObservedMember[]; spare: ObservedMember[]; misplaced: ObservedMember[] } {
-  const vacancies = [...(group.layout ?? [])];
-  const rank = (observedMember: ObservedMember): number =>
-    (outdatedReason(group, observedMember) === null ? 0 : 4) +
-    (isVoter(observedMember) ? 0 : 2) +
-    (observedMember.node === null ? 1 : 0);
-  const ranked = members.toSorted((a, b) => rank(a) - rank(b));
-  const placed = new Set<ObservedMember>();
-  for (const observedMember of ranked) {
-    const region = regionOf(group, observedMember);
-    const left = vacancies[region] ?? 0;
-    if (left === 0) continue;
-    vacancies[region] = left - 1;
-    placed.add(observedMember);
-  }
-  // Until the layout is met, members in other regions fill the open positions.
-  const positioned = new Set(placed);
-  for (const observedMember of ranked) if (placed.size < group.count) placed.add(observedMember);
-  return {
-    assigned: members.filter((observedMember) => placed.has(observedMember)),
-    spare: members.filter((observedMember) => !placed.has(observedMember)),
-    misplaced: members.filter((observedMember) => placed.has(observedMember) && !positioned.has(observedMember)),
-  };
 }

@@ -35,7 +35,12 @@ export function costAt(group: Group, places: readonly string[]): Amounts {
 export function highestCost(group: Group, count: number): Amounts {
   const { regions, layout, spread } = group;
   const evenShare = spread === 'prefer' ? count : Math.ceil(count / regions.length);
-  const shares = regions.map((region, at) => ({ ...priceAt(group, region), max: layout?.[at] ?? evenShare }));
+  // The successor of a manager exceeds the layout, and can be in any of its regions.
+  const successors = Math.max(0, count - group.count);
+  const shares = regions.map((region, at) => ({
+    ...priceAt(group, region),
+    max: layout?.[at] === undefined ? evenShare : layout[at] + successors,
+  }));
   const left = new Map<string, number>();
   return addAmounts(
     shares

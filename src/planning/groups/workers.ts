@@ -2,7 +2,8 @@
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import type { Group } from './group.ts';
-import { isFree, planMachines, pauseIfWithdrawn, waitsForCapacity } from './machines.ts';
+import { hasRoomForSuccessor, planMachines, pauseIfWithdrawn, waitsForCapacity } from './machines.ts';
+import { maxNodes } from './positions.ts';
 import { outdatedReason, chooseForRemoval } from './regions.ts';
 import { bySeverity, type RoundPlanner } from './round-planner.ts';
 import type { ObservedMember } from './observed-state.ts';
@@ -109,8 +110,7 @@ export function destroyUnjoined(planner: RoundPlanner): void {
       ({ node, machine }) => node === null && machine !== 'unknown' && machine !== 'ordered',
     );
     const isOld = (member: ObservedMember): boolean => outdatedReason(group, member) !== null;
-    const maxNodes = group.count + (members.some(isOld) ? Math.max(1, group.update.surge) : 0);
-    const isFull = members.length - members.filter(({ node }) => node === null).length >= maxNodes;
+    const isFull = members.length - members.filter(({ node }) => node === null).length >= maxNodes(planner, group);
     const removed =
       planner.managerPlanner === null
         ? []
@@ -157,12 +157,6 @@ export function trimWorkers(planner: RoundPlanner): void {
   }
 }
 
-/** Whether the limits allow one machine of this group on top of all declared machines. */
-function allowsMore({ desired }: RoundPlanner, group: Group): boolean {
-  const machines = desired.groups.reduce((sum, { count }) => sum + count, 1);
-  return machines <= desired.machinesMax && isAffordable(desired, (one) => one.count + Number(one === group));
-}
-
 /** Reports autoscaled groups that keep the cluster above a limit, after the limit was lowered or a price rose. */
 export function reportExceededLimits(planner: RoundPlanner): void {
   const { desired } = planner;
@@ -198,7 +192,7 @@ export function updateWorkers(planner: RoundPlanner): void {
     const why = first === undefined ? '' : (outdatedReason(group, first) ?? '');
     const extra = Math.min(wave, surge);
     // Without a free name or room in the limits, old machines are removed first, as with no surge.
-    if (extra > 0 && allowsMore(planner, group) && group.names.some((name) => isFree(planner, group, name))) {
+    if (extra > 0 && hasRoomForSuccessor(planner, group)) {
       const staying = members.filter((member) => !old.includes(member));
       planMachines(planner, group, staying, extra, `${old.length} ${old.length === 1 ? 'is' : 'are'} ${why}`);
       continue;

@@ -83,13 +83,17 @@ test('changes the count, topology and labels of existing groups', () => {
   ]);
 });
 
-test('replaces workers in waves, and managers one by one with the same names, the leader last', () => {
+test('replaces workers in waves, and managers one by one after their successors, the leader last', () => {
   const { observed } = plan({ managers: MANAGERS, web: WEB });
   const update = { canary: 1, parallel: 2, surge: 2 };
   const { steps } = plan({ managers: { ...MANAGERS, size: '2gb' }, web: { ...WEB, size: '2gb', update } }, observed);
   const leader = steps.findIndex((step) => step.startsWith('lead'));
-  expect(steps.slice(0, 5)).toEqual(['drain mg1', 'leave mg1', 'destroy mg1', 'create mg1', 'join mg1']);
-  expect(steps.slice(leader - 1, leader + 2)).toEqual(['drain mg0', 'lead mg1', 'leave mg0']);
+  expect(steps.slice(0, 6)).toEqual(['create mg3', 'join mg3', 'promote mg3', 'drain mg1', 'leave mg1', 'destroy mg1']);
+  expect(steps.slice(leader - 1, leader + 2)).toEqual([
+    'drain mg0',
+    expect.stringMatching(/^lead mg[1-3]/),
+    'leave mg0',
+  ]);
   expect(steps.filter((step) => /^(create|destroy) web/.test(step))).toEqual([
     'create web5',
     'destroy web3',
@@ -133,7 +137,7 @@ test('adds the replacement first if there are only one or two managers', () => {
 });
 
 test('resumes a run that was killed before it destroyed a machine to be recreated', () => {
-  const desired = desiredStateOf({ managers: { ...MANAGERS, size: '2gb' } });
+  const desired = desiredStateOf({ managers: { ...MANAGERS, size: '2gb', names: 'mg[0:2]' } });
   const { observed } = plan({ managers: MANAGERS });
   const history = { ...NO_HISTORY, removals: [{ at: 0, names: 'mg1' }] };
   const { steps, waits } = forecast(desired, observed, history, RULES);
@@ -150,7 +154,7 @@ test('moves machines to other regions', () => {
     observed,
   );
   expect([...moved.observed.members.values()].map(({ name, place }) => `${name} ${place}`).toSorted()).toEqual(
-    expect.arrayContaining(['mg0 a', 'mg1 b', 'mg2 d']),
+    expect.arrayContaining(['mg0 a', 'mg1 b', 'mg3 d']),
   );
   expect([...moved.observed.members.values()].filter(({ place }) => place === 'c')).toHaveLength(2);
 });
