@@ -1,4 +1,5 @@
 /** Injectable time and randomness, so that tests can simulate hours and run hundreds of agents in one process. */
+import { allowManyListeners } from './shared-signal.ts';
 import { BeltError } from '../errors.ts';
 
 export interface Clock {
@@ -43,7 +44,7 @@ export function within(ms: number, signal: AbortSignal): AbortSignal {
   // Node.js 20 garbage-collects an `AbortSignal.timeout` that only another signal references, so it never fires.
   const timeout = new AbortController();
   setTimeout(() => timeout.abort(new DOMException(`timed out after ${ms} ms`, 'TimeoutError')), ms).unref();
-  return AbortSignal.any([signal, timeout.signal]);
+  return allowManyListeners(AbortSignal.any([signal, timeout.signal]));
 }
 
 /** Resolves after `ms`, or at once when `signal` fires. */

@@ -5,8 +5,8 @@ import { type AdoptionPlan, adoptSwarm as adopt, planAdoption } from '../operati
 import { detachCluster as detach } from '../operations/adoption/detach-cluster.ts';
 import type { Step } from '../planning/steps/step.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import { on } from './call.ts';
-import { FLAG, readRequest, TEXT } from './request.ts';
+import { libraryFunction } from './call.ts';
+import { type Checked, FLAG, optionalRequest, requiredRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 
 export interface AdoptRequest {
@@ -48,28 +48,31 @@ export interface DetachResult {
 
 const ADOPT = { manager: TEXT, logins: v.optional(v.record(TEXT, TEXT), {}), replaceAgents: FLAG };
 
-function plan(ws: Workspace, request: AdoptRequest): Promise<AdoptionPlan> {
-  const { logins, ...rest } = readRequest(ADOPT, request);
+function plan(ws: Workspace, { logins, ...rest }: Checked<typeof ADOPT>): Promise<AdoptionPlan> {
   return planAdoption(ws, { ...rest, logins: new Map(Object.entries(logins)) });
 }
 
 /** Manages a running swarm, or starts one on a server. Rejects with `protected` unless the listener confirms. */
-export function adoptSwarm(place: Workplace, request: AdoptRequest): Promise<AdoptResult> {
-  return on(place, 'swarm adopt', async (ws) => adopt(ws, await plan(ws, request)));
-}
+export const adoptSwarm: (place: Workplace, request: AdoptRequest) => Promise<AdoptResult> = libraryFunction(
+  'swarm adopt',
+  [requiredRequest(ADOPT)],
+  async (ws, request) => adopt(ws, await plan(ws, request)),
+);
 
 /** The dry run of {@link adoptSwarm}. */
-export async function previewAdoption(place: Workplace, request: AdoptRequest): Promise<AdoptionPreview> {
-  const { nodes, skipped, steps, warnings } = await on(place, 'swarm adopt', (ws) => plan(ws, request), {
-    dryRun: true,
-  });
-  return { nodes, skipped, steps, warnings };
-}
+export const previewAdoption: (place: Workplace, request: AdoptRequest) => Promise<AdoptionPreview> = libraryFunction(
+  'swarm adopt',
+  [requiredRequest(ADOPT)],
+  async (ws, request) => {
+    const { nodes, skipped, steps, warnings } = await plan(ws, request);
+    return { nodes, skipped, steps, warnings };
+  },
+  { dryRun: true },
+);
 
 /** Removes belt and leaves Docker's swarm running. Rejects with `protected` unless the listener confirms. */
-export function detachCluster(place: Workplace, request: { readonly force?: boolean } = {}): Promise<DetachResult> {
-  return on(place, 'cluster detach', async (ws) => {
-    const result = await detach(ws.with({ cluster: ws.clusterName }), readRequest({ force: FLAG }, request));
+export const detachCluster: (place: Workplace, request?: { readonly force?: boolean }) => Promise<DetachResult> =
+  libraryFunction('cluster detach', [optionalRequest({ force: FLAG })], async (ws, request) => {
+    const result = await detach(ws.with({ cluster: ws.clusterName }), request);
     return result ?? { detached: [], skipped: [] };
   });
-}

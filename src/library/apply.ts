@@ -7,8 +7,8 @@ import { checkServices } from '../operations/tasks/check-services.ts';
 import type { Step } from '../planning/steps/step.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { parseDuration } from '../workspace/duration.ts';
-import { on } from './call.ts';
-import { FLAG, readRequest, TEXT } from './request.ts';
+import { libraryFunction } from './call.ts';
+import { FLAG, optionalRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 
 export interface PlanRequest {
@@ -94,20 +94,24 @@ const APPLY = {
 };
 
 /** Compares the cluster with its file and changes nothing. Rejects with `config` if the file is invalid. */
-export function planCluster(place: Workplace, request: PlanRequest = {}): Promise<ClusterPlan> {
-  return on(place, 'plan', (ws) => {
-    const { file, force, revert } = readRequest(PLAN, request);
+export const planCluster: (place: Workplace, request?: PlanRequest) => Promise<ClusterPlan> = libraryFunction(
+  'plan',
+  [optionalRequest(PLAN)],
+  (ws, request) => {
+    const { file, force, revert } = request;
     return planGroups(ws.with({ revert }), file, force);
-  });
-}
+  },
+);
 
 /**
  * Changes the cluster until it matches its file. Rejects with `protected` unless the listener confirms the changes, and
  * with `timeout` or `refused` if a difference remains.
  */
-export function applyCluster(place: Workplace, request: ApplyRequest = {}): Promise<ApplyResult> {
-  return on(place, 'apply', async (ws) => {
-    const { file, force, revert, timeout, drainTimeout, onPlan } = readRequest(APPLY, request);
+export const applyCluster: (place: Workplace, request?: ApplyRequest) => Promise<ApplyResult> = libraryFunction(
+  'apply',
+  [optionalRequest(APPLY)],
+  async (ws, request) => {
+    const { file, force, revert, timeout, drainTimeout, onPlan } = request;
     const timeoutMs = parseDuration(timeout, 'timeout');
     const drainMs = parseDuration(drainTimeout, 'drain-timeout');
     const plan = await applyGroups(
@@ -116,5 +120,5 @@ export function applyCluster(place: Workplace, request: ApplyRequest = {}): Prom
       (planned) => void onPlan?.(planned),
     );
     return { ...plan, services: await checkServices(ws) };
-  });
-}
+  },
+);

@@ -6,8 +6,8 @@ import { backUpSwarm, incompleteBackup } from '../operations/backup-schedules/su
 import { backupDocument, excludedLines } from '../operations/backup/backup-contents.ts';
 import { newBackupFile, verifyBackup as verify, writeBackup } from '../operations/backup-store/backup-files.ts';
 import { validateRecipients } from '../swarm/recovery/backup-keys.ts';
-import { on } from './call.ts';
-import { BACKUP_FILE, BACKUP_SOURCE, FLAG, readRequest, TEXT } from './request.ts';
+import { libraryFunction } from './call.ts';
+import { BACKUP_FILE, BACKUP_SOURCE, FLAG, optionalRequest, requiredRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 
 export interface BackupRequest {
@@ -60,9 +60,11 @@ const BACKUP = { file: v.optional(BACKUP_FILE), recipients: v.optional(v.array(T
  * Writes an encrypted backup. Rejects with `usage` if the file exists, and with `no_quorum` if no manager answers.
  * Superseded by `createBackup`.
  */
-export function backupSwarm(place: Workplace, request: BackupRequest = {}): Promise<BackupResult> {
-  return on(place, 'swarm backup', async (ws) => {
-    const { file: named, recipients, cold } = readRequest(BACKUP, request);
+export const backupSwarm: (place: Workplace, request?: BackupRequest) => Promise<BackupResult> = libraryFunction(
+  'swarm backup',
+  [optionalRequest(BACKUP)],
+  async (ws, request) => {
+    const { file: named, recipients, cold } = request;
     await validateRecipients(recipients);
     const file = newBackupFile(ws, named);
     const { encrypted, backup, quorum, failure, warnings } = await backUpSwarm(ws, { recipients, cold });
@@ -74,17 +76,19 @@ export function backupSwarm(place: Workplace, request: BackupRequest = {}): Prom
       quorum,
       failure: failure === null ? null : incompleteBackup(failure),
     };
-  });
-}
+  },
+);
 
 /**
  * Decrypts a backup and checks its signature and contents. Rejects if the backup is damaged or untrusted.
  * Superseded by `checkBackup`.
  */
-export function verifyBackup(place: Workplace, request: BackupSource): Promise<BackupInfo> {
-  return on(place, 'swarm backup verify', async (ws) => {
-    const { file: named, ...opening } = readRequest(BACKUP_SOURCE, request);
+export const verifyBackup: (place: Workplace, request: BackupSource) => Promise<BackupInfo> = libraryFunction(
+  'swarm backup verify',
+  [requiredRequest(BACKUP_SOURCE)],
+  async (ws, request) => {
+    const { file: named, ...opening } = request;
     const { file, backup } = await verify(ws, named, opening);
     return { file, ...backupDocument(backup), warnings: excludedLines(backup) };
-  });
-}
+  },
+);

@@ -1,7 +1,7 @@
 /** The `belt backup` commands. */
 import * as v from 'valibot';
 
-import { preview, listOf, on, rangesOf } from './call.ts';
+import { libraryFunction, listOf, previewFunction, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
 import type {
   BackupDetails,
@@ -17,7 +17,16 @@ import type {
   ScheduleBackupsRequest,
   VolumeRestoreResult,
 } from './backup-types.ts';
-import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
+import {
+  type Checked,
+  FLAG,
+  NAMES,
+  optionalRequest,
+  type Parameter,
+  readOptions,
+  requiredRequest,
+  TEXT,
+} from './request.ts';
 import type { BeltError } from '../errors.ts';
 import { takeFullBackup } from '../operations/backup/create/create-backup.ts';
 import type { DestinationChoice } from '../operations/backup-store/destination.ts';
@@ -48,6 +57,34 @@ const FROM = { ...STORE, from: OPTIONAL };
 const SELECTOR = { ...FROM, id: v.optional(TEXT, 'latest'), force: FLAG };
 const TIMEOUT = v.optional(TEXT, '10m');
 const RECIPIENTS = v.optional(v.array(TEXT), []);
+const CREATE = { ...STORE, to: OPTIONAL, name: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG, newKey: FLAG };
+const SCHEDULE = {
+  ...STORE,
+  to: TEXT,
+  every: TEXT,
+  keep: v.optional(KeepPolicy),
+  recipients: RECIPIENTS,
+  instanceRole: FLAG,
+  newKey: FLAG,
+  timeout: TIMEOUT,
+};
+const RESTORE = {
+  ...SELECTOR,
+  create: v.optional(v.union([v.boolean(), TEXT]), false),
+  workers: OPTIONAL,
+  relocate: v.optional(v.array(TEXT)),
+  allowFrom: OPTIONAL,
+  withoutServices: FLAG,
+  allowSplitBrain: FLAG,
+  managers: v.optional(NAMES),
+  timeout: TIMEOUT,
+};
+const RESTORE_VOLUME = { ...SELECTOR, volume: TEXT, as: OPTIONAL, node: OPTIONAL, overwrite: FLAG, timeout: TIMEOUT };
+const EXTRACT = { ...SELECTOR, volume: TEXT, to: TEXT, path: OPTIONAL, node: OPTIONAL };
+
+const SCHEDULE_OR_NULL: Parameter<Checked<typeof SCHEDULE> | null> = {
+  read: (request) => (request === null ? null : readOptions('request', SCHEDULE, request)),
+};
 
 const located = <T extends { readonly from?: string | undefined }>(request: T): T & DestinationChoice => ({
   ...request,
@@ -59,157 +96,134 @@ const timed = <T extends { readonly timeout: string }>(request: T): T & { timeou
 });
 
 /** Backs up everything. A partial backup has a `failure`. Rejects if no backup was written. */
-export function createBackup(
+export const createBackup: (
   place: Workplace,
-  request: CreateBackupRequest = {},
-): Promise<BackupDetails & { readonly failure: BeltError | null }> {
-  return on(place, 'backup create', async (ws) => {
-    const { to: location, ...options } = readRequest(
-      { ...STORE, to: OPTIONAL, name: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG, newKey: FLAG },
-      request,
-    );
+  request?: CreateBackupRequest,
+) => Promise<BackupDetails & { readonly failure: BeltError | null }> = libraryFunction(
+  'backup create',
+  [optionalRequest(CREATE)],
+  async (ws, request) => {
+    const { to: location, ...options } = request;
     const backup = describeEntry((await takeFullBackup(ws, { ...options, location })).entry);
     return { ...backup, failure: whyNotComplete(backup) };
-  });
-}
+  },
+);
 
 /** The backups in a destination, newest first. */
-export function listBackups(place: Workplace, request: BackupLocation = {}): Promise<readonly BackupDetails[]> {
-  return on(place, 'backup ls', async (ws) => {
-    const rows = await listCatalog(ws, located(readRequest(FROM, request)));
+export const listBackups: (place: Workplace, request?: BackupLocation) => Promise<readonly BackupDetails[]> =
+  libraryFunction('backup ls', [optionalRequest(FROM)], async (ws, request) => {
+    const rows = await listCatalog(ws, located(request));
     return rows.map(({ isLatest: _isLatest, ...backup }) => backup);
   });
-}
 
-export function showBackup(place: Workplace, request: BackupSelector = {}): Promise<BackupDetails> {
-  return on(place, 'backup show', async (ws) => {
-    const choice = located(readRequest(SELECTOR, request));
+export const showBackup: (place: Workplace, request?: BackupSelector) => Promise<BackupDetails> = libraryFunction(
+  'backup show',
+  [optionalRequest(SELECTOR)],
+  async (ws, request) => {
+    const choice = located(request);
     const { location: _location, ...backup } = await show(ws, choice);
     return backup;
-  });
-}
+  },
+);
 
 /** `belt backup verify`. A partial, damaged or overdue backup has a `failure`. */
-export function checkBackup(
+export const checkBackup: (
   place: Workplace,
-  request: BackupSelector & { readonly readData?: boolean } = {},
-): Promise<BackupDetails & { readonly failure: BeltError | null }> {
-  return on(place, 'backup verify', async (ws) => {
-    const { readData, ...choice } = readRequest({ ...SELECTOR, readData: FLAG }, request);
+  request?: BackupSelector & { readonly readData?: boolean },
+) => Promise<BackupDetails & { readonly failure: BeltError | null }> = libraryFunction(
+  'backup verify',
+  [optionalRequest({ ...SELECTOR, readData: FLAG })],
+  async (ws, request) => {
+    const { readData, ...choice } = request;
     const { backup, overdue } = await verifyAnyBackup(ws, located(choice), { readsAll: readData });
     return { ...backup, failure: whyNotComplete(backup) ?? overdue };
-  });
-}
+  },
+);
 
 /** Applies `keep`, or else the schedule's policy. Requires confirmation. */
-export function pruneBackups(
+export const pruneBackups: (
   place: Workplace,
-  request: BackupLocation & { readonly keep?: Retention } = {},
-): Promise<PruneReport> {
-  return on(place, 'backup prune', (ws) => {
-    const { keep, ...choice } = readRequest({ ...FROM, keep: v.optional(KeepPolicy) }, request);
+  request?: BackupLocation & { readonly keep?: Retention },
+) => Promise<PruneReport> = libraryFunction(
+  'backup prune',
+  [optionalRequest({ ...FROM, keep: v.optional(KeepPolicy) })],
+  (ws, request) => {
+    const { keep, ...choice } = request;
     return pruneDestination(ws, located(choice), keep);
-  });
-}
+  },
+);
 
 /** Requires confirmation, and `allowDataLoss` for the last backup of any data. */
-export function removeBackups(
+export const removeBackups: (
   place: Workplace,
   request: BackupLocation & { readonly ids: Names },
-): Promise<PruneReport> {
-  return on(place, 'backup rm', (ws) => {
-    const { ids, ...choice } = readRequest({ ...FROM, ids: NAMES }, request);
-    return removeFromCatalog(ws, located(choice), listOf(ids));
-  });
-}
+) => Promise<PruneReport> = libraryFunction('backup rm', [requiredRequest({ ...FROM, ids: NAMES })], (ws, request) => {
+  const { ids, ...choice } = request;
+  return removeFromCatalog(ws, located(choice), listOf(ids));
+});
 
 /** Sets the schedule after confirmation, or removes it with null. `first` is the first backup, if it has finished. */
-export function scheduleBackups(
+export const scheduleBackups: (
   place: Workplace,
   request: ScheduleBackupsRequest | null,
-): Promise<{ readonly first: string | null }> {
-  const options = {
-    ...STORE,
-    to: TEXT,
-    every: TEXT,
-    keep: v.optional(KeepPolicy),
-    recipients: RECIPIENTS,
-    instanceRole: FLAG,
-    newKey: FLAG,
-    timeout: TIMEOUT,
-  };
-  return on(place, 'backup schedule', async (ws) => {
+) => Promise<{ readonly first: string | null }> = libraryFunction(
+  'backup schedule',
+  [SCHEDULE_OR_NULL],
+  async (ws, request) => {
     if (request === null) return endBackupSchedule(ws).then(() => ({ first: null }));
-    const { identity, key, newKey, timeout, instanceRole, ...rest } = readRequest(options, request);
+    const { identity, key, newKey, timeout, instanceRole, ...rest } = request;
     const entry = parseBackupOption(BackupEntry, { ...rest, instance_role: instanceRole });
     return setBackupSchedule(ws, { identity, key, newKey, entry, waitMs: parseDuration(timeout, 'timeout') });
-  });
-}
+  },
+);
 
 /** Restores a backup on this computer. The drill has passed if `problems` is empty. */
-export function drillBackup(
+export const drillBackup: (
   place: Workplace,
-  request: BackupSelector & { readonly services?: boolean; readonly timeout?: string } = {},
-): Promise<DrillReport> {
-  return on(place, 'backup drill', (ws) => {
-    const options = timed(located(readRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT }, request)));
+  request?: BackupSelector & { readonly services?: boolean; readonly timeout?: string },
+) => Promise<DrillReport> = libraryFunction(
+  'backup drill',
+  [optionalRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT })],
+  (ws, request) => {
+    const options = timed(located(request));
     return drill(ws, options);
-  });
-}
+  },
+);
 
-async function runRestore(ws: Workspace, request: RestoreBackupRequest): Promise<RestoreBackupResult> {
-  const options = {
-    ...SELECTOR,
-    create: v.optional(v.union([v.boolean(), TEXT]), false),
-    workers: OPTIONAL,
-    relocate: v.optional(v.array(TEXT)),
-    allowFrom: OPTIONAL,
-    withoutServices: FLAG,
-    allowSplitBrain: FLAG,
-    managers: v.optional(NAMES),
-    timeout: TIMEOUT,
-  };
-  const { managers, ...rest } = timed(located(readRequest(options, request)));
+async function runRestore(ws: Workspace, request: Checked<typeof RESTORE>): Promise<RestoreBackupResult> {
+  const { managers, ...rest } = timed(located(request));
   const names = managers === undefined ? [] : readRanges(ws, await rangesOf(ws, managers));
   return restoreFromBackup(ws, { ...rest, managers: names });
 }
 
-export function previewBackupRestore(place: Workplace, request: RestoreBackupRequest): Promise<Preview> {
-  return preview(place, 'backup restore', (ws) => runRestore(ws, request));
-}
+export const previewBackupRestore: (place: Workplace, request: RestoreBackupRequest) => Promise<Preview> =
+  previewFunction('backup restore', [requiredRequest(RESTORE)], runRestore);
 
 /** Restores the whole cluster after confirmation. `failure` is null only if the application is healthy again. */
-export function restoreBackup(place: Workplace, request: RestoreBackupRequest): Promise<RestoreBackupResult> {
-  return on(place, 'backup restore', (ws) => runRestore(ws, request));
-}
+export const restoreBackup: (place: Workplace, request: RestoreBackupRequest) => Promise<RestoreBackupResult> =
+  libraryFunction('backup restore', [requiredRequest(RESTORE)], runRestore);
 
 /** Restores one volume or bind mount into the running cluster. */
-export function restoreVolume(place: Workplace, request: RestoreVolumeRequest): Promise<VolumeRestoreResult> {
-  return on(place, 'backup restore', (ws) => {
-    const options = timed(
-      located(
-        readRequest(
-          { ...SELECTOR, volume: TEXT, as: OPTIONAL, node: OPTIONAL, overwrite: FLAG, timeout: TIMEOUT },
-          request,
-        ),
-      ),
-    );
+export const restoreVolume: (place: Workplace, request: RestoreVolumeRequest) => Promise<VolumeRestoreResult> =
+  libraryFunction('backup restore', [requiredRequest(RESTORE_VOLUME)], (ws, request) => {
+    const options = timed(located(request));
     return restoreSavedData(ws, { ...options, node: options.node });
   });
-}
 
 /** Ends the unfinished restore of the cluster, or of one volume, after confirmation. */
-export function abandonRestore(
+export const abandonRestore: (
   place: Workplace,
-  request: { readonly volume?: string } = {},
-): Promise<{ readonly abandoned: boolean }> {
-  return on(place, 'backup restore', async (ws) => ({
-    abandoned: await abandon(ws, readRequest({ volume: OPTIONAL }, request).volume),
-  }));
-}
+  request?: { readonly volume?: string },
+) => Promise<{ readonly abandoned: boolean }> = libraryFunction(
+  'backup restore',
+  [optionalRequest({ volume: OPTIONAL })],
+  async (ws, request) => ({
+    abandoned: await abandon(ws, request.volume),
+  }),
+);
 
 /** Copies files into the new or empty directory `to`. `skipped` has special files, and links that may leave it. */
-export function extractBackup(
+export const extractBackup: (
   place: Workplace,
   request: BackupSelector & {
     readonly volume: string;
@@ -217,11 +231,8 @@ export function extractBackup(
     readonly path?: string;
     readonly node?: string;
   },
-): Promise<{ readonly savedAt: string; readonly skipped: readonly string[] }> {
-  return on(place, 'backup extract', (ws) =>
-    extractData(
-      ws,
-      located(readRequest({ ...SELECTOR, volume: TEXT, to: TEXT, path: OPTIONAL, node: OPTIONAL }, request)),
-    ),
-  );
-}
+) => Promise<{ readonly savedAt: string; readonly skipped: readonly string[] }> = libraryFunction(
+  'backup extract',
+  [requiredRequest(EXTRACT)],
+  (ws, request) => extractData(ws, located(request)),
+);

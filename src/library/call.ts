@@ -1,7 +1,6 @@
-/** Runs one library call: its workspace, its cancellation and its errors. */
+/** Defines library functions. Each checks all of its arguments before it opens a workspace. */
 import { BeltError, isBeltError } from '../errors.ts';
 import { withSelected } from '../operations/machines/select-names.ts';
-import { completeListener } from '../workspace/listener.ts';
 import { readSystemError } from '../workspace/hints/system-error.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
@@ -9,25 +8,69 @@ import { runOperation } from '../operations/run/run-operation.ts';
 import { DryRun } from '../workspace/propose.ts';
 import type { Preview } from './preview.ts';
 import { withKinds } from '../operations/run/with-kinds.ts';
+import { checkedListener, checkPlace } from './check-place.ts';
+import { type ArgumentsOf, type Parameter, readArguments } from './request.ts';
 
-/** Runs `act` as the command `name`. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
-export async function on<T>(
+type Operation<Args extends readonly unknown[], Result> = (workspace: Workspace, ...args: Args) => Promise<Result>;
+type LibraryFunction<Result> = (place: Workplace, ...args: unknown[]) => Promise<Result>;
+
+/**
+ * Returns a function that runs `act` as the command `name`. `parameters` check the arguments that follow the place. The
+ * function rejects with `usage` if any argument is invalid.
+ */
+export function libraryFunction<const List extends readonly Parameter[], Result>(
+  name: string,
+  parameters: List,
+  act: Operation<ArgumentsOf<List>, Result>,
+  { dryRun = false } = {},
+): LibraryFunction<Result> {
+  return async (place, ...given) => {
+    checkPlace(place);
+    const args = readArguments(parameters, given);
+    return await run(place, name, (ws) => act(ws, ...args), { dryRun });
+  };
+}
+
+/** Like {@link libraryFunction} with `--dry-run`. The function returns the plan that `act` ends with. */
+export function previewFunction<const List extends readonly Parameter[]>(
+  name: string,
+  parameters: List,
+  act: Operation<ArgumentsOf<List>, unknown>,
+): LibraryFunction<Preview> {
+  const plan = async (ws: Workspace, ...args: ArgumentsOf<List>): Promise<Preview> => {
+    try {
+      await act(ws, ...args);
+      return { steps: [], warnings: [], refused: false };
+    } catch (error) {
+      if (!(error instanceof DryRun)) throw error;
+      const { steps, warnings = [], refused = false } = error.preview;
+      return { steps, warnings, refused };
+    }
+  };
+  return libraryFunction<List, Preview>(name, parameters, plan, { dryRun: true });
+}
+
+/** An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
+async function run<T>(
   place: Workplace,
   name: string,
-  act: (workspace: Workspace) => Promise<T>,
-  { dryRun = false } = {},
+  act: Operation<[], T>,
+  { dryRun }: { readonly dryRun: boolean },
 ): Promise<T> {
-  const { folder, cluster, driver, env, signal, listener, allowDataLoss, acceptUnpaused } = place;
+  const { folder, cluster, driver, env, listener, allowDataLoss, acceptUnpaused } = place;
+  // Many calls can share the caller's signal. Listeners on a derived one do not count towards its limit.
+  const signal = place.signal instanceof AbortSignal ? AbortSignal.any([place.signal]) : place.signal;
   const stop = new AbortController();
   const end = (): void => stop.abort(new BeltError('interrupted', 'interrupted', { cause: signal?.reason }));
   if (signal?.aborted === true) end();
   signal?.addEventListener('abort', end, { once: true });
+
   const ports = { cwd: folder ?? process.cwd(), env: env ?? process.env, now: Date.now, signal: stop.signal };
   try {
     stop.signal.throwIfAborted();
     const ws = new Workspace(
       withKinds(ports),
-      completeListener(listener),
+      checkedListener(listener),
       { cluster, driver, allowDataLoss, acceptUnpaused, dryRun, proposed: [] },
       name,
     );
@@ -37,25 +80,6 @@ export async function on<T>(
   } finally {
     signal?.removeEventListener('abort', end);
   }
-}
-
-/** Runs `act` as the command `name` with `--dry-run`, and returns the plan that it ends with. */
-export function preview(
-  place: Workplace,
-  name: string,
-  act: (workspace: Workspace) => Promise<unknown>,
-): Promise<Preview> {
-  const plan = async (ws: Workspace): Promise<Preview> => {
-    try {
-      await act(ws);
-      return { steps: [], warnings: [], refused: false };
-    } catch (error) {
-      if (!(error instanceof DryRun)) throw error;
-      const { steps, warnings = [], refused = false } = error.preview;
-      return { steps, warnings, refused };
-    }
-  };
-  return on(place, name, plan, { dryRun: true });
 }
 
 export const listOf = (names: Names): readonly string[] => (typeof names === 'string' ? [names] : names);

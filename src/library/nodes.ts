@@ -11,9 +11,9 @@ import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { parseDuration } from '../workspace/duration.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import { preview, on, rangesOf } from './call.ts';
+import { libraryFunction, previewFunction, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
-import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
+import { type Checked, FLAG, NAMES, requiredRequest, TEXT } from './request.ts';
 import type { Names, Workplace } from './workplace.ts';
 
 export interface DrainRequest {
@@ -72,32 +72,33 @@ const UPGRADE = {
   force: FLAG,
 };
 
-async function runDrain(ws: Workspace, request: DrainRequest): Promise<NodeChange[]> {
-  const { names, timeout, surge } = readRequest(DRAIN, request);
+async function runDrain(ws: Workspace, { names, timeout, surge }: Checked<typeof DRAIN>): Promise<NodeChange[]> {
   const timeoutMs = parseDuration(timeout, 'timeout');
   return drain(ws, readRanges(ws, await rangesOf(ws, names)), { timeoutMs, surge });
 }
 
 /** Drains nodes and waits until their tasks run elsewhere. Rejects with `unknown_machine`, `unplaced` or `timeout`. */
-export function drainNodes(place: Workplace, request: DrainRequest): Promise<NodeChange[]> {
-  return on(place, 'swarm drain', (ws) => runDrain(ws, request));
-}
+export const drainNodes: (place: Workplace, request: DrainRequest) => Promise<NodeChange[]> = libraryFunction(
+  'swarm drain',
+  [requiredRequest(DRAIN)],
+  runDrain,
+);
 
 /** The dry run of {@link drainNodes}. */
-export function previewDrain(place: Workplace, request: DrainRequest): Promise<Preview> {
-  return preview(place, 'swarm drain', (ws) => runDrain(ws, request));
-}
+export const previewDrain: (place: Workplace, request: DrainRequest) => Promise<Preview> = previewFunction(
+  'swarm drain',
+  [requiredRequest(DRAIN)],
+  runDrain,
+);
 
 /** Lets drained nodes run tasks again. Rejects with `unknown_machine`. */
-export function activateNodes(place: Workplace, request: { readonly names: Names }): Promise<NodeChange[]> {
-  return on(place, 'swarm activate', async (ws) => {
-    const { names } = readRequest({ names: NAMES }, request);
-    return activate(ws, readRanges(ws, await rangesOf(ws, names)));
-  });
-}
+export const activateNodes: (place: Workplace, request: { readonly names: Names }) => Promise<NodeChange[]> =
+  libraryFunction('swarm activate', [requiredRequest({ names: NAMES })], async (ws, { names }) =>
+    activate(ws, readRanges(ws, await rangesOf(ws, names))),
+  );
 
-async function runUpgrade(ws: Workspace, request: UpgradeRequest): Promise<ChangeResult> {
-  const { names, timeout, surge, parallel, healthyFor, ...rest } = readRequest(UPGRADE, request);
+async function runUpgrade(ws: Workspace, request: Checked<typeof UPGRADE>): Promise<ChangeResult> {
+  const { names, timeout, surge, parallel, healthyFor, ...rest } = request;
   const timeoutMs = parseDuration(timeout, 'timeout');
   const ranges = await rangesOf(ws, names);
   const wanted = readUpgrade(ws, { ...rest, ranges, parallel: String(parallel), 'healthy-for': healthyFor });
@@ -105,14 +106,18 @@ async function runUpgrade(ws: Workspace, request: UpgradeRequest): Promise<Chang
 }
 
 /** Runs a rolling upgrade, and stops at the first node that is unhealthy afterwards. The data guard applies. */
-export function upgradeNodes(place: Workplace, request: UpgradeRequest): Promise<UpgradeResult> {
-  return on(place, 'swarm upgrade', async (ws) => {
+export const upgradeNodes: (place: Workplace, request: UpgradeRequest) => Promise<UpgradeResult> = libraryFunction(
+  'swarm upgrade',
+  [requiredRequest(UPGRADE)],
+  async (ws, request) => {
     const { steps, warnings } = await runUpgrade(ws, request);
     return { steps, warnings, services: await checkServices(ws) };
-  });
-}
+  },
+);
 
 /** The dry run of {@link upgradeNodes}. */
-export function previewUpgrade(place: Workplace, request: UpgradeRequest): Promise<Preview> {
-  return preview(place, 'swarm upgrade', (ws) => runUpgrade(ws, request));
-}
+export const previewUpgrade: (place: Workplace, request: UpgradeRequest) => Promise<Preview> = previewFunction(
+  'swarm upgrade',
+  [requiredRequest(UPGRADE)],
+  runUpgrade,
+);

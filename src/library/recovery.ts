@@ -10,9 +10,9 @@ import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { BackupSource } from './backup.ts';
-import { preview, on, rangesOf } from './call.ts';
+import { libraryFunction, previewFunction, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
-import { BACKUP_SOURCE, FLAG, NAMES, readRequest, TEXT } from './request.ts';
+import { BACKUP_SOURCE, FLAG, NAMES, optionalRequest, requiredRequest, TEXT } from './request.ts';
 import type { Names, Workplace } from './workplace.ts';
 
 /** Specify either `managers` or `create`. */
@@ -116,29 +116,33 @@ async function resolveManagers<Request extends { readonly managers?: Names | und
  * Restores a swarm that has lost all its managers. Rejects with `refused` while a manager still answers, and with
  * `protected` unless the listener confirms. Superseded by `restoreBackup`.
  */
-export function restoreSwarm(place: Workplace, request: RestoreRequest): Promise<RestoreResult> {
-  return on(place, 'swarm restore', async (ws) => {
-    const { restored, file, failure } = await restore(ws, await resolveManagers(ws, readRequest(RESTORE, request)));
+export const restoreSwarm: (place: Workplace, request: RestoreRequest) => Promise<RestoreResult> = libraryFunction(
+  'swarm restore',
+  [requiredRequest(RESTORE)],
+  async (ws, request) => {
+    const { restored, file, failure } = await restore(ws, await resolveManagers(ws, request));
     const { services: dockerRestored, silent: unreachable, ...rest } = restored;
     const services = await checkServices(ws);
     return { file, ...rest, dockerRestored, unreachable, services, failure };
-  });
-}
+  },
+);
 
 /** The dry run of {@link restoreSwarm}. Superseded by `previewBackupRestore`. */
-export function previewRestore(place: Workplace, request: RestoreRequest): Promise<Preview> {
-  return preview(place, 'swarm restore', async (ws) =>
-    restore(ws, await resolveManagers(ws, readRequest(RESTORE, request))),
-  );
-}
+export const previewRestore: (place: Workplace, request: RestoreRequest) => Promise<Preview> = previewFunction(
+  'swarm restore',
+  [requiredRequest(RESTORE)],
+  async (ws, request) => restore(ws, await resolveManagers(ws, request)),
+);
 
 /**
  * Recovers a swarm that has lost quorum from a surviving manager. Rejects with `failed` (reason `no_survivor`) if none
  * answers, and with `protected` unless the listener confirms.
  */
-export function rebuildSwarm(place: Workplace, request: RebuildRequest = {}): Promise<RebuildResult> {
-  return on(place, 'swarm rebuild', async (ws) => {
-    const rebuilt = await rebuildAndRelocate(ws, await resolveManagers(ws, readRequest(REBUILD, request)));
+export const rebuildSwarm: (place: Workplace, request?: RebuildRequest) => Promise<RebuildResult> = libraryFunction(
+  'swarm rebuild',
+  [optionalRequest(REBUILD)],
+  async (ws, request) => {
+    const rebuilt = await rebuildAndRelocate(ws, await resolveManagers(ws, request));
     const { survivor, reformed, rejoined, replaced, removed, missing, absent: unreachable } = rebuilt;
     const state = {
       warnings: rebuild.rebuildWarnings(rebuilt, ws.cluster().state.machines),
@@ -146,13 +150,12 @@ export function rebuildSwarm(place: Workplace, request: RebuildRequest = {}): Pr
       failure: relocationFailure(rebuilt),
     };
     return { survivor, reformed, rejoined, replaced, removed, missing, unreachable, ...state };
-  });
-}
+  },
+);
 
 /** The dry run of {@link rebuildSwarm}. */
-export function previewRebuild(place: Workplace, request: RebuildRequest = {}): Promise<Preview> {
-  return preview(place, 'swarm rebuild', async (ws) => {
-    const checked = await resolveManagers(ws, readRequest(REBUILD, request));
-    return rebuildAndRelocate(ws, checked);
-  });
-}
+export const previewRebuild: (place: Workplace, request?: RebuildRequest) => Promise<Preview> = previewFunction(
+  'swarm rebuild',
+  [optionalRequest(REBUILD)],
+  async (ws, request) => rebuildAndRelocate(ws, await resolveManagers(ws, request)),
+);

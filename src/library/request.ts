@@ -1,4 +1,4 @@
-/** Validates requests, because JavaScript callers have no compiler to catch `dryRun: true` or `force: 'no'`. */
+/** Validates arguments, because JavaScript callers have no compiler to catch `dryRun: true` or `force: 'no'`. */
 import * as v from 'valibot';
 
 import { BeltError } from '../errors.ts';
@@ -6,23 +6,77 @@ import { BeltError } from '../errors.ts';
 export const FLAG = v.optional(v.boolean(), false);
 export const TEXT = v.pipe(v.string(), v.nonEmpty('must not be empty'));
 export const NAMES = v.union([TEXT, v.pipe(v.array(TEXT), v.nonEmpty('must not be empty'))]);
+/** Like `NAMES`, but a list may be empty. */
+export const ANY_NAMES = v.union([TEXT, v.array(TEXT)]);
 /** Commands accept `-` for stdin and stdout, which a library must leave to its caller. */
 export const BACKUP_FILE = v.pipe(TEXT, v.notValue('-', 'stdin and stdout are not supported'));
 export const BACKUP_SOURCE = { file: BACKUP_FILE, identity: v.optional(TEXT), force: FLAG };
 
-/** Returns the request with its defaults. Throws `usage` with every unknown, missing or mistyped option. */
-export function readRequest<Entries extends v.ObjectEntries>(
+export interface Parameter<T = unknown> {
+  /** Returns the argument with its defaults. Throws `usage` if it is invalid. */
+  read(argument: unknown): T;
+}
+export type ArgumentsOf<List extends readonly Parameter[]> = {
+  -readonly [Index in keyof List]: ReturnType<List[Index]['read']>;
+};
+
+/** A request after validation. */
+export type Checked<Entries extends v.ObjectEntries> = v.InferOutput<v.StrictObjectSchema<Entries, undefined>>;
+
+export const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** Returns the object with its defaults. Throws `usage` with every unknown, missing or mistyped option. */
+export function readOptions<Entries extends v.ObjectEntries>(
+  label: string,
   entries: Entries,
-  request: unknown,
-): v.InferOutput<v.StrictObjectSchema<Entries, undefined>> {
-  const result = v.safeParse(v.strictObject(entries), request);
-  if (result.success) return result.output;
-  const problems = result.issues.map((issue) => {
-    const key = v.getDotPath(issue);
-    if (key === null) return 'expected an object';
-    if (issue.type !== 'strict_object') return `${key}: ${issue.message}`;
-    return Object.hasOwn(entries, key) ? `${key} is required` : `unknown option ${key}`;
-  });
-  const options = Object.keys(entries).join(', ');
-  throw new BeltError('usage', `Invalid request: ${problems.join('; ')}. Valid options: ${options}.`);
+  given: unknown,
+): Checked<Entries> {
+  const invalid = (problems: readonly string[]): BeltError =>
+    new BeltError(
+      'usage',
+      `Invalid ${label}: ${problems.join('; ')}. Valid options: ${Object.keys(entries).join(', ')}.`,
+    );
+  // A promise has no keys, so a missing `await` would select every default.
+  if (!isObject(given) || given instanceof Promise) throw invalid(['expected an object']);
+
+  const unknown = Object.keys(given).filter((key) => !Object.hasOwn(entries, key));
+  const result = v.safeParse(v.object(entries), given);
+  if (result.success && unknown.length === 0) return result.output;
+
+  const mistyped = (result.issues ?? []).map((issue) => describeIssue(issue, given));
+  throw invalid([...mistyped, ...unknown.map((key) => `unknown option ${key}`)]);
+}
+
+function describeIssue(issue: v.BaseIssue<unknown>, given: Record<string, unknown>): string {
+  const key = v.getDotPath(issue) ?? '';
+  if (issue.path?.length === 1 && given[key] === undefined) return `${key} is required`;
+  if (issue.type !== 'strict_object') return `${key}: ${issue.message}`;
+  if (issue.expected === 'never') return `unknown option ${key}`;
+  return issue.input === undefined ? `${key} is required` : `${key}: expected an object`;
+}
+
+export function requiredRequest<Entries extends v.ObjectEntries>(entries: Entries): Parameter<Checked<Entries>> {
+  return { read: (request) => readOptions('request', entries, request) };
+}
+
+export function optionalRequest<Entries extends v.ObjectEntries>(entries: Entries): Parameter<Checked<Entries>> {
+  return { read: (request = {}) => readOptions('request', entries, request) };
+}
+
+/** Reads the arguments that follow the place. Throws `usage` for one that the function does not take. */
+export function readArguments<List extends readonly Parameter[]>(
+  parameters: List,
+  given: readonly unknown[],
+): ArgumentsOf<List> {
+  const surplus = given.slice(parameters.length);
+  // `places.map(swarmStatus)` also passes an index and the array.
+  const isArrayCallback = surplus.length === 2 && typeof surplus[0] === 'number' && Array.isArray(surplus[1]);
+  if (!isArrayCallback && surplus.some((argument) => argument !== undefined))
+    throw new BeltError(
+      'usage',
+      `Too many arguments: expected at most ${parameters.length + 1}, got ${given.length + 1}`,
+    );
+
+  return parameters.map((parameter, index) => parameter.read(given[index])) as ArgumentsOf<List>;
 }

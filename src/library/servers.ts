@@ -7,8 +7,8 @@ import * as invitations from '../operations/invitations/manage-invitations.ts';
 import { cloudInitOf } from '../operations/invitations/script.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { ClusterPlan } from './apply.ts';
-import { listOf, on } from './call.ts';
-import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
+import { libraryFunction, listOf } from './call.ts';
+import { type Checked, FLAG, NAMES, optionalRequest, requiredRequest, TEXT } from './request.ts';
 import type { Names, Workplace } from './workplace.ts';
 
 export interface AddServersRequest {
@@ -71,54 +71,56 @@ const INVITE = {
   autoApprove: FLAG,
 };
 
-function add(ws: Workspace, request: AddServersRequest): Promise<AddServersResult> {
-  const { hosts, ...rest } = readRequest(ADD, request);
+function add(ws: Workspace, { hosts, ...rest }: Checked<typeof ADD>): Promise<AddServersResult> {
   return addHosts(ws, { ...rest, hosts: listOf(hosts) }, () => undefined);
 }
 
 /** Joins existing servers, and updates the cluster file. Rejects with `protected` unless the listener confirms. */
-export function addServers(place: Workplace, request: AddServersRequest): Promise<AddServersResult> {
-  return on(place, 'swarm add', (ws) => add(ws, request));
-}
+export const addServers: (place: Workplace, request: AddServersRequest) => Promise<AddServersResult> = libraryFunction(
+  'swarm add',
+  [requiredRequest(ADD)],
+  add,
+);
 
 /** The dry run of {@link addServers}. */
-export function previewAddServers(place: Workplace, request: AddServersRequest): Promise<AddServersResult> {
-  return on(place, 'swarm add', (ws) => add(ws, request), { dryRun: true });
-}
+export const previewAddServers: (place: Workplace, request: AddServersRequest) => Promise<AddServersResult> =
+  libraryFunction('swarm add', [requiredRequest(ADD)], add, { dryRun: true });
 
 /** Creates an invitation for workers. If the cluster has no controller, the listener must confirm its installation. */
-export function createInvitation(place: Workplace, request: InvitationRequest = {}): Promise<IssuedInvitation> {
-  return on(place, 'swarm invite', async (ws) => {
-    const { expires, ...rest } = readRequest(INVITE, request);
+export const createInvitation: (place: Workplace, request?: InvitationRequest) => Promise<IssuedInvitation> =
+  libraryFunction('swarm invite', [optionalRequest(INVITE)], async (ws, request) => {
+    const { expires, ...rest } = request;
     const issued = await invitations.createInvitation(ws, { ...rest, lifetimeMs: durationMs(expires) });
     return { ...issued, cloudInit: cloudInitOf(issued.command) };
   });
-}
 
 /** Lists the invitations, each with the machines that have used it. */
-export function listInvitations(place: Workplace): Promise<readonly Invitation[]> {
-  return on(place, 'swarm invitations', invitations.listInvitations);
-}
+export const listInvitations: (place: Workplace) => Promise<readonly Invitation[]> = libraryFunction(
+  'swarm invitations',
+  [],
+  invitations.listInvitations,
+);
 
 /** Lets the controller join waiting machines, and does not wait for that. Rejects with `unknown_machine`. */
-export function approveMachines(
+export const approveMachines: (
   place: Workplace,
   request: { readonly names: string | readonly string[] },
-): Promise<{ readonly approved: readonly string[] }> {
-  return on(place, 'swarm invite', async (ws) => {
-    const approved = listOf(readRequest({ names: NAMES }, request).names);
+) => Promise<{ readonly approved: readonly string[] }> = libraryFunction(
+  'swarm invite',
+  [requiredRequest({ names: NAMES })],
+  async (ws, request) => {
+    const approved = listOf(request.names);
     await invitations.approveMachines(ws, approved);
     return { approved };
-  });
-}
+  },
+);
 
 /** Revokes an invitation. Its nodes stay. Rejects with `failed` for an unknown ID. */
-export function revokeInvitation(
+export const revokeInvitation: (
   place: Workplace,
   request: { readonly id: string },
-): Promise<{ readonly revoked: string }> {
-  return on(place, 'swarm invite', async (ws) => {
-    const { id } = readRequest({ id: TEXT }, request);
-    return { revoked: await invitations.revokeInvitation(ws, id) };
-  });
-}
+) => Promise<{ readonly revoked: string }> = libraryFunction(
+  'swarm invite',
+  [requiredRequest({ id: TEXT })],
+  async (ws, { id }) => ({ revoked: await invitations.revokeInvitation(ws, id) }),
+);

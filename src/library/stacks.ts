@@ -6,8 +6,8 @@ import { deployStack as deploy } from '../operations/stacks/deploy-stack.ts';
 import { rollBackStack } from '../operations/stacks/roll-back-stack.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { parseDuration } from '../workspace/duration.ts';
-import { on } from './call.ts';
-import { BACKUP_FILE, FLAG, readRequest, TEXT } from './request.ts';
+import { libraryFunction } from './call.ts';
+import { BACKUP_FILE, type Checked, FLAG, optionalRequest, requiredRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import { backUpBeforeDeploy } from '../operations/backup/create/before-deploy.ts';
@@ -144,8 +144,8 @@ function optionsOf({
   };
 }
 
-function runDeploy(ws: Workspace, request: DeployRequest): Promise<DeployResult> {
-  const { stack: name, files, envFiles, profiles, ...rest } = readRequest(DEPLOY, request);
+function runDeploy(ws: Workspace, request: Checked<typeof DEPLOY>): Promise<DeployResult> {
+  const { stack: name, files, envFiles, profiles, ...rest } = request;
   const { build, override, pull, acceptChanges, importEnv, keepSecrets, rerunMigrations, dataDirs, configDirs } = rest;
   const backUp = rest.backup ? backUpBeforeDeploy : undefined;
   return deploy(
@@ -167,27 +167,37 @@ function runDeploy(ws: Workspace, request: DeployRequest): Promise<DeployResult>
   );
 }
 
-function runRollback(ws: Workspace, request: RollbackRequest): Promise<DeployResult> {
-  const { stack, release, variables, ...rest } = readRequest(ROLLBACK, request);
+function runRollback(ws: Workspace, request: Checked<typeof ROLLBACK>): Promise<DeployResult> {
+  const { stack, release, variables, ...rest } = request;
   return rollBackStack(ws, stack, release, { ...optionsOf(rest), variables });
 }
 
 /** Deploys a Compose project. Rejects with `config` or `refused` before any service changes, and `failed` after a rollback. */
-export function deployStack(place: Workplace, request: DeployRequest = {}): Promise<DeployResult> {
-  return on(place, 'stack deploy', (ws) => runDeploy(ws, request));
-}
+export const deployStack: (place: Workplace, request?: DeployRequest) => Promise<DeployResult> = libraryFunction(
+  'stack deploy',
+  [optionalRequest(DEPLOY)],
+  runDeploy,
+);
 
 /** What {@link deployStack} would change. */
-export function previewDeploy(place: Workplace, request: DeployRequest = {}): Promise<DeployResult> {
-  return on(place, 'stack deploy', (ws) => runDeploy(ws, request), { dryRun: true });
-}
+export const previewDeploy: (place: Workplace, request?: DeployRequest) => Promise<DeployResult> = libraryFunction(
+  'stack deploy',
+  [optionalRequest(DEPLOY)],
+  runDeploy,
+  { dryRun: true },
+);
 
 /** Deploys an earlier release again. Rejects with `failed` if there is none, or if it does not become healthy. */
-export function rollbackStack(place: Workplace, request: RollbackRequest): Promise<DeployResult> {
-  return on(place, 'stack rollback', (ws) => runRollback(ws, request));
-}
+export const rollbackStack: (place: Workplace, request: RollbackRequest) => Promise<DeployResult> = libraryFunction(
+  'stack rollback',
+  [requiredRequest(ROLLBACK)],
+  runRollback,
+);
 
 /** What {@link rollbackStack} would change. */
-export function previewRollback(place: Workplace, request: RollbackRequest): Promise<DeployResult> {
-  return on(place, 'stack rollback', (ws) => runRollback(ws, request), { dryRun: true });
-}
+export const previewRollback: (place: Workplace, request: RollbackRequest) => Promise<DeployResult> = libraryFunction(
+  'stack rollback',
+  [requiredRequest(ROLLBACK)],
+  runRollback,
+  { dryRun: true },
+);

@@ -3,7 +3,7 @@ import type { BeltError } from '../errors.ts';
 import { reportNodes } from '../operations/nodes/node-report.ts';
 import { reportSwarm } from '../operations/status/swarm-report.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
-import { on } from './call.ts';
+import { libraryFunction } from './call.ts';
 import type { Workplace } from './workplace.ts';
 import { backupsDocument } from '../operations/backup-schedules/status.ts';
 import { formatCommand } from '../hint.ts';
@@ -79,8 +79,10 @@ export interface NodeList {
 }
 
 /** Reports the leader, the quorum and service health. Rejects with `no_quorum` if the managers have lost quorum. */
-export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
-  return on(place, 'swarm status', async (ws) => {
+export const swarmStatus: (place: Workplace) => Promise<SwarmStatus> = libraryFunction(
+  'swarm status',
+  [],
+  async (ws) => {
     const { status, backups, services, warnings, problems } = await reportSwarm(ws);
     const { leader, term, managers, workers, quorum, reachable, tolerates, backup } = status;
     return {
@@ -97,10 +99,8 @@ export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
       warnings,
       problems: problems.map((problem) => ({ ...problem, commands: problem.commands.map(formatCommand) })),
     };
-  });
-}
+  },
+);
 
 /** Lists the nodes. Without a quorum the list is `stale`. Rejects with `no_quorum` if no manager answers. */
-export function listNodes(place: Workplace): Promise<NodeList> {
-  return on(place, 'swarm nodes', reportNodes);
-}
+export const listNodes: (place: Workplace) => Promise<NodeList> = libraryFunction('swarm nodes', [], reportNodes);

@@ -3,8 +3,8 @@ import * as v from 'valibot';
 
 import { durationMs } from '../input/duration.ts';
 import * as tokens from '../operations/tokens/manage-tokens.ts';
-import { on } from './call.ts';
-import { readRequest, TEXT } from './request.ts';
+import { libraryFunction } from './call.ts';
+import { requiredRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 
 export interface IssueTokenRequest {
@@ -35,28 +35,31 @@ const ISSUE = {
 };
 
 /** Issues a deploy token. `token` is the value for `BELT_TOKEN`, and is stored nowhere. */
-export function issueToken(
+export const issueToken: (
   place: Workplace,
   request: IssueTokenRequest,
-): Promise<DeployToken & { readonly token: string }> {
-  return on(place, 'stack token', (ws) => {
-    const { expires, ...grant } = readRequest(ISSUE, request);
+) => Promise<DeployToken & { readonly token: string }> = libraryFunction(
+  'stack token',
+  [requiredRequest(ISSUE)],
+  (ws, request) => {
+    const { expires, ...grant } = request;
     return tokens.issueToken(ws, { ...grant, lifetimeMs: durationMs(expires) });
-  });
-}
+  },
+);
 
 /** Lists the tokens that are neither expired nor revoked. */
-export function listTokens(place: Workplace): Promise<readonly DeployToken[]> {
-  return on(place, 'stack token', tokens.listTokens);
-}
+export const listTokens: (place: Workplace) => Promise<readonly DeployToken[]> = libraryFunction(
+  'stack token',
+  [],
+  tokens.listTokens,
+);
 
 /** Revokes all tokens with a name, or the one with a serial number. `revoked` has their serial numbers. */
-export function revokeToken(
+export const revokeToken: (
   place: Workplace,
   request: { readonly name: string },
-): Promise<{ readonly revoked: readonly string[] }> {
-  return on(place, 'stack token', async (ws) => {
-    const { name } = readRequest({ name: TEXT }, request);
-    return { revoked: await tokens.revokeToken(ws, name) };
-  });
-}
+) => Promise<{ readonly revoked: readonly string[] }> = libraryFunction(
+  'stack token',
+  [requiredRequest({ name: TEXT })],
+  async (ws, { name }) => ({ revoked: await tokens.revokeToken(ws, name) }),
+);

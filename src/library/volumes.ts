@@ -5,9 +5,9 @@ import { moveVolume as move } from '../operations/volumes/move-volume.ts';
 import { parseDuration } from '../workspace/duration.ts';
 import { readName } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import { on, preview } from './call.ts';
+import { libraryFunction, previewFunction } from './call.ts';
 import type { Preview } from './preview.ts';
-import { readRequest, TEXT } from './request.ts';
+import { type Checked, requiredRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
 
 export interface MoveVolumeRequest {
@@ -32,8 +32,7 @@ export interface MoveVolumeResult {
 
 const MOVE = { volume: TEXT, to: TEXT, from: v.optional(TEXT), timeout: v.optional(TEXT, '10m') };
 
-async function runMove(ws: Workspace, request: MoveVolumeRequest): Promise<MoveVolumeResult> {
-  const { volume, to, from, timeout } = readRequest(MOVE, request);
+async function runMove(ws: Workspace, { volume, to, from, timeout }: Checked<typeof MOVE>): Promise<MoveVolumeResult> {
   const node = (name: string): string => readName(ws, name, 'specify one node');
   const timeoutMs = parseDuration(timeout, 'timeout');
 
@@ -43,11 +42,15 @@ async function runMove(ws: Workspace, request: MoveVolumeRequest): Promise<MoveV
 }
 
 /** Moves a volume and its services to another node, and keeps the old copy. Repeat an interrupted call to resume it. */
-export function moveVolume(place: Workplace, request: MoveVolumeRequest): Promise<MoveVolumeResult> {
-  return on(place, 'volume move', (ws) => runMove(ws, request));
-}
+export const moveVolume: (place: Workplace, request: MoveVolumeRequest) => Promise<MoveVolumeResult> = libraryFunction(
+  'volume move',
+  [requiredRequest(MOVE)],
+  runMove,
+);
 
 /** The dry run of {@link moveVolume}. */
-export function previewVolumeMove(place: Workplace, request: MoveVolumeRequest): Promise<Preview> {
-  return preview(place, 'volume move', (ws) => runMove(ws, request));
-}
+export const previewVolumeMove: (place: Workplace, request: MoveVolumeRequest) => Promise<Preview> = previewFunction(
+  'volume move',
+  [requiredRequest(MOVE)],
+  runMove,
+);

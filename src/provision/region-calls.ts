@@ -5,6 +5,7 @@
  * longer, so a small second request decides whether the region is silent or only slow. After such a failure, calls to a
  * silent region fail at once, and calls to a region that returned errors are not retried.
  */
+import { allowManyListeners } from '../concurrency/shared-signal.ts';
 import { realPace, untilAborted } from '../concurrency/clock.ts';
 import { CLOUD_RETRY, LOOK_RETRY, type RetryPorts, withRetry } from '../concurrency/retry.ts';
 import { BeltError, isBeltError } from '../errors.ts';
@@ -59,7 +60,7 @@ async function unlessSilent<T>(api: RegionApi, call: Call<T>, signal: AbortSigna
   );
 
   try {
-    return await untilAborted(call(AbortSignal.any([signal, silence.signal])), silence.signal);
+    return await untilAborted(call(allowManyListeners(AbortSignal.any([signal, silence.signal]))), silence.signal);
   } catch (error) {
     throw silence.signal.aborted ? silence.signal.reason : error;
   } finally {

@@ -1,4 +1,5 @@
 /** What an operation runs with: where it stands, the cluster, its drivers, who listens, and the moment to stop. */
+import { allowManyListeners } from '../concurrency/shared-signal.ts';
 import { lostMachines } from '../planning/machines/deferred.ts';
 import { hideLost } from '../provision/hide-lost.ts';
 import type { LostMachine } from '../state/deferred-entry.ts';
@@ -171,6 +172,7 @@ export class Workspace {
   readonly #drivers = new Map<string, Promise<Driver>>();
 
   constructor(ports: Ports, listener: Listener, choice: Choice, command: string, consents = new Consents(ports.env)) {
+    allowManyListeners(ports.signal);
     this.ports = ports;
     this.listener = listener;
     this.unsaved = choice.unsaved ?? new UnsavedChanges();

@@ -1,10 +1,11 @@
 /** The library against real agents. The tests share one swarm and run in order. */
 import { execFile } from 'node:child_process';
+import { EventEmitter, getMaxListeners, setMaxListeners } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, expect, test, vi } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 
 import * as belt from '../../src/library.ts';
 import { CrashSite } from '../crash/crash.ts';
@@ -51,6 +52,42 @@ test('reports the status and the nodes', async () => {
   expect(stale).toBeNull();
   expect(nodes.map(({ name }) => name).sort()).toEqual(['mg0', 'mg1', 'mg2', 'web1']);
   expect(await worker()).toMatchObject({ role: 'worker', status: 'ready', labels: { tier: 'web' } });
+});
+
+test('prints no warning about listeners with the limits of Node.js 20', async () => {
+  // Later versions of Node.js give signals no limit.
+  const limited = (signal) => {
+    setMaxListeners(10, signal);
+    return signal;
+  };
+  const any = AbortSignal.any.bind(AbortSignal);
+  using _any = vi.spyOn(AbortSignal, 'any').mockImplementation((signals) => limited(any(signals)));
+  using warn = vi.spyOn(process, 'emitWarning');
+  vi.stubGlobal(
+    'AbortController',
+    class extends AbortController {
+      constructor() {
+        super();
+        limited(this.signal);
+      }
+    },
+  );
+  onTestFinished(() => vi.unstubAllGlobals());
+
+  const { signal } = new AbortController();
+  await Promise.all(Array.from({ length: 11 }, () => belt.swarmStatus({ ...place, signal })));
+
+  expect(warn.mock.calls).toEqual([]);
+  expect([getMaxListeners(signal), EventEmitter.defaultMaxListeners]).toEqual([10, 10]);
+});
+
+test('previews a join, which joins nothing', async () => {
+  await belt.createMachines(place, { size: '512mb', names: 'joiner' });
+  const { steps } = await belt.previewJoin(place, { by: 'mg0', names: 'joiner' });
+
+  expect(steps).toContainEqual(expect.objectContaining({ do: 'join', on: ['joiner'] }));
+  expect((await belt.listNodes(place)).nodes).toHaveLength(4);
+  await belt.removeMachines(confirmed, 'joiner');
 });
 
 test('rejects invalid requests and aborted calls before it changes anything', async () => {

@@ -2,6 +2,7 @@
  * Bootstraps the machines that a restore or a rebuild recreates, each as soon as it is up. The plan's steps wait only
  * for the machines that they cannot do without. Stragglers join after the last step.
  */
+import { allowManyListeners } from '../../concurrency/shared-signal.ts';
 import { BeltError, type Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { batchDelayMs } from '../../planning/steps/batch.ts';
@@ -57,7 +58,7 @@ export class RecoveryPipeline implements AsyncDisposable {
   /** Starts watching machines that were just ordered. */
   async watch(ordered: readonly Machine[]): Promise<void> {
     const { ws, open } = this.#session;
-    const signal = AbortSignal.any([ws.signal, this.#stop.signal]);
+    const signal = allowManyListeners(AbortSignal.any([ws.signal, this.#stop.signal]));
     for (const [name, known] of Map.groupBy(ordered, ({ driver }) => driver)) {
       const names = known.map((machine) => machine.name);
       const wait = { driver: await ws.driver(name), tag: open.tag, known, names, timeoutMs: ACTIVE_MS, signal };

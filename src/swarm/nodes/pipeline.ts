@@ -7,6 +7,7 @@
  * recovery, so that they join together and share the tasks. A restore with volumes waits for every machine, because it
  * has to know which ones hold data.
  */
+import { allowManyListeners } from '../../concurrency/shared-signal.ts';
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import { type BootstrapOrder, executeBootstrap } from '../../bootstrap/bootstrap-machines.ts';
 import { Seeds } from '../../bootstrap/seeds.ts';
@@ -52,7 +53,7 @@ export class BootstrapPipeline {
   report: Report = () => undefined;
 
   constructor(access: SwarmAccess) {
-    this.#access = { ...access, signal: AbortSignal.any([access.signal, this.#stop.signal]) };
+    this.#access = { ...access, signal: allowManyListeners(AbortSignal.any([access.signal, this.#stop.signal])) };
   }
 
   /** The machines that are queued or being bootstrapped. */
