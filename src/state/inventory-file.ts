@@ -7,6 +7,7 @@ import { replaceFile, isUnwritable, replaceFileSync } from '../files/atomic-file
 import { refuseNewerJson } from '../files/format-version.ts';
 import { machineUid } from '../machines/identity.ts';
 import type { ClusterState } from './state.ts';
+import { StopEntry } from './stop-entry.ts';
 
 const REMOVED_MAX = 2_000;
 
@@ -16,6 +17,8 @@ const InventoryFile = v.object({
   merged: v.string(),
   /** The UIDs of the machines that were removed here. The cluster misses a removal while it has no quorum. */
   removed: v.array(v.string()),
+  /** The stops and starts that the cluster has not recorded yet. */
+  stops: v.optional(v.array(StopEntry)),
 });
 type InventoryFile = v.InferOutput<typeof InventoryFile>;
 

@@ -15,6 +15,9 @@ export interface Confirmation {
   readonly terms?: string;
 }
 
+/** With `isRepeated`, it must discard what its own connections have cached. */
+type Observe<Plan> = (attempt: { readonly isRepeated: boolean }) => Promise<Plan>;
+
 /** How often a command asks before it gives up on a cluster that keeps changing. */
 const QUESTIONS_MAX = 5;
 
@@ -25,11 +28,8 @@ const fingerprint = ({ acts, terms = '' }: Confirmation): string =>
  * Observes, asks, and observes again until the plan that was confirmed is the current one. Grants that plan's acts,
  * and returns it. `observe` must repeat the command's guards, and change nothing.
  */
-export async function confirmPlan<Plan extends Confirmation>(
-  ws: WorkspaceView,
-  observe: () => Promise<Plan>,
-): Promise<Plan> {
-  let plan = await observe();
+export async function confirmPlan<Plan extends Confirmation>(ws: WorkspaceView, observe: Observe<Plan>): Promise<Plan> {
+  let plan = await observe({ isRepeated: false });
   for (let asked = 0; asked < QUESTIONS_MAX; asked += 1) {
     if (plan.question === null) return plan;
     await ws.ask(plan.question);
@@ -47,9 +47,9 @@ export async function confirmPlan<Plan extends Confirmation>(
   });
 }
 
-async function observeAgain<Plan>(ws: WorkspaceView, observe: () => Promise<Plan>): Promise<Plan> {
+async function observeAgain<Plan>(ws: WorkspaceView, observe: Observe<Plan>): Promise<Plan> {
   ws.recent.clear();
   ws.choice.link?.forgetObservations();
-  await refreshInventory(ws);
-  return observe();
+  if (ws.choice.leased !== true) await refreshInventory(ws);
+  return observe({ isRepeated: true });
 }

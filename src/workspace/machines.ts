@@ -1,5 +1,5 @@
 /** Resolves names to machines, from the local state and the clouds' current lists. */
-import { BeltError, type BeltErrorDetails } from '../errors.ts';
+import { BeltError, type BeltErrorDetails, cmd } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { machineKey } from '../machines/machine.ts';
 import { type Down, type MachineFleet, mergeFleet } from '../planning/machines/fleet.ts';
@@ -9,6 +9,7 @@ import type { ClusterView, WorkspaceView } from './workspace.ts';
 import { listClouds, currentFleet } from './inventory/clouds.ts';
 import { isSameMachine } from '../machines/identity.ts';
 import { refreshInventory } from './inventory/refresh.ts';
+import { listSome } from '../planning/volumes/messages.ts';
 
 export interface Selection {
   readonly machines: readonly MachineRecord[];
@@ -43,17 +44,47 @@ export async function machinesNamed(
   cluster: ClusterView,
   names: readonly string[],
 ): Promise<readonly MachineRecord[]> {
+  const { listed, unlisted } = await findNamed(ctx, cluster, names);
+  return [...listed, ...unlisted];
+}
+
+async function findNamed(
+  ws: WorkspaceView,
+  cluster: ClusterView,
+  names: readonly string[],
+): Promise<Record<'listed' | 'unlisted', readonly MachineRecord[]>> {
   const known = names.flatMap((name) => cluster.state.machines[name] ?? []);
   // Hosts that the user lists have no duplicates, and checking them would wait for the slowest one.
-  if (known.length === names.length && known.every(({ driver }) => driver === 'generic')) return known;
-  const { machines, doubles } = await currentFleet(ctx, cluster);
+  if (known.length === names.length && known.every(({ driver }) => driver === 'generic'))
+    return { listed: known, unlisted: [] };
+
+  const { machines, doubles } = await currentFleet(ws, cluster);
   const requested = new Set(names);
   const listed = [...machines, ...doubles].filter(({ name }) => requested.has(name));
   const keys = new Set(listed.map(machineKey));
-  return [...listed, ...known.filter((one) => !keys.has(machineKey(one)))].map((one) => ({
-    ...one,
-    tags: { ...one.tags },
-  }));
+  return {
+    listed: listed.map((one) => ({ ...one, tags: { ...one.tags } })),
+    unlisted: known.filter((one) => !keys.has(machineKey(one))),
+  };
+}
+
+/** Like {@link machinesNamed}, for a command that destroys them. Throws `usage` if several have one of the names. */
+export async function machinesToDestroy(
+  ws: WorkspaceView,
+  cluster: ClusterView,
+  names: readonly string[],
+): Promise<readonly MachineRecord[]> {
+  const { listed, unlisted } = await findNamed(ws, cluster, names);
+  const shared = [...Map.groupBy(listed, ({ name }) => name)].filter(([, same]) => same.length > 1);
+  if (shared.length === 0) return [...listed, ...unlisted];
+
+  const details = shared.map(([name, same]) => `${name} (${same.map(machineKey).join(', ')})`);
+  throw new BeltError('usage', `Several machines have the same name: ${listSome(details)}. Nothing was changed.`, {
+    hint: {
+      commands: [cmd`belt doctor`],
+      text: 'It shows which of them is the duplicate, and how to remove that one.',
+    },
+  });
 }
 
 /** A record written while the machine was booting lacks its addresses, so the cloud's list replaces it. */

@@ -1,9 +1,9 @@
 /** `protected=true` prevents belt from destroying any part of the cluster. */
-import { BeltError, cmd, type HintInput } from '../errors.ts';
-import { readCurrent } from '../state/home.ts';
+import { BeltError } from '../errors.ts';
 import type { WorkspaceView } from './workspace.ts';
 import { isProtected } from '../swarm-agent/protocol/facts.ts';
 import { readFactsCache } from './facts/cache.ts';
+import { refuseIfProtected } from './protected-setting.ts';
 
 /** Throws `protected` if the configuration protects the cluster. `what` is a subject and verb: "2 machines are". */
 export async function refuseProtected(ws: WorkspaceView, what: string): Promise<void> {
@@ -14,18 +14,5 @@ export async function refuseProtected(ws: WorkspaceView, what: string): Promise<
       hint: 'A deploy token cannot remove the protection. Ask an operator.',
     });
 
-  const setting = (await ws.settings()).top.protected;
-  if (setting?.value !== true) return;
-  const message = `Cluster ${ws.clusterName} is protected (${setting.source}), so ${what} not destroyed`;
-  throw new BeltError('protected', message, { hint: unprotectCommand(ws, setting.source) });
-}
-
-/** The command that removes the protection where it is set. */
-function unprotectCommand(ws: WorkspaceView, source: string): HintInput {
-  if (source.startsWith('$')) return cmd`unset ${source.slice(1)}`;
-  const declared = ws.choice.declared?.name;
-  if (declared !== undefined && source.startsWith(`${declared}:`))
-    return cmd`sed -i.bak ${'s/^protected:.*/protected: false/'} ${declared}`;
-  const cluster = ws.clusterName === readCurrent(ws.home).cluster ? [] : ['--cluster', ws.clusterName];
-  return cmd`belt ${cluster} cluster update protected=false`;
+  await refuseIfProtected(ws, what);
 }

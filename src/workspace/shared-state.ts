@@ -14,6 +14,7 @@ import type { Workspace, WorkspaceView } from './workspace.ts';
 import { recordDepartures } from './former-managers.ts';
 import { readInventoryFile } from '../state/inventory-file.ts';
 import { publishFacts } from './facts/publish.ts';
+import { shareStops } from './planned-stops.ts';
 
 /** The timeout of each call after an operation, which may have stopped the managers, ms. */
 const SHARE_MS = 3_000;
@@ -46,6 +47,7 @@ export function changeSharer(ws: Workspace, swarm: RecordClient | null): (only?:
   const publishMachines = async (client: RecordClient): Promise<void> => {
     // Other folders read this list when they find that the machines have changed.
     await shareDeferred(ws, client);
+    await shareStops(ws, client);
     for (const list of ['machines', 'hosts'] as const) {
       const after = ownEntries(ws, list);
       if (list === 'hosts' && before.hosts.length + after.length === 0) continue;

@@ -167,6 +167,7 @@ export async function withSwarmAccess<T>(
           engineOf: (machine) => engineOf(machine, wish),
           resticSource: () => resticSourceOf(ctx),
           renameHosts: top.rename_hosts?.value === true,
+          grants: ctx.grants,
           now: ctx.ports.now,
           signal: ctx.signal,
           limit,

@@ -51,6 +51,7 @@ import { UnsavedChanges } from './inventory/unsaved.ts';
 import type { RemotePorts } from './remote-ports.ts';
 import { RecentAnswers } from './inventory/recent.ts';
 import { type Outages, outagesIn } from '../provision/outages.ts';
+import { guardDisks, guardDriver, guardSnapshots } from './require-grants.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports extends RemotePorts {
@@ -327,7 +328,7 @@ export class Workspace {
     if (known !== undefined) return known;
     const machines = { lost: () => this.#lost(), recorded: () => this.cluster().state.machines };
     const made = this.#makeDriver(wanted, settings).then((one) =>
-      this.choice.listsLost ? one : hideLost(one, machines),
+      guardDriver(this, this.choice.listsLost ? one : hideLost(one, machines)),
     );
     this.#drivers.set(wanted, made);
     return made;
@@ -369,6 +370,13 @@ export class Workspace {
    * `config`.
    */
   async beside<K extends keyof Beside>(name: string, kind: K): Promise<Beside[K] | null> {
+    const part = await this.#makeBeside(name, kind);
+    if (part !== null && kind === 'disks') return guardDisks(this, name, part as Disks) as Beside[K];
+    if (part !== null && kind === 'snapshots') return guardSnapshots(this, part as Snapshots) as Beside[K];
+    return part;
+  }
+
+  async #makeBeside<K extends keyof Beside>(name: string, kind: K): Promise<Beside[K] | null> {
     const given: Partial<Beside> | undefined = this.ports.drivers?.[name];
     if (given !== undefined) return given[kind] ?? null;
 

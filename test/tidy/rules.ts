@@ -167,6 +167,8 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ['src/planning/topology/', ['src/errors.ts']],
   ['src/net/', ['src/errors.ts']],
   ['src/http/', ['src/errors.ts', 'src/concurrency/', 'src/net/']],
+  ['src/planning/steps/grants.ts', ['src/errors.ts', 'src/machines/']],
+  ['src/planning/steps/irreversible.ts', ['src/machines/', 'src/planning/steps/']],
   ['src/planning/steps/', ['src/errors.ts', 'src/planning/topology/']],
   [
     'src/planning/groups/',
@@ -256,7 +258,10 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ],
   ['src/planning/network/', ['src/errors.ts', 'src/net/', 'src/machines/']],
   ['src/planning/swarm/', PLANS],
-  ['src/planning/machines/', [...PLANS, 'src/state/state.ts', 'src/state/deferred-entry.ts']],
+  [
+    'src/planning/machines/',
+    [...PLANS, 'src/state/state.ts', 'src/state/deferred-entry.ts', 'src/state/stop-entry.ts'],
+  ],
   ['src/planning/recovery/', [...PLANS, 'src/net/cidr.ts', 'src/state/state.ts']],
   ['src/certs/', ['src/errors.ts']],
   ['src/ssh/', LOW],

@@ -22,7 +22,7 @@ import { warnOfBilledMachines } from './billed-machines.ts';
 import { converge } from '../groups/converge.ts';
 import { everDeclared, type StoredGroups } from '../declaration/group-state.ts';
 import type { Edit } from '../declaration/declared.ts';
-import { observe } from '../groups/observe.ts';
+import { observe, type Observation } from '../groups/observe.ts';
 import { configContent, type GroupsPlan, hasChanges, planObserved } from './plan-groups.ts';
 import { resumed } from '../groups/manage-groups.ts';
 import type { GroupContext } from '../groups/context.ts';
@@ -36,6 +36,10 @@ import { type KindRun, kindRuns, planKinds } from './plan-kinds.ts';
 import { refuseDuringRestore } from '../../workspace/unfinished-restore.ts';
 import { type EarlyRead, readAhead, recordReads } from '../../workspace/read-ahead.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
+import { termsOfSteps } from '../../planning/steps/irreversible.ts';
+import type { IrreversibleAct } from '../../planning/steps/grants.ts';
+import { actsOfRounds, refuseProtectedMachines } from '../groups/round-consent.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
@@ -67,6 +71,67 @@ export interface ApplyOptions {
   readonly resumes?: readonly string[];
 }
 
+interface PlannedApply extends Confirmation {
+  readonly ctx: GroupContext;
+  readonly plan: GroupsPlan;
+  readonly runs: readonly KindRun[];
+}
+
+/** The resumption is stored with the first round, so that the groups stay paused if the plan is declined. */
+function resumeGroups({ ws, groupState }: GroupContext, { resumes = [] }: ApplyOptions): void {
+  groupState.resumeRestored();
+  groupState.update(resumed(groupState.current, resumes, groupState.now(ws.ports)));
+}
+
+/** Observes, plans and shows the plan. Unless it is a dry run, throws if the plan must not be applied. */
+async function planApply(
+  ws: Workspace,
+  request: ApplyOptions,
+  show: (plan: GroupsPlan, terms: string) => void,
+): Promise<PlannedApply> {
+  const ctx = await openContext(ws, request.file, request.edit);
+  resumeGroups(ctx, request);
+  const observation = await observe(ctx);
+  if (observation.observed.voters.length === 0) await refuseNewSwarm(ctx.ws);
+  else await withSwarm(ctx.ws, ctx.ws.cluster(), (swarm) => refuseDuringRestore(ctx.ws, swarm));
+
+  const kinds = await planKinds(ctx, observation.observed);
+  const own = await planObserved(ctx, observation, request.force, kinds);
+  const plan = request.extend?.(own) ?? own;
+  const terms = termsOf(plan);
+  show(plan, terms);
+  if (ws.choice.dryRun) return { ctx, plan, runs: [], question: null, acts: [] };
+
+  const trust = quoteCommand([
+    'belt',
+    'cluster',
+    'config',
+    '--trust',
+    ...(request.file ? ['--file', request.file] : []),
+  ]);
+  await requireApproval(ctx.ws, ctx.claims ?? [], trust);
+  const runs = kindRuns(kinds, hasChanges(plan));
+  for (const { check, input } of runs) await check?.(input);
+  if (!hasChanges(plan)) return { ctx, plan, runs, question: null, acts: [] };
+
+  const acts = actsOfPlan(own, observation);
+  await refuseProtectedMachines(ctx.ws, acts);
+  const removed = plan.resources.find(({ change }) => change === 'remove');
+  if (removed !== undefined) await refuseProtected(ctx.ws, `a ${removed.kind} is`);
+
+  const message = `Apply these changes to cluster ${plan.cluster}?`;
+  return { ctx, plan, runs, acts, terms, question: { code: 'apply', message, default: false } };
+}
+
+const termsOf = ({ cluster, steps, configuration, resources }: GroupsPlan): string =>
+  JSON.stringify([cluster, termsOfSteps(steps), configuration, resources]);
+
+/** The last step of a plan destroys the duplicates. It has their names, but spares the machines that keep those. */
+function actsOfPlan({ steps }: GroupsPlan, observation: Observation): IrreversibleAct[] {
+  const { surplus } = observation;
+  return actsOfRounds(surplus.length === 0 ? steps : steps.slice(0, -1), observation, surplus);
+}
+
 /**
  * Shows the plan, asks for confirmation if it changes anything, and runs rounds until the cluster matches. Rejects with
  * `protected` if not confirmed, with `timeout` or `refused` if changes remain, or as a failed step does.
@@ -76,47 +141,31 @@ export async function applyGroups(
   request: ApplyOptions,
   show: (plan: GroupsPlan) => void,
 ): Promise<GroupsPlan> {
-  const ctx = await openContext(ws, request.file, request.edit);
-  const { groupState, declared } = ctx;
-  const resumeGroups = (): void => {
-    groupState.resumeRestored();
-    groupState.update(resumed(groupState.current, request.resumes ?? [], groupState.now(ws.ports)));
+  let shownTerms: string | undefined;
+  const showIfNew = (plan: GroupsPlan, terms: string): void => {
+    if (terms !== shownTerms) show(plan);
+    shownTerms = terms;
   };
-  // Stored with the first round, so that the groups stay paused if the plan is declined.
-  resumeGroups();
-  const observation = await observe(ctx);
-  if (observation.observed.voters.length === 0) await refuseNewSwarm(ctx.ws);
-  else await withSwarm(ctx.ws, ctx.ws.cluster(), (swarm) => refuseDuringRestore(ctx.ws, swarm));
-
-  const kinds = await planKinds(ctx, observation.observed);
-  const own = await planObserved(ctx, observation, request.force, kinds);
-  const plan = request.extend?.(own) ?? own;
-  show(plan);
+  let latest: PlannedApply | undefined;
+  const { ctx, plan, runs } = await confirmPlan(ws, async () => {
+    if (latest?.ctx.edited) requireUnchanged(latest.ctx.edited);
+    latest = await planApply(ws, request, showIfNew);
+    return latest;
+  });
   if (ws.choice.dryRun) return plan;
 
-  const isChanged = hasChanges(plan);
-  const trust = quoteCommand([
-    'belt',
-    'cluster',
-    'config',
-    '--trust',
-    ...(request.file ? ['--file', request.file] : []),
-  ]);
-  await requireApproval(ctx.ws, ctx.claims ?? [], trust);
-  const runs = kindRuns(kinds, isChanged);
-  for (const { check, input } of runs) await check?.(input);
-  if (isChanged) await confirmPlan(ctx.ws, plan);
+  const { groupState, declared } = ctx;
   await request.prepare?.();
 
   // Also if the plan is empty, because the file must match the declaration that the cluster stores.
   if (ctx.edited !== null) writeEdited(ctx.edited);
-  if (isChanged) await writeConfig(ctx);
+  if (hasChanges(plan)) await writeConfig(ctx);
   await requestKeys(
     ctx.ws,
     plan.configuration.map(({ key }) => key),
   );
   const storeDeclaration = (): void => {
-    resumeGroups();
+    resumeGroups(ctx, request);
     const { current: stored } = groupState;
     groupState.update({
       ...declared,
@@ -181,23 +230,19 @@ async function reconcile(
   await withLease(ctx.ws, applyLeased, { onAcquired: (leased) => readAhead(leased, LEASED_READS) });
 }
 
-/** Throws `protected` if the plan is declined, or would destroy machines of a protected cluster. */
-async function confirmPlan(ws: Workspace, { cluster, machines, resources }: GroupsPlan): Promise<void> {
-  // Replaced machines do not count.
-  const removedCount = machines.before - machines.after;
-  if (removedCount > 0) await refuseProtected(ws, removedCount === 1 ? 'a machine is' : `${removedCount} machines are`);
-  const removed = resources.find(({ change }) => change === 'remove');
-  if (removed !== undefined) await refuseProtected(ws, `a ${removed.kind} is`);
-  await ws.ask({ code: 'apply', message: `Apply these changes to cluster ${cluster}?`, default: false });
-}
+type EditedFile = NonNullable<GroupContext['edited']>;
 
-/** Throws `locked` if the file has changed since it was planned. */
-function writeEdited({ path, before, content }: NonNullable<GroupContext['edited']>): void {
+/** Throws `locked` if the file has changed since its edit was planned. */
+function requireUnchanged({ path, before }: EditedFile): void {
   if (readUserText(path) !== before)
     throw new BeltError('locked', `${path} changed after the plan was made. Nothing was applied.`, {
       hint: cmd`belt plan`,
     });
-  writeUserText(path, content);
+}
+
+function writeEdited(edited: EditedFile): void {
+  requireUnchanged(edited);
+  writeUserText(edited.path, edited.content);
 }
 
 /** The previous machine specification of each group, for a rollback. */

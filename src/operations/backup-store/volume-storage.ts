@@ -20,6 +20,7 @@ import { isVolumeName } from '../../planning/volumes/locate.ts';
 import { filesAt, isStoreUrl } from './store-access.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import type { DataHistory, RestoreMark } from '../../planning/backups/history.ts';
+import { deleteBackup, type IrreversibleAct } from '../../planning/steps/grants.ts';
 
 export interface StoredBackup extends BackupName {
   /** The location of the archive. */
@@ -48,6 +49,15 @@ export function folderOf(ws: WorkspaceView, to: string | null, volume: string): 
 /** The folder and the name of a file. */
 export async function fileAt(ws: WorkspaceView, location: string): Promise<readonly [FileStore, string]> {
   return [await filesAt(ws, path.posix.dirname(location)), path.posix.basename(location)];
+}
+
+export const deleteFileAct = (store: FileStore, name: string): IrreversibleAct =>
+  deleteBackup(`${store.location}/${name}`);
+
+/** Throws `protected` without the grant {@link deleteFileAct}. */
+export function deleteBackupFile(ws: WorkspaceView, store: FileStore, name: string): Promise<void> {
+  ws.grants.require([deleteFileAct(store, name)]);
+  return store.remove(name);
 }
 
 /** The volumes that have a folder in a destination. */

@@ -39,6 +39,7 @@ import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { mergeHistories } from '../../planning/backups/history.ts';
 import { pendingMarks } from '../../planning/recovery/unfinished.ts';
 import { readRestores, readDataHistory } from '../../swarm/records/restores.ts';
+import { deleteBackup } from '../../planning/steps/grants.ts';
 
 export interface PruneResult {
   readonly removed: readonly string[];
@@ -98,11 +99,14 @@ async function removeSelected(ws: Workspace, choice: DestinationChoice, select: 
   const steps = stepOn('prune', planned.length === 0 ? [] : [ws.clusterName], `remove backup ${planned.join(', ')}`);
   endDryRun(ws, steps);
   if (planned.length > 0)
-    await ws.ask({
-      code: 'destroy',
-      message: `Remove ${counted(planned.length, 'backup')} (${listSome(planned)}) from ${destination.to}?`,
-      default: false,
-    });
+    await ws.ask(
+      {
+        code: 'destroy',
+        message: `Remove ${counted(planned.length, 'backup')} (${listSome(planned)}) from ${destination.to}?`,
+        default: false,
+      },
+      planned.map(deleteBackup),
+    );
   propose(ws, steps);
   await refreshInventory(ws, 'shared');
   return withBackupRun(ws, destination, 'Removing backups', (run) =>
@@ -125,6 +129,7 @@ export async function pruneIn(run: BackupRun, select: Selection, compacts: boole
   } = run;
   const catalog = await catalogWithRestores(swarm, destination);
   const removed = select(catalog, await readDataRecord(swarm), run.state);
+  run.ws.grants.require(removed.map(deleteBackup));
   await run.confirm();
   await eachOf(removed, (id) => destination.store.remove(manifestFile(id)), REQUEST_CONCURRENCY);
   const entries = catalog.entries.filter(({ manifest }) => !removed.includes(manifest.id));

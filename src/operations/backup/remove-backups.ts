@@ -7,8 +7,15 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { isOnManager } from '../backup-store/backup-locations.ts';
 import type { DestinationChoice } from '../backup-store/destination.ts';
 import { listBackupsFor } from '../backup-store/list-backups.ts';
-import { fileAt, manifestOf, resolveLocation } from '../backup-store/volume-storage.ts';
+import {
+  manifestOf,
+  deleteBackupFile,
+  deleteFileAct,
+  fileAt,
+  resolveLocation,
+} from '../backup-store/volume-storage.ts';
 import { type PruneResult, removeBackupsById } from './prune-backups.ts';
+import type { FileStore } from '../../files/file-store.ts';
 
 /** Throws `usage` for IDs of several formats, because each format has its own checks and confirmation. */
 export function removeFromCatalog(
@@ -40,12 +47,12 @@ async function removeFiles(ws: Workspace, choice: DestinationChoice, ids: readon
 
   const steps = stepOn('prune', [ws.clusterName], `remove backup ${ids.join(', ')}`);
   endDryRun(ws, steps);
-  await ws.ask({ code: 'destroy', message: `Remove ${listSome(files)}?`, default: false });
+  const located: (readonly [FileStore, string])[] = [];
+  for (const file of files) located.push(await fileAt(ws, resolveLocation(ws, file)));
+  const acts = located.map(([store, name]) => deleteFileAct(store, name));
+  await ws.ask({ code: 'destroy', message: `Remove ${listSome(files)}?`, default: false }, acts);
   propose(ws, steps);
 
-  for (const file of files) {
-    const [store, name] = await fileAt(ws, resolveLocation(ws, file));
-    await store.remove(name);
-  }
+  for (const [store, name] of located) await deleteBackupFile(ws, store, name);
   return { removed: ids, kept: all.map(({ id }) => id).filter((id) => !ids.includes(id)), warnings: [] };
 }

@@ -43,6 +43,7 @@ import { releaseKeys } from '../hosts/release-keys.ts';
 import { beforeRemoval, readLastingKeys } from '../declaration/kind-hooks.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { preparedAmong } from '../../provision/prepared-images.ts';
+import { deleteSnapshot, destroyMachine } from '../../planning/steps/grants.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
   /** Continue even if a cloud is unreachable, or may still be creating machines. */
@@ -103,7 +104,13 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
     ...stepOn('destroy', named(false), 'destroy the machines and their data'),
     ...stepOn('prune', [name], `remove ${describeResources(found.resources)}its cloud resources, its CA and keys`),
   ]);
-  await ws.ask({ code: 'destroy', message, default: false });
+  await ws.ask({ code: 'destroy', message, default: false }, machines.map(destroyMachine));
+  if (options.snapshots === 'remove') ws.grants.add(found.existingSnapshots.map(deleteSnapshot), 'requested');
+  if (ws.choice.allowDataLoss)
+    ws.grants.add(
+      found.withData.map(({ act }) => act),
+      'requested',
+    );
   await withHooks(ws, { rm: names }, async () => {
     if (mayHoldData(found.cluster, names)) await prepareSwarm(ws, found.cluster, { keepsKeys: backups === 'keep' });
     await clearExistingHosts(ws, names);

@@ -19,6 +19,9 @@ import { runDuties, runDutiesOnce } from './run-duties.ts';
 import { completeListener, type Listener } from '../../workspace/listener.ts';
 import { Autoscaler, type Scaled, UNSCALED } from '../autoscaling/autoscaler.ts';
 import { CHECK_PROBLEM } from '../controller/problems.ts';
+import { Grants } from '../../planning/steps/grants.ts';
+import { endOutdatedStops } from '../../workspace/planned-stops.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
 
 export interface ControllerOptions {
   /** Exit when there is nothing left to do. */
@@ -53,9 +56,10 @@ export async function keepGroups(ws: Workspace, options: ControllerOptions): Pro
   const scoped = onDeclared(ws);
   const hook = options.onManager?.hook ?? new ControllerHook(options.hook, options.once ? 0 : options.everyMs);
   const choice = { ...scoped.choice, sharedLock: new SharedLock() };
-  // Each use gets a new workspace, because the configuration or the managers may have changed.
+  // Each use gets a new workspace, because the configuration or the managers may have changed. Its grants end
+  // with the check.
   const open = (signal: AbortSignal): Workspace =>
-    new Workspace({ ...scoped.ports, signal }, scoped.listener, choice, scoped.command);
+    new Workspace({ ...scoped.ports, signal }, scoped.listener, { ...choice, grants: new Grants() }, scoped.command);
   const stop = new AbortController();
   const signal = AbortSignal.any([ws.signal, stop.signal]);
   const duties =
@@ -99,7 +103,7 @@ async function heal(open: () => Workspace, options: ControllerOptions, hook: Con
       if (!options.once && outages[0] !== undefined) throw new BeltError('driver_unavailable', outages[0]);
       failures = 0;
       await options.onManager?.afterCheck(null);
-      const pending = waits.filter(({ forMs }) => forMs === null);
+      const pending = waits.filter(({ forMs, isIntended }) => forMs === null && !isIntended);
       if (options.once && pending.length > 0) throw pendingError(pending, false);
       const now = new Set(waits.map(formatWait));
       for (const text of now) if (!reported.has(text)) ws.tell('group_wait', text);
@@ -154,6 +158,7 @@ async function checkOnce(
   });
   onStart();
   await followData(ws);
+  await withSwarm(ws, ws.cluster(), (swarm) => endOutdatedStops(ws, swarm));
   const onPause = (group: string, why: string) =>
     hook.notify(ws, { event: 'paused', cluster: ws.clusterName, group, why, id: `group/${group}` });
   const beforeRound = onManager?.beforeRound;

@@ -16,6 +16,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import type { Command } from '../../hint.ts';
 import type { CreateAsk } from '../../provision/create-plan.ts';
+import type { IrreversibleAct } from '../../planning/steps/grants.ts';
 
 export interface ResourceKind {
   /** A plural noun for messages, such as `load balancers`. */
@@ -161,6 +162,8 @@ export interface DataResource extends CloudResource {
   readonly details: string;
   readonly isInUse: boolean;
   readonly removeCommand: Command;
+  /** The grant that `remove` requires. */
+  readonly act: IrreversibleAct;
 }
 
 type FindResources = (ws: WorkspaceView, cluster: ClusterView, driver: string) => Promise<CloudResource[]>;

@@ -25,6 +25,7 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { stopLostNodes } from './stop-lost.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
 
 /** The time limits for a cloud's list, logins and an action, ms. A command that has another job only waits briefly. */
 const LIMITS = {
@@ -106,6 +107,11 @@ async function finishMachines(ws: Workspace, name: string, patience: Patience): 
   const driver = await ws.driver(name);
   const limitMs = stopped.length > 0 ? RETURNED_MS : LIMITS[patience].actionMs;
   advance(ws, await inCloud(ws, plan.toPowerOff, limitMs, (ids, signal) => driver.power(ids, 'stop', signal)), 'off');
+  // Only a confirmed removal records a machine as `removing`.
+  ws.grants.add(
+    plan.toDestroy.map(({ machine }) => destroyMachine(machine)),
+    'requested',
+  );
   advance(ws, await inCloud(ws, plan.toDestroy, limitMs, (ids, signal) => driver.destroy(ids, signal)), 'removed');
 }
 

@@ -1,6 +1,6 @@
 /** Describes the work that waits for an unavailable region. Pure. */
 import { cmd, type Command } from '../../hint.ts';
-import { lostMachines, lostName, pendingFirewalls } from '../../planning/machines/deferred.ts';
+import { lostMachines, lostNaming, pendingFirewalls } from '../../planning/machines/deferred.ts';
 import { nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import { relocateFlags } from '../../planning/recovery/relocate-regions.ts';
@@ -10,18 +10,17 @@ import type { DeferredEntry, LostMachine } from '../../state/deferred-entry.ts';
 
 const FINISH = cmd`belt network apply`;
 
-const describe = (entries: readonly LostMachine[]): string =>
-  listSome(entries.map((one) => `${lostName(one)} (${one.machine.datacenter}, ${one.machine.id})`));
-
-const removeCommand = (entries: readonly LostMachine[]): Command =>
-  cmd`belt rm ${compressNames([...new Set(entries.map(lostName))])} --allow-data-loss`;
-
 const hasUnrestoredData = ({ replacement }: LostMachine): boolean => (replacement?.volumes.length ?? 0) > 0;
 
 export function deferredProblems(entries: readonly DeferredEntry[]): Problem[] {
   const lost = lostMachines(entries);
   const inState = (...states: readonly LostMachine['state'][]): LostMachine[] =>
     lost.filter(({ state }) => states.includes(state));
+  const nameOf = lostNaming(lost);
+  const describe = (some: readonly LostMachine[]): string =>
+    listSome(some.map((one) => `${nameOf(one)} (${one.machine.datacenter}, ${one.machine.id})`));
+  const removeCommand = (some: readonly LostMachine[]): Command =>
+    cmd`belt rm ${compressNames(some.map(nameOf))} --allow-data-loss`;
   const problems: Problem[] = [];
 
   const unfinished = lost.filter(({ replacement }) => replacement?.isDone === false);

@@ -4,11 +4,10 @@ import { BeltError, failureIn, isBeltError, type Outcome } from '../../errors.ts
 import { cmd } from '../../hint.ts';
 import { type Machine, machineKey } from '../../machines/machine.ts';
 import { done } from '../../machines/outcome.ts';
-import { lostMachines, lostName, newLostMachine } from '../../planning/machines/deferred.ts';
+import { deferredKey, lostMachines, newLostMachine } from '../../planning/machines/deferred.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { LostMachine } from '../../state/deferred-entry.ts';
 import type { StateStore } from '../../state/store.ts';
 import { noteDeferred, readDeferred, setMachinesAside } from '../../workspace/deferred-work.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
@@ -16,6 +15,8 @@ import { refuseProtected } from '../../workspace/protection.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { finishDeferred } from './finish-deferred.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
+import { selectLost } from './select-lost.ts';
 
 /** DigitalOcean and Hetzner accept a deletion in a region that is down, and then keep listing the machine, ms. */
 const CONFIRM_MS = { least: 90_000, each: 2_000 } as const;
@@ -53,6 +54,9 @@ export async function destroyOrDefer(
   );
   const continues = others.length > 0 && agentCache(ws.cluster().files).managers.length > 0;
   if (!continues && !force) return destroyMachines(store, machines, ws);
+
+  // The record of a deferred removal is the grant of the command that finishes it.
+  ws.grants.require(machines.filter(({ driver }) => driver !== 'generic').map(destroyMachine));
 
   const down = new Set<Machine>();
   for (const same of byRegion.values())
@@ -93,32 +97,36 @@ export async function removeLostMachines(
   names: readonly string[],
   { force }: { readonly force: boolean },
 ): Promise<Outcome[] | null> {
-  const { machines } = ws.cluster().state;
-  const named = (): LostMachine[] =>
-    lostMachines(readDeferred(ws)).filter(
-      (one) => one.state !== 'removed' && names.includes(lostName(one)) && machines[lostName(one)] === undefined,
-    );
-  const lost = named();
-  if (lost.length === 0) return null;
+  const selected = selectLost(names, lostMachines(readDeferred(ws)), ws.cluster().state.machines);
+  if (selected.size === 0) return null;
 
-  const range = compressNames([...new Set(lost.map(lostName))]);
-  if (names.some((name) => machines[name] !== undefined))
-    throw new BeltError('usage', `Remove the lost machines ${range} separately from the others`);
+  const lost = [...selected.values()];
+  const range = compressNames([...selected.keys()]);
   await refuseProtected(ws, `${range} ${lost.length === 1 ? 'is' : 'are'}`);
   if (!force && ws.choice.allowDataLoss !== true && lost.some(({ state }) => state !== 'removing'))
     throw new BeltError('refused', `The disks of ${range} may have data that no backup has`, {
       hint: { commands: [cmd`belt rm ${range} --allow-data-loss`], verbatim: true },
     });
 
-  propose(ws, stepOn('destroy', lost.map(lostName), 'destroy the lost machines and their disks'));
-  const ids = listSome(lost.map(({ machine }) => machineKey(machine)));
-  await ws.ask({ code: 'destroy', message: `Destroy ${range} (${ids}) with all data?`, default: false });
+  propose(ws, stepOn('destroy', [...selected.keys()], 'destroy the lost machines and their disks'));
+  const machines = lost.map(({ machine }) => machine);
+  const message = `Destroy ${range} (${listSome(machines.map(machineKey))}) with all data?`;
+  await ws.ask({ code: 'destroy', message, default: false }, machines.map(destroyMachine));
 
   noteDeferred(
     ws,
     lost.map((one) => ({ ...one, state: 'removing', changedAt: ws.ports.now() })),
   );
   await finishDeferred(ws, 'patient');
-  const left = new Set(named().map(lostName));
-  return names.map((name) => done(name, left.has(name) ? DEFERRED_NOTE : undefined));
+
+  const left = new Set(
+    lostMachines(readDeferred(ws))
+      .filter(({ state }) => state !== 'removed')
+      .map(deferredKey),
+  );
+  return names.map((name) => {
+    const one = selected.get(name);
+    if (one === undefined) return done(name, 'already gone');
+    return done(name, left.has(deferredKey(one)) ? DEFERRED_NOTE : undefined);
+  });
 }

@@ -19,6 +19,7 @@ import { powerOff } from './power-off.ts';
 import { withCount, toGroup } from '../../planning/groups/group.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
 
 const POWER_OFF = { forMs: 180_000, everyMs: 1_000 } as const;
 /** Longer than any budget's window, ms. */
@@ -95,6 +96,9 @@ async function fence(
   await journalDecision(swarm, { action: 'kill', on: [node.name], why });
   ws.tell('work_moves', `Powering off ${node.name}, which was ${why}.`);
   const onDisks = currentDisks(await diskRecord.value(swarm)).map(({ volume }) => volume);
+  // `disk_failover` declares that a spot machine may be given up for its disk.
+  const machine = { name: node.name, driver: disk.driver, id: holder.id, createdAt: null, tags: {} };
+  ws.grants.add([destroyMachine(machine)], 'policy');
   await powerOff(await ws.driver(disk.driver), { ...node, machineId: holder.id, onDisks }, ws.signal);
 
   const isOff = async (): Promise<true | null> => !(await cloud.isRunning(disk, holder.id)) || null;

@@ -15,6 +15,7 @@ import { readClusterWorkload } from '../volumes/inspect.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { servicesUsing } from '../../planning/volumes/locate.ts';
+import { destroyDisk } from '../../planning/steps/grants.ts';
 
 export interface DiskRow {
   /** What `belt disk rm` and `belt disk use` accept. */
@@ -135,6 +136,7 @@ export async function remainingDisks(ws: WorkspaceView, cluster: ClusterView, dr
       details: `${volume === null ? '' : `volume ${volume}, `}${sizeGb} GB, ${describePrice(row.pricePerMonth, row.currency)}`,
       isInUse: status === 'in use' || (status === 'unknown' && disk.machineId !== null),
       removeCommand: cmd`belt disk rm ${name} --allow-data-loss`,
+      act: destroyDisk({ driver, id: disk.id, name }),
       remove,
     };
   });

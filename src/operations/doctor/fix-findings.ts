@@ -15,6 +15,8 @@ import { describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { recordedDataOn } from '../../planning/machines/recorded-data.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
+import { refuseProtected } from '../../workspace/protection.ts';
 
 export interface AppliedFixes {
   /** The number of findings that were acted on. */
@@ -38,10 +40,22 @@ export async function fixFindings(
       `${finding.document.finding}: ${remedy(finding, remove) ?? 'remove the node'}`,
     );
   const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.repair !== undefined);
-  if (remove) await refuseDataHolders(ws, machinesToDestroy(fixable));
+  const machines = remove ? machinesToDestroy(fixable) : [];
+  await refuseDataHolders(ws, machines);
+  const hostDrivers = await nonDestroyingDrivers(ws, machines);
+  const destroyed = machines.filter(({ driver }) => !hostDrivers.has(driver));
+  if (destroyed.length > 0)
+    await refuseProtected(
+      ws,
+      `${counted(destroyed.length, 'unknown machine')} ${destroyed.length === 1 ? 'is' : 'are'}`,
+    );
+
   propose(ws, [...fixable, ...nodes].flatMap(stepOf));
   if (remove && fixable.some((finding) => remedy(finding, true) !== 'forget'))
-    await ws.ask({ code: 'destroy', message: await confirmationPrompt(ws, fixable), default: false });
+    await ws.ask(
+      { code: 'destroy', message: confirmationPrompt(fixable, destroyed), default: false },
+      destroyed.map(destroyMachine),
+    );
   if (fixable.length > 0)
     await withLease(ws, (leased) => repair(leased, fixable, remove), { allowWithoutQuorum: true });
   const left = findings.filter(
@@ -68,14 +82,16 @@ async function refuseDataHolders(ws: Workspace, machines: readonly Machine[]): P
     });
 }
 
-async function confirmationPrompt(ws: WorkspaceView, fixable: readonly Finding[]): Promise<string> {
-  const machines = machinesToDestroy(fixable);
-  const hostDrivers = await nonDestroyingDrivers(ws, machines);
-  const hosts = machines.filter(({ driver }) => hostDrivers.has(driver)).length;
-  const destroyed = machines.length - hosts;
+function confirmationPrompt(fixable: readonly Finding[], destroyed: readonly Machine[]): string {
+  const hosts = machinesToDestroy(fixable).length - destroyed.length;
+  const names = listSome(
+    destroyed.map((machine) => `${machine.name}, ${machineKey(machine)}`),
+    0,
+    '; ',
+  );
   const resources = fixable.filter((finding) => finding.about === 'part' || finding.about === 'resource').length;
   const summary = [
-    ...(destroyed > 0 ? [`destroy ${counted(destroyed, 'unknown machine')}`] : []),
+    ...(destroyed.length > 0 ? [`destroy ${counted(destroyed.length, 'unknown machine')} (${names})`] : []),
     ...(hosts > 0 ? [`forget ${counted(hosts, 'unknown host')}`] : []),
     ...(resources > 0 ? [`remove ${counted(resources, 'unused cloud resource')}`] : []),
   ].join(' and ');

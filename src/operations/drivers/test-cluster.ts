@@ -24,6 +24,7 @@ import { newCluster } from '../../workspace/new-cluster.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { removeCluster } from '../cluster/remove-cluster.ts';
 import { removeTestDisks } from './test-disks.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
 
 /** Keys about the user's own cluster that would block the test or its cleanup. */
 const LEFT_OUT = ['cluster', 'driver', 'protected', 'cloud_init', 'ask_above_machines', 'ask_above_price'];
@@ -151,6 +152,7 @@ export class TestCluster {
         for (const order of Object.values(orders))
           order.machines = order.machines.filter(({ name }) => !listed.some((one) => one.name === name));
       });
+      ws.grants.add([...all.values()].map(destroyMachine), 'own');
       const outcomes = await ws.during('remove', 'removing the test machines', all.size, () =>
         destroyMachines(store, [...all.values()], ws),
       );

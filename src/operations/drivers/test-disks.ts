@@ -13,6 +13,7 @@ import { runScript } from '../../swarm/client/machine-script.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from '../machines/create-request.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
+import { destroyDisk } from '../../planning/steps/grants.ts';
 
 const SCRIPT_MS = 300_000;
 const STEPS = { write: 'write to the disk', read: 'read the disk', grow: "see the disk's new size" } as const;
@@ -89,6 +90,7 @@ export async function checkDisks(ws: Workspace, { driver, names }: ResolvedReque
   if (canMove) await useOn(manager);
   const isListed = (await disks.list(tag, signal)).some(({ id }) => id === disk.id);
   await disks.detach(tag, disk, manager.id, signal);
+  ws.grants.add([destroyDisk({ driver: driver.name, id: disk.id })], 'own');
   await disks.remove(tag, disk, signal);
   if (!isListed) throw new BeltError('driver', `The driver did not list disk ${disk.id}`);
 
@@ -104,6 +106,7 @@ export async function removeTestDisks(ws: Workspace, driver: string): Promise<vo
   const { tag } = ws.cluster();
   for (const disk of await disks.list(tag, ws.signal)) {
     if (disk.machineId !== null) await disks.detach(tag, disk, disk.machineId, ws.signal);
+    ws.grants.add([destroyDisk({ driver, id: disk.id })], 'own');
     await disks.remove(tag, disk, ws.signal);
   }
 }

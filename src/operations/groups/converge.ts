@@ -13,7 +13,7 @@ import { folderId } from '../../workspace/with-lease.ts';
 import type { StoredGroups } from '../declaration/group-state.ts';
 import { announceSteps, runRound, type RoundOptions } from './run-round.ts';
 import { journalPauses, withCost } from './decisions.ts';
-import { destroyDuplicates, checkDuplicates, withDuplicatesPending } from './duplicates.ts';
+import { destroyDuplicates, checkDuplicates, withDuplicatesPending, duplicateReason } from './duplicates.ts';
 import { nextPollMs, sleepUntilDue } from './pending.ts';
 import { observe } from './observe.ts';
 import type { GroupContext } from './context.ts';
@@ -24,6 +24,8 @@ import { withSizes } from './group-sizes.ts';
 import { catchUpFirewalls } from './provider-state.ts';
 import { runFormingRound } from './early-joins.ts';
 import { pausePoll } from '../../concurrency/poll.ts';
+import { actsOfRounds, grantRound } from './round-consent.ts';
+import { stepOn } from '../../workspace/propose.ts';
 
 /** Consecutive rounds that may fail because the cluster changed after they were planned. */
 const STALE_ROUNDS_MAX = 5;
@@ -77,7 +79,7 @@ export async function converge(
 }
 
 /**
- * Runs one round. Returns null if it changed something, or else what is pending, which is empty if nothing is. Calls
+ * Runs one round. Returns null if it changed something or asked a question, or else what is pending, which is empty if nothing is. Calls
  * `onChange` before its first change.
  */
 export async function reconcileOnce(
@@ -102,12 +104,20 @@ export async function reconcileOnce(
   });
   if (duplicates.due.length > 0) {
     await onChange?.();
-    await destroyDuplicates(ws, duplicates.due);
+    const steps = stepOn(
+      'destroy',
+      [...new Set(duplicates.due.map(({ name }) => name))],
+      duplicateReason(duplicates.due),
+    );
+    if (await grantRound(ws, { steps, acts: actsOfRounds([], observation, duplicates.due) }, rules))
+      await destroyDuplicates(ws, duplicates.due);
     return null;
   }
   const round = await decide(ctx, observedState, rules);
   if (round.steps.length > 0) {
     await onChange?.();
+    if (!(await grantRound(ws, { steps: round.steps, acts: actsOfRounds(round.steps, observation) }, rules)))
+      return null;
     await options.beforeRound?.(ws, round.steps);
   }
   groupState.update({ history: recordRoundStart(groupState.current.history, round, rules.now, folderId(ws)) });

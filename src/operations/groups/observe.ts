@@ -34,9 +34,15 @@ import { recordOutages } from './provider-state.ts';
 import { recordedDataOn } from '../../planning/machines/recorded-data.ts';
 import { readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import { readStops } from '../../workspace/planned-stops.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
+import { canTakeWork } from '../../planning/nodes/liveness.ts';
+import { stoppedTest } from '../../planning/machines/stops.ts';
 
 export interface Observation {
   readonly observed: ObservedState;
+  /** The machines that the members' names stand for. */
+  readonly machines: readonly Machine[];
   /** The names that the clouds list. */
   readonly listed: ReadonlySet<string>;
   /** Duplicate machines in groups that are not paused. */
@@ -53,6 +59,7 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   if (!clusterExists(ws.home, ws.clusterName))
     return {
       observed: { voters: [], reachable: [], leader: null, members: new Map() },
+      machines: [],
       listed: new Set(),
       surplus: [],
     };
@@ -110,6 +117,14 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   const outages = spansProviders(ws) ? await markOutages(ctx, fleet, members, view !== null) : undefined;
   // Neither a machine nor a node has these names any more.
   for (const observedMember of members.values()) if (isAbsent(observedMember)) members.delete(observedMember.name);
+  const isProtected = await protectionTest(ws);
+  const isStopped = await stopTest(ws, members, { isFormed: view !== null });
+  for (const machine of fleet.machines) {
+    const member = members.get(machine.name);
+    if (member === undefined || member.machine === 'gone' || !(isStopped(machine) || isProtected(machine))) continue;
+    members.set(machine.name, { ...member, isStopped: isStopped(machine), isProtected: isProtected(machine) });
+  }
+
   const managers = view?.fleet.managers ?? [];
   const observed = {
     voters: managers.map(({ name }) => name),
@@ -124,13 +139,41 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   const unpaused = new Set(
     desired.groups.flatMap(({ name, names }) => (Object.hasOwn(history.paused, name) ? [] : names)),
   );
-  const duplicates = findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => unpaused.has(name));
+  const duplicates = findDuplicates(fleet, view?.rows ?? []).filter(
+    (one) => unpaused.has(one.name) && !isProtected(one),
+  );
   return {
     observed,
     view,
+    machines: [...fleet.machines, ...replacedRecords(ws, fleet)],
     listed,
     surplus: view === null ? duplicates : await withoutDataHolders(ws, duplicates),
   };
+}
+
+/** The records whose name another machine has taken. A step on that name also removes such a record. */
+function replacedRecords(ws: Workspace, { strangers, doubles }: MachineFleet): Machine[] {
+  const { machines } = ws.cluster().state;
+  return strangers.flatMap((one) => (doubles.includes(one) ? [] : (machines[one.name] ?? [])));
+}
+
+async function protectionTest(ws: Workspace): Promise<(machine: Machine) => boolean> {
+  const isSet = (await ws.settings()).top.protected?.value === true;
+  return (machine) => isSet && ws.grants.isProtectable(destroyMachine(machine));
+}
+
+/** A healthy cluster has no stopped machine, and saves the round trip. */
+async function stopTest(
+  ws: Workspace,
+  members: ReadonlyMap<string, ObservedMember>,
+  { isFormed }: { readonly isFormed: boolean },
+): Promise<(machine: Machine) => boolean> {
+  const isDown = ({ machine, node }: ObservedMember): boolean =>
+    node === null ? machine === 'off' : !canTakeWork(node);
+  if (![...members.values()].some(isDown)) return () => false;
+
+  const stops = isFormed ? withSwarm(ws, ws.cluster(), (swarm) => readStops(ws, swarm)) : readStops(ws, null);
+  return stoppedTest(await stops);
 }
 
 /** A former node can be the duplicate of its successor. Only `belt doctor` removes one that has data. */

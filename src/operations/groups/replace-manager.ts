@@ -13,11 +13,15 @@ import { converge } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
 import { readGroupsIfAny } from '../declaration/undeclared.ts';
 import { observe } from './observe.ts';
-import { openAppliedContext } from './context.ts';
+import { openAppliedContext, type GroupContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';
 import { type NodeReplacementRequest, replaceNode } from '../nodes/remove-nodes.ts';
 import { endWithPreview } from '../preview.ts';
 import { endDryRun } from '../../workspace/propose.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
+import type { Step } from '../../planning/steps/step.ts';
+import { termsOfSteps } from '../../planning/steps/irreversible.ts';
+import { actsOfRounds } from './round-consent.ts';
 
 const ACTION = 'swarm replace';
 /** Marks the journal entries of this operation among those of other replacements. */
@@ -52,11 +56,16 @@ async function stateOf(swarm: Swarm, name: string, now: number): Promise<'due' |
   return last.state === 'done' ? 'done' : 'due';
 }
 
-async function recreate(ws: Workspace, name: string, options: ChangeOptions): Promise<ChangeResult> {
-  const { force = false, timeoutMs = DRAIN_MS } = options;
+interface Recreation extends Confirmation {
+  readonly ctx: GroupContext;
+  readonly steps: readonly Step[];
+  readonly warnings: readonly string[];
+}
+
+async function planRecreation(ws: Workspace, name: string, force: boolean): Promise<Recreation> {
   const ctx = { ...(await openAppliedContext(ws)), lost: name };
   const { desired, groupState } = ctx;
-  const { observed } = await observe(ctx);
+  const observation = await observe(ctx);
   const rules = {
     now: groupState.now(ws.ports),
     attended: true,
@@ -65,19 +74,25 @@ async function recreate(ws: Workspace, name: string, options: ChangeOptions): Pr
     replaces: name,
   };
   const { history } = groupState.current;
-  const { steps, waits } = await withDataProtection(ws, observed, { ...desired, history }, (seen) =>
+  const { steps, waits } = await withDataProtection(ws, observation.observed, { ...desired, history }, (seen) =>
     forecast(desired, seen, history, rules),
   );
+
   const warnings = waits.map(formatWait);
   const isBlocked = steps.length === 0 && waits.some(({ forMs, isNotice }) => forMs === null && isNotice !== true);
   if (isBlocked) throw pendingError(waits, false);
   if (ws.choice.dryRun) endWithPreview(ws, { steps, warnings });
   for (const warning of warnings) ws.tell('group_wait', warning);
-  await ws.ask({
-    code: 'destroy',
-    message: `Replace manager ${name} with a new machine from its group?`,
-    default: false,
-  });
+
+  const message = `Replace manager ${name} with a new machine from its group?`;
+  const question = { code: 'destroy', message, default: false } as const;
+  return { ctx, steps, warnings, question, acts: actsOfRounds(steps, observation), terms: termsOfSteps(steps) };
+}
+
+async function recreate(ws: Workspace, name: string, options: ChangeOptions): Promise<ChangeResult> {
+  const { force = false, timeoutMs = DRAIN_MS } = options;
+  const { ctx, steps, warnings } = await confirmPlan(ws, () => planRecreation(ws, name, force));
+
   const roundOptions = { action: 'apply', drainMs: timeoutMs, force, replaces: name } as const;
   await withSwarm(ws, ws.cluster(), (swarm) =>
     withJournalEntry(swarm, { action: ACTION, subject: [name], keeps: RECREATED }, () =>

@@ -36,6 +36,7 @@ import { orderMachines } from './order-machines.ts';
 import { skipProvider, spansProviders } from '../../workspace/provider-outage.ts';
 import { clearHosts, clearExistingHosts, describeRelease } from '../hosts/uninstall-hosts.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
 
 /** Nodes that are labeled in parallel. */
 const NODE_CONCURRENCY = 50;
@@ -269,7 +270,9 @@ async function label(
 
 /** A machine that no longer exists is only removed from the state. */
 async function destroy(ws: Workspace, store: StateStore, names: readonly string[]): Promise<void> {
-  const machines = await machinesNamed(ws, ws.cluster(store), names);
+  // Another machine of the same name may have data. It is left to the check for duplicates.
+  const named = await machinesNamed(ws, ws.cluster(store), names);
+  const machines = named.filter((one) => ws.grants.sourceOf(destroyMachine(one)) !== null);
   const outcomes = await destroyMachines(store, machines, ws);
   const isIsolated = spansProviders(ws);
   const others = outcomes.filter((outcome) => {
@@ -304,7 +307,7 @@ async function change(
         swarm.cache.forget(on);
       },
     };
-    return { action, subject, keeps: {}, steps, warnings: [], question: null, actions };
+    return { action, subject, keeps: {}, steps, warnings: [], question: null, isGranted: true, actions };
   };
   const nodes = movingAmong(subject, observed, ctx.desired.groups);
   const groups = ctx.desired.groups.filter(({ names }) => subject.some((name) => names.includes(name)));

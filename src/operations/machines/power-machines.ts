@@ -23,6 +23,7 @@ import { followData } from '../volumes/sync-data.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { awaitDown } from '../tasks/await-down.ts';
 import { notePlannedStop } from '../volumes/attach-disks.ts';
+import { shareEarlierStops, withStopRecord } from './stop-record.ts';
 
 /** Each action's progress title and its name for the quorum guard, which is null if it cannot cause quorum loss. */
 const ACTIONS: Readonly<Record<PowerAction, readonly [title: string, guarded: GuardedAction | null]>> = {
@@ -86,23 +87,28 @@ async function switchPower(
   // Hosts that belt did not create have no power API, so reboot them over SSH before taking the lock.
   const hosts = action === 'reboot' ? await restartHosts(ws, known) : [];
   const before = new Map(known.map(({ name, publicIpv4 }) => [name, publicIpv4]));
-  const operation = async (open: LockedCluster): Promise<Outcome[]> => {
+  const operation = async (leased: Workspace, open: LockedCluster): Promise<Outcome[]> => {
     const { store } = open;
     const isHost = (name: string): boolean => hosts.some((host) => host.name === name);
     const machines = (await requireMachines(ws, ws.cluster(store), names)).filter(({ name }) => !isHost(name));
     // Check under the lock. If two commands each stop a manager, the second must see the effect of the first.
     if (guarded !== null) await guardQuorum(ws, cluster, names, guarded, force);
-    const done = await ws.during(action, title, machines.length, () =>
-      onMachines(machines, ws, (driver, ids) => driver.power(ids, action, ws.signal)),
+    const done = await withStopRecord(leased, action, machines, () =>
+      ws.during(action, title, machines.length, () =>
+        onMachines(machines, ws, (driver, ids) => driver.power(ids, action, ws.signal)),
+      ),
     );
     const missing = new Set(await refreshRecords(ws, open, machines));
     // An explicit power action overrides a pending restart from an interrupted resize.
     await store.change((state) => clearPendingRestart(state, names));
     return done.map((one) => (action === 'start' && missing.has(one.name) ? withReplacementAdvice(ws, one) : one));
   };
-  const done = await withLease(ws, (leased) => leased.change(operation), { allowWithoutQuorum: true });
+  const done = await withLease(ws, (leased) => leased.change((open) => operation(leased, open)), {
+    allowWithoutQuorum: true,
+  });
   const succeeded = done.flatMap(({ name, ok }) => (ok ? [name] : []));
   if (action === 'start' && !(await syncAddresses(ws, before))) await awaitAgents(ws, succeeded);
+  if (action === 'start' || action === 'unpause') await shareEarlierStops(ws);
   if (action === 'stop') await awaitDown(ws, succeeded);
   if (action === 'start') await notePlannedStop(ws, succeeded, { isStopped: false });
   if (action === 'start') await releaseHoldsOn(ws, succeeded);

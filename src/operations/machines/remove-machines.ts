@@ -17,7 +17,7 @@ import {
 } from '../../planning/volumes/guard.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { nonDestroyingDrivers, machinesNamed, selectMachines } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers, machinesNamed, selectMachines, machinesToDestroy } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -41,6 +41,8 @@ import { releaseKeys } from '../hosts/release-keys.ts';
 import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
 import { reattachDisks } from '../volumes/attach-disks.ts';
 import { keepImages } from '../images/keep-images.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
+import { destroyMachine } from '../../planning/steps/grants.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */
 async function previewRemove(
@@ -50,6 +52,7 @@ async function previewRemove(
 ): Promise<Preview> {
   if (!ws.cluster().exists) refuseShadowedCluster(ws.home, ws.cluster());
   const { machines } = await selectMachines(ws, ws.cluster(), names);
+  if (machines.length > 0) await machinesToDestroy(ws, ws.cluster(), names);
   if (machines.length > 0 && !options.keep) await guardForeignSwarm(ws, names, options);
   const { objections } = await assessRemoval(ws, machines);
   const refusal = options.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
@@ -122,7 +125,7 @@ export async function removeMachines(
   if (lost !== null) return lost;
   if (ws.choice.dryRun) endWithPreview(ws, await previewRemove(ws, names, options));
 
-  const { present, outage } = await confirmRemove(ws, names, options);
+  const { present, outage } = await confirmPlan(ws, () => checkRemoval(ws, names, options));
   const exists = present.length > 0 && clusterExists(ws.home, ws.clusterName);
   const action = () => withLease(ws, (leased) => remove(leased, present, options), { allowWithoutQuorum: true });
   const gone = exists ? await withHooks(ws, { rm: present }, action, (all) => outcomeError(all, 'removed')) : [];
@@ -142,12 +145,12 @@ function absentOutcome(name: string, outage: Down | undefined): Outcome {
   return failed(name, new BeltError('driver_unavailable', message, { machine: name, hint: cmd`belt ls` }));
 }
 
-/** Confirms the removal of the existing machines. Returns only names, to avoid holding thousands of records. */
-async function confirmRemove(
+/** Runs the guards, and returns the question. It has only names and IDs, to avoid holding thousands of records. */
+async function checkRemoval(
   ws: Workspace,
   names: readonly string[],
   options: EvacuationOptions,
-): Promise<{ readonly present: string[]; readonly outage: Down | undefined }> {
+): Promise<Confirmation & { readonly present: string[]; readonly outage: Down | undefined }> {
   const cluster = ws.cluster();
   if (!cluster.exists) {
     refuseShadowedCluster(ws.home, cluster);
@@ -157,7 +160,9 @@ async function confirmRemove(
   const { machines, outage } = await selectMachines(ws, cluster, names);
   const present = machines.map(({ name }) => name);
   warnAboutTypos(ws, cluster, names, present);
-  if (present.length === 0) return { present, outage };
+  if (present.length === 0) return { present, outage, question: null, acts: [] };
+
+  const acts = (await machinesToDestroy(ws, cluster, present)).map(destroyMachine);
   await refuseProtected(ws, `${compressNames(present)} ${present.length === 1 ? 'is' : 'are'}`);
   if (!options.keep) await guardForeignSwarm(ws, present, options);
   await guardQuorum(ws, cluster, present, 'rm', options.force);
@@ -166,8 +171,9 @@ async function confirmRemove(
   const verdict = await guardData(ws, machines, options.force);
   for (const { text } of verdict.objections) ws.tell('work_ends', text);
   if (!options.drain) await warnAboutStoppedTasks(ws, verdict, { containers: true });
-  await ws.ask({ code: 'destroy', message, default: false });
-  return { present, outage };
+
+  const terms = verdict.objections.map(({ node }) => node).join();
+  return { present, outage, acts, terms, question: { code: 'destroy', message, default: false } };
 }
 
 /** Returns the names of the machines that are destroyed rather than only forgotten. */
@@ -218,6 +224,8 @@ async function remove(ws: Workspace, names: readonly string[], options: Evacuati
     for (const one of await destroy(ws, on, guarded, options)) outcomes.set(one.name, one);
   };
   const { machines } = await selectMachines(ws, ws.cluster(), names);
+  // The lease has refreshed the inventory, so a name may now stand for another machine.
+  ws.grants.require(machines.map(destroyMachine));
   if (hadEngines) await keepImages(ws, names, options);
   const collectLogs = async (): Promise<void> => {
     if (hadEngines) await beforeRemovalIfReachable(ws);

@@ -8,6 +8,7 @@ import { refuseProtected } from '../../workspace/protection.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { checkLabel, listSnapshots, noSnapshots, snapshotNames } from './snapshots.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { deleteSnapshot } from '../../planning/steps/grants.ts';
 
 /** Takes snapshots, named after the UTC date by default. Throws `usage`, `unknown_machine`, `failed` (unsupported). */
 export async function snapshotMachines(
@@ -60,7 +61,8 @@ export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[
       ),
     );
     const subject = found.length === 1 ? `snapshot ${found[0]?.name}` : `${found.length} snapshots`;
-    await ws.ask({ code: 'destroy', message: `Remove ${subject} of cluster ${cluster.name}?`, default: false });
+    const message = `Remove ${subject} of cluster ${cluster.name}?`;
+    await ws.ask({ code: 'destroy', message, default: false }, found.map(deleteSnapshot));
     await ws.during('remove', 'removing snapshots', found.length, async () => {
       for (const [driver, group] of Map.groupBy(found, (snapshot) => snapshot.driver)) {
         const snapshots = await ws.beside(driver, 'snapshots');

@@ -27,14 +27,14 @@ import { revertAbandonedSurges } from '../../swarm/tasks/surge.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { withoutPinConstraints } from '../../planning/volumes/evacuate.ts';
 import { dataRefusal, refusedWarning } from '../../planning/volumes/guard.ts';
-import { checkPlan, runPlan } from '../../workspace/run-plan.ts';
+import { checkPlan, runPlan, type Plan } from '../../workspace/run-plan.ts';
 import { type HookTargets, withHooks } from '../../workspace/hooks.ts';
 import { destroyOrDefer } from '../deferred/remove-lost.ts';
 import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts';
 import { PlanGuard } from '../volumes/plan-guard.ts';
-import { machinesNamed, requireMachines } from '../../workspace/machines.ts';
+import { machinesNamed, requireMachines, machinesToDestroy } from '../../workspace/machines.ts';
 import { syncServicePorts, openPaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
@@ -54,6 +54,9 @@ import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 import { isUndecided, mayRunTasks } from '../../planning/nodes/liveness.ts';
 import { keepImages } from '../images/keep-images.ts';
 import { prepareForManagers } from '../../swarm/network/compact-log.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
+import { describeActs } from '../../planning/steps/grants.ts';
+import { actsOfSteps, namesInSteps, termsOfSteps } from '../../planning/steps/irreversible.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -67,6 +70,8 @@ export interface PreparedChange extends JournaledOperation {
   readonly warnings: readonly string[];
   /** The confirmation prompt, or null for none. */
   readonly question: string | null;
+  /** The caller has obtained the grants of the steps. */
+  readonly isGranted?: boolean;
   readonly inheritedSettings?: InheritedSettings | undefined;
   /** Actions that only this change uses. */
   readonly actions?: Actions;
@@ -118,80 +123,109 @@ export function changeNodes(
   return withLease(ws, (leased) => planAndRun(leased, prepare, options));
 }
 
+interface PlannedChange extends Confirmation {
+  readonly context: NodeChangeContext;
+  readonly prepared: PreparedChange;
+  readonly plan: Pick<Plan, 'steps' | 'managers' | 'force'>;
+  readonly warnings: readonly string[];
+  readonly hasDisks: boolean;
+}
+
+/** The acts of the steps, and the question that grants them. A rerun can have such steps without a question. */
+async function confirmationOf(
+  ws: WorkspaceView,
+  { store }: LockedCluster,
+  { steps, question, isGranted }: PreparedChange,
+): Promise<Confirmation> {
+  if (isGranted || steps.length === 0) return { question: null, acts: [] };
+
+  const destroyed = namesInSteps(steps, 'destroy');
+  const recorded = Object.values(store.state.machines).filter(({ name }) => !destroyed.includes(name));
+  const listed = destroyed.length === 0 ? [] : await machinesToDestroy(ws, ws.cluster(store), destroyed);
+  const acts = actsOfSteps(steps, [...recorded, ...listed]);
+
+  const missing = ws.grants.missing(acts);
+  const message = question ?? (missing.length === 0 ? null : `Continue, and ${describeActs(missing)}?`);
+  const asked = message === null ? null : ({ code: 'destroy', message, default: false } as const);
+  return { question: asked, acts, terms: termsOfSteps(steps) };
+}
+
+/** Observes the nodes, plans, and runs the guards. Ends a dry run. */
+async function planChange(
+  ws: Workspace,
+  session: Pick<NodeChangeContext, 'access' | 'open' | 'progress' | 'timeoutMs'>,
+  prepare: (context: NodeChangeContext) => Promise<PreparedChange>,
+  { force = false, isDataChecked = false, moveVolumes, allowQuorumLoss = false }: ChangeOptions,
+): Promise<PlannedChange> {
+  const { access, open, progress, timeoutMs } = session;
+  const { swarm, signal } = access;
+  const journal = await journalOf(swarm);
+  const view = await readSettledFleet(swarm, signal);
+  const pendingReverts = pendingRevertsIn(journal, view.rows, ws.ports.now());
+  const succeeded = supersededManagers(journal, view.fleet.managers, ws.ports.now());
+  const acceptsLoss = force || ws.choice.allowDataLoss === true;
+  const guardOptions = { force: acceptsLoss, timeoutMs, signal, report: progress };
+  const guard = new PlanGuard(ws, swarm, () => ws.cluster(open.store), view, guardOptions);
+  const fleet = { ...view.fleet, mayEvict: acceptsLoss };
+  const onDisks = view.workload ? currentDisks({ disks: await readDisks(swarm) }).map(({ volume }) => volume) : [];
+  const copiesVolumes = moveVolumes !== undefined && moveVolumes.nodes?.length !== 0;
+  const workload = view.workload && withoutPinConstraints(view.workload, copiesVolumes ? undefined : onDisks);
+  const context = { ...view, ...session, workload, fleet, pendingReverts, succeeded, journal, guard };
+
+  const prepared = await prepare(context);
+  const { steps, pausesQuorum = false } = prepared;
+  // Before hooks run and the journal entry begins, so that a plan that is out of date leaves no trace.
+  const plan = {
+    steps,
+    managers: managersIn(prepared.fleet ?? fleet),
+    force: force || allowQuorumLoss || pausesQuorum,
+  };
+  checkPlan(plan);
+  if (!plan.force) await guardDockerQuorum(access, plan);
+  // A group only warns, because a lost image must not keep it from replacing a dead manager.
+  if (view.workload) await keepImages(ws, namesInSteps(steps, 'forget'), { force: force || isDataChecked });
+
+  const evacuation =
+    view.workload && (copiesVolumes || onDisks.length > 0)
+      ? await planEvacuation(ws, access, steps, moveVolumes ?? { nodes: [] })
+      : null;
+  const verdict = await guard.judge(isDataChecked ? [] : steps, evacuation);
+  const refusal = dataRefusal(verdict);
+  const warnings = [...verdict.warnings, ...prepared.warnings, ...leftDrainedWarnings(context, prepared)];
+  const confirmation = await confirmationOf(ws, open, prepared);
+  if (ws.choice.dryRun && refusal !== null)
+    endWithPreview(ws, { steps, warnings: [...warnings, refusedWarning(refusal)], refused: true });
+  if (ws.choice.dryRun) endWithPreview(ws, { steps, warnings });
+
+  if (refusal !== null) throw refusal;
+  for (const warning of warnings) ws.tell('work_moves', warning);
+  if (steps.length > 0) await revertAbandonedSurges(swarm, prepared.subject, ws.ports.now());
+  return { ...confirmation, context, prepared, plan, warnings, hasDisks: onDisks.length > 0 };
+}
+
 function planAndRun(
   ws: Workspace,
   prepare: (context: NodeChangeContext) => Promise<PreparedChange>,
-  {
-    timeoutMs = DRAIN_MS,
-    surge = false,
-    force = false,
-    isDataChecked = false,
-    moveVolumes,
-    allowQuorumLoss = false,
-  }: ChangeOptions,
+  options: ChangeOptions,
 ): Promise<ChangeResult> {
+  const { timeoutMs = DRAIN_MS, surge = false, force = false } = options;
   return withSwarmAccess(ws, async (access, open) => {
     const { swarm, signal } = access;
     let report: Report = () => undefined;
     const progress = (note: string): void => report({ note });
-    const journal = await journalOf(swarm);
-    const view = await readSettledFleet(swarm, signal);
-    const pendingReverts = pendingRevertsIn(journal, view.rows, ws.ports.now());
-    const succeeded = supersededManagers(journal, view.fleet.managers, ws.ports.now());
-    const acceptsLoss = force || ws.choice.allowDataLoss === true;
-    const guardOptions = { force: acceptsLoss, timeoutMs, signal, report: progress };
-    const guard = new PlanGuard(ws, swarm, () => ws.cluster(open.store), view, guardOptions);
-    const fleet = { ...view.fleet, mayEvict: acceptsLoss };
-    const onDisks = view.workload ? currentDisks({ disks: await readDisks(swarm) }).map(({ volume }) => volume) : [];
-    const copiesVolumes = moveVolumes !== undefined && moveVolumes.nodes?.length !== 0;
-    const workload = view.workload && withoutPinConstraints(view.workload, copiesVolumes ? undefined : onDisks);
-    const context = {
-      ...view,
-      workload,
-      fleet,
-      access,
-      open,
-      pendingReverts,
-      succeeded,
-      journal,
-      guard,
-      timeoutMs,
-      progress,
-    };
-    const prepared = await prepare(context);
-    const { steps, question, pausesQuorum = false } = prepared;
-    // Before hooks run and the journal entry begins, so that a plan that is out of date leaves no trace.
-    const plan = {
-      steps,
-      managers: managersIn(prepared.fleet ?? fleet),
-      force: force || allowQuorumLoss || pausesQuorum,
-    };
-    checkPlan(plan);
-    if (!plan.force) await guardDockerQuorum(access, plan);
-    const forgotten = steps.flatMap((step) => (step.do === 'forget' ? step.on : []));
-    // A group only warns, because a lost image must not keep it from replacing a dead manager.
-    if (view.workload) await keepImages(ws, forgotten, { force: force || isDataChecked });
-    const evacuation =
-      view.workload && (copiesVolumes || onDisks.length > 0)
-        ? await planEvacuation(ws, access, steps, moveVolumes ?? { nodes: [] })
-        : null;
-    const verdict = await guard.judge(isDataChecked ? [] : steps, evacuation);
-    const refusal = dataRefusal(verdict);
-    const warnings = [...verdict.warnings, ...prepared.warnings, ...leftDrainedWarnings(context, prepared)];
-    if (ws.choice.dryRun && refusal !== null)
-      endWithPreview(ws, { steps, warnings: [...warnings, refusedWarning(refusal)], refused: true });
-    if (ws.choice.dryRun) endWithPreview(ws, { steps, warnings });
+    const { context, prepared, plan, warnings, hasDisks } = await confirmPlan(ws, ({ isRepeated }) => {
+      if (isRepeated) swarm.forgetSurvey();
+      return planChange(ws, { access, open, progress, timeoutMs }, prepare, options);
+    });
 
-    if (refusal !== null) throw refusal;
-    for (const warning of warnings) ws.tell('work_moves', warning);
+    const { guard, pendingReverts, rows, workload } = context;
+    const { steps } = prepared;
     if (steps.length === 0) {
       await guard.settle();
       await prepared.atEnd?.();
       return { steps, warnings, done: true };
     }
-    await revertAbandonedSurges(swarm, prepared.subject, ws.ports.now());
-    if (question !== null) await ws.ask({ code: 'destroy', message: question, default: false });
-    if (view.workload && steps.some((step) => step.do === 'leave')) await recordBeforeLeave(access);
+    if (workload && steps.some((step) => step.do === 'leave')) await recordBeforeLeave(access);
 
     const action = async (taskReport: Report): Promise<void> => {
       report = taskReport;
@@ -205,7 +239,7 @@ function planAndRun(
           await runPlan(ws, {
             ...plan,
             actions: balancers.protect(guard.protect(steps, actions)),
-            journal: { swarm, recordOf: revertRecords(steps, ownAvailability(pendingReverts, view.rows)) },
+            journal: { swarm, recordOf: revertRecords(steps, ownAvailability(pendingReverts, rows)) },
             onStep: (step, done) => report({ done, note: `${step.do} ${step.on.slice(0, 3).join(' ')}` }),
           });
           await guard.release(prepared.subject);
@@ -222,7 +256,7 @@ function planAndRun(
     };
     const title = TITLES[prepared.action] ?? 'changing nodes';
     await withHooks(ws, hookTargetsOf(steps), () => ws.during('change', title, steps.length, action));
-    if (onDisks.length > 0) await attachLooseDisks(ws, volumeAccess(access));
+    if (hasDisks) await attachLooseDisks(ws, volumeAccess(access));
     return { steps, warnings, done: true };
   });
 }
@@ -254,9 +288,7 @@ function leftDrainedWarnings({ pendingReverts, rows }: NodeChangeContext, { step
 
 /** The hook events that these steps cause. */
 function hookTargetsOf(steps: readonly Step[]): HookTargets {
-  const named = (...kinds: readonly Step['do'][]): string[] => [
-    ...new Set(steps.filter((step) => kinds.includes(step.do)).flatMap(({ on }) => on)),
-  ];
+  const named = (...kinds: readonly Step['do'][]): string[] => namesInSteps(steps, ...kinds);
   return { bootstrap: named('bootstrap'), join: named('join'), leave: named('leave', 'forget'), rm: named('destroy') };
 }
 

@@ -137,6 +137,7 @@ async function installSoftware(ws: Workspace, machine: MachineRecord, report: Re
   if (order.engineOf(machine).kind !== 'none') {
     await using node = await NodeVolumes.open(machine, await connect(), {
       signal: ws.signal,
+      grants: ws.grants,
       resticSource: () => resticSourceOf(ws),
     });
     const problem = await node.ensureRestic((note) => report({ note }));

@@ -17,6 +17,7 @@ import { withLease, folderId } from '../../workspace/with-lease.ts';
 import { listPreparedImages } from '../machines/prepared-source.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
+import { deleteSnapshot, destroyMachine, disposable } from '../../planning/steps/grants.ts';
 
 /** How long a build waits for the lease, which healing may hold, ms. */
 export const BUILD_LEASE = { allowWithoutQuorum: true, waitMs: 300_000 } as const;
@@ -47,6 +48,7 @@ export async function findBuilders(ws: WorkspaceView, driver: string): Promise<B
 
 export async function removeBuilders(ws: Workspace, builders: readonly Machine[]): Promise<void> {
   if (builders.length === 0) return;
+  ws.grants.add(builders.map(destroyMachine).map(disposable), 'requested');
 
   const remove = (leased: Workspace): Promise<Outcome[]> =>
     leased.change(async ({ store }) => {
@@ -62,6 +64,7 @@ export async function removeBuilders(ws: Workspace, builders: readonly Machine[]
 }
 
 export async function removePreparedImage(ws: WorkspaceView, image: PreparedImage): Promise<void> {
+  ws.grants.add([disposable(deleteSnapshot(image))], 'requested');
   const snapshots = await ws.beside(image.driver, 'snapshots');
   const failure = outcomeError((await snapshots?.remove(ws.cluster().tag, [image], ws.signal)) ?? [], 'removed');
   if (failure !== null) throw failure;

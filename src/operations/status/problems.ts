@@ -1,5 +1,5 @@
 /** The problems of the swarm itself: what its agents report, unreachable nodes and unfinished operations. */
-import { cmd, type Command } from '../../hint.ts';
+import { cmd, type Command, formatCommand } from '../../hint.ts';
 import { shellLine, type CheckResult, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import type { AgentProblem } from '../../schemas/agent-problem.ts';
@@ -21,6 +21,11 @@ import {
 } from '../engines/node-readings.ts';
 import { wrongClocks } from '../../planning/metrics/vitals.ts';
 import { spanOf } from '../../range/counted.ts';
+import { readStops } from '../../workspace/planned-stops.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
+import { compressNames } from '../../range/compress.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { stoppedTest } from '../../planning/machines/stops.ts';
 
 /** The maximum number of problems to report per agent. */
 const PROBLEMS_MAX = 5;
@@ -101,15 +106,39 @@ const agentCheck: ProblemCheck = {
   },
 };
 
+/** The unreachable nodes that an operator has stopped. Healing leaves them alone, so nothing else will change them. */
+async function stoppedProblems({ ws, swarm, status }: CheckContext, names: readonly string[]): Promise<Problem[]> {
+  const stops = await readStops(ws, swarm).catch(failureIn);
+  if (isBeltError(stops)) return [];
+
+  const unreachable = stops.filter(({ name }) => names.includes(name));
+  const machines = unreachable.flatMap(({ name }) => swarm.machine(name) ?? []).filter(stoppedTest(stops));
+  const isManager = ({ name }: Machine): boolean => status.managers.some((one) => one.name === name);
+  const workers = compressNames(machines.filter((one) => !isManager(one)).map(({ name }) => name));
+  const describe = (id: string, range: string, replace: Command): Problem => ({
+    id: `stopped/${id}`,
+    severity: 'notice',
+    subject: null,
+    message: `${range} was stopped with belt, and stays off until you start it. To replace it instead, use ${formatCommand(replace)}`,
+    commands: [cmd`belt start ${range}`, replace],
+  });
+
+  const problems = machines.filter(isManager).map(({ name }) => describe(name, name, cmd`belt swarm replace ${name}`));
+  if (workers !== '') problems.push(describe('workers', workers, cmd`belt rm ${workers}`));
+  return problems;
+}
+
 const nodeCheck: ProblemCheck = {
-  scopes: ['node', 'datacenter'],
-  async run({ read, isThorough, status }) {
+  scopes: ['node', 'datacenter', 'stopped'],
+  async run(context) {
+    const { read, isThorough, status } = context;
     const { down, unknown } = await read(readAbsentWorkers);
     const names = [...unreachableManagers(status), ...down];
     const problems = names.map((name) =>
       warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
     );
     if (names.length > 1) problems.push(...datacenterOutages(await read(readNodeRows), new Set(names)));
+    if (names.length > 0) problems.push(...(await stoppedProblems(context, names)));
 
     const unseen = unknown.map((name) => `node/${name}`);
     return {

@@ -36,6 +36,7 @@ const NOT_WARNINGS = [
   'engine',
   'clock',
   'datacenter',
+  'stopped',
 ];
 
 export interface SwarmReport {

@@ -20,6 +20,8 @@ import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { saveDataRecord, editDataRecord } from '../../swarm/volumes/data-record.ts';
 import { type ObservedView, readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
+import { deleteVolume } from '../../planning/steps/grants.ts';
 
 export interface RemoveRequest {
   readonly volume: string;
@@ -34,9 +36,17 @@ export function removeVolume(ws: Workspace, request: RemoveRequest): Promise<str
   return withLease(ws, (leased) => withVolumeAccess(leased, (access) => remove(leased, access, request)));
 }
 
-async function remove(ws: Workspace, access: VolumeAccess, { volume: asked, node, force }: RemoveRequest) {
-  const { swarm } = access;
-  const { nodes } = await swarm.cluster('cluster.nodes', {});
+interface PlannedRemoval extends Confirmation {
+  readonly volume: string;
+  readonly view: ObservedView;
+}
+
+const observeNode = (access: VolumeAccess, node: string): Promise<ObservedView> =>
+  readVolumeView(access, { scan: ({ name }) => name === node });
+
+async function planRemoval(ws: Workspace, access: VolumeAccess, request: RemoveRequest): Promise<PlannedRemoval> {
+  const { volume: asked, node, force } = request;
+  const { nodes } = await access.swarm.cluster('cluster.nodes', {});
   requireAmong([node], nodes);
   await using session = await access.open(node);
   const own = await session.describe(asked);
@@ -49,8 +59,8 @@ async function remove(ws: Workspace, access: VolumeAccess, { volume: asked, node
   const volume = own.exists ? asked : leftover;
   const state = own.exists ? own : await session.describe(volume);
   if (!state.exists) throw volumeNotFound(asked, node);
-  const observe = (): Promise<ObservedView> => readVolumeView(access, { scan: ({ name }) => name === node });
-  const view = await observe();
+
+  const view = await observeNode(access, node);
   const hosts = view.hosts.filter(({ name }) => name === node);
   const services = servicesUsing(volume, view.workload).filter(
     (one) => hostsRunning([one], { ...view, hosts }).length > 0,
@@ -70,14 +80,28 @@ async function remove(ws: Workspace, access: VolumeAccess, { volume: asked, node
     await refuseProtected(ws, `volume ${volume} is`);
   }
   endDryRun(ws, stepOn('prune', [node], `remove volume ${volume}${state.hasData ? ' and its data' : ''}`));
-  await ws.ask({ code: 'destroy', message: `Remove volume ${volume} and its data from ${node}?`, default: false });
+
+  const message = `Remove volume ${volume} and its data from ${node}?`;
+  const question = { code: 'destroy', message, default: false } as const;
+  return { volume, view, question, acts: [deleteVolume(session.machine, volume)], terms: String(state.hasData) };
+}
+
+async function remove(ws: Workspace, access: VolumeAccess, request: RemoveRequest): Promise<string> {
+  const { swarm } = access;
+  const { node } = request;
+  const { volume, view } = await confirmPlan(ws, ({ isRepeated }) => {
+    if (isRepeated) swarm.forgetSurvey();
+    return planRemoval(ws, access, request);
+  });
+
+  await using session = await access.open(node);
   await withJournalEntry(swarm, { action: 'volume rm', subject: [node], keeps: { volume } }, async () => {
     await saveDataRecord(swarm, view);
     // Without the label, a pinned service waits instead of starting with an empty volume.
-    if (hosts.some((host) => isPinned(host, volume)))
+    if (view.hosts.some((host) => host.name === node && isPinned(host, volume)))
       await swarm.cluster('nodes.label', { node, set: {}, unset: [pinLabel(volume)] });
     await session.remove(volume);
-    await saveDataRecord(swarm, await observe());
+    await saveDataRecord(swarm, await observeNode(access, node));
     // The operator has given up this data, so a later volume of that name replaces nothing.
     await editDataRecord(swarm, (record) => {
       for (const copy of record.get(volume)?.copies ?? []) if (copy.node === node) delete copy.bornAt;

@@ -38,8 +38,8 @@ function accessBy(swarm: Swarm, options: SessionOptions, connect: (machine: Mach
 }
 
 /** For an operation that already has access to the machines. */
-export const volumeAccess = ({ swarm, connections, signal, resticSource }: SwarmAccess): VolumeAccess =>
-  accessBy(swarm, { signal, resticSource }, (machine) => connections.connect(machine, signal));
+export const volumeAccess = ({ swarm, connections, signal, grants, resticSource }: SwarmAccess): VolumeAccess =>
+  accessBy(swarm, { signal, grants, resticSource }, (machine) => connections.connect(machine, signal));
 
 /** Runs `act` without locking the cluster's folder, because a transfer can take hours. */
 export async function withVolumeAccess<T>(
@@ -57,7 +57,7 @@ export async function withVolumeAccess<T>(
     return remote.connect(record, ws.signal);
   };
   const run = (swarm: Swarm): Promise<T> =>
-    act(accessBy(swarm, { signal: ws.signal, resticSource: () => resticSourceOf(ws) }, connect));
+    act(accessBy(swarm, { signal: ws.signal, grants: ws.grants, resticSource: () => resticSourceOf(ws) }, connect));
   const result = await (open === undefined ? withSwarm(ws, cluster, run) : run(open));
   await remote?.pinNewKeys();
   return result;

@@ -52,6 +52,7 @@ export function removeEvicted(planner: RoundPlanner): void {
     const evicted = planner
       .of(group)
       .filter((member) => isEvicted(group, member) && member.machine !== 'unknown' && !planner.isVoter(member))
+      .filter((member) => !planner.staysOff(group, member))
       .filter((member) => planner.mayRetain(group, member) || planner.mayDestroy(group, member));
     if (evicted.length === 0) continue;
     // A retained machine was charged when it got its replacement.

@@ -61,7 +61,7 @@ export function healManagers(planner: RoundPlanner): void {
     const isNamed =
       rules.replaces === name && (observedMember.node?.memberMs ?? 0) > rules.now - (rules.since ?? rules.now);
     if (isNamed) due.push({ group, observedMember, why: 'is unreachable' });
-    else if (rules.replaces !== undefined) continue;
+    else if (rules.replaces !== undefined || planner.staysOff(group, observedMember)) continue;
     else if (health.state !== 'unhealthy') planner.wait(group.name, `manager ${name} is unreachable`, 10_000);
     else if (health.dueMs === 0) due.push({ group, observedMember, why: health.why });
     else planner.wait(group.name, `${name} ${health.why}`, health.dueMs);

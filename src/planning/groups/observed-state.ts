@@ -33,6 +33,10 @@ export interface ObservedMember {
   readonly dataRisk?: string | undefined;
   /** Why demoting the node would separate a service from its data. Only assessed when a round would demote it. */
   readonly demotionRisk?: string | undefined;
+  /** An operator has stopped the machine with belt. Only read if some member is not healthy. */
+  readonly isStopped?: boolean;
+  /** The cluster's `protected` setting forbids destroying the machine. */
+  readonly isProtected?: boolean;
   /** The machine is being bootstrapped in the background, and cannot join yet. */
   readonly isBootstrapping?: true;
   readonly node: ObservedNode | null;
@@ -174,6 +178,8 @@ export interface Wait {
   readonly next: string | null;
   /** The group has all its members, and only a retained machine is left to the operator. */
   readonly isNotice?: true;
+  /** An operator has caused the wait on purpose, so an unattended run does not fail for it. */
+  readonly isIntended?: true;
   /** The wait ends when a bootstrap in the background does, so it requires no polling. */
   readonly isBootstrap?: true;
   /** The wait ends when a machine has started, and all later steps depend on noticing that. */

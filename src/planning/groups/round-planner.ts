@@ -40,6 +40,9 @@ export interface Round {
 /** Machine states from worst to best. Machines that cannot recover are replaced first. */
 const SEVERITY = ['gone', 'broken', 'off', 'there', 'coming', 'ordered', 'unknown'] as const;
 
+/** Shows where `protected` is set. */
+const UNPROTECT = 'belt cluster config';
+
 export class RoundPlanner {
   readonly desired: DesiredState;
   readonly observed: ObservedState;
@@ -204,7 +207,14 @@ export class RoundPlanner {
     if (observedMember.outage !== undefined) return false;
     // A new leader has not heard from every node yet, and tasks may still run there. The last stage reports these.
     if (isAgentUnknown(observedMember.node) && observedMember.machine !== 'gone') return false;
-    if (!this.#mustStay(observedMember)) return true;
+    // An operator's plan may remove a stopped machine. In a protected cluster, that plan is refused as a whole.
+    if (!this.rules.attended && this.staysOff({ name: group }, observedMember)) return false;
+    if (observedMember.isProtected && (!this.rules.attended || this.#hasFailed(observedMember))) {
+      this.wait(group, `${observedMember.name} is not destroyed, because the cluster is protected`, null, UNPROTECT);
+      return false;
+    }
+
+    if (!this.#holdsData(observedMember)) return true;
     this.wait(
       group,
       `${riskOf(observedMember)} Move the data first (see belt volume move --help), or pass --allow-data-loss to destroy it anyway.`,
@@ -214,7 +224,34 @@ export class RoundPlanner {
     return false;
   }
 
-  #mustStay({ node, machine, dataRisk }: ObservedMember): boolean {
+  /** Whether an operator has stopped the machine. If so, reports that once. */
+  staysOff({ name: group }: Pick<Group, 'name'>, member: ObservedMember): boolean {
+    if (!member.isStopped || member.machine === 'gone' || canTakeWork(member.node)) return false;
+
+    const { name } = member;
+    const replace = this.isVoter(member) ? `belt swarm replace ${name}` : `belt rm ${name}`;
+    const why = `${name} was stopped with belt, and stays off until you start it. To replace it instead, use ${replace}.`;
+    if (!this.waits.some((one) => one.why === why))
+      this.waits.push({ group, why, forMs: null, next: `belt start ${name}`, isIntended: true });
+    return true;
+  }
+
+  #hasFailed(member: ObservedMember): boolean {
+    return member.node === null ? member.machine !== 'there' : isUnhealthy(member);
+  }
+
+  /** Whether an unhealthy member must not be destroyed. A machine that never joined gets no replacement for that. */
+  #mustStay(member: ObservedMember): boolean {
+    return (
+      this.#holdsData(member) || (member.isProtected === true && (member.node !== null || this.#wasRetained(member)))
+    );
+  }
+
+  #wasRetained({ name }: ObservedMember): boolean {
+    return expandRanges(this.history.retained).includes(name);
+  }
+
+  #holdsData({ node, machine, dataRisk }: ObservedMember): boolean {
     return (
       (node?.keepsData === true || dataRisk !== undefined) &&
       !this.rules.force &&
@@ -223,7 +260,7 @@ export class RoundPlanner {
     );
   }
 
-  /** Whether an unhealthy machine has to stay for its data, and the group has a name for its replacement. */
+  /** Whether an unhealthy machine has to stay, and the group has a name for its replacement. */
   mayRetain({ names, outdated }: Group, observedMember: ObservedMember): boolean {
     return (
       this.#mustStay(observedMember) && names.some((name) => !this.observed.members.has(name) && !outdated.has(name))
@@ -241,14 +278,17 @@ export class RoundPlanner {
   /** Leaves a machine in place but no longer counts it, so that the group creates a replacement. */
   retain(group: Group, observedMember: ObservedMember): void {
     this.#setAside(group, observedMember);
-    const why =
-      `${observedMember.name} is unhealthy and gets a replacement, but it is not destroyed and may still be billed. ` +
-      `${riskOf(observedMember)} Recover the data, then run belt rm --allow-data-loss ${observedMember.name}.`;
+
+    const { name } = observedMember;
+    const holdsData = this.#holdsData(observedMember);
+    const remedy = holdsData
+      ? `${riskOf(observedMember)} Recover the data, then run belt rm --allow-data-loss ${name}.`
+      : `The cluster is protected. Remove the protection, then run belt rm ${name}.`;
     this.waits.push({
       group: group.name,
-      why,
+      why: `${name} is unhealthy and gets a replacement, but it is not destroyed and may still be billed. ${remedy}`,
       forMs: null,
-      next: `belt volume ls ${observedMember.name}`,
+      next: holdsData ? `belt volume ls ${name}` : UNPROTECT,
       isNotice: true,
     });
   }

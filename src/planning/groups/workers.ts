@@ -31,7 +31,7 @@ export function healWorkers(planner: RoundPlanner): void {
   const { attended, settlingMs = 0 } = planner.rules;
   for (const group of planner.groups.filter(({ count }) => count > 0)) {
     const unhealthy = workersOf(planner, group).flatMap((member) => {
-      if (isPlain(group, member) || isEvicted(group, member)) return [];
+      if (isPlain(group, member) || planner.staysOff(group, member) || isEvicted(group, member)) return [];
       const health = planner.health(member, group);
       return health.state === 'unhealthy' ? [{ member, ...health }] : [];
     });

@@ -5,6 +5,8 @@
  * requires the lease. A lost machine is not in the inventory, and is left out of its cloud's list. Its replacement can
  * therefore have its name, and no group takes it for a duplicate.
  */
+import { createHash } from 'node:crypto';
+
 import { isSameMachine, machineUid } from '../../machines/identity.ts';
 import { type Machine, machineKey } from '../../machines/machine.ts';
 import {
@@ -35,8 +37,23 @@ export const mayBeBilled = ({ state }: LostMachine): boolean => state !== 'unlis
 export const hasPendingWork = (entries: readonly DeferredEntry[]): boolean =>
   lostMachines(entries).some(awaitsCloud) || pendingFirewalls(entries).length > 0;
 
-/** The name under which status shows a lost machine, and `belt rm` accepts it. */
+/** The name of a lost machine. A node that was relocated twice leaves two machines with this name. */
 export const lostName = ({ machine }: LostMachine): string => `${machine.name}-lost`;
+
+/** A name that only this lost machine has. It fits the 63 characters of a machine name. */
+export function uniqueLostName({ machine }: LostMachine): string {
+  const digest = createHash('sha256').update(machineUid(machine)).digest('hex');
+  return `${machine.name.slice(0, 50)}-lost-${digest.slice(0, 6)}`;
+}
+
+/** Returns the name under which status shows each lost machine, and `belt rm` accepts it. */
+export function lostNaming(lost: readonly LostMachine[]): (one: LostMachine) => string {
+  const byName = Map.groupBy(
+    lost.filter(({ state }) => state !== 'removed'),
+    lostName,
+  );
+  return (one) => ((byName.get(lostName(one))?.length ?? 0) > 1 ? uniqueLostName(one) : lostName(one));
+}
 
 export function newLostMachine(machine: Machine, hostKey: HostKeyRecord | undefined, now: number): LostMachine {
   return {

@@ -14,6 +14,7 @@ const VERBS = {
   overwrite_volume: 'overwrite volume',
   delete_volume: 'delete volume',
   delete_backup: 'delete backup',
+  delete_snapshot: 'delete snapshot',
 } as const;
 
 export type ActKind = keyof typeof VERBS;
@@ -26,6 +27,8 @@ export interface IrreversibleAct {
   readonly incarnation?: number | null;
   /** The name that the operator knows. It is only displayed. */
   readonly name: string;
+  /** `protected` does not cover the object, because belt can rebuild it, or its cloud no longer lists it. */
+  readonly isDisposable?: boolean;
 }
 
 /**
@@ -52,6 +55,41 @@ export const eraseState = (machine: NamedMachine): IrreversibleAct => ({
   kind: 'erase_state',
 });
 
+interface CloudObject {
+  readonly driver: string;
+  readonly id: string;
+  readonly name?: string;
+}
+
+export const destroyDisk = (disk: CloudObject): IrreversibleAct => ({
+  kind: 'destroy_disk',
+  id: machineKey(disk),
+  name: disk.name ?? disk.id,
+});
+
+export const deleteSnapshot = (snapshot: CloudObject): IrreversibleAct => ({
+  ...destroyDisk(snapshot),
+  kind: 'delete_snapshot',
+});
+
+/** `source` is the name of a volume, or the path of a bind mount. */
+export const deleteVolume = (machine: NamedMachine, source: string): IrreversibleAct => ({
+  kind: 'delete_volume',
+  id: `${machineKey(machine)} ${source}`,
+  incarnation: incarnationOf(machine),
+  name: `${source} on ${machine.name}`,
+});
+
+export const overwriteVolume = (machine: NamedMachine, source: string): IrreversibleAct => ({
+  ...deleteVolume(machine, source),
+  kind: 'overwrite_volume',
+});
+
+/** `id` is the ID of a backup, or the location of a backup file. */
+export const deleteBackup = (id: string): IrreversibleAct => ({ kind: 'delete_backup', id, name: id });
+
+export const disposable = (act: IrreversibleAct): IrreversibleAct => ({ ...act, isDisposable: true });
+
 /** The acts that an error lists in full. */
 const LISTED_MAX = 5;
 
@@ -63,22 +101,39 @@ export function describeActs(acts: readonly IrreversibleAct[]): string {
   return listed.join(', ') + more;
 }
 
-/** The acts that one command may perform. */
+interface Granted {
+  readonly act: IrreversibleAct;
+  readonly source: GrantSource;
+}
+
+/** The acts that one command, or one check of the controller, may perform. */
 export class Grants {
-  readonly #granted = new Map<string, { readonly source: GrantSource; readonly incarnation: number | null }>();
+  readonly #granted = new Map<string, Granted>();
 
   add(acts: Iterable<IrreversibleAct>, source: GrantSource): void {
-    for (const { kind, id, incarnation = null } of acts) this.#granted.set(`${kind} ${id}`, { source, incarnation });
+    for (const act of acts)
+      if (this.sourceOf(act) !== 'own') this.#granted.set(`${act.kind} ${act.id}`, { act, source });
   }
 
-  /** Returns why the act is allowed, or null if it is not. Destroying a machine includes erasing its state. */
-  sourceOf(act: IrreversibleAct): GrantSource | null {
-    const { kind, id, incarnation = null } = act;
-    const granted = this.#granted.get(`${kind} ${id}`);
-    const isSame = incarnation === null || granted?.incarnation === null || granted?.incarnation === incarnation;
-    if (granted !== undefined && isSame) return granted.source;
+  /** Destroying a machine includes erasing its state. */
+  #find(act: IrreversibleAct): Granted | null {
+    const granted = this.#granted.get(`${act.kind} ${act.id}`);
+    const wanted = act.incarnation ?? null;
+    const given = granted?.act.incarnation ?? null;
+    if (granted !== undefined && (wanted === null || given === null || wanted === given)) return granted;
 
-    return kind === 'erase_state' ? this.sourceOf({ ...act, kind: 'destroy_machine' }) : null;
+    return act.kind === 'erase_state' ? this.#find({ ...act, kind: 'destroy_machine' }) : null;
+  }
+
+  /** Returns why the act is allowed, or null if it is not. */
+  sourceOf(act: IrreversibleAct): GrantSource | null {
+    return this.#find(act)?.source ?? null;
+  }
+
+  /** Whether `protected` forbids the act. A command may always clean up what it created. */
+  isProtectable(act: IrreversibleAct): boolean {
+    const granted = this.#find(act);
+    return granted?.source !== 'own' && !(act.isDisposable ?? granted?.act.isDisposable);
   }
 
   missing(acts: readonly IrreversibleAct[]): IrreversibleAct[] {

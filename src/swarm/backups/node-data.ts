@@ -13,6 +13,7 @@ import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { omissionWarnings } from '../../planning/volumes/omissions.ts';
 import { keyIn } from '../../planning/disks/keys.ts';
+import { overwriteVolume } from '../../planning/steps/grants.ts';
 
 const Strings = v.nullish(v.record(v.string(), v.string()));
 const Count = v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(1e15)), 0);
@@ -182,6 +183,8 @@ export async function activateData(
     await node.awaitIdle(source, timeoutMs);
     return node.activate(source, keepAs);
   }
+
+  if (keepAs !== '') node.grants.require([overwriteVolume(node.machine, source)]);
   const words = ['activate_path', source, isFile ? 'file' : 'directory', keepAs, String(Math.ceil(timeoutMs / 1000))];
   await node.run(`activate the copy of ${source}`, words, script());
 }

@@ -7,6 +7,7 @@ import type { Machine } from '../../machines/machine.ts';
 import type { MachineConnections } from './machine-connections.ts';
 import type { Swarm } from './swarm.ts';
 import type { AgentPort } from './ports.ts';
+import type { Grants } from '../../planning/steps/grants.ts';
 
 /** Access to the agents over TLS, to the machines over SSH, and to the CA. */
 export interface SwarmAccess {
@@ -21,6 +22,7 @@ export interface SwarmAccess {
   readonly resticSource: () => Promise<ResticSource>;
   /** Whether to set the hostname of existing hosts to their machine name. */
   readonly renameHosts?: boolean | undefined;
+  readonly grants: Grants;
   readonly now: () => number;
   readonly signal: AbortSignal;
   /** The maximum number of machines to process concurrently. */

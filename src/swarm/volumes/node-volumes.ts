@@ -15,6 +15,7 @@ import { quoteMachine } from '../client/agent-errors.ts';
 import { isResticSince, readPinnedRestic, resticProblem } from './restic-release.ts';
 import type { ResticSource } from '../client/access.ts';
 import { keyIn } from '../../planning/disks/keys.ts';
+import { deleteVolume, type Grants, overwriteVolume } from '../../planning/steps/grants.ts';
 
 const Definition = v.nullable(
   v.object({
@@ -75,6 +76,7 @@ install_${name}() { command -v ${name}; }
 
 export interface SessionOptions {
   readonly signal: AbortSignal;
+  readonly grants: Grants;
   readonly resticSource: () => Promise<ResticSource>;
 }
 
@@ -83,7 +85,8 @@ export class NodeVolumes implements AsyncDisposable {
   /** The address at which other nodes reach this one. */
   address = '';
   isManager = false;
-  readonly #machine: Machine;
+  readonly machine: Machine;
+  readonly grants: Grants;
   readonly #connection: SshConnection;
   readonly #signal: AbortSignal;
   readonly #resticSource: SessionOptions['resticSource'];
@@ -94,9 +97,10 @@ export class NodeVolumes implements AsyncDisposable {
   /** The output of `restic version`. Empty if it is not installed. */
   #restic = '';
 
-  private constructor(machine: Machine, connection: SshConnection, { signal, resticSource }: SessionOptions) {
+  private constructor(machine: Machine, connection: SshConnection, { signal, grants, resticSource }: SessionOptions) {
     this.name = machine.name;
-    this.#machine = machine;
+    this.machine = machine;
+    this.grants = grants;
     this.#connection = connection;
     this.#signal = signal;
     this.#resticSource = resticSource;
@@ -216,6 +220,7 @@ export class NodeVolumes implements AsyncDisposable {
 
   /** Makes the received data the volume's content. Fails if there is data, unless that may be kept as `keepAs`. */
   async activate(volume: string, keepAs = ''): Promise<void> {
+    if (keepAs !== '') this.grants.require([overwriteVolume(this.machine, volume)]);
     await this.run(`activate the copy of volume ${volume}`, ['activate', volume, keepAs]);
   }
 
@@ -248,6 +253,7 @@ export class NodeVolumes implements AsyncDisposable {
   }
 
   async remove(volume: string): Promise<void> {
+    this.grants.require([deleteVolume(this.machine, volume)]);
     await this.run(`remove volume ${volume}`, ['remove', volume]);
   }
 
@@ -281,7 +287,7 @@ export class NodeVolumes implements AsyncDisposable {
     const { script = '', input = '', onLine } = options;
     const text = `${renderShell('volumes/common.sh', { root: this.#root })}${script}${quoteCommand(words)}`;
     const signal = limit === undefined ? this.#signal : AbortSignal.any([this.#signal, limit]);
-    const stream = await this.#connection.stream(asRoot(this.#machine, pastLeadIn(text)), { signal });
+    const stream = await this.#connection.stream(asRoot(this.machine, pastLeadIn(text)), { signal });
     stream.stdin.write(LEAD_IN + input);
     const problems: string[] = [];
     let rest = '';

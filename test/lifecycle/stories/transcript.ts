@@ -12,9 +12,9 @@ const { ask, during } = Workspace.prototype;
 /** `--yes` and `--progress=none` keep prompts and progress notes out of the output. */
 const show = (line) => processes.getStore()?.shown?.add(line);
 
-Workspace.prototype.ask = function (question) {
+Workspace.prototype.ask = function (question, acts) {
   show(`? ${question.message.replaceAll('\n', '\n    ')}`);
-  return ask.call(this, question);
+  return ask.call(this, question, acts);
 };
 
 Workspace.prototype.during = function (code, title, total, act) {

@@ -45,7 +45,7 @@ vi.mock('../../../src/operations/groups/context.ts', () => ({
   }),
 }));
 vi.mock('../../../src/operations/groups/observe.ts', () => ({
-  observe: () => ({ observed, listed: new Set(), surplus: [] }),
+  observe: () => ({ observed, machines: [], listed: new Set(), surplus: [] }),
 }));
 vi.mock('../../../src/operations/load-balancers/reconcile.ts', () => ({ maintainBalancers: () => undefined }));
 vi.mock('../../../src/operations/control-loop/controller-checks.ts', () => ({ checkController: () => [] }));

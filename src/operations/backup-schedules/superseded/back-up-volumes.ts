@@ -18,7 +18,13 @@ import { Checksum, type Manifest, encrypt, signManifest } from '../../../swarm/v
 import { recordBackups, recordDestination } from '../../../swarm/volumes/backup-record.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { folderOf, manifestOf, rememberDestination } from '../../backup-store/volume-storage.ts';
+import {
+  folderOf,
+  manifestOf,
+  rememberDestination,
+  deleteBackupFile,
+  deleteFileAct,
+} from '../../backup-store/volume-storage.ts';
 import { type VolumeAccess, withVolumeAccess } from '../../volumes/volume-access.ts';
 import { readVolumeView } from '../../../swarm/volumes/read-view.ts';
 import type { DataEntry, DataRecord } from '../../../planning/volumes/copies.ts';
@@ -250,14 +256,13 @@ async function prune({ ws, at, to, keep }: Run, volume: string, entry: DataEntry
         'volume_backup',
         `Volume ${volume} is much smaller than in ${store.location}/${name}${ARCHIVE_SUFFIX}, so that backup is kept`,
       );
-    for (const file of surplusFiles(
-      listed.map(({ name }) => name),
-      keep,
-      stampOf(at),
-      entry,
-      large,
-    ))
-      await store.remove(file);
+    const names = listed.map(({ name }) => name);
+    const surplus = surplusFiles(names, keep, stampOf(at), entry, large);
+    ws.grants.add(
+      surplus.map((file) => deleteFileAct(store, file)),
+      'requested',
+    );
+    for (const file of surplus) await deleteBackupFile(ws, store, file);
     // The permissions that earlier releases asked for do not include this.
     await store.abortUploads(at - ABANDONED_MS).catch(failureIn);
   } catch (error) {

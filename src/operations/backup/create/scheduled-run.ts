@@ -16,6 +16,7 @@ import { pruneIn } from '../prune-backups.ts';
 import { recordSchedule, STORE_SECRET } from '../../backup-store/backup-facts.ts';
 import { readRestores } from '../../../swarm/records/restores.ts';
 import type { WriterTarget } from '../../backup-store/destination.ts';
+import { deleteBackup } from '../../../planning/steps/grants.ts';
 
 /** The first wait after a failure, which doubles up to the interval, ms. */
 const RETRY_MS = 120_000;
@@ -91,7 +92,11 @@ async function applyRetention(run: BackupRun, keep: KeepPolicy, compacts: boolea
   try {
     const { warnings } = await pruneIn(
       run,
-      ({ entries, history }, record) => expiredBackups(entries, keep, record, history),
+      ({ entries, history }, record) => {
+        const expired = expiredBackups(entries, keep, record, history);
+        run.ws.grants.add(expired.map(deleteBackup), 'requested');
+        return expired;
+      },
       compacts,
     );
     if (compacts && warnings.length === 0)

@@ -56,6 +56,7 @@ import { formatCommand } from '../../../hint.ts';
 import { heldCopyError, keepBeside, loadContext, usableSource } from './load-dump.ts';
 import { labelCommand } from '../../../planning/volumes/rules.ts';
 import { savedConsistency } from './saved-consistency.ts';
+import { overwriteVolume } from '../../../planning/steps/grants.ts';
 
 export interface VolumeRestoreRequest extends OpenOptions {
   readonly volume: string;
@@ -270,6 +271,7 @@ async function execute(
   const hasFiles = replaces || (await holdsData(node, source));
   if (hasFiles && !options.overwrite)
     throw new BeltError('refused', `The ${describeData(volume)} has data on ${name}. Pass --overwrite to replace it.`);
+  if (options.overwrite || disk !== undefined) ws.grants.add([overwriteVolume(node.machine, source)], 'requested');
   const replaced = hasFiles && disk === undefined ? await nameForReplaced(node, source, ws.ports.now()) : null;
   let activate = (): Promise<void> => activateData(node, backup, replaced ?? '', timeoutMs);
   let held: BeltError | undefined;

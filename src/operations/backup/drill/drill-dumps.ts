@@ -11,6 +11,7 @@ import { usableSource } from '../data/load-dump.ts';
 import type { DataSource } from '../data/restore-copy.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
+import { overwriteVolume } from '../../../planning/steps/grants.ts';
 
 interface DumpDrill {
   readonly node: NodeVolumes;
@@ -52,6 +53,7 @@ export async function drillDumps(ws: Workspace, drill: DumpDrill): Promise<strin
         );
       }
       await usableSource(context, name, backup, use).stage(node, report);
+      node.grants.add([overwriteVolume(node.machine, backup.source)], 'own');
       await activateData(node, backup, await nameForReplaced(node, backup.source, ws.ports.now()));
     } catch (error) {
       // The advice of a failed load is about the drill's machine, which is about to be deleted.

@@ -17,6 +17,7 @@ import { consistencyByLabels } from '../../../../planning/volumes/backups.ts';
 import { decideUse } from '../../../../planning/volumes/consistency.ts';
 import { loadContext, usableSource } from '../../data/load-dump.ts';
 import { untilAborted } from '../../../../concurrency/clock.ts';
+import { overwriteVolume } from '../../../../planning/steps/grants.ts';
 
 /** Ends the copy with its error. Its services stay stopped. */
 export function failCopy(copy: CopyProgress, error: unknown): void {
@@ -113,6 +114,8 @@ async function unpack(stage: DataStage, access: VolumeAccess, decision: CopyDeci
   if (isStaged && !usesFiles) await node.discard(backup.source);
   if (!isStaged || !usesFiles) await backup.stage(node, report);
   const keepAs = replaces ? await nameForReplaced(node, backup.source, ws.ports.now()) : '';
+  // The confirmed restore brings back the backup's data. What it replaces is kept under another name.
+  if (replaces) node.grants.add([overwriteVolume(node.machine, backup.source)], 'requested');
   await notePlacement(access.swarm, decision, backup.savedAt);
   await activateData(node, backup, keepAs);
   data.filled.add(copyKey(decision));

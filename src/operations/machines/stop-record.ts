@@ -1,0 +1,61 @@
+/** Keeps the record of stopped machines in step with power actions. */
+import { failureIn, type Outcome } from '../../errors.ts';
+import type { Machine } from '../../machines/machine.ts';
+import type { PowerAction } from '../../provision/driver.ts';
+import { compressNames } from '../../range/compress.ts';
+import { noteStops, unsharedStops } from '../../workspace/planned-stops.ts';
+import { agentCache } from '../../workspace/swarm-session.ts';
+import { withLease } from '../../workspace/with-lease.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+
+/** The errors after which the cloud may still stop the machine. */
+const UNDECIDED: readonly string[] = ['interrupted', 'outcome_unknown', 'timeout'];
+
+const hasUnsharedStops = (ws: Workspace): boolean => unsharedStops(ws).some(({ isStopped }) => isStopped);
+
+/**
+ * Runs a power action under the lease. A stop is recorded first, because it can cost the managers their quorum.
+ * `belt kill` imitates a power failure, so it records nothing, and healing treats it as one.
+ */
+export async function withStopRecord(
+  ws: Workspace,
+  action: PowerAction,
+  machines: readonly Machine[],
+  act: () => Promise<Outcome[]>,
+): Promise<Outcome[]> {
+  if (action === 'kill') return act();
+
+  const stops = action === 'stop' || action === 'pause';
+  if (stops) await recordStop(ws, machines);
+  const outcomes = await act();
+
+  const isRunning = (one: Outcome): boolean => (stops ? !one.ok && !UNDECIDED.includes(one.error.code) : one.ok);
+  const running = new Set(outcomes.filter(isRunning).map(({ name }) => name));
+  // A second stop that fails must not end the first one.
+  noteStops(
+    ws,
+    machines.filter(({ name, status }) => running.has(name) && !(stops && status === 'off')),
+    { isStopped: false },
+  );
+  return outcomes;
+}
+
+async function recordStop(ws: Workspace, machines: readonly Machine[]): Promise<void> {
+  noteStops(ws, machines, { isStopped: true });
+  await ws.choice.share?.('machines');
+  if (!hasUnsharedStops(ws) || ws.cluster().state.hasController !== true) return;
+
+  const range = compressNames(machines.map(({ name }) => name));
+  ws.tell(
+    'controller_problem',
+    `The managers could not record that ${range} is stopped on purpose. Start them from this folder, or the controller may replace it.`,
+  );
+}
+
+/** Shares the stops that happened without quorum. Call it after a start, which may have restored the quorum. */
+export async function shareEarlierStops(ws: Workspace): Promise<void> {
+  if (!hasUnsharedStops(ws) || agentCache(ws.cluster().files).managers.length === 0) return;
+
+  // The end of a lease shares the folder's changes.
+  await withLease(ws, () => Promise.resolve(), { allowWithoutQuorum: true }).catch(failureIn);
+}
