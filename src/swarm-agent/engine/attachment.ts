@@ -21,6 +21,7 @@ import { MeshFollower, type MeshFollowerOptions } from '../mesh/follower.ts';
 import type { MeshLink } from '../mesh/link.ts';
 import { type StorageSample, storageWarnings, StorageWatch } from './storage-watch.ts';
 import { overlayMtu } from './overlay-mtu.ts';
+import { CopyPruner } from './prune-copies.ts';
 import { openEngineProxy, type EngineProxy } from './proxy.ts';
 import { readText, writeText } from '../identity/files.ts';
 import type { VolumeReports } from '../../planning/tokens/policy.ts';
@@ -194,8 +195,10 @@ export class EngineAttachment {
       });
     if (engine.kind !== 'docker') return;
     const joinedBy = path.join(identity.files.paths.state, 'engine-joined-by');
+    const pruner = new CopyPruner({ state: identity.files.paths.state, clock, log });
     this.#follower ??= new EngineFollower({
       engine,
+      onHealth: (health) => pruner.observe(health),
       ownJoin: { isSet: () => readText(joinedBy) === self().node, set: () => writeText(joinedBy, self().node) },
       advertise: () => this.advertise,
       network: () => this.#network(),

@@ -28,6 +28,7 @@ import { AGREED_SETTING, agreeOn, allAgreed, hasEngine } from '../store/engine-s
 import { remember } from '../store/remember.ts';
 import { SwarmRecorder, isAdopted } from './swarm-record.ts';
 import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
+import { isSwarmHealthy } from './swarm-health.ts';
 import { ReconcilePace } from './reconcile-pace.ts';
 
 export interface EngineControllerOptions extends OwnEngine {
@@ -51,6 +52,8 @@ const POLL_MS = 300;
 const FOLLOW_MS = 10_000;
 /** Docker elects within 20 s; what lasts longer is nothing that passes by itself. */
 const ADVICE_MS = 60_000;
+/** How long a look at Docker's list counts as evidence of the swarm's health, ms. */
+const HEALTH_VALID_MS = 120_000;
 
 const WAIT = { act: 'none', settled: false } as const;
 const freshId = (): string => randomBytes(16).toString('hex');
@@ -73,6 +76,8 @@ export class EngineController {
   #unseenSince: number | null = null;
   /** Until when this leader waits to hear from a founder that another chose, monotonic ms. */
   #founderDue: number | null = null;
+  /** When the last look at Docker's list found a healthy swarm, monotonic ms. Null if it did not. */
+  #healthyAt: number | null = null;
 
   constructor(options: EngineControllerOptions) {
     this.#options = options;
@@ -127,7 +132,8 @@ export class EngineController {
     }
     const nonce = this.#claims.nonceOf(id);
     if (assignment.act === 'join') return { ...assignment, nonce };
-    if (assignment.act !== 'none' || assignment.settled) return assignment;
+    if (assignment.act !== 'none') return assignment;
+    if (assignment.settled) return { ...assignment, isHealthy: this.#isHealthy };
     this.pace.endPause();
     return (await this.#learn(node, report, from)) ? { act: 'none', settled: true } : { ...assignment, nonce };
   }
@@ -174,6 +180,7 @@ export class EngineController {
         byHand,
       });
       this.#warnings = decision.warnings;
+      this.#healthyAt = isSwarmHealthy(nodes, docker) ? this.#options.clock.monotonic() : null;
       this.#unseenSince = null;
       await this.#carryOut(decision.actions, signal);
       return decision.actions.length > 0;
@@ -263,6 +270,11 @@ export class EngineController {
     }
   }
 
+  get #isHealthy(): boolean {
+    if (this.#healthyAt === null || this.#toReform) return false;
+    return this.#options.clock.monotonic() - this.#healthyAt < HEALTH_VALID_MS;
+  }
+
   get #toReform(): boolean {
     return this.#options.group.state.tables.swarm !== null && !this.#record.current;
   }
@@ -280,6 +292,7 @@ export class EngineController {
 
   #wait(says: string): false {
     this.list.lost();
+    this.#healthyAt = null;
     this.#warnings = [agentProblem('docker-state', says)];
     return false;
   }

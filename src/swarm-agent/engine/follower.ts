@@ -23,6 +23,8 @@ export interface EngineFollowerOptions {
   readonly ownJoin?: { readonly isSet: () => boolean; readonly set: () => void };
   /** Runs before the engine leaves, which erases its Swarm state. If this rejects, the engine stays. */
   readonly beforeLeave?: () => Promise<void>;
+  /** Runs after each report. Healthy means that the leader confirms it, and that this engine is in the swarm. */
+  readonly onHealth?: (health: { readonly isHealthy: boolean }) => Promise<void>;
   /** Whose engine it is. */
   readonly self: () => { readonly cluster: string; readonly node: string };
   /** Brings the report to the leader. Rejects while there is none. */
@@ -132,6 +134,8 @@ export class EngineFollower {
       this.#nonce = ('nonce' in assignment ? assignment.nonce : undefined) ?? null;
       const managers = (assignment.act === 'none' ? assignment.promoteThrough : undefined) ?? [];
       await this.#promoteThrough(managers);
+      const isHealthy = assignment.act === 'none' && assignment.isHealthy === true && report.swarm === 'active';
+      await this.#options.onHealth?.({ isHealthy });
       await this.#act(assignment);
       if (assignment.act !== 'none') this.#actedAt = this.#options.clock.monotonic();
       this.#locked = report.swarm === 'locked';
@@ -148,6 +152,7 @@ export class EngineFollower {
       const { message } = asBeltError(error);
       if (message !== this.#lastProblem && !this.#stop.signal.aborted) this.#options.log(`engine: ${message}`);
       this.#lastProblem = message;
+      await this.#options.onHealth?.({ isHealthy: false });
       await this.#promoteThrough([]);
       return this.#backoff(REPORT_MS.failed);
     }

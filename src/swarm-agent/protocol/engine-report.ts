@@ -40,6 +40,8 @@ export const Assignment = v.variant('act', [
   v.object({
     act: v.literal('none'),
     settled: v.boolean(),
+    /** Every manager is healthy in both Raft groups. Leaders of belt 0.7 never set it. */
+    isHealthy: v.optional(v.boolean()),
     nonce,
     /** The addresses of Docker's reachable managers, while Docker has yet to promote this node. */
     promoteThrough: v.optional(v.array(text)),

@@ -31,6 +31,8 @@ class Cluster {
   readonly engines = new Map<string, FakeEngine>();
   readonly followers = new Map<string, EngineFollower>();
   readonly saved: string[] = [];
+  /** Whether each node last heard that the swarm is healthy. */
+  readonly healthy: Record<string, boolean> = {};
   readonly logs: string[] = [];
   readonly #sealer = createSealer(randomBytes(32));
   epoch = 0;
@@ -84,6 +86,9 @@ class Cluster {
         clock: this.time,
         log: (line) => this.logs.push(`${name} ${line}`),
         self: () => ({ cluster: 'c', node: idOf(name) }),
+        onHealth: async ({ isHealthy }) => {
+          this.healthy[name] = isHealthy;
+        },
         report: async (report) => this.desk.report(idOf(name), report, { from: name }),
       }),
     );
@@ -175,6 +180,20 @@ const FORMED = {
   w0: 'worker/-/active',
   w1: 'worker/-/active',
 };
+
+test('nodes hear that the swarm is healthy only while every manager is', async () => {
+  formed();
+  await cluster.run(40_000);
+  expect(cluster.healthy).toEqual({ m0: true, m1: true, m2: true, w0: true, w1: true });
+
+  cluster.engines.get('w1').running = false;
+  await cluster.run(30_000);
+  expect(cluster.healthy).toMatchObject({ m0: true, w0: true, w1: false });
+
+  cluster.engines.get('m2').running = false;
+  await cluster.run(30_000);
+  expect(Object.values(cluster.healthy)).not.toContain(true);
+});
 
 test('only an engine that awaits its promotion gets the reachable managers', async () => {
   formed();
