@@ -1,5 +1,5 @@
 /** Lets `--cluster` name a cluster whose folder is in another of the user's projects. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 
 import { BeltError, cmd, isBeltError } from '../errors.ts';
@@ -43,7 +43,8 @@ export async function findInOtherProjects(
   if (requested !== '' && existsSync(path.join(ws.home.folder, requested))) return null;
 
   const found = candidatesFor(ws, requested);
-  const chosen = found.length > 1 ? await withBestCredentials(found) : found[0];
+  const chosen =
+    found.length > 1 ? (await import('../workspace/current-folder.ts')).currentFolder(ws, found) : found[0];
   if (chosen === undefined) return null;
   if (found.some(({ id }) => id !== chosen.id))
     throw new BeltError('usage', `Several of your clusters are named ${requested}:${describe(found)}`, {
@@ -89,17 +90,6 @@ export function rememberDeployment(
       'other_project',
       `This project now uses cluster ${cluster} without --cluster. To undo that, delete ${link}`,
     );
-}
-
-/** Folders of one cluster differ only in their credentials. One from before a CA rotation no longer works. */
-async function withBestCredentials(folders: readonly KnownCluster[]): Promise<KnownCluster | undefined> {
-  const { issuedAt } = await import('../certs/identity.ts');
-  const ranked = folders.map((cluster) => {
-    const { caCertificate, sshKey } = clusterFiles(cluster.home, cluster.name);
-    const caAt = existsSync(caCertificate) ? issuedAt(readFileSync(caCertificate, 'utf8')) : 0;
-    return { cluster, caAt, keys: Number(existsSync(sshKey)) };
-  });
-  return ranked.sort((a, b) => b.caAt - a.caAt || b.keys - a.keys)[0]?.cluster;
 }
 
 function reportProject(ws: Workspace, { name, home }: KnownCluster): void {

@@ -1,5 +1,5 @@
 /** A project without a cluster uses one from another of the user's projects, but only on request. */
-import { existsSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
@@ -48,6 +48,21 @@ test('requires the folder if two clusters have the name, and prefers the own pro
 
   rmSync(other.folder, { recursive: true });
   expect(await blog.belt('ls', '-q', '--cluster', 'shop')).toMatchObject({ stdout: 'web1\n' });
+});
+
+test('chooses the current one of two folders of a cluster, whichever comes first', async () => {
+  const { shop, blog } = await projects();
+  using other = stage(shop.cloud);
+  other.env.HOME = shop.env.HOME;
+  await shop.belt('create', '512mb', 'web0');
+  const [first, last] = [shop, other].toSorted((a, b) => a.folder.localeCompare(b.folder));
+  cpSync(path.join(shop.folder, '.belt'), path.join(other.folder, '.belt'), { recursive: true });
+  await other.belt('ls');
+
+  for (const [index, site] of [last, first].entries()) {
+    expect(await site.belt('rm', '--yes', `web${index}`)).toMatchObject({ exit: 0 });
+    expect((await blog.belt('active', '--cluster', 'shop')).stderr).toContain(`shop of ${site.folder}`);
+  }
 });
 
 test("never removes another project's cluster", async () => {
