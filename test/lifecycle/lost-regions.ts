@@ -35,6 +35,7 @@ const loseRegions = (...regions) => [{ do: 'lose-regions', regions }, wait(30)];
 /** The backup has one of two rows. */
 const BACKED_UP = [...start('db'), ...setUp(CREATE, WRITE)];
 const REPLACE = 'swarm replace --relocate a=d';
+const FORMER_FILE = '--file belt.cluster.yml.before-relocate';
 const TOKEN_CERTIFICATE = { role: 'operator', name: 'token.ci', serial: '01', notAfter: '2100-01-01', revokedAt: null };
 const restoreTo = (regions) => `backup restore latest --from @bucket --create --relocate all=${regions}`;
 
@@ -181,6 +182,30 @@ export const REGION_STORIES = {
     setUp({ do: 'expect-relocated' }),
     byBob(refused('rm node1-lost', 5, '--allow-data-loss')),
     rows(1),
+  ],
+  ...Object.fromEntries(
+    Object.entries(RECOVERIES).map(([name, { lost, command }]) => [
+      `${name}, and only --revert applies the former file`,
+      [
+        start('db'),
+        setUp(CREATE),
+        loseRegions(...lost),
+        setUp(command, { do: 'return-regions' }, 'network apply', 'apply'),
+        setUp(...lost.map((_, at) => `rm mg${at}-lost node${at + 1}-lost --allow-data-loss`)),
+        setUp(refused(`apply ${FORMER_FILE}`, 5, 'would move nodes back')),
+        setUp({ do: 'expire-deferred' }),
+        refused(`apply ${FORMER_FILE}`, 5, 'would move nodes back to docker:a', '--revert'),
+        setUp(ok(`plan ${FORMER_FILE} --revert`, 'mg0')),
+      ],
+    ]),
+  ),
+  'the former file does not undo a replacement in another region': [
+    setUp('create 1gb node4 --region d'),
+    ok('swarm replace node1 node4', 'outside the regions of group'),
+    setUp('rm node1', { do: 'edit-cluster-file', from: '(count: 3.*?)a,b', to: '$1d,b' }, 'apply'),
+    byBob(refused('apply', 5, 'would move nodes back')),
+    byBob(setUp('apply --revert')[0]),
+    byBob(ok('plan', 'matches')),
   ],
 };
 

@@ -1,9 +1,9 @@
-/** Keeps an outdated cluster file from undoing a relocation. */
+/** Keeps a cluster file from creating nodes in a region that still has lost machines. */
 import { BeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
-import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { lostMachines, mayBeBilled } from '../../planning/machines/deferred.ts';
-import { isWithinPlace, onDriver, relocateFlags } from '../../planning/recovery/relocate-regions.ts';
+import { placesOfGroups } from '../../planning/recovery/relocate-groups.ts';
+import { isWithinPlace, relocateFlags } from '../../planning/recovery/relocate-regions.ts';
 import type { LostMachine } from '../../state/deferred-entry.ts';
 import { isDeclaredLost, readDeferred } from '../../workspace/deferred-work.ts';
 import type { GroupContext } from '../groups/context.ts';
@@ -25,17 +25,14 @@ export async function refuseLostRegions({ ws, declared, groupState }: GroupConte
   if (lost.length === 0) return;
 
   const { driver } = await ws.settings();
-  const placesOf = (groups: Readonly<Record<string, GroupEntry>>): string[] =>
-    Object.values(groups).flatMap((group) =>
-      [group.regions ?? []].flat().map((region) => onDriver(region, group.driver ?? driver)),
-    );
-  const applied = placesOf(groupState.current.groups);
+  const applied = placesOfGroups(Object.values(groupState.current.groups), driver);
+  const wanted = placesOfGroups(Object.values(declared.groups), driver);
   refuseUnfinished(
     lost,
-    placesOf(declared.groups).filter((place) => applied.includes(place)),
+    wanted.filter((place) => applied.includes(place)),
   );
 
-  const added = placesOf(declared.groups).filter((place) => !applied.includes(place));
+  const added = wanted.filter((place) => !applied.includes(place));
   const machines = Object.values(ws.cluster().state.machines);
   const unused = added.filter((place) => !machines.some(({ datacenter }) => isWithinPlace(datacenter, place)));
   const inTheWay = lost.filter(({ machine }) => unused.some((place) => isWithinPlace(machine.datacenter, place)));
@@ -45,7 +42,7 @@ export async function refuseLostRegions({ ws, declared, groupState }: GroupConte
   throw new BeltError('refused', `The cluster file would move nodes back to ${places}, which was declared lost`, {
     hint: {
       commands: [cmd`belt swarm status`],
-      text: `Get the file that the recovery updated: the groups are now in ${[...new Set(applied)].join(', ')}. To move back, first remove the lost machines there.`,
+      text: `Get the file that the recovery updated: the groups are now in ${applied.join(', ')}. To move back, remove the lost machines there, and pass --revert.`,
     },
   });
 }

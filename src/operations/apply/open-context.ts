@@ -5,6 +5,7 @@ import { type EarlyRead, readAhead, recordReads } from '../../workspace/read-ahe
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type GroupContext, openFileContext } from '../groups/context.ts';
 import { refuseLostRegions } from './lost-regions.ts';
+import { refuseUndoneRecoveries } from './undone-recoveries.ts';
 
 /** What a plan reads from the managers, and the lease that follows it. */
 const PLANNING_READS: readonly EarlyRead[] = [
@@ -23,5 +24,6 @@ export async function openContext(ws: Workspace, file?: string, edit?: Edit): Pr
   for (const { schema } of KINDS) conflicts.push(...((await schema?.conflicts?.(declared, settings)) ?? []));
   const context = await openFileContext(declared, conflicts);
   await refuseLostRegions(context);
-  return context;
+  const reverted = await refuseUndoneRecoveries(context, declared);
+  return { ...context, facts: { ...context.facts, ...reverted } };
 }

@@ -12,6 +12,7 @@ import type { ChangeResult, ChangeOptions } from '../nodes/change-nodes.ts';
 import { converge } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
 import { readGroupsIfAny } from '../declaration/undeclared.ts';
+import { noteReplacement } from './note-replacement.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext, type GroupContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';
@@ -109,5 +110,9 @@ export async function replaceOrRecreate(
   options: ChangeOptions,
 ): Promise<ChangeResult> {
   const recreated = request.next === null ? await replaceDeclaredManager(ws, request.old, options) : null;
-  return recreated ?? replaceNode(ws, request, options);
+  if (recreated !== null) return recreated;
+
+  const result = await replaceNode(ws, request, options);
+  if (request.next !== null) await noteReplacement(ws, request.old, request.next);
+  return result;
 }

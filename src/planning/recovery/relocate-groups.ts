@@ -28,6 +28,14 @@ export interface MovedNodes {
 export const PLACE_KEYS = ['driver', 'regions', 'topology', 'size', 'image'] as const;
 type GroupPlace = Pick<GroupEntry, (typeof PLACE_KEYS)[number]>;
 
+/** The regions and zones of groups, each with its driver. `configured` is the cluster's driver. */
+export function placesOfGroups(groups: readonly GroupEntry[], configured: string): string[] {
+  const places = groups.flatMap(({ regions = [], driver = configured }) =>
+    [regions].flat().map((region) => onDriver(region, driver)),
+  );
+  return [...new Set(places)];
+}
+
 /** Replaces the lost ones among `places`, which have their drivers. */
 export function relocatePlaces(places: readonly string[], { rules, moves }: Omit<MovedNodes, 'nodes'>): string[] {
   const relocated = places.flatMap((place) => {

@@ -75,6 +75,15 @@ export const STORY_EVENTS = {
   'delete-files': (_, { matching }) => {
     for (const file of filesLike(matching)) files.delete(file);
   },
+  'edit-cluster-file': (_, { from, to }) => {
+    const [file] = filesLike('alice/shop/belt.cluster.yml$');
+    writeFile(file, files.get(file).text.replace(new RegExp(from), to));
+  },
+  /** As 30 days after the lost machines were removed. */
+  'expire-deferred': ({ world }) => {
+    for (const file of filesLike('deferred.json')) files.delete(file);
+    for (const name of Object.keys(world.belt.notes)) if (name.startsWith('deferred')) delete world.belt.notes[name];
+  },
   'truncate-file': (_, { matching }) => {
     const file = filesLike(matching).toSorted().at(-1);
     writeFile(file, files.get(file).bytes.subarray(0, 200));

@@ -320,6 +320,7 @@ export const SERVER_STORIES = {
     killed(`${ONTO} 10.0.0.[4:6]`),
     ok(`${ONTO} 10.0.0.[4:6]`, 'before-restore'),
     ok('plan', 'matches'),
+    refused('apply --file belt.cluster.yml.before-restore', 5, 'would drop the servers of a restore'),
   ],
   'a restore onto fewer servers merges the nodes': [
     start('db', 'logs'),

@@ -18,6 +18,7 @@ import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { dnsRecord } from '../../../swarm/domains/records.ts';
 import type { RecordClient } from '../../../swarm/records/cluster-record.ts';
 import { publishFacts, requestKeys } from '../../../workspace/facts/publish.ts';
+import { noteMoves } from '../../../workspace/facts/recoveries.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { balancersRecord, readStored } from '../../declaration/balancers-record.ts';
 import { noteAppliedEdit } from '../../declaration/declared-facts.ts';
@@ -186,6 +187,10 @@ export async function followRelocation(ws: Workspace, swarm: Swarm, relocation: 
     );
   }
 
+  noteMoves(
+    ws,
+    relocation.moves.map(({ datacenter, to }) => ({ from: datacenter, to })),
+  );
   const groups = relocateGroups(state.current.groups, driver, relocation);
   state.update({ groups });
   if (Object.keys(groups).length > 0) await state.write(swarm);

@@ -12,6 +12,7 @@ import { CLUSTER_FILE } from '../../../../state/find-home.ts';
 import { forget } from '../../../../state/machine-records.ts';
 import { cacheFacts } from '../../../../workspace/facts/learn.ts';
 import { requestKeys } from '../../../../workspace/facts/publish.ts';
+import { noteRestoredServers } from '../../../../workspace/facts/recoveries.ts';
 import { agentCache } from '../../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../../workspace/workspace.ts';
 import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
@@ -48,6 +49,10 @@ export async function recordServers({ ws, onto: plan }: Restore): Promise<void> 
     ssh_proxy: plan.proxy,
   };
   await cacheFacts(ws, inputs.backup.folder?.facts ?? {});
+  noteRestoredServers(
+    ws,
+    entries.map(({ address }) => address),
+  );
   await resetNetworkSetting(ws, plan);
   await configure(ws, settings);
   await requestKeys(ws, Object.keys(settings));
