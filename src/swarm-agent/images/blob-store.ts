@@ -4,6 +4,7 @@ import {
   createReadStream,
   createWriteStream,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -71,7 +72,9 @@ export class BlobStore {
     const partial = join(this.#folder, `partial-${randomUUID()}`);
     this.#pendingBytes += bytes;
     try {
-      await pipeline(verified(source, digest, bytes), createWriteStream(partial, { mode: 0o600, flush: true }));
+      // A stream that opens the file itself can create it after a source that fails at once has been cleaned up.
+      const fd = openSync(partial, 'wx', 0o600);
+      await pipeline(verified(source, digest, bytes), createWriteStream(partial, { fd, flush: true }));
       await rename(partial, this.fileOf(digest));
     } finally {
       this.#pendingBytes -= bytes;
