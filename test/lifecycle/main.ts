@@ -23,6 +23,7 @@ import { returningSurvivors } from './returning-survivors.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
 import { VERDICTS } from './verdicts/tables.ts';
 import { killedRelocations } from './lost-regions.ts';
+import { withHesitantOperator } from './hesitant-operator.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -39,6 +40,7 @@ const { values: options } = parseArgs({
     autoscaling: { type: 'boolean' },
     recoveries: { type: 'boolean' },
     backups: { type: 'boolean' },
+    prompts: { type: 'boolean' },
     logs: { type: 'boolean' },
     servers: { type: 'boolean' },
     stories: { type: 'boolean' },
@@ -68,7 +70,8 @@ const { values: options } = parseArgs({
 });
 
 if (options.seed === 'random') options.seed = String(randomInt(1_000, 1_000_000_000));
-for (const kind of ['recoveries', 'logs', 'servers', 'disks']) options[kind] ??= PLANTED[options.plant]?.[kind];
+for (const kind of ['recoveries', 'logs', 'servers', 'disks'])
+  options[kind] ??= PLANTED[options.plant]?.[kind];
 options.seeds ??= options.planted || options.plant ? '1000' : '1';
 
 function count(name) {
@@ -96,6 +99,8 @@ function* histories() {
     else if (options.drills) yield [`seed ${seed}`, generateDrills(seed)];
     else if (options.disks)
       yield [`seed ${seed}`, withDiskSteps(seed, generate(seed, count('steps'), { backups: options.backups }))];
+    else if (options.prompts)
+      yield [`seed ${seed}`, withHesitantOperator(seed, generate(seed, count('steps'), { backups: options.backups }))];
     else if (options.outages) yield [`seed ${seed}`, generateOutages(seed, count('outages'))];
     else
       yield [

@@ -39,6 +39,7 @@ import { IMAGE_EVENTS } from './prepared-images.ts';
 import { TAKEOVER_EVENTS } from './takeovers.ts';
 import { Transcript } from './stories/transcript.ts';
 import { VERDICT_EVENTS } from './verdicts/events.ts';
+import './prompts.ts';
 import { REGION_EVENTS } from './lost-regions.ts';
 
 const OPERATORS = ['alice', 'bob'];
@@ -259,6 +260,7 @@ class Simulation {
       stderr: '',
       servers: new Map(),
       changes: 0,
+      condemned: new Set(),
       hasEnded: false,
       isRunning: (pid) => this.#running.has(pid),
       end: (exit) => {
@@ -297,11 +299,9 @@ class Simulation {
     };
   }
 
-  async #command(
-    entry,
-    { during, killedAfter, isKilledAtStop, exit: expected, prints = '', stack, keepsVolumes, isBackupDue, isReadOnly },
-    interrupted,
-  ) {
+  async #command(entry, step, interrupted) {
+    const { during, killedAfter, isKilledAtStop, exit: expected, prints = '', answers, lacksYes } = step;
+    const { stack, keepsVolumes, isBackupDue, isReadOnly } = step;
     const { world, ledger } = this;
     const { belt: line, by: operator = OPERATORS[0] } = entry;
     const ended = Promise.withResolvers();
@@ -321,6 +321,8 @@ class Simulation {
       servicesAtStart: world.docker.services.map(({ Spec }) => Spec.Name),
       backupsAtStart: ledger.backups.all(),
       isBackupDue,
+      answers: answers && [...answers],
+      meanwhile: (other) => this.interrupt(process, other),
       shown: new Set(),
       staged: [],
       restored: [],
@@ -351,8 +353,9 @@ class Simulation {
     });
     const terminal = { stdout: output('stdout'), stderr: output('stderr'), stdin: {} };
     const ports = this.portsOf(process, line.startsWith('keep') && controllerEnvironment(world, `${ROOT}/${operator}`));
+    const flags = answers || lacksYes ? ['--progress=none'] : ['--yes', '--progress=none'];
     processes
-      .run(process, () => run([...process.words, '--yes', '--progress=none'], terminal, ports, '0.3.0'))
+      .run(process, () => run([...process.words, ...flags], terminal, ports, '0.3.0'))
       .then(process.end, ended.reject);
     const exit = await ended.promise;
     const name = process.words

@@ -21,6 +21,12 @@ describe('the lifecycle simulator', () => {
     expect(summary.commands['backup restore'][0]).toBeGreaterThan(20);
   });
 
+  test('a declined question loses nothing, while time passes and nodes fail at the prompts', async () => {
+    const summary = await launch('--prompts', '--backups', '--seeds', '8');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands['apply'][5]).toBeGreaterThan(0);
+  });
+
   test('servers are added, invited and replaced despite kills and reboots', async () => {
     const summary = await launch('--servers', '--seed', '3', '--steps', '20');
     expect(reportsOf(summary)).toBe('');

@@ -119,7 +119,7 @@ async function stoppedProblems({ ws, swarm, status }: CheckContext, names: reado
     id: `stopped/${id}`,
     severity: 'notice',
     subject: null,
-    message: `${range} was stopped with belt, and stays off until you start it. To replace it instead, use ${formatCommand(replace)}`,
+    message: `An operator stopped ${range} with belt. A stopped machine stays off until you start it, or replace it with ${formatCommand(replace)}`,
     commands: [cmd`belt start ${range}`, replace],
   });
 

@@ -10,6 +10,14 @@ export const STORY_EVENTS = {
   break: ({ world }, fault) => world.broken.push({ ...fault }),
   repair: ({ world }) => world.broken.splice(0),
   assume: ({ world }, { set }) => Object.assign(world.state, structuredClone(set)),
+  'remember-machines': ({ world }) => {
+    world.state.knownMachines = world.machines.map(({ uid }) => uid);
+  },
+  /** A star marks a machine that was created after `remember-machines`. */
+  'expect-machines': ({ world, ledger }, { names }) => {
+    const found = world.machines.map(({ name, uid }) => (world.state.knownMachines.includes(uid) ? name : `${name}*`));
+    if (found.sort().join(' ') !== names) ledger.fail('exit', `Expected the machines ${names}, but found ${found}`);
+  },
   'expect-objects': ({ world, ledger }, { matching, count }) => {
     const found = objectsIn(world, matching);
     if (found.length !== count) ledger.fail('exit', `Expected ${count} objects like ${matching}: ${found.join(' ')}`);

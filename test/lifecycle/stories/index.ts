@@ -17,6 +17,7 @@ import { VOLUME_STORIES } from './volumes.ts';
 import { SWITCH_STORIES } from './switches.ts';
 import { REGION_STORIES, THREE_REGIONS } from '../lost-regions.ts';
 import { RUNBOOK_CLUSTER, RUNBOOK_STORIES } from './runbook.ts';
+import { CONSENT_STORIES, MANAGER_CONSENT_STORIES } from './consent.ts';
 
 const FOLDER = path.join(import.meta.dirname, 'transcripts');
 
@@ -30,7 +31,8 @@ export const stories = () =>
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
     ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES, ...SWITCH_STORIES, ...UPDATE_STORIES }),
     ...historiesOf(DATABASE_STORIES),
-    ...historiesOf(QUORUM_STORIES, { managers: 3 }),
+    ...historiesOf(CONSENT_STORIES),
+    ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES }, { managers: 3 }),
     ...historiesOf(REGION_STORIES, THREE_REGIONS),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),
     ...historiesOf(SERVER_STORIES, { driver: 'generic' }),

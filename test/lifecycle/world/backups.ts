@@ -10,6 +10,7 @@ import { ShellExit } from './shell-exit.ts';
 import { createVolume } from './disks.ts';
 import { putService } from './docker-api.ts';
 import { LOG_PREFIX } from './logs.ts';
+import { checkObjectLoss } from '../grants.ts';
 
 /** `state.storeFault` is `down` or `full`. A store that is down has already used up its retries. */
 export function simulatedBucket(io, signal) {
@@ -36,7 +37,11 @@ export function simulatedBucket(io, signal) {
       if (!key.startsWith(LOG_PREFIX)) observer.backups.stored(key, io.process);
       else if (key.endsWith('/positions.json')) io.world.logs.collected(io.process.positionsReadAt);
     }),
-    remove: request('remove', (key) => delete bucket[key] && observer.backups.removed(io.process)),
+    remove: request('remove', (key) => {
+      if (key in bucket) checkObjectLoss(io.world, io.process, key);
+      delete bucket[key];
+      observer.backups.removed(io.process);
+    }),
     objects: request('read', (prefix, isRecursive) => {
       const keys = Object.keys(bucket).filter((key) => key.startsWith(prefix));
       const names = isRecursive ? keys : keys.map((key) => prefix + /^[^/]*\/?/.exec(key.slice(prefix.length)));

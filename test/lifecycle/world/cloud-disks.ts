@@ -5,6 +5,7 @@
 import { BeltError } from '../../../src/errors.ts';
 import { clock } from '../runtime/clock.ts';
 import { usersOf } from './disks.ts';
+import { checkDataLoss } from '../grants.ts';
 
 const CALL_MS = 2_000;
 const PER_MACHINE = 4;
@@ -93,6 +94,7 @@ export function simulatedDisks(world, io) {
     if (holderOf(world, disk)) throw new BeltError('refused', 'The disk is attached');
     if (!/^(disk|cluster) rm .*--allow-data-loss/.test(io.process.line))
       world.observer.fail('deleted', `belt ${io.process.line} deleted the disk of ${disk.volume}`);
+    checkDataLoss(world, io.process, { what: 'deleted the disk of', names: [disk.volume, disk.key.slice(0, 8)] });
     loseDisk(world, disk);
   }
 

@@ -6,6 +6,7 @@ import { checkCloudAction } from '../machine-rules.ts';
 import { simulatedDisks } from './cloud-disks.ts';
 import { imageRefusal, simulatedSnapshots } from './snapshots.ts';
 import { ListedInPart } from '../../../src/provision/driver.ts';
+import { checkMachineLoss } from '../grants.ts';
 
 const BOOT_MS = 3_000;
 /** A slow list exceeds the time limit of ordinary commands, and one that stalls also that of a recovery. */
@@ -38,6 +39,7 @@ export function create(world, driver, order, { name, region, privateIpv4 }) {
   const machine = {
     name,
     uid,
+    createdBy: order.by,
     wasCreatedWithQuorum: world.leader !== undefined && !world.hostOf(world.leader).isCutOff,
     isOn: true,
     isFull: false,
@@ -112,7 +114,7 @@ export function simulatedDriver(world, io, name = 'docker') {
         else if (one.privateIpv4 && world.machines.some((other) => other.listed.privateIpv4 === one.privateIpv4))
           yield { failed: one.name, error: new BeltError('driver', `${one.privateIpv4} is in use`) };
         else if (refusal) yield { failed: one.name, error: refusal };
-        else if (order.type !== world.state.soldOut) yield create(world, name, order, one);
+        else if (order.type !== world.state.soldOut) yield create(world, name, { ...order, by: io.process.pid }, one);
         else yield { failed: one.name, error: new BeltError('driver_capacity', `${order.type} is sold out`) };
       }
     },
@@ -128,9 +130,14 @@ export function simulatedDriver(world, io, name = 'docker') {
       each(ids, signal, (machine) => {
         if (action === 'kill' && world.state.diskFault === 'stuck-power') return;
         if (action !== 'start') world.setPower(machine, false);
+        if (action === 'stop' && io.process.words[0] === 'stop') machine.wasStopped = true;
         if (action === 'start' || action === 'reboot') world.setPower(machine, true);
       }),
     resize: () => io.unsupported('resizing'),
-    destroy: (ids, signal) => each(ids, signal, (machine) => world.destroy(machine)),
+    destroy: (ids, signal) =>
+      each(ids, signal, (machine) => {
+        checkMachineLoss(world, io.process, machine, 'destroyed');
+        world.destroy(machine);
+      }),
   };
 }

@@ -24,6 +24,7 @@ import { hostKeyOf } from './hosts.ts';
 import { createAgentClient } from '../../../src/swarm/client/agent-client.ts';
 import { connectionTo } from './connection.ts';
 import { ENGINE_STOPPED } from '../../../src/swarm/client/engine-call.ts';
+import { checkMachineLoss, checkVolumeScript } from '../grants.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
 const READ_ONLY_SHELL = new Set([
@@ -169,6 +170,8 @@ export class ProcessIo {
           throw new BeltError('no_quorum', 'The swarm has no leader');
         world.failIfBroken(`${machine.name} agent ${name}`, agentError);
         if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
+        if (name === 'node.leave' && machine.nodeId !== null)
+          checkMachineLoss(world, this.process, machine, 'erased the Swarm state of');
         if (name === 'nodes.label') checkPinChange(world, this.process, params);
         const isToken = this.process.operator === PIPELINE;
         if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
@@ -339,6 +342,7 @@ export class ProcessIo {
       let code = 0;
       try {
         this.world.failIfBroken(`${machine.name} shell ${name} ${args.join(' ')}`, shellError);
+        checkVolumeScript(this.world, this.process, name, args);
         await new DiskShell(this.world, machine, session)[name](...args);
       } catch (error) {
         if (!(error instanceof ShellExit)) this.unsupported(error.stack);

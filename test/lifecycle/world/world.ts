@@ -114,6 +114,7 @@ export class World {
   /** Switching a machine on also ends its isolation. */
   setPower(machine, isOn) {
     machine.isIsolated = false;
+    if (isOn) delete machine.wasStopped;
     for (const container of isOn ? [] : machine.containers) {
       if (container.state === 'running') container.exitCode = 255;
       container.state = 'exited';

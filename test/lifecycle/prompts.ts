@@ -1,0 +1,54 @@
+/** Answers belt's prompts, and notes what the operator has agreed to for the rule `ungranted`. */
+import { expandRanges } from '../../src/range/expand.ts';
+import { Workspace } from '../../src/workspace/workspace.ts';
+import { WHOLE_CLUSTER } from './grants.ts';
+import { processes } from './runtime/clock.ts';
+
+const RANGE = /[a-z][\w.-]*(?:\[[\d:,]+\][\w.-]*)?/g;
+
+function namesIn(text) {
+  const words = text.match(RANGE) ?? [];
+  const ranges = words.filter((word) => word.includes('['));
+  return new Set([...words, ...words.map((word) => word.replace(/\.$/, '')), ...expandRanges(ranges)]);
+}
+
+/** Remembers which existing machines the operator has agreed to lose. A later machine of that name is not covered. */
+function noteAgreement(process, { message }) {
+  const { world } = process.io;
+  const seen = `${process.stdout}\n${message}`;
+  const names = namesIn(seen);
+  process.agreed = `${process.agreed ?? ''}\n${seen}`;
+
+  for (const machine of world.machines) {
+    if (names.has(machine.name) || WHOLE_CLUSTER.test(process.line)) process.condemned.add(machine.uid);
+    // Any later command may finish the removal of a lost machine.
+    const isLostName = [...names].some((name) => name.startsWith(`${machine.name}-lost`));
+    if (process.line.startsWith('rm ') && (isLostName || names.has(machine.name))) machine.wasGivenUp = true;
+  }
+}
+
+/** Takes the next of the command's `answers`. Its `steps` happen while the prompt waits. */
+async function answer(process) {
+  const { agrees = false, steps = [] } = process.answers.shift() ?? {};
+  for (const step of steps) await process.meanwhile(step);
+  return agrees;
+}
+
+const { ask } = Workspace.prototype;
+
+Workspace.prototype.ask = async function (question, acts) {
+  const process = processes.getStore();
+  if (process?.answers === undefined) {
+    await ask.call(this, question, acts);
+    if (process?.condemned) noteAgreement(process, question);
+    return;
+  }
+
+  // A machine that is created during the prompt was not on the screen.
+  const existing = new Set(process.io.world.machines.map(({ uid }) => uid));
+  const atTerminal = Object.create(this, { listener: { value: { ask: () => answer(process) } } });
+  await ask.call(atTerminal, question, acts);
+  const before = new Set(process.condemned);
+  noteAgreement(process, question);
+  for (const uid of process.condemned) if (!before.has(uid) && !existing.has(uid)) process.condemned.delete(uid);
+};
