@@ -49,9 +49,12 @@ export function absentNodes(
 
 const trialOf = (name: string): string => `${name.slice(0, 57)}-trial`;
 
-/** Picks one model machine per driver and region, keyed by the name of its trial machine. Pure. */
-export function trialsFor(machines: readonly Machine[]): ReadonlyMap<string, Machine> {
-  const places = Map.groupBy(machines, ({ driver, region }) => `${driver} ${region}`);
+/**
+ * Picks one model machine for each kind of request, keyed by the name of its trial machine. An image may suit one size
+ * and not another, and a cloud may have withdrawn a size. `size` is the new size of all, or null. Pure.
+ */
+export function trialsFor(machines: readonly Machine[], size: string | null = null): ReadonlyMap<string, Machine> {
+  const places = Map.groupBy(machines, (one) => `${one.driver} ${one.region} ${size ?? one.size} ${one.spot === true}`);
   return new Map(
     [...places.values()].flatMap(([first]) => (first === undefined ? [] : [[trialOf(first.name), first]])),
   );

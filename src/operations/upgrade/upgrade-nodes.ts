@@ -214,7 +214,7 @@ function withRecreation(
   machines: Parameters<typeof trialsFor>[0],
 ): PreparedChange {
   const { image, changeContext } = recreation;
-  const trials = trialsFor(machines);
+  const trials = trialsFor(machines, recreation.size);
   const { steps, actions = {} } = prepared;
   const names = machines.map(({ name }) => name);
   return {

@@ -144,7 +144,8 @@ export function trimManagers(planner: RoundPlanner): void {
   }
   const observedMember = spare.find(({ name }) => name === next.name);
   if (observedMember === undefined || !planner.mayDestroy(group, observedMember)) return;
-  removeManager(planner, next, 'not required by the manager topology', voters);
+  const why = outdatedReason(group, observedMember) ?? 'not required by the manager topology';
+  removeManager(planner, next, why, voters);
 }
 
 /**
