@@ -315,6 +315,20 @@ describe('another belt at the same time', () => {
     expect(on.cloud.names()).toEqual([]);
   });
 
+  test('each refusal of cluster rm advises a flag that overrides only that refusal', async () => {
+    using on = stage();
+    on.cloud.dieAfter = 2;
+    await on.belt('create', '512mb', 'node[1:5]');
+    const remove = (...flags) => on.belt('cluster', 'rm', 'default', '--yes', ...flags);
+    const advises = (flag) => ({ exit: 5, stderr: expect.stringMatching(new RegExp(`billed.*pass ${flag}`)) });
+    expect(await remove('--ignore-unreachable')).toMatchObject(advises('--ignore-pending'));
+
+    on.cloud.failingLists = 100;
+    expect(await remove('--ignore-pending')).toMatchObject(advises('--ignore-unreachable'));
+    expect(await remove('--ignore-pending', '--ignore-unreachable')).toMatchObject({ exit: 0 });
+    expect(on.cloud.names()).toEqual(['node1', 'node2', 'node3']);
+  });
+
   test('cluster rm --force names the machines of a cloud that does not answer', async () => {
     using on = stage();
     await on.belt('create', '512mb', 'node[1:2]');

@@ -9,7 +9,9 @@ export const command = defineCommand({
     ...DRY_RUN,
     ...DISSOLVE,
     'allow-data-loss': flag('Also delete its cloud disks'),
-    force: flag('Remove even if a cloud is unreachable or still creating machines, which then stay billed'),
+    'ignore-unreachable': flag('Remove even if a cloud is unreachable. Its machines stay billed'),
+    'ignore-pending': flag('Remove even if an unfinished create may still produce machines, which stay billed'),
+    force: flag('Ignore unreachable clouds, pending and missing machines, and resources that cannot be removed'),
     backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
     snapshots: oneOf(
       ['keep', 'remove'],
@@ -21,7 +23,11 @@ export const command = defineCommand({
     // All below is about the named cluster, whichever is current.
     const ctx = outer.for(outer.with({ cluster: args.name, typed: [] }));
     const { name } = args;
-    const removed = await removeCluster(ctx, args);
+    const removed = await removeCluster(ctx, {
+      ...args,
+      ignoreUnreachable: args['ignore-unreachable'],
+      ignorePending: args['ignore-pending'],
+    });
     if (removed === null)
       return ctx.ui.report({ cluster: name, note: 'already gone' }, (ui) => ui.line(`${name}: already gone`));
     ctx.ui.report({ cluster: name, removed }, (ui) => ui.line(`${name}: removed`));

@@ -19,6 +19,7 @@ import type { Snapshot } from '../../provision/snapshots.ts';
 import { compressNames } from '../../range/compress.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { readDeferred } from '../../workspace/deferred-work.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { nonDestroyingDrivers } from '../../workspace/machines.ts';
 import { currentFleet } from '../../workspace/inventory/clouds.ts';
@@ -46,8 +47,12 @@ import { preparedAmong } from '../../provision/prepared-images.ts';
 import { deleteSnapshot, destroyMachine } from '../../planning/steps/grants.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
-  /** Continue even if a cloud is unreachable, or may still be creating machines. */
+  /** Implies the next two options, and ignores every failure to list or remove a cloud resource. */
   readonly force: boolean;
+  /** Leave behind what the cluster has in clouds or regions that are unreachable. */
+  readonly ignoreUnreachable?: boolean | undefined;
+  /** Leave behind the machines that an unfinished create may still produce. */
+  readonly ignorePending?: boolean | undefined;
   /** What happens to snapshots. If unspecified, existing snapshots block the removal. */
   readonly snapshots?: 'keep' | 'remove' | undefined;
   /** What happens to the local backups and their key. Default: keep. */
@@ -59,6 +64,7 @@ interface ClusterResources {
   readonly cluster: ClusterView;
   readonly machines: readonly Machine[];
   readonly drivers: ReadonlySet<string>;
+  readonly unreachable: MachineFleet['down'];
   readonly existingSnapshots: readonly Snapshot[];
   readonly resources: readonly CloudResource[];
   readonly withData: readonly DataResource[];
@@ -85,32 +91,10 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
   clusterFolder(ws.home, name);
   if (!listClusters(ws.home).includes(name)) return reportMissingCluster(ws, name);
   viewCluster(ws.home, name);
-  await refuseProtected(ws, 'it is');
-  const found = await findResources(ws, options);
-  const { machines } = found;
-  const count = machines.length === 1 ? 'its machine' : `its ${machines.length} machines`;
-  // No quorum check is needed, because no node remains and the prompt says that everything is removed.
-  const names = machines.map((machine) => machine.name);
-  await guardForeignSwarm(ws, names, options);
+  const { found } = await confirmPlan(ws, () => planRemoval(ws, options));
+
+  const names = found.machines.map((machine) => machine.name);
   const { backups = 'keep' } = options;
-  const effects = `${await describeLostData(ws, machines)}${describeDataResources(ws, found.withData)}${describeBackups(ws, found.cluster, backups)}`;
-  const message = `${effects}Remove cluster ${name} with ${count}, ${describeResources(found.resources)}its CA and keys?`;
-  if (ws.choice.dryRun && effects !== '') ws.tell('work_ends', effects.trim());
-  const hosts = await nonDestroyingDrivers(ws, machines);
-  const named = (isHost: boolean): string[] =>
-    machines.filter(({ driver }) => hosts.has(driver) === isHost).map((one) => one.name);
-  endDryRun(ws, [
-    ...stepOn('clear', named(true), 'uninstall belt'),
-    ...stepOn('destroy', named(false), 'destroy the machines and their data'),
-    ...stepOn('prune', [name], `remove ${describeResources(found.resources)}its cloud resources, its CA and keys`),
-  ]);
-  await ws.ask({ code: 'destroy', message, default: false }, machines.map(destroyMachine));
-  if (options.snapshots === 'remove') ws.grants.add(found.existingSnapshots.map(deleteSnapshot), 'requested');
-  if (ws.choice.allowDataLoss)
-    ws.grants.add(
-      found.withData.map(({ act }) => act),
-      'requested',
-    );
   await withHooks(ws, { rm: names }, async () => {
     if (mayHoldData(found.cluster, names)) await prepareSwarm(ws, found.cluster, { keepsKeys: backups === 'keep' });
     await clearExistingHosts(ws, names);
@@ -126,6 +110,49 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
     }
   });
   return names;
+}
+
+/** Runs the guards, and builds the question. Ends a dry run. */
+async function planRemoval(
+  ws: Workspace,
+  options: RemoveClusterOptions,
+): Promise<Confirmation & { readonly found: ClusterResources }> {
+  const name = ws.clusterName;
+  await refuseProtected(ws, 'it is');
+  const found = await findResources(ws, options);
+  const { cluster, machines, resources, withData, existingSnapshots, unreachable } = found;
+  // No quorum check is needed, because no node remains and the prompt says that everything is removed.
+  await guardForeignSwarm(
+    ws,
+    machines.map((machine) => machine.name),
+    options,
+  );
+
+  const effects = [
+    await describeLostData(ws, machines),
+    describeDataResources(ws, withData),
+    unreachable.length === 0
+      ? ''
+      : `Whatever the cluster has on ${unreachable.map(nameOfDown).join(', ')} is left behind and billed. `,
+    describeBackups(ws, cluster, options.backups ?? 'keep'),
+  ].join('');
+  if (ws.choice.dryRun && effects !== '') ws.tell('work_ends', effects.trim());
+  const hosts = await nonDestroyingDrivers(ws, machines);
+  const named = (isHost: boolean): string[] =>
+    machines.filter(({ driver }) => hosts.has(driver) === isHost).map((one) => one.name);
+  endDryRun(ws, [
+    ...stepOn('clear', named(true), 'uninstall belt'),
+    ...stepOn('destroy', named(false), 'destroy the machines and their data'),
+    ...stepOn('prune', [name], `remove ${describeResources(resources)}its cloud resources, its CA and keys`),
+  ]);
+
+  const acts = machines.map(destroyMachine);
+  if (options.snapshots === 'remove') acts.push(...existingSnapshots.map(deleteSnapshot));
+  if (ws.choice.allowDataLoss) acts.push(...withData.map(({ act }) => act));
+
+  const count = machines.length === 1 ? 'its machine' : `its ${machines.length} machines`;
+  const message = `${effects}Remove cluster ${name} with ${count}, ${describeResources(resources)}its CA and keys?`;
+  return { found, acts, question: { code: 'destroy', message, default: false }, terms: message };
 }
 
 function describeResources(resources: readonly CloudResource[]): string {
@@ -152,17 +179,17 @@ async function settleDataResources(ws: WorkspaceView, resources: readonly DataRe
       );
 }
 
-/** With `force`, a failure is only a warning. */
-async function unlessForced(
+/** With `mayFail`, a failure is only a warning. */
+async function attempt(
   ws: WorkspaceView,
-  force: boolean,
+  mayFail: boolean,
   description: string,
   action: () => Promise<unknown>,
 ): Promise<void> {
   try {
     await action();
   } catch (error) {
-    if (!force) throw error;
+    if (!mayFail) throw error;
     ws.tell('left_behind', `Failed to ${description}: ${failureIn(error).message}`);
   }
 }
@@ -208,16 +235,19 @@ export function reportMissingCluster(ws: WorkspaceView, name: string): null {
   return null;
 }
 
-async function findResources(ws: Workspace, { force, snapshots }: RemoveClusterOptions): Promise<ClusterResources> {
+async function findResources(ws: Workspace, options: RemoveClusterOptions): Promise<ClusterResources> {
+  const { force, snapshots, ignoreUnreachable, ignorePending } = options;
   const cluster = ws.cluster();
   const fleet = await currentFleet(ws, cluster);
-  if (fleet.down.length > 0 && !force)
+  if (fleet.down.length > 0 && !force && !ignoreUnreachable)
     throw new BeltError(
       'refused',
       `Cannot reach ${fleet.down.map(nameOfDown).join(', ')}, so its machines would be orphaned`,
-      { hint: 'Retry later, or use --force to continue anyway.' },
+      {
+        hint: 'Retry later. To leave them running and billed, and delete the keys to them, pass --ignore-unreachable.',
+      },
     );
-  if (!force) refuseUnlisted(ws, cluster.state, fleet);
+  if (!force && !ignorePending) refuseUnlisted(ws, cluster.state, fleet);
   if (!force) refuseMissing(fleet);
   const machines = reachable(fleet);
   const drivers = new Set([
@@ -226,12 +256,15 @@ async function findResources(ws: Workspace, { force, snapshots }: RemoveClusterO
     ...machines.map(({ driver }) => driver),
     (await ws.settings()).driver,
   ]);
+  const mayFail = (driver: string): boolean => force || isPartlyDown(fleet.down, driver);
+
   const existingSnapshots: Snapshot[] = [];
-  await unlessForced(ws, force, 'list the snapshots', async () => {
-    // The prepared images of `belt apply` are removed with the other resources.
-    const all = await snapshotsOn(ws, cluster, drivers);
-    existingSnapshots.push(...all.filter((one) => !preparedAmong([one])[0]?.isManaged));
-  });
+  for (const driver of drivers)
+    await attempt(ws, mayFail(driver), `list the snapshots on ${driver}`, async () => {
+      // The prepared images of `belt apply` are removed with the other resources.
+      const all = await snapshotsOn(ws, cluster, new Set([driver]));
+      existingSnapshots.push(...all.filter((one) => !preparedAmong([one])[0]?.isManaged));
+    });
   if (existingSnapshots.length > 0 && snapshots === undefined && !force)
     throw remainingSnapshotsError(cluster.name, existingSnapshots);
 
@@ -239,22 +272,24 @@ async function findResources(ws: Workspace, { force, snapshots }: RemoveClusterO
   const withData: DataResource[] = [];
   for (const { name, removal } of KINDS)
     for (const driver of drivers)
-      await unlessForced(ws, force, `list the ${name} on ${driver}`, async () => {
+      await attempt(ws, mayFail(driver), `list the ${name} on ${driver}`, async () => {
         resources.push(...((await removal?.all(ws, cluster, driver)) ?? []));
         withData.push(...((await removal?.withData?.(ws, cluster, driver)) ?? []));
       });
-  return { cluster, machines, drivers, existingSnapshots, resources, withData };
+  return { cluster, machines, drivers, unreachable: fleet.down, existingSnapshots, resources, withData };
 }
+
+const isPartlyDown = (down: MachineFleet['down'], driver: string): boolean => down.some((one) => one.driver === driver);
 
 async function destroyAll(
   ws: WorkspaceView,
   store: StateStore,
-  { cluster, machines, drivers, existingSnapshots, resources, withData }: ClusterResources,
-  { force, snapshots }: RemoveClusterOptions,
+  { cluster, machines, drivers, unreachable, existingSnapshots, resources, withData }: ClusterResources,
+  { force, snapshots, ignorePending }: RemoveClusterOptions,
 ): Promise<void> {
   // The confirmation does not cover machines created since the prompt, and orphaned ones would be billed forever.
   const fleet = await currentFleet(ws, ws.cluster(store));
-  if (!force) refuseUnlisted(ws, store.state, fleet);
+  if (!force && !ignorePending) refuseUnlisted(ws, store.state, fleet);
   const added = reachable(fleet).filter((listed) => !machines.some((one) => isSameMachine(one, listed)));
   if (added.length > 0)
     throw new BeltError(
@@ -265,7 +300,7 @@ async function destroyAll(
   const removeResources = async (selected: readonly CloudResource[]): Promise<void> => {
     for (const { kind, name, region, remove } of selected) {
       const what = `${kind} ${name} in ${region}`;
-      await unlessForced(ws, force, `remove ${what}`, () => ws.during('remove', `removing ${what}`, null, remove));
+      await attempt(ws, force, `remove ${what}`, () => ws.during('remove', `removing ${what}`, null, remove));
     }
   };
   // Before the machines, because a balancer keeps their network and firewall in use.
@@ -279,9 +314,15 @@ async function destroyAll(
     await settleDataResources(ws, withData);
     await removeResources(resources.filter(({ isUsedByMachines }) => isUsedByMachines));
   }
-  const error = outcomeError(outcomes, 'removed') ?? (await removeUnusedResources(ws, cluster, drivers));
-  if (error !== null && !(force && outcomes.every(({ ok }) => ok))) throw error;
-  if (error !== null) ws.tell('left_behind', `Some resources were not removed: ${error.message}`);
+  const failure = outcomeError(outcomes, 'removed');
+  if (failure !== null) throw failure;
+
+  // An unreachable cloud must not keep the resources of the others.
+  for (const [isUnreachable, some] of Map.groupBy(drivers, (driver) => isPartlyDown(unreachable, driver))) {
+    const error = await removeUnusedResources(ws, cluster, some);
+    if (error !== null && !force && !isUnreachable) throw error;
+    if (error !== null) ws.tell('left_behind', `Some resources were not removed: ${error.message}`);
+  }
   const declared = lostMachines(readDeferred(ws))
     .filter(mayBeBilled)
     .map(({ machine }) => machine);
@@ -351,7 +392,7 @@ function refuseUnlisted(
     {
       hint: {
         commands: [cmd`belt doctor`],
-        text: 'Rerun that create to adopt its machines, wait until that time has passed, or use --force to ignore them.',
+        text: 'Rerun that create to adopt its machines, or wait until that time has passed. To leave any that appear running and billed, pass --ignore-pending.',
       },
     },
   );
