@@ -129,6 +129,9 @@ export function isSlowResponse(error: unknown): boolean {
   return isBeltError(error) && (error.code === 'timeout' || error.reason === CONNECT_FAILURE.slow);
 }
 
+/** The `reason` of the error about a host that is a manager of another cluster. */
+export const FOREIGN_MANAGER = 'manager of another cluster';
+
 /** The `reason` of an error about a TLS peer that has not proved to be the expected machine. */
 export const UNVERIFIED_PEER = 'unverified peer';
 

@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { keyDigest } from '../certs/identity.ts';
 import { together } from '../concurrency/together.ts';
 import { BeltError, cmd } from '../errors.ts';
+import { eraseState, type Grants } from '../planning/steps/grants.ts';
 import type { Conversation, Remote } from './conversation.ts';
 import { parseFacts, unreadable, type Facts } from './facts.ts';
 import { openShell } from './login.ts';
@@ -34,6 +35,7 @@ export interface MachineJob extends StepTools {
   readonly hostOf: (machine: string) => Promise<OtherHost>;
   /** An identity that lies there goes, of whichever cluster it is. */
   readonly anew: boolean;
+  readonly grants: Grants;
   /** If the machine is a seed, it stops serving before its bootstrap returns. */
   readonly freesPorts?: boolean | undefined;
   readonly dryRun: boolean;
@@ -51,7 +53,16 @@ export interface Planned {
   readonly does: string;
 }
 
+/** An identity that a bootstrap erases. */
+export interface ForeignIdentity {
+  readonly owner: string;
+  /** Whether it was cloned from a machine of this cluster that runs elsewhere or was removed. Nothing is lost with it. */
+  readonly isCopy: boolean;
+}
+
 export interface Bootstrapped {
+  /** Set in a dry run if the bootstrap would erase an identity. */
+  readonly foreign?: ForeignIdentity | undefined;
   /** What was done, or would be; empty when the machine was as wanted. */
   readonly planned: readonly Planned[];
   /** What the host is, in a few words; null on `local`. */
@@ -104,7 +115,7 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
         machine: machine.name,
         hint: cmd`belt bootstrap ${machine.name}`,
       });
-    const { wanted, twin } = await withOrigin(facts, await job.wanted(facts), job);
+    const { wanted, twin, foreign } = await withOrigin(facts, await job.wanted(facts), job);
     const { steps, planned } = planSteps(facts, wanted, job.only);
     requireSuitableHost(facts, wanted, new Set(planned.map(({ step }) => step)));
     const found = facts.host === null ? null : describeHost(facts.host);
@@ -114,8 +125,11 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
       ...(twin === null ? [] : [duplicateMachineIdWarning(wanted, twin)]),
     ];
     const skippedConfig = skippedConfigKeys(facts, wanted);
+    // The caller pins the key that is returned. With a foreign one, the host would count as this cluster's from then on.
+    const own = foreign === undefined ? facts.certificate : null;
     if (job.dryRun || steps.length === 0)
-      return { planned, found, skippedConfig, notes: remarks, signed: null, ...describe(facts.certificate) };
+      return { planned, found, foreign, skippedConfig, notes: remarks, signed: null, ...describe(own) };
+    if (foreign?.isCopy === false) job.grants.require([eraseState(machine)]);
     if (steps.some(({ id }) => id === 'start')) await keepPreviousAgent(conversation, facts, signal);
     const exchanges = steps.map((step) => ({ step, exchange: step.exchange?.(facts, wanted, job) ?? null }));
     const scripted = exchanges.flatMap(({ step, exchange }) => (exchange === null ? [step] : []));
@@ -172,15 +186,17 @@ async function withOrigin(
   facts: Facts,
   wanted: DesiredState,
   { meet, hostOf, anew }: MachineJob,
-): Promise<{ wanted: DesiredState; twin: string | null }> {
+): Promise<{ wanted: DesiredState; twin: string | null; foreign?: ForeignIdentity }> {
   const twin = facts.host === null ? null : meet(facts.host);
   const stranger = foreignOwnerOf(facts, wanted);
   if (stranger === null) return { wanted, twin };
   const other = 'machine' in stranger ? await hostOf(stranger.machine) : 'gone';
-  const isCopy = other !== 'gone' && other !== null && other.machineId === facts.host?.machineId;
+  const sharesId = other !== 'gone' && other !== null && other.machineId === facts.host?.machineId;
+  const owner = checkForeignIdentity(facts, wanted, stranger, other, anew);
   return {
-    wanted: { ...wanted, forgets: checkForeignIdentity(facts, wanted, stranger, other, anew) },
-    twin: twin ?? (isCopy && 'machine' in stranger ? stranger.machine : null),
+    wanted: { ...wanted, forgets: owner },
+    twin: twin ?? (sharesId && 'machine' in stranger ? stranger.machine : null),
+    foreign: { owner, isCopy: 'machine' in stranger && other !== null },
   };
 }
 

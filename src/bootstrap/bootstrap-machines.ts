@@ -5,6 +5,9 @@ import type { Outcome } from '../errors.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import type { Machine } from '../machines/machine.ts';
 import type { Report } from '../machines/progress.ts';
+import { loginText } from '../net/addresses.ts';
+import { operatorAddress } from '../planning/network/reach.ts';
+import { Grants } from '../planning/steps/grants.ts';
 import { runAll } from '../concurrency/run-all.ts';
 import { agentBundle } from '../swarm-agent/bundle.ts';
 import { bootstrapMachine, type Bootstrapped, type MachineJob } from './bootstrap-machine.ts';
@@ -76,6 +79,8 @@ export interface BootstrapOrder {
   readonly standingOf: (machine: Machine) => RecordedIdentity;
   /** An identity of another machine or cluster that lies on these machines goes. */
   readonly anew?: boolean | undefined;
+  /** Must allow the erasure of each identity that only `anew` removes. Default: none is allowed. */
+  readonly grants?: Grants | undefined;
   /** Engines may be restarted where `engine_config` wants it; one machine after another then. */
   readonly restartEngine?: boolean | undefined;
   /** What another machine of the cluster says of the host it stands on. Default: it is gone. */
@@ -132,6 +137,7 @@ async function one(
     meet: (host) => meetHost(hosts, machine.name, host),
     hostOf: order.hostOf ?? (async () => 'gone'),
     anew: order.anew ?? false,
+    grants: order.grants ?? new Grants(),
     freesPorts: order.freesPorts,
     dryRun: order.dryRun ?? false,
     only: order.only ?? null,
@@ -212,6 +218,11 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
       hostname: machine.driver === 'generic' && order.renameHosts !== true ? null : machine.name,
       expectedAddress: machine.driver === 'hetzner' ? machine.privateIpv4 : null,
       asRoot: rootCommand(machine),
+      login: loginText({
+        user: machine.sshUser,
+        host: operatorAddress(machine) ?? machine.name,
+        port: machine.sshPort,
+      }),
       cluster,
       agent: local ? { ...bundle, path: kept } : bundle,
       engine: engineOf(machine),

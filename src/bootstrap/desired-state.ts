@@ -63,6 +63,8 @@ export interface DesiredState {
   readonly expectedAddress?: string | null;
   /** How a line that runs as root there begins: `belt exec mg0 -- sudo`. */
   readonly asRoot: Command;
+  /** `USER@HOST[:PORT]`, as `belt swarm adopt` accepts it. */
+  readonly login: string;
   readonly cluster: BootstrapCluster;
   readonly config: WantedFile;
   readonly agent: AgentBundle;

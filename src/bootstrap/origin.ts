@@ -1,22 +1,26 @@
 /** Determines whether a host has its own identity, that of a machine it was cloned from, or another cluster's. Pure. */
 import { readPem } from '../certs/authority.ts';
-import { factsOf, keyDigest } from '../certs/identity.ts';
-import { BeltError, cmd } from '../errors.ts';
+import { type CertificateFacts, factsOf, keyDigest } from '../certs/identity.ts';
+import { BeltError, cmd, FOREIGN_MANAGER } from '../errors.ts';
 import { formatCommand } from '../hint.ts';
+import { resetHint } from './recorded-identity.ts';
 import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
 import type { DesiredState } from './desired-state.ts';
 import { isCallersOwn } from '../certs/profiles.ts';
 
 /** The owner of a foreign identity: another machine, another cluster, or an operator, whose key no agent may use. */
-export type ForeignOwner = { readonly machine: string } | { readonly cluster: string } | { readonly operator: string };
+export type ForeignOwner =
+  | { readonly machine: string }
+  | { readonly cluster: string; readonly role: CertificateFacts['role'] }
+  | { readonly operator: string };
 
 /** Returns the owner of a foreign identity on the host. Returns null if the host has its own identity or none. */
 export function foreignOwnerOf(facts: Facts, { machine, cluster, standing }: DesiredState): ForeignOwner | null {
   if (facts.certificate === null) return null;
   const x509 = readPem(facts.certificate);
   const certificate = factsOf(x509);
-  if (certificate.cluster !== cluster.id) return { cluster: certificate.cluster };
+  if (certificate.cluster !== cluster.id) return { cluster: certificate.cluster, role: certificate.role };
   if (isCallersOwn(certificate.role)) return { operator: certificate.name };
   const key = keyDigest(x509);
   if (standing.pinnedKey === key) return null;
@@ -40,18 +44,13 @@ export function checkForeignIdentity(
   isResetRequested: boolean,
 ): string {
   const { machine } = desired;
-  const reset = cmd`belt bootstrap --reset ${machine}`;
-  const refuse = (reason: string, hint = reset): BeltError => new BeltError('refused', reason, { machine, hint });
-  if (isNode(desired))
-    throw refuse(`${machine} is a swarm node, but has another machine's identity`, cmd`belt swarm nodes`);
+  const reset = resetHint(machine);
   if ('cluster' in foreign) {
     const owner = `another cluster (${foreign.cluster.slice(0, 8)}...)`;
-    if (!isResetRequested)
-      throw refuse(
-        `${machine} belongs to ${owner}. If that cluster no longer exists, pass --reset to take over the machine. That erases its Swarm state, which belt swarm adopt --replace-agents keeps.`,
-      );
+    if (!isResetRequested) throw otherClusterError(desired, owner, foreign.role);
     return owner;
   }
+  if (isNode(desired)) throw displacedNodeError(desired);
   if ('operator' in foreign) {
     const owner = `operator ${foreign.operator}`;
     if (!isResetRequested)
@@ -64,13 +63,55 @@ export function checkForeignIdentity(
   const other = foreign.machine;
   if (host !== 'gone' && host !== null && host.instance === facts.host?.instance) throw sameHostError(machine, other);
   if (host === null && !isResetRequested)
-    throw refuse(
-      `${machine} has the identity of ${other}, which is unreachable. It is either a clone of ${other} or the same host at another address. If it is a clone, pass --reset to give it a new identity.`,
+    throw new BeltError(
+      'refused',
+      `${machine} has the identity of ${other}, which is unreachable. It is either a clone of ${other} or the same host at another address. If it is a clone, pass --reset to erase its identity and Swarm state.`,
+      { machine, hint: reset },
     );
   return other;
 }
 
-/** Whether the machine is a swarm node. The cluster depends on a node's identity, so it is never reset. */
+/** Leads to adoption, unless the host has lost its place in this cluster or has none in the other one. */
+function otherClusterError(desired: DesiredState, owner: string, role: CertificateFacts['role']): BeltError {
+  const { machine, login } = desired;
+  if (isNode(desired))
+    return new BeltError('refused', `${machine} belongs to ${owner}, which has erased this cluster's state on it`, {
+      machine,
+      hint: resetHint(machine),
+    });
+  if (role !== 'manager' && role !== 'worker')
+    return new BeltError('refused', `${machine} belongs to ${owner}, but is not one of its nodes`, {
+      machine,
+      hint: resetHint(machine),
+    });
+
+  // A round of `belt apply` reports only the message, so the message has the advice too.
+  const adopt = cmd`belt swarm adopt ${role === 'manager' ? login : 'USER@MANAGER'}`;
+  return new BeltError(
+    'refused',
+    `${machine} belongs to ${owner}, as a ${role}. To manage that cluster with its services and data, use ${formatCommand(adopt)}.`,
+    {
+      machine,
+      reason: role === 'manager' ? FOREIGN_MANAGER : undefined,
+      hint: {
+        commands: [role === 'manager' ? adopt : cmd`belt swarm adopt --help`],
+        text: `If that cluster no longer exists, belt bootstrap --reset ${machine} erases the host's identity and Swarm state.`,
+        verbatim: true,
+      },
+    },
+  );
+}
+
+/** `belt swarm nodes` and `belt certs renew` would lead back to this error, so the hint is a way to rejoin. */
+function displacedNodeError({ machine, standing }: DesiredState): BeltError {
+  const hint =
+    standing.node === 'unknown'
+      ? { commands: [cmd`belt swarm rebuild --dry-run`, cmd`belt backup restore latest --dry-run`] }
+      : cmd`belt swarm replace ${machine} ${machine} --dry-run`;
+  return new BeltError('refused', `${machine} is a swarm node, but has another machine's identity`, { machine, hint });
+}
+
+/** Whether the machine is a swarm node. */
 function isNode({ standing: { node, rememberedManager } }: DesiredState): boolean {
   return node === 'unknown' ? rememberedManager !== null : node !== null;
 }

@@ -50,7 +50,7 @@ export function entitlementOf(
   if (isCallersOwn(certificate.role))
     return {
       refuse: `has the certificate of ${certificate.role} ${certificate.name} instead of an agent certificate`,
-      hint: cmd`belt bootstrap --reset ${machine}`,
+      hint: resetHint(machine),
     };
   if (certificate.role === 'machine') {
     const isOwn =
@@ -67,6 +67,14 @@ export function entitlementOf(
 
 type NodeRole = 'manager' | 'worker';
 type Refuse = (reason: string, hint?: HintInput) => Entitlement;
+
+/** Returns the hint for a machine that only a reset makes usable. */
+export function resetHint(machine: string): HintInput {
+  return {
+    commands: [cmd`belt bootstrap --reset ${machine}`],
+    text: "A reset erases the identity and the Swarm state that the host has now. It asks before it erases a manager's.",
+  };
+}
 
 /** Returns the hint for a node whose certificate cannot be renewed. */
 export function rejoin(machine: string): HintInput {

@@ -1,5 +1,5 @@
 /** Combines the failures of a bulk operation into one error. Pure. */
-import { BeltError, type Outcome } from '../errors.ts';
+import { BeltError, FOREIGN_MANAGER, type Outcome } from '../errors.ts';
 import { compressNames } from '../range/compress.ts';
 import {
   type Command,
@@ -64,7 +64,9 @@ export function outcomeError(
   // A failure that a rerun cannot fix keeps its own hint.
   const hasSameCause = failed.every(({ error }) => error.code === first.error.code && error.next === first.error.next);
   const isForAll = first.error.code === 'config' || (failed.length === outcomes.length && !first.error.retryable);
-  const hint = hasSameCause && isForAll ? first.error.hint : sharedCommand(failed);
+  // The adoption of a manager covers the other hosts of its swarm.
+  const adoption = failed.find(({ error }) => error.reason === FOREIGN_MANAGER)?.error.hint;
+  const hint = adoption ?? (hasSameCause && isForAll ? first.error.hint : sharedCommand(failed));
   return new BeltError(code, text, {
     hint: hint ?? { rerun: true, text: `Rerun the command to retry the ${noun} that failed.` },
   });

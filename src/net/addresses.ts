@@ -101,3 +101,16 @@ export function hostOf(text: string): string {
 
 /** The instance metadata service of EC2 and Azure. */
 export const METADATA_ORIGIN = 'http://169.254.169.254';
+
+/** `USER@HOST[:PORT]`, without the default port of SSH. */
+export function loginText({
+  user,
+  host,
+  port,
+}: {
+  readonly user: string;
+  readonly host: string;
+  readonly port: number;
+}): string {
+  return `${user}@${joinHostPort(host, port).replace(/:22$/, '')}`;
+}

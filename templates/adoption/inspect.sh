@@ -10,8 +10,10 @@ fact hostname "$(uname -n)"
 fact instance "$(instance)"
 r=${BELT_ROOT-}
 [ ! -r "$r/etc/belt/agent.json" ] || fact cluster "$(sed -n 's/^ "clusterId": "\(.*\)",$/\1/p' "$r/etc/belt/agent.json")"
+[ ! -r "$r/etc/belt/agent.json" ] || fact cluster-name "$(sed -n 's/^ "clusterName": "\(.*\)",$/\1/p' "$r/etc/belt/agent.json")"
+[ -z "$(ls -A "$r/var/lib/belt/raft" 2>/dev/null)" ] || fact raft yes
 [ ! -r "$r/var/lib/belt/pki/ca.crt" ] || fact authority "$(tr '\n' '\t' <"$r/var/lib/belt/pki/ca.crt")"
-[ ! -e /var/lib/belt/agent.pid ] || fact agent running
+[ ! -e "$r/var/lib/belt/agent.pid" ] || fact agent running
 [ ! -s /var/lib/belt/mesh/address ] || fact mesh yes
 # A machine of the local driver has no engine of its own.
 if [ -z "$r" ] && command -v docker >/dev/null 2>&1; then

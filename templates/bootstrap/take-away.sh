@@ -1,6 +1,12 @@
 # Uninstalls belt's agent, keys, mesh interface and kernel settings. Workloads keep running, and packages stay.
 config={{config}}
+cluster={{cluster}}
 belt=/var/lib/belt
+owner=$(sed -n 's/^ "clusterId": "\(.*\)",$/\1/p' /etc/belt/agent.json 2>/dev/null)
+if [ -n "$owner" ] && [ "$owner" != "$cluster" ]; then
+  echo 'the agent belongs to another cluster, so it stays installed' >&2
+  exit 1
+fi
 systemctl disable -q --now belt-agent.service 2>/dev/null
 # Leave Docker's swarm if the agent could not do so.
 if [ -e "$belt/node.json" ] && [ "$(docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)" != inactive ]; then docker swarm leave --force >/dev/null 2>&1; fi

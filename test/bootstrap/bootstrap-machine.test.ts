@@ -5,6 +5,7 @@ import { cpSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { authoritySigner } from '../../src/bootstrap/signer.ts';
+import { eraseState, Grants } from '../../src/planning/steps/grants.ts';
 import { createAuthority, signKey } from '../../src/certs/authority.ts';
 import { newKey } from '../../src/certs/csr.ts';
 import { factsOf } from '../../src/certs/identity.ts';
@@ -118,9 +119,15 @@ test('a machine of another cluster is not touched', async () => {
   const cluster = { id: 'd'.repeat(32), name: 'other', roots: [other.certificate] };
   const signer = authoritySigner(other, Date.now);
   const [outcome] = await bench.bootstrap([machine], { cluster, signer });
-  expect(summary(outcome)).toMatch(/^refused: node1 belongs to another cluster \(cccccccc\.\.\.\)\. .*--reset/);
+  expect(summary(outcome)).toMatch(/^refused: node1 belongs to another cluster \(cccccccc\.\.\.\)/);
+  expect(outcome).toMatchObject({ error: { next: expect.stringMatching(/^belt bootstrap --reset node1;.* erases /) } });
+  expect(summary((await bench.bootstrap([machine], { cluster, signer, anew: true }))[0])).toMatch(/^protected: /);
   expect(JSON.parse(bench.read('node1', 'etc/belt/agent.json'))).toMatchObject({ clusterId: CLUSTER_ID });
-  const [taken] = await bench.bootstrap([machine], { cluster, signer, anew: true });
+  const [preview] = await bench.bootstrap([machine], { cluster, signer, anew: true, dryRun: true });
+  expect(preview).toMatchObject({ value: { agentKey: null, foreign: { isCopy: false } } });
+  const grants = new Grants();
+  grants.add([eraseState(machine)], 'requested');
+  const [taken] = await bench.bootstrap([machine], { cluster, signer, anew: true, grants });
   expect(summary(taken)).toBe('identity configuration certificate');
   expect(summary((await bench.bootstrap([machine], { cluster, signer, anew: true }))[0])).toBe('');
 });

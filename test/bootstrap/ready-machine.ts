@@ -49,6 +49,7 @@ export const wanted: DesiredState = {
   machine: 'node1',
   hostname: 'node1',
   asRoot: ['belt', 'exec', 'node1', '--'],
+  login: 'root@10.0.0.1',
   cluster,
   config: agentConfig(machine, cluster),
   agent: { path: '/x', sha256: 'e'.repeat(64), version: '1.2.3' },

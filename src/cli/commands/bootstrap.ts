@@ -11,7 +11,7 @@ export const command = defineCommand({
   options: {
     'dry-run': flag('Show the steps without changing anything'),
     'accept-new-host-key': flag('Replace the pinned SSH host keys of these machines'),
-    ...resetFlags('Discard an existing identity from another machine or cluster'),
+    ...resetFlags('Erase the identity and Swarm state of another machine or cluster. Asks first on a manager'),
     'restart-engine': flag('Restart Docker Engine, one machine at a time, if engine_config changed'),
     runtime: text("npm tarball of the agent's Node.js runtime, for use without a registry"),
   },

@@ -5,6 +5,9 @@ import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Report } from '../../machines/progress.ts';
 import { adoptionRisks, adoptionSteps } from '../../planning/adoption/adopt.ts';
+import { AGENT_STATE } from '../../planning/adoption/erasure.ts';
+import { joinHostPort } from '../../net/addresses.ts';
+import { eraseState, type IrreversibleAct } from '../../planning/steps/grants.ts';
 import { neededImages } from '../../planning/adoption/detach.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { Step, Actions, Action } from '../../planning/steps/step.ts';
@@ -13,7 +16,7 @@ import { compressNames } from '../../range/compress.ts';
 import { clusterExists, LOST_FOLDER } from '../../state/cluster.ts';
 import { CLUSTER_FILE } from '../../state/find-home.ts';
 import { uninstallAgent } from '../../swarm/adoption/inspect-host.ts';
-import { bootstrapAll } from '../../swarm/client/operations.ts';
+import { bootstrapAll, requireBootstrappable } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { initSwarm } from '../../swarm/nodes/form.ts';
 import { joinReady } from '../../swarm/nodes/join.ts';
@@ -113,7 +116,7 @@ function guardOtherAgents(owned: readonly FoundHost[], { entry }: Discovery, may
   if (mayReplace && needs.length === 0) return;
   const otherwise =
     needs.length === 0
-      ? 'To start a new cluster instead, pass --replace-agents.'
+      ? `To start a new cluster instead, pass --replace-agents, which erases ${AGENT_STATE}.`
       : `Its agents cannot be replaced, because they provide ${listSome(needs)}.`;
   throw new BeltError('refused', `Another cluster's agents run on ${compressNames(owned.map(({ name }) => name))}`, {
     hint: {
@@ -200,7 +203,26 @@ async function planSwarm(ws: Workspace, found: Discovery, request: AdoptRequest)
   }));
   const steps = adoptionSteps(progress, done.has(founder ?? '') ? null : founder, workload === null);
   checkHooks(ws, hookedSteps(steps));
-  return { nodes, skipped, steps, warnings: warningsFor(found), found };
+  return { nodes, skipped, steps, warnings: [...warningsFor(found), ...replacementWarnings(owned)], found };
+}
+
+function replacementWarnings(owned: readonly FoundHost[]): string[] {
+  if (owned.length === 0) return [];
+  return [
+    `Replacing the agents on ${compressNames(owned.map(({ name }) => name))} erases ${AGENT_STATE}. Its folders and deploy tokens stop working. Docker's swarm, services and volumes stay.`,
+  ];
+}
+
+/** The hosts whose agents the plan replaces. */
+function replacedHosts({ found, steps }: SwarmPlan): FoundHost[] {
+  const names = steps.flatMap((step) => (step.do === 'clear' ? step.on : []));
+  return found.hosts.filter(({ name }) => names.includes(name));
+}
+
+/** A host that is not a machine yet is identified by the ID that its record will have. */
+function erasureOf({ name, machine, login }: FoundHost): IrreversibleAct {
+  const id = login === undefined ? name : joinHostPort(login.host.host, login.host.port);
+  return eraseState(machine ?? { name, driver: 'generic', id, createdAt: null, tags: {} });
 }
 
 /** A host that fails is added to `failed` and left out of later steps. Only the first manager is indispensable. */
@@ -222,8 +244,16 @@ function adoptionActions(ws: Workspace, { found, steps }: SwarmPlan, failed: Map
   return {
     setup: async () => note(await recordHosts(ws, found)),
     clear: async ({ on }) => {
+      // The old agents cannot be brought back, so the new ones must be installable first.
+      await withSwarmAccess(reloaded(ws), (access, { store }) => {
+        const machines = on.flatMap((name) => store.state.machines[name] ?? []);
+        return requireBootstrappable(access, machines, { anew: true, only: AGENT_STEPS });
+      });
+
       const owned = found.hosts.filter(({ name }) => on.includes(name));
-      const error = outcomeError(await onHosts(ws, owned, ({ shell }) => uninstallAgent(shell, 0)), 'uninstalled');
+      const uninstall = (host: FoundHost): Promise<void> =>
+        uninstallAgent(host.shell, { grants: ws.grants, act: erasureOf(host), nodes: 0 });
+      const error = outcomeError(await onHosts(ws, owned, uninstall), 'uninstalled');
       if (error !== null) throw error;
     },
     bootstrap: onMachines('bootstrap', 'installing the agents', async (access, machines, report) =>
@@ -267,7 +297,10 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
     found.workload === null
       ? `${found.entry.name} is not in a swarm. Start one there?`
       : `Adopt this swarm as cluster ${ws.clusterName}?`;
-  if (steps.length > 0) await ws.ask({ code: 'apply', message, default: false });
+  const replaced = replacedHosts(plan);
+  const loss = replaced.length === 0 ? '' : ` This erases ${AGENT_STATE}.`;
+  if (steps.length > 0)
+    await ws.ask({ code: 'apply', message: message + loss, default: false }, replaced.map(erasureOf));
   await prepareCluster(ws, found);
   await repairAddresses(reloaded(ws));
   const failed = new Map<string, BeltError>();

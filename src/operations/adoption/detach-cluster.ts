@@ -16,6 +16,7 @@ import {
 } from '../../planning/adoption/detach.ts';
 import { ApiService } from '../../planning/docker/objects.ts';
 import { repositoryOf, storedDigest } from '../../planning/images/reference.ts';
+import { eraseState } from '../../planning/steps/grants.ts';
 import type { Step, Actions } from '../../planning/steps/step.ts';
 import { quoteWord } from '../../quote.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -220,18 +221,18 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
   ];
   endDryRun(ws, [...steps, ...stepOn('prune', [cluster.name], 'forget the cluster, and keep its backups')]);
   const message = `${describeBackups(ws, cluster, 'keep')}Remove belt from ${counted(machines.length, 'machine')} and forget cluster ${cluster.name}? The swarm keeps running.`;
-  await ws.ask({ code: 'leave', message, default: false });
+  await ws.ask({ code: 'leave', message, default: false }, machines.map(eraseState));
   keepVariableFiles(ws, needs.variables);
   keepKeys(ws, cluster, needs.keys);
 
   const onAll = async (
     { on }: Step,
     title: string,
-    act: (shell: HostShell, name: string) => Promise<unknown>,
+    act: (shell: HostShell, machine: Machine) => Promise<unknown>,
   ): Promise<void> => {
     const some = machines.filter(({ name }) => on.includes(name));
     const outcomes = await ws.during('change', title, null, () =>
-      onHosts(ws, some, (machine) => act(machineShell(ws, machine), machine.name)),
+      onHosts(ws, some, (machine) => act(machineShell(ws, machine), machine)),
     );
     const error = outcomeError(outcomes, 'detached');
     if (error !== null) throw error;
@@ -240,7 +241,7 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
     ws.tell('left_behind', `Failed to ${what}: ${failureIn(error).message}`);
   const actions: Actions = {
     copy: (step) =>
-      onAll(step, 'copying images', (shell, name) =>
+      onAll(step, 'copying images', (shell, { name }) =>
         shell(pullScript(needs.images, needs.cpus.get(name) ?? ''), 'root'),
       ).catch((error: unknown) => (choice.force ? warn('copy the images')(error) : Promise.reject(error))),
     resume: () =>
@@ -259,7 +260,9 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
     },
     clear: (step) => {
       updateAdoption(cluster.files, { detach: 'checked' });
-      return onAll(step, 'uninstalling belt', (shell) => uninstallAgent(shell, machines.length));
+      return onAll(step, 'uninstalling belt', (shell, machine) =>
+        uninstallAgent(shell, { grants: ws.grants, act: eraseState(machine), nodes: machines.length }),
+      );
     },
     label: (step) =>
       onAll(step, 'removing labels', (shell) =>

@@ -28,6 +28,7 @@ import { clusterChanges } from '../declaration/declared-facts.ts';
 import { planKinds, totalPrice } from './plan-kinds.ts';
 import type { KindPlan } from '../declaration/resource-kind.ts';
 import type { ResourceChange } from '../declaration/resource-kind.ts';
+import { refuseRunningCluster } from '../hosts/running-cluster.ts';
 import { describeRelease } from '../hosts/uninstall-hosts.ts';
 
 export interface GroupsPlan extends PlanPrices {
@@ -77,6 +78,7 @@ export async function planObserved(
   const duplicates = surplus.map(({ name }) => name);
   const finalNames = [...after.members.keys()];
   const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
+  if (observed.voters.length === 0 && usesOwnServers(ctx)) await refuseRunningCluster(ws);
   const leastMs = await checkOrders(
     ctx,
     created.flatMap((name) => after.members.get(name) ?? []),
@@ -115,6 +117,9 @@ export async function planObserved(
     leastMs,
   };
 }
+
+const usesOwnServers = ({ offers }: GroupContext): boolean =>
+  [...offers.values()].flat().some(({ driver }) => driver === 'generic');
 
 async function warnAboutRisks({ ws, declared, groupState }: GroupContext): Promise<void> {
   for (const [name, { role, spot }] of Object.entries(declared.groups))

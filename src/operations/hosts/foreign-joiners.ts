@@ -26,7 +26,7 @@ export async function guardJoiners(ws: WorkspaceView, swarm: Swarm, machines: re
     throw new BeltError('refused', `${compressNames(foreign)} is a manager of another swarm`, {
       hint: {
         commands: [cmd`belt swarm adopt --help`],
-        text: 'Adopt that swarm as a cluster of its own, or run docker swarm leave there first.',
+        text: 'Adopt that swarm as a cluster of its own. To give up its services, secrets and configs instead, run docker swarm leave --force there.',
       },
     });
 }

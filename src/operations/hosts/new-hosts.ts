@@ -1,13 +1,19 @@
 /** Inspects and unlocks the servers that the user names as `[USER@]HOST[:PORT]`, with the user's own SSH login. */
 import { quotation } from '../../hint.ts';
 import { parseAddress } from '../../net/addresses.ts';
-import { BeltError } from '../../errors.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import { expandHosts } from '../../range/hosts.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import type { HostEntry } from '../../planning/adoption/host-entry.ts';
 import { firstSight } from '../../ssh/host-key.ts';
 import { clusterPublicKey } from '../../state/cluster.ts';
-import { authorizeKey, type HostQuestion, type InspectedHost, inspectHost } from '../../swarm/adoption/inspect-host.ts';
+import {
+  authorizeKey,
+  type HostQuestion,
+  type InspectedHost,
+  inspectHost,
+  membershipOf,
+} from '../../swarm/adoption/inspect-host.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type OwnLogin, onHosts, ownLogin } from './host-shells.ts';
 import { entryFor, hopsToHost, isHidden } from './routes.ts';
@@ -47,8 +53,15 @@ export function refuseTaken(hosts: readonly NewHost[], clusterId: string): void 
   const taken = hosts.filter(({ facts }) => whyTaken(facts, clusterId) !== null);
   if (taken.length === 0) return;
   const reasons = taken.map(({ name, facts }) => `${name} ${whyTaken(facts, clusterId)}.`);
+  const manager = taken.find(({ facts }) => membershipOf(facts).role === 'manager');
+  const leave = 'To reuse the host, remove it from its cluster, or run docker swarm leave on it. That stops its tasks';
   throw new BeltError('refused', `${reasons.join('\n')} Nothing was changed.`, {
-    hint: 'Remove the host from its cluster, or run docker swarm leave on it.',
+    hint: {
+      commands: [
+        manager === undefined ? cmd`belt swarm adopt --help` : cmd`belt swarm adopt ${manager.name} --dry-run`,
+      ],
+      text: `To keep that swarm, adopt it in a project of its own. ${leave}, and on the last manager erases the services, secrets and configs.`,
+    },
   });
 }
 

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 
 import { BeltError } from '../../errors.ts';
 import { lookUpIpv4 } from '../../ssh/lookup.ts';
-import { AGENT_PORT, ENGINE_PORT, SSH_PORT } from '../../net/ports.ts';
+import { AGENT_PORT, ENGINE_PORT } from '../../net/ports.ts';
 import type { HostEntry } from '../../planning/adoption/host-entry.ts';
 import { addressBehindNat } from '../../planning/network/reach.ts';
 import { Bastion, type Hop } from '../../ssh/bastion.ts';
@@ -13,7 +13,7 @@ import { hopsTo } from '../../workspace/access/proxy-jumps.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { InspectedHost } from '../../swarm/adoption/inspect-host.ts';
 import type { OwnLogin } from './host-shells.ts';
-import { joinHostPort } from '../../net/addresses.ts';
+import { loginText } from '../../net/addresses.ts';
 import { dialOptions } from '../../workspace/access/routes.ts';
 
 const PORT_MS = 3_000;
@@ -56,10 +56,6 @@ export async function isHidden(ws: WorkspaceView, { hops, host: { host } }: OwnL
   const ports = await Promise.all([probePort(ws, host, AGENT_PORT), probePort(ws, host, ENGINE_PORT)]);
   return ports.includes('filtered');
 }
-
-/** `USER@HOST[:PORT]` */
-export const loginText = ({ user, host, port }: Pick<Hop, 'user' | 'host' | 'port'>): string =>
-  `${user}@${joinHostPort(host, port).replace(new RegExp(`:${SSH_PORT}$`), '')}`;
 
 /**
  * The `ssh_proxy` that tunnels to a host through its own SSH server. It has no alias, unless only that alias leads to

@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { Settings } from '../../config/settings.ts';
 import { loginOf, type UserLogin } from '../../ssh/user-config.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { loginText } from './routes.ts';
+import { loginText } from '../../net/addresses.ts';
 
 /** The preferences that name a file or directory. The machines of `local` and `docker` are on this computer anyway. */
 const PATH_KEYS = ['restic_file', 'azure.ca_file', 'openstack.clouds_file', 'openstack.cacert', 'generic.home'];

@@ -13,6 +13,7 @@ import { requireConfiguredPort } from '../../workspace/network/data-path-port.ts
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { confirmResets } from './reset-identities.ts';
 
 interface BootstrapMachinesOptions {
   /** Whether to erase an existing identity that belongs to another machine or cluster. */
@@ -54,20 +55,32 @@ async function bootstrap(
   if (runtime !== undefined) await importRuntime(path.resolve(ws.ports.cwd, runtime));
   // With a mesh, the agent blocks all other engine ports.
   await requireConfiguredPort(ws);
+  if (acceptNewHostKey && !dryRun) await forgetHostKeys(ws, names);
+  if (options.anew) await confirmResets(ws, names);
+
   return withSwarmAccess(
     ws,
     async (access, { store }) => {
       const machines = await requireMachines(ws, ws.cluster(store), names);
-      if (acceptNewHostKey && !dryRun)
-        await store.change((state) => {
-          for (const { name } of machines) delete state.hostKeys[name];
-        });
 
       // The caller reports the warnings in the outcomes.
       const silent = { ...access, onBootstrapped: undefined };
       return ws.during('bootstrap', dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
         bootstrapAll(silent, machines, { ...options, dryRun }, report),
       );
+    },
+    names,
+  );
+}
+
+function forgetHostKeys(ws: Workspace, names: readonly string[]): Promise<void> {
+  return withSwarmAccess(
+    ws,
+    async (_access, { store }) => {
+      const machines = await requireMachines(ws, ws.cluster(store), names);
+      await store.change((state) => {
+        for (const { name } of machines) delete state.hostKeys[name];
+      });
     },
     names,
   );

@@ -67,6 +67,12 @@ interface Planned extends Preview {
  */
 export async function formSwarm(ws: Workspace, request: FormRequest, round?: FormRound): Promise<Outcome<Joined>[]> {
   await ruleOutSwarm(ws, 'form');
+  if (request.anew === true)
+    await confirmReset(ws, request.names, async () => {
+      await refuseNewSwarm(ws);
+      return planOf(request.topology, await requireMachines(ws, ws.cluster(), request.names), EMPTY_SURVEY).managers;
+    });
+
   const operation = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
   return withHooks(ws, joinHookTargets(ws, request.names), operation, (outcomes) =>
     outcomeError(outcomes, 'added as managers'),
@@ -83,7 +89,6 @@ function form(ws: Workspace, request: FormRequest, round?: FormRound): Promise<O
       throw new BeltError('locked', `${plan.first.name} became a manager after the plan was made`, {
         hint: { rerun: true },
       });
-    if (leaving !== null) await confirmReset(ws);
     // If no machine is left in the old swarm, no step discards it, but its managers are still cached.
     if (leaving?.length === 0) await discardLostSwarm(ws, swarm, leaving);
     if (!plan.begun && hasEngines(access, plan.managers))

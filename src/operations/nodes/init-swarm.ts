@@ -34,6 +34,7 @@ export async function initializeSwarm(
   await refuseNewSwarm(ws);
   await ruleOutSwarm(ws, 'form');
   await guardFirstManagers(ws, [name]);
+  if (discardLost) await confirmReset(ws, [name], () => requireMachines(ws, ws.cluster(), [name]));
   propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
   const action = () =>
     withLease(ws, (leased) => initFirstManager(leased, name, discardLost), { allowWithoutQuorum: true });
@@ -50,10 +51,7 @@ async function initFirstManager(
     async (access, { store }) => {
       const [machine] = await requireMachines(ws, ws.cluster(store), [name]);
       const machinesToReset = await planReset(ws, access.swarm, discardLost);
-      if (machinesToReset !== null) {
-        await confirmReset(ws);
-        await discardLostSwarm(ws, access.swarm, machinesToReset);
-      }
+      if (machinesToReset !== null) await discardLostSwarm(ws, access.swarm, machinesToReset);
       const { voters } = await access.swarm.survey();
       if (machine === undefined || (voters.length > 0 && !voters.some((one) => one.name === name)))
         throw new BeltError(

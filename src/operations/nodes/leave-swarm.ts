@@ -11,7 +11,10 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
+import { confirmPlan } from '../../workspace/confirm-plan.ts';
+import { eraseState, type IrreversibleAct } from '../../planning/steps/grants.ts';
+import { isAllOf } from '../../planning/swarm/survey.ts';
+import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
 import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { stepsAround, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
@@ -42,32 +45,55 @@ export async function leaveSwarm(
 ): Promise<Outcome<Left>[]> {
   if (ws.choice.dryRun) endWithPreview(ws, await previewLeave(ws, names, options));
 
-  const cluster = ws.cluster();
-  await withSwarm(ws, cluster, async (swarm) => {
-    await requireKnown(swarm, Object.keys(cluster.state.machines), names);
-    await guardLoss(swarm, 'leave', names, options.force);
-  });
-  await guardForeignSwarm(ws, names, options);
-  if (mayHoldData(cluster, names)) await keepImages(ws, names, { force: options.force, onlyUnreachable: true });
-  const message = `Remove ${compressNames(names)} from the swarm?`;
-  if (!options.drain) {
-    const inspection = await inspectMachines(ws, names);
-    // Standalone containers keep running on a machine that leaves the swarm.
-    await warnAboutStoppedTasks(ws, inspection, { containers: false });
-    warnAboutMovedData(ws, inspection);
-  }
-  await ws.ask({ code: 'leave', message, default: false });
+  await confirmLeave(ws, names, options);
   await holdServices(ws, await inspectMachines(ws, names), true);
   const action = () => withLease(ws, (leased) => leave(leased, names, options), { allowWithoutQuorum: true });
   return withHooks(ws, { leave: names }, action, (outcomes) => outcomeError(outcomes, 'removed from the swarm'));
 }
 
+/** Runs the guards before and after the prompt. The warnings are repeated only if the plan has changed. */
+async function confirmLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<void> {
+  let warned: string | null = null;
+  await confirmPlan(ws, async () => {
+    const cluster = ws.cluster();
+    const survey = await withSwarm(ws, cluster, async (swarm) => {
+      await requireKnown(swarm, Object.keys(cluster.state.machines), names);
+      await guardLoss(swarm, 'leave', names, options.force);
+      return swarm.census();
+    });
+    const terms = names.filter((name) => survey.voters.some((one) => one.name === name)).join();
+    const ends = survey.voters.length > 0 && isAllOf(survey, names);
+    const loss = ends ? ' That dissolves the swarm, and erases its services, secrets and configs.' : '';
+    const message = `Remove ${compressNames(names)} from the swarm?${loss}`;
+
+    if (warned !== message + terms) await checkEffects(ws, names, options);
+    warned = message + terms;
+    return { question: { code: 'leave', message, default: false }, acts: erasuresOf(cluster, names), terms: warned };
+  });
+}
+
+/** Throws `refused` if a foreign swarm or a stored image would be lost, and warns about tasks and data. */
+async function checkEffects(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<void> {
+  await guardForeignSwarm(ws, names, options);
+  if (mayHoldData(ws.cluster(), names)) await keepImages(ws, names, { force: options.force, onlyUnreachable: true });
+  if (options.drain) return;
+
+  const inspection = await inspectMachines(ws, names);
+  // Standalone containers keep running on a machine that leaves the swarm.
+  await warnAboutStoppedTasks(ws, inspection, { containers: false });
+  warnAboutMovedData(ws, inspection);
+}
+
+const erasuresOf = ({ state }: ClusterView, names: readonly string[]): IrreversibleAct[] =>
+  names.flatMap((name) => state.machines[name] ?? []).map(eraseState);
+
 function leave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Outcome<Left>[]> {
   const { force } = options;
   return withSwarmAccess(ws, async (access, open) => {
     const { swarm } = access;
-    // Check again, because other operators may have removed managers during the prompt.
+    // Check again, because other operators may have changed the cluster before this command got the lease.
     await guardLoss(swarm, 'leave', names, force);
+    ws.grants.require(erasuresOf(ws.cluster(open.store), names));
     if (mayHoldData(ws.cluster(open.store), names)) await recordBeforeLeave(access);
     const job = leaveWork(access, names, await swarm.census(), { force });
     const actions: Actions = {

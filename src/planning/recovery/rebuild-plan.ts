@@ -153,7 +153,7 @@ function refuseReform({ survey, from }: RebuildInput): void {
     throw new BeltError('refused', `The managers have quorum and are electing a leader (${quorum})`, {
       hint: {
         rerun: true,
-        text: 'Retry in a moment. If they can never reach each other, pass --force to rebuild anyway.',
+        text: 'Retry in a moment. If they can never reach each other, pass --force to rebuild from one of them. Changes that only the others have are lost.',
       },
     });
   if (hasLeader(survey) && from !== null)
@@ -163,7 +163,7 @@ function refuseReform({ survey, from }: RebuildInput): void {
       {
         hint: {
           commands: [cmd`belt swarm rebuild --dry-run`],
-          text: 'Omit --from to bring back missing nodes, or pass --force to rebuild anyway.',
+          text: 'Omit --from to bring back missing nodes, or pass --force to rebuild anyway, which loses the changes that only the other managers have.',
         },
       },
     );

@@ -6,8 +6,10 @@ import { isIpv4, parseAddress } from '../../net/addresses.ts';
 import { asHostName } from '../../net/host-name.ts';
 import type { HostFirewall } from '../../net/host-firewall.ts';
 import { AGENT_PORT } from '../../net/ports.ts';
+import type { SwarmMembership } from '../../planning/adoption/erasure.ts';
 import { ApiNode, ApiService } from '../../planning/docker/objects.ts';
 import type { FirewallRules } from '../../planning/network/firewall-rules.ts';
+import type { Grants, IrreversibleAct } from '../../planning/steps/grants.ts';
 
 /** Runs a script on one host and returns its output. Throws if the login or the script fails. */
 export type HostShell = (script: string, as: 'root' | 'user') => Promise<string>;
@@ -57,6 +59,9 @@ export interface InspectedHost {
   readonly engineVersion: string | null;
   /** The ID of the cluster whose agent is installed. */
   readonly cluster: string | null;
+  readonly clusterName: string | null;
+  /** Whether the host has a manager's copy of belt's state. */
+  readonly hasRaftLog: boolean;
   /** The CA certificates that this agent trusts. Empty without an agent. */
   readonly authority: string;
   readonly isAgentRunning: boolean;
@@ -121,6 +126,8 @@ export async function inspectHost(
     swarm,
     engineVersion: /^[\w.+~-]{1,64}$/.exec(json('info', Info)?.ServerVersion ?? '')?.[0] ?? null,
     cluster: facts.get('cluster') || null,
+    clusterName: facts.get('cluster-name') || null,
+    hasRaftLog: facts.has('raft'),
     authority: `${linesOf('authority').join('\n')}\n`.trimStart(),
     isAgentRunning: facts.has('agent'),
     isBeltNode: facts.has('node'),
@@ -135,6 +142,15 @@ export async function inspectHost(
     rules: { iptables: linesOf('iptables'), ip6tables: linesOf('ip6tables'), zone: linesOf('zone') },
     lists: nodes && services && { nodes, services },
   };
+}
+
+/** The host's role in belt's cluster or in Docker's swarm, whichever is higher. */
+export function membershipOf({ hasRaftLog, isBeltNode, state, swarm, lists }: InspectedHost): SwarmMembership {
+  const contents = lists && { nodes: lists.nodes.length, services: lists.services.map(({ Spec }) => Spec.Name) };
+  // Only a manager can be locked.
+  if (hasRaftLog || swarm?.ControlAvailable === true || state === 'locked') return { role: 'manager', contents };
+  if (state === 'unavailable' || state === 'error' || state === 'pending') return { role: 'unknown', contents };
+  return { role: isBeltNode || state === 'active' ? 'worker' : 'none', contents };
 }
 
 /** The cluster's line in `authorized_keys`. Its comment marks it as belt's. */
@@ -155,7 +171,16 @@ export function authorizeUserScript(publicKey: string, user: string): string {
 /** From this many nodes on, overlay networks may depend on the kernel limits that belt raised. */
 const LARGE_SWARM = 50;
 
-/** Removes belt from one host of a swarm of `nodes` nodes. Its engine stays in the swarm. */
-export async function uninstallAgent(shell: HostShell, nodes: number): Promise<void> {
+interface Uninstall {
+  readonly grants: Grants;
+  /** The erasure of this host's state. */
+  readonly act: IrreversibleAct;
+  /** The number of nodes in the swarm. */
+  readonly nodes: number;
+}
+
+/** Removes belt from one host, whose engine stays in the swarm. Throws `protected` without a grant. */
+export async function uninstallAgent(shell: HostShell, { grants, act, nodes }: Uninstall): Promise<void> {
+  grants.require([act]);
   await shell(renderShell('adoption/uninstall.sh', { keep_limits: nodes >= LARGE_SWARM ? 'yes' : '' }), 'root');
 }

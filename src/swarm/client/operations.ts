@@ -7,7 +7,7 @@ import { openShell } from '../../bootstrap/login.ts';
 import { renderShell } from '../../files/template.ts';
 import { authoritySigner } from '../../bootstrap/signer.ts';
 import { splitPem } from '../../certs/identity.ts';
-import { BeltError, failureIn, type Outcome } from '../../errors.ts';
+import { BeltError, FOREIGN_MANAGER, failureIn, type Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
 import { readRecordedIdentities } from './machine-status.ts';
@@ -51,6 +51,7 @@ export function bootstrapOrder(
     signer: authoritySigner(authority, now, cluster.certificateLifetimeMs),
     engineOf,
     renameHosts,
+    grants: access.grants,
     signal,
     now,
     limit,
@@ -116,15 +117,30 @@ export async function needBootstrapped(
   throwBootstrapFailures(await bootstrapAll(access, machines, {}, report));
 }
 
+/**
+ * Throws if a dry run of the bootstrap fails, as on an unreachable or unsuitable host. Call it before erasing what the
+ * machines have. It ignores their current certificates, which that erasure replaces.
+ */
+export async function requireBootstrappable(
+  access: SwarmAccess,
+  machines: readonly Machine[],
+  choice: BootstrapChoice = {},
+): Promise<void> {
+  const outcomes = await bootstrapAll(access, machines, { ...choice, dryRun: true }, () => undefined);
+  throwBootstrapFailures(outcomes.filter((one) => one.ok || one.error.code !== 'certificate'));
+}
+
 /** Throws if any of the machines failed. */
 export function throwBootstrapFailures(outcomes: readonly Outcome<Bootstrapped>[]): void {
   const failed = outcomes.filter((outcome) => !outcome.ok);
   if (failed[0] !== undefined) {
     const names = failed.map(({ name, error }) => `  ${name}: ${error.message}`).join('\n');
+    const refusals = failed.map(({ error }) => error).filter(({ code }) => code === 'refused');
     throw failed.length === 1
       ? failed[0].error
       : new BeltError(failed[0].error.code, `Failed to bootstrap ${failed.length} machines:\n${names}`, {
-          hint: { rerun: true },
+          // A refusal does not pass with time. A manager's names the command that adopts its swarm.
+          hint: refusals.find(({ reason }) => reason === FOREIGN_MANAGER)?.hint ?? refusals[0]?.hint ?? { rerun: true },
         });
   }
 }

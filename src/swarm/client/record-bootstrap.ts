@@ -20,6 +20,10 @@ export async function recordBootstrapped(
   const { swarm } = access;
   if (!dryRun) access.onBootstrapped?.(outcomes);
 
+  // A manager whose host had another identity has lost its state, so no start or repair brings that manager back.
+  const reset = outcomes.filter((one) => one.ok && one.value.planned.some(({ step }) => step === 'identity'));
+  if (!dryRun && reset.length > 0) swarm.cache.forgetDestroyed(reset.map(({ name }) => name));
+
   const agents = outcomes.flatMap((outcome) =>
     outcome.ok && outcome.value.agentKey !== null
       ? [{ machine: outcome.name, key: outcome.value.agentKey, expires: outcome.value.certificateExpires }]

@@ -12,7 +12,8 @@ import {
   MANAGER_OF_OTHER_CA,
   UNVERIFIED_PEER,
 } from '../../errors.ts';
-import type { Command } from '../../hint.ts';
+import { resetHint } from '../../bootstrap/recorded-identity.ts';
+import type { HintInput } from '../../hint.ts';
 
 /** The identity in a certificate (docs/internals/authorization.md). */
 export interface CertificateIdentity extends Identity {
@@ -81,14 +82,13 @@ export function verifyAgent(
   return identity;
 }
 
-/** Whether an unverified certificate names a manager of this cluster. Use the claim only to refuse an action. */
-function claimsToManage(certificate: X509Certificate, clusterId: string, identify: AgentChecks['identify']): boolean {
+/** The identity that an unverified certificate names, or null. Use the claim only to refuse an action. */
+function claimOf(certificate: X509Certificate, identify: AgentChecks['identify']): CertificateIdentity | null {
   try {
-    const { cluster, role } = identify(certificate);
-    return cluster === clusterId && role === 'manager';
+    return identify(certificate);
   } catch (error) {
     failureIn(error);
-    return false;
+    return null;
   }
 }
 
@@ -98,7 +98,7 @@ function verifyCertificate(
   clusterId: string,
   identify: AgentChecks['identify'],
 ): CertificateIdentity {
-  const refuse = (problem: string, hint?: Command): BeltError =>
+  const refuse = (problem: string, hint?: HintInput): BeltError =>
     refusal(agent, problem, { hint, reason: UNVERIFIED_PEER });
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) throw refuse('the agent presented no certificate');
@@ -111,7 +111,11 @@ function verifyCertificate(
       );
     if (verdict !== 'CERT_HAS_EXPIRED') {
       const problem = `the agent's certificate was not issued by this cluster's CA (${verdict})`;
-      if (!claimsToManage(certificate, clusterId, identify)) throw refuse(problem);
+      const claim = claimOf(certificate, identify);
+      // A renewal cannot help a host that another cluster has taken over.
+      if (claim !== null && claim.cluster !== clusterId)
+        throw refuse(`${problem}. It belongs to another cluster.`, resetHint(agent.machine));
+      if (claim?.role !== 'manager') throw refuse(problem);
       const advice =
         'If a colleague has rotated the CA, import a new export. With root on a manager, use belt swarm adopt.';
       throw refusal(agent, `${problem}. ${advice}`, { reason: MANAGER_OF_OTHER_CA, hint: cmd`belt cluster import` });

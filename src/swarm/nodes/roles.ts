@@ -61,7 +61,9 @@ export async function guardLoss(
   const verdict = judgeLoss({ act, voters, reachable, losing: names });
   if (verdict.allowed) return;
   if (isAll && act === 'leave')
-    throw new BeltError('refused', verdict.reason, { hint: 'Pass --force to dissolve the swarm.' });
+    throw new BeltError('refused', verdict.reason, {
+      hint: 'Pass --force to dissolve the swarm, which erases its services, secrets and configs.',
+    });
   if (!hasQuorum(survey)) throw quorumError(survey, swarm);
   const silent = voters.filter((name) => !reachable.includes(name) && !names.includes(name));
   // Without those that never come back fewer are needed.

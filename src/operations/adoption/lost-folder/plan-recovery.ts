@@ -6,6 +6,7 @@ import { issuedAt } from '../../../certs/identity.ts';
 import { BeltError, cmd } from '../../../errors.ts';
 import type { Machine } from '../../../machines/machine.ts';
 import { AGENT_PORT, ENGINE_PORT } from '../../../net/ports.ts';
+import { AGENT_STATE } from '../../../planning/adoption/erasure.ts';
 import { operatorAddress } from '../../../planning/network/reach.ts';
 import { isAgentDown } from '../../../planning/nodes/liveness.ts';
 import type { Step } from '../../../planning/steps/step.ts';
@@ -128,7 +129,7 @@ export async function planRecovery(ws: WorkspaceView, entry: Entry): Promise<Fol
   const machine = records.machines.find((one) => one.machine.name === name)?.machine;
   if (machine === undefined)
     throw new BeltError('refused', `Cluster ${clusterName} has not stored its machines on the managers`, {
-      hint: 'Use belt backup restore --folder-only, or pass --replace-agents.',
+      hint: `Use belt backup restore --folder-only, or pass --replace-agents, which erases ${AGENT_STATE}.`,
     });
   const names = records.machines.map((one) => one.machine.name);
   const unknown = [...logins.keys()].filter((one) => !names.includes(one));

@@ -3,6 +3,7 @@ import { signKey } from '../../../certs/authority.ts';
 import { newKey } from '../../../certs/csr.ts';
 import { factsOf } from '../../../certs/identity.ts';
 import { BeltError, cmd, failureIn } from '../../../errors.ts';
+import { AGENT_STATE } from '../../../planning/adoption/erasure.ts';
 import { joinHostPort, requireHostPort } from '../../../net/addresses.ts';
 import type { Facts } from '../../../planning/facts/fact.ts';
 import type { SharedMachine } from '../../../planning/machines/shared-entries.ts';
@@ -64,7 +65,7 @@ export async function readCluster(
       machine: config.machine,
       hint: {
         commands: [cmd`ssh -p ${login.host.port} ${login.host.user}@${login.host.host} systemctl status belt-agent`],
-        text: 'A quorum of the managers must be running. Otherwise use belt backup restore --folder-only, or --replace-agents.',
+        text: `A quorum of the managers must be running. Otherwise use belt backup restore --folder-only, or --replace-agents, which erases ${AGENT_STATE}.`,
       },
     });
   } finally {
