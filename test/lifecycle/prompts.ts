@@ -4,13 +4,11 @@ import { Workspace } from '../../src/workspace/workspace.ts';
 import { WHOLE_CLUSTER } from './grants.ts';
 import { processes } from './runtime/clock.ts';
 
-const RANGE = /[a-z][\w.-]*(?:\[[\d:,]+\][\w.-]*)?/g;
+const NAME = /[a-z][\w-]*/g;
+const RANGE = /[a-z][a-z\d-]*\[[\d:,]+\][a-z\d-]*/g;
 
-function namesIn(text) {
-  const words = text.match(RANGE) ?? [];
-  const ranges = words.filter((word) => word.includes('['));
-  return new Set([...words, ...words.map((word) => word.replace(/\.$/, '')), ...expandRanges(ranges)]);
-}
+const namesIn = (text) =>
+  new Set([...(text.match(NAME) ?? []), ...(text.match(RANGE) ?? []).flatMap((one) => expandRanges([one]))]);
 
 /** Remembers which existing machines the operator has agreed to lose. A later machine of that name is not covered. */
 function noteAgreement(process, { message }) {

@@ -33,6 +33,7 @@ import { selectDisk } from './manage-disks.ts';
 import { editDataRecord } from '../../swarm/volumes/data-record.ts';
 import { saveDisk } from '../../swarm/volumes/disk-record.ts';
 import { mayAnswer } from '../../planning/nodes/liveness.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
 
 export interface UseDiskRequest {
   readonly disk: string;
@@ -44,6 +45,34 @@ export interface UseDiskRequest {
   readonly timeoutMs: number;
 }
 
+interface PlannedSwitch extends Confirmation {
+  readonly found: FoundDisk;
+  readonly disk: DiskEntry;
+  readonly services: ReturnType<typeof servicesUsing>;
+  readonly view: Awaited<ReturnType<typeof syncData>>;
+}
+
+async function planSwitch(ws: Workspace, access: VolumeAccess, request: UseDiskRequest): Promise<PlannedSwitch> {
+  const found = await selectDisk(ws, request.disk);
+  const view = await syncData(ws, access, { scan: mayAnswer });
+  const disk = usableDisk(found, request, view);
+  const { volume } = disk;
+  const services = servicesUsing(volume, view.workload);
+  const names = services.map(({ name }) => name);
+
+  await warnOfRelease(ws, access, disk, view);
+  const kept = request.as === undefined ? ', and keep its current data' : '';
+  propose(ws, [
+    ...stepOn('suspend', names, 'stop the services'),
+    ...stepOn('update', [request.node], `attach disk ${found.row.name} as volume ${volume}${kept}`),
+    ...stepOn('resume', names, `start the services on ${request.node}`),
+  ]);
+
+  const message = `Switch volume ${volume} to disk ${found.row.name}? Its current data is kept, but no longer used.`;
+  const question = request.as === undefined ? ({ code: 'restore', message, default: false } as const) : null;
+  return { found, disk, services, view, question, acts: [], terms: [found.row.id, ...names].join() };
+}
+
 /** Makes a retired or unknown disk the current one of its volume. The data that it replaces is kept. */
 export function useDisk(unleased: Workspace, request: UseDiskRequest): Promise<DiskRow> {
   if (request.as !== undefined) requireVolumeName(request.as);
@@ -51,22 +80,8 @@ export function useDisk(unleased: Workspace, request: UseDiskRequest): Promise<D
     throw new BeltError('usage', '--as cannot be used with --volume');
 
   const run = async (ws: Workspace, access: VolumeAccess): Promise<DiskRow> => {
-    const found = await selectDisk(ws, request.disk);
-    const view = await syncData(ws, access, { scan: mayAnswer });
-    const disk = usableDisk(found, request, view);
+    const { found, disk, services, view } = await confirmPlan(ws, () => planSwitch(ws, access, request));
     const { volume } = disk;
-    const services = servicesUsing(volume, view.workload);
-    const names = services.map(({ name }) => name);
-
-    await warnOfRelease(ws, access, disk, view);
-    const kept = request.as === undefined ? ', and keep its current data' : '';
-    propose(ws, [
-      ...stepOn('suspend', names, 'stop the services'),
-      ...stepOn('update', [request.node], `attach disk ${found.row.name} as volume ${volume}${kept}`),
-      ...stepOn('resume', names, `start the services on ${request.node}`),
-    ]);
-    const message = `Switch volume ${volume} to disk ${found.row.name}? Its current data is kept, but no longer used.`;
-    if (request.as === undefined) await ws.ask({ code: 'restore', message, default: false });
 
     await ws.during('change', `Switching volume ${volume}`, null, (report) =>
       switchDisk(ws, access, { disk, services, view }, { ...request, report: (note) => report({ note }) }),

@@ -1,5 +1,5 @@
 /** Creates and removes machine snapshots. */
-import type { Outcome } from '../../errors.ts';
+import { type Outcome, BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { done } from '../../machines/outcome.ts';
 import type { Snapshot, Snapshots } from '../../provision/snapshots.ts';
@@ -44,11 +44,38 @@ export async function snapshotMachines(
   });
 }
 
+/** Finds snapshots by name or cloud ID. Throws `usage` for a name that several have, as after a relocation. */
+async function selectSnapshots(
+  ws: WorkspaceView,
+  texts: readonly string[],
+): Promise<{ names: string[]; found: Snapshot[] }> {
+  const all = await listSnapshots(ws, ws.cluster()).catch((error: unknown) => {
+    // An invalid name is reported first.
+    snapshotNames(texts);
+    throw error;
+  });
+  const byId = all.filter(({ id }) => texts.includes(id));
+  const typed = snapshotNames(texts.filter((text) => !byId.some(({ id }) => id === text)));
+
+  const byName = all.filter(({ name }) => typed.includes(name));
+  for (const [name, same] of Map.groupBy(byName, (one) => one.name))
+    if (same.length > 1)
+      throw new BeltError(
+        'usage',
+        `Several snapshots are named ${name}. Specify an ID: ${same.map(({ id }) => id).join(', ')}`,
+        { hint: cmd`belt snapshot ls` },
+      );
+
+  return {
+    names: [...new Set([...typed, ...byId.map(({ name }) => name)])],
+    found: [...new Set([...byName, ...byId])],
+  };
+}
+
 /** Removes snapshots such as `node[1:3]@before`. A missing one is "already gone". Throws `protected` if declined. */
 export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[]): Promise<Outcome[]> {
-  const names = snapshotNames(texts);
   const cluster = ws.cluster();
-  const found = (await listSnapshots(ws, cluster)).filter(({ name }) => names.includes(name));
+  const { names, found } = await selectSnapshots(ws, texts);
   const outcomes: Outcome[] = [];
   if (found.length > 0) {
     await refuseProtected(ws, found.length === 1 ? 'its snapshot is' : 'its snapshots are');

@@ -14,6 +14,7 @@ import { withLease } from '../../workspace/with-lease.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
 import { checkPins, chooseCopies } from '../volumes/sync-data.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { confirmPlan } from '../../workspace/confirm-plan.ts';
 
 const CONCURRENCY = 20;
 
@@ -97,15 +98,19 @@ function setLabels(ws: Workspace, names: readonly string[], { set, unset }: Labe
       nodes.filter(({ name }) => named.has(name)),
       { set, unset },
     );
-    const switches = await checkPins(ws, names, pins);
-    for (const sentence of switches) ws.tell('stack_warning', sentence);
     const changes = [
       ...Object.entries(set).map(([key, value]) => `set ${key}=${value}`),
       ...unset.map((key) => `remove ${key}`),
     ];
-    endDryRun(ws, stepOn('label', names, changes.join(', ')));
-    if (switches.length > 0 && !ws.choice.allowDataLoss)
-      await ws.ask({ code: 'restore', message: 'Switch to the other copy?', default: false });
+    await confirmPlan(ws, async () => {
+      const switches = await checkPins(ws, names, pins);
+      for (const sentence of switches) ws.tell('stack_warning', sentence);
+      endDryRun(ws, stepOn('label', names, changes.join(', ')));
+
+      const asks = switches.length > 0 && !ws.choice.allowDataLoss;
+      const question = { code: 'restore', message: 'Switch to the other copy?', default: false } as const;
+      return { question: asks ? question : null, acts: [], terms: String(switches.length) };
+    });
 
     const label = async (node: string): Promise<{ readonly changed: boolean }> => {
       // The switch sets its pin labels itself, once the copy has its stamp.

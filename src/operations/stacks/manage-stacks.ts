@@ -26,6 +26,8 @@ import { beforeRemoval } from '../declaration/kind-hooks.ts';
 import { PROXY } from '../../planning/domains/label.ts';
 import { routedHosts } from '../../planning/domains/routes.ts';
 import { readRouteTable } from '../../swarm/domains/routes.ts';
+import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
+import type { Step } from '../../planning/steps/step.ts';
 
 export interface StackRow {
   readonly name: string;
@@ -125,37 +127,56 @@ export function listReleases(ws: WorkspaceView, stack: string): Promise<Release[
   });
 }
 
+interface PlannedRemoval extends Confirmation {
+  readonly services: Awaited<ReturnType<typeof readLiveServices>>;
+  readonly releases: Awaited<ReturnType<typeof readReleases>>;
+  readonly takeover: Awaited<ReturnType<typeof readTakeover>>;
+  readonly steps: readonly Step[];
+}
+
+/** Reads what the stack has, and runs the guards. There is no question if the stack does not exist. */
+async function planRemoval(ws: Workspace, swarm: Swarm, stack: string): Promise<PlannedRemoval> {
+  const [services, releases, networks, unfinished] = await Promise.all([
+    readLiveServices(swarm, stack),
+    readReleases(swarm, stack),
+    readStackNetworks(swarm, stack),
+    readTakeover(swarm),
+  ]);
+  const takeover = unfinished?.stack === stack ? unfinished : null;
+  const found = { services, releases, takeover, acts: [] };
+  if (services.length + releases.length + networks.length === 0 && takeover === null)
+    return { ...found, steps: [], question: null };
+
+  if (takeover !== null && ws.choice.grant !== undefined) throw tokenTakeoverRefusal(stack, takeover.node);
+  await refuseProtected(ws, `stack ${stack} is`);
+  await reportKeptData(
+    ws,
+    swarm,
+    services.map(({ Spec }) => Spec),
+  );
+  if (stack === PROXY) await warnOfServedDomains(ws, swarm);
+
+  const steps = stepOn(
+    'prune',
+    [stack],
+    `remove ${counted(services.length, 'service')}, with the stack's networks, secrets and releases`,
+  );
+  if (takeover !== null) ws.tell('stack_note', `Compose project ${stack} starts again on ${takeover.node}`);
+  endDryRun(ws, steps);
+
+  const message = `Remove stack ${stack} with ${counted(services.length, 'service')}, its secrets and its releases? Named volumes are kept.`;
+  const terms = [stack, ...services.map(({ ID }) => ID).sort()].join();
+  return { ...found, steps, terms, question: { code: 'destroy', message, default: false } };
+}
+
 /** Removes a stack's services, networks, configs, secrets and releases after confirmation. Named volumes stay. */
 export function removeStack(whole: Workspace, stack: string): Promise<{ readonly services: string[] } | null> {
   requireGranted(whole, stack);
   requireEngines(whole);
   return withLeasedSwarm(whole, async (ws, swarm) => {
-    const [services, releases, networks, unfinished] = await Promise.all([
-      readLiveServices(swarm, stack),
-      readReleases(swarm, stack),
-      readStackNetworks(swarm, stack),
-      readTakeover(swarm),
-    ]);
-    const takeover = unfinished?.stack === stack ? unfinished : null;
-    if (services.length + releases.length + networks.length === 0 && takeover === null) return null;
-    if (takeover !== null && ws.choice.grant !== undefined) throw tokenTakeoverRefusal(stack, takeover.node);
-    await refuseProtected(ws, `stack ${stack} is`);
-    await reportKeptData(
-      ws,
-      swarm,
-      services.map(({ Spec }) => Spec),
-    );
-    if (stack === PROXY) await warnOfServedDomains(ws, swarm);
+    const { services, releases, takeover, steps } = await confirmPlan(ws, () => planRemoval(ws, swarm, stack));
+    if (steps.length === 0) return null;
 
-    const steps = stepOn(
-      'prune',
-      [stack],
-      `remove ${counted(services.length, 'service')}, with the stack's networks, secrets and releases`,
-    );
-    if (takeover !== null) ws.tell('stack_note', `Compose project ${stack} starts again on ${takeover.node}`);
-    endDryRun(ws, steps);
-    const message = `Remove stack ${stack} with ${counted(services.length, 'service')}, its secrets and its releases? Named volumes are kept.`;
-    await ws.ask({ code: 'destroy', message, default: false });
     const prune = async (): Promise<void> => {
       await rescueAnonymous(ws, swarm, stack);
       await beforeRemoval(ws, swarm);

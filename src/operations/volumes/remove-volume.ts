@@ -89,10 +89,7 @@ async function planRemoval(ws: Workspace, access: VolumeAccess, request: RemoveR
 async function remove(ws: Workspace, access: VolumeAccess, request: RemoveRequest): Promise<string> {
   const { swarm } = access;
   const { node } = request;
-  const { volume, view } = await confirmPlan(ws, ({ isRepeated }) => {
-    if (isRepeated) swarm.forgetSurvey();
-    return planRemoval(ws, access, request);
-  });
+  const { volume, view } = await confirmPlan(ws, () => planRemoval(ws, access, request));
 
   await using session = await access.open(node);
   await withJournalEntry(swarm, { action: 'volume rm', subject: [node], keeps: { volume } }, async () => {

@@ -57,6 +57,7 @@ import { heldCopyError, keepBeside, loadContext, usableSource } from './load-dum
 import { labelCommand } from '../../../planning/volumes/rules.ts';
 import { savedConsistency } from './saved-consistency.ts';
 import { overwriteVolume } from '../../../planning/steps/grants.ts';
+import { type Confirmation, confirmPlan } from '../../../workspace/confirm-plan.ts';
 
 export interface VolumeRestoreRequest extends OpenOptions {
   readonly volume: string;
@@ -173,62 +174,97 @@ function warnOfMovedCopy(ws: Workspace, volume: string, { savedAt }: DataSource,
   );
 }
 
-function restoreFrom(
+type RestoreRequest = DataRequest & { readonly original?: string; readonly id?: string };
+type ChooseSource = (ws: Workspace, cluster: ClusterData) => Promise<DataSource>;
+
+interface PlannedRestore extends Confirmation {
+  readonly view: VolumeView;
+  readonly backup: DataSource;
+  /** The backup, or the source that loads its dump. */
+  readonly usable: DataSource;
+  readonly use: CopyUse;
+  readonly plan: RestorePlan;
+  readonly migrations: RestoredVolume['migrations'];
+}
+
+/** Observes the copies, chooses the backup and its node, and prints the warnings. Ends a dry run. */
+async function planVolumeRestore(
   ws: Workspace,
-  request: DataRequest & { readonly original?: string; readonly id?: string },
-  choose: (ws: Workspace, cluster: ClusterData) => Promise<DataSource>,
-): Promise<RestoredVolume> {
+  access: VolumeAccess,
+  request: RestoreRequest,
+  choose: ChooseSource,
+): Promise<PlannedRestore> {
+  const { volume } = request;
+  const view = await syncData(ws, access, { names: [volume] });
+  const { swarm } = access;
+  const restores = withoutCancelled(await readRestores(swarm), view.workload);
+  const stored = await readDataHistory(swarm);
+  const found = foundSwitches(view, [request.original ?? volume], stored);
+  const history = mergeHistories(stored, found, pendingMarks(restores));
+  const backup = await choose(ws, {
+    view: { ...view, history },
+    archiveDestinations: () => archiveDestinations(ws, swarm),
+  });
+  const savedAt = new Date(backup.savedAt).toISOString();
+  if (request.id === 'latest') warnIfContinued(ws, volume, backup, restores);
+
+  const startedEmpty = nodesFoundEmpty(restores, volume);
+  const plan = planRestore(
+    { ...request, startedEmpty, origin: originOf(backup, request.original ?? volume, view) },
+    view,
+  );
+  const { node, replaces } = plan;
+  if (!replaces) warnOfMovedCopy(ws, volume, backup, { ...view, history });
+  await refuseUnrecordedDisk(ws, swarm, { ...request, node }, view);
+  const services = plan.services.map(({ name }) => name);
+  let kept = replaces ? ', and keep its current data in another volume' : '';
+  if (plan.disk !== undefined) kept = ` to a new disk of ${plan.disk.sizeGb} GB, and keep its current disk`;
+  const migrations = warnOfMigrations(ws, volume, backup, { ...view, releases: await readReleaseFacts(swarm) });
+  for (const warning of omissionWarnings('backup', { ...backup, name: volume })) ws.tell('data_omitted', warning);
+  for (const warning of stillWaiting(plan, volume)) ws.tell('volume_backup', warning);
+
+  // Nothing serves a copy under a new name, which is how an operator reads a dump.
+  const isUnusedCopy = services.length === 0 && volume !== (request.original ?? volume);
+  const use = decideUse({
+    name: volume,
+    consistency: await savedConsistency(swarm, backup, plan.services),
+    services: plan.services,
+    accepts: ws.choice.acceptUnpaused || isUnusedCopy ? 'always' : 'never',
+  });
+  if (use.action === 'hold') ws.tell('volume_backup', `The services will stay stopped. ${use.why}`);
+  const usable = use.action === 'hold' ? backup : usableSource(loadContext(ws, swarm), volume, backup, use);
+  endDryRun(ws, [
+    ...stepOn('copy', use.action === 'load' ? [node] : [], 'load the dump into an empty volume'),
+    ...stepOn('suspend', services, 'stop the services'),
+    ...stepOn('restore', [node], `restore ${volume} from the backup of ${savedAt}${kept}`),
+    ...stepOn('update', [volume], 'record the restore, so that latest continues from this backup'),
+    ...stepOn('resume', use.action === 'hold' ? [] : services, `start the services on ${node}`),
+  ]);
+
+  const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${savedAt}?`;
+  const question = replaces ? ({ code: 'restore', message, default: false } as const) : null;
+  return {
+    view,
+    backup,
+    usable,
+    use,
+    plan,
+    migrations,
+    question,
+    acts: [],
+    terms: [node, backup.file, savedAt, replaces].join(),
+  };
+}
+
+function restoreFrom(ws: Workspace, request: RestoreRequest, choose: ChooseSource): Promise<RestoredVolume> {
   const { volume } = request;
   return withLease(ws, (leased) =>
     withVolumeAccess(leased, async (access) => {
-      const view = await syncData(leased, access, { names: [volume] });
-      const { swarm } = access;
-      const restores = withoutCancelled(await readRestores(swarm), view.workload);
-      const stored = await readDataHistory(swarm);
-      const found = foundSwitches(view, [request.original ?? volume], stored);
-      const history = mergeHistories(stored, found, pendingMarks(restores));
-      const backup = await choose(leased, {
-        view: { ...view, history },
-        archiveDestinations: () => archiveDestinations(leased, swarm),
-      });
-      const savedAt = new Date(backup.savedAt).toISOString();
-      if (request.id === 'latest') warnIfContinued(leased, volume, backup, restores);
-
-      const startedEmpty = nodesFoundEmpty(restores, volume);
-      const plan = planRestore(
-        { ...request, startedEmpty, origin: originOf(backup, request.original ?? volume, view) },
-        view,
+      const { view, backup, usable, use, plan, migrations } = await confirmPlan(leased, () =>
+        planVolumeRestore(leased, access, request, choose),
       );
-      const { node, replaces } = plan;
-      if (!replaces) warnOfMovedCopy(leased, volume, backup, { ...view, history });
-      await refuseUnrecordedDisk(leased, swarm, { ...request, node }, view);
-      const services = plan.services.map(({ name }) => name);
-      let kept = replaces ? ', and keep its current data in another volume' : '';
-      if (plan.disk !== undefined) kept = ` to a new disk of ${plan.disk.sizeGb} GB, and keep its current disk`;
-      const migrations = warnOfMigrations(ws, volume, backup, { ...view, releases: await readReleaseFacts(swarm) });
-      for (const warning of omissionWarnings('backup', { ...backup, name: volume })) ws.tell('data_omitted', warning);
-      for (const warning of stillWaiting(plan, volume)) ws.tell('volume_backup', warning);
+      const { node } = plan;
 
-      // Nothing serves a copy under a new name, which is how an operator reads a dump.
-      const isUnusedCopy = services.length === 0 && volume !== (request.original ?? volume);
-      const use = decideUse({
-        name: volume,
-        consistency: await savedConsistency(swarm, backup, plan.services),
-        services: plan.services,
-        accepts: ws.choice.acceptUnpaused || isUnusedCopy ? 'always' : 'never',
-      });
-      if (use.action === 'hold') ws.tell('volume_backup', `The services will stay stopped. ${use.why}`);
-      const usable = use.action === 'hold' ? backup : usableSource(loadContext(leased, swarm), volume, backup, use);
-      endDryRun(ws, [
-        ...stepOn('copy', use.action === 'load' ? [node] : [], 'load the dump into an empty volume'),
-        ...stepOn('suspend', services, 'stop the services'),
-        ...stepOn('restore', [node], `restore ${volume} from the backup of ${savedAt}${kept}`),
-        ...stepOn('update', [volume], 'record the restore, so that latest continues from this backup'),
-        ...stepOn('resume', use.action === 'hold' ? [] : services, `start the services on ${node}`),
-      ]);
-
-      const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${savedAt}?`;
-      if (replaces) await leased.ask({ code: 'restore', message, default: false });
       const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
         withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
           execute(leased, access, plan, usable, { ...request, view, use, report: (note) => report({ note }) }),
@@ -239,7 +275,7 @@ function restoreFrom(
         node,
         file: backup.file,
         takenAt: new Date(backup.takenAt).toISOString(),
-        savedAt,
+        savedAt: new Date(backup.savedAt).toISOString(),
         replaced,
         migrations,
       };
