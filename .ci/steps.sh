@@ -30,15 +30,12 @@ begin() {
 
   results=$(mktemp -d /tmp/belt-ci.XXXXXX) && chmod 1777 "$results" && : >"$results/steps.tsv" || exit 1
   export CI=true
-  # The summary must not go to the log of an interrupted item.
-  exec 8>&1 9>&2
   trap finish EXIT
   trap 'exit 130' INT TERM HUP
 }
 
 finish() {
   local status=$?
-  exec 1>&8 2>&9
   ((status != 130)) || printf 'interrupted\t0\t0\t130\t\n' >>"$results/steps.tsv"
   jobs -pr | xargs -r kill 2>/dev/null
   # An engine that was already running belongs to someone else.
@@ -58,16 +55,16 @@ step() {
   shift 2
   echo "=== $name"
   # Bash runs a trap during `wait`, but not during a foreground command. A background command would ignore Ctrl-C.
-  "${launcher[@]}" env --default-signal=INT,QUIT timeout --kill-after=20 "$limit" "$@" </dev/null 8>&- 9>&- &
+  "${launcher[@]}" env --default-signal=INT,QUIT timeout --kill-after=20 "$limit" "$@" </dev/null &
   wait $! || status=$?
   case $status in 0) ;; 124) outcome='FAILED (timed out)' ;; *) outcome="FAILED (exit $status)" ;; esac
   echo "=== $name: $outcome after $((SECONDS - start)) s"
-  printf '%s\t%s\t%s\t%s\t%s\n' "$name" "$((SECONDS - start))" "$limit" "$status" "${BELT_TEST_RESULTS-}" >>"${item_results:-$results}/steps.tsv"
+  printf '%s\t%s\t%s\t%s\t%s\n' "$name" "$((SECONDS - start))" "$limit" "$status" "${BELT_TEST_RESULTS-}" >>"$results/steps.tsv"
   return "$status"
 }
 
 # suite NAME SECONDS COMMAND...: a step that must write a Vitest report.
-suite() { BELT_TEST_RESULTS=${item_results:-$results}/${1//\//-}.json step "$@"; }
+suite() { BELT_TEST_RESULTS=$results/${1//\//-}.json step "$@"; }
 
 # in_background NICENESS FUNCTION [ARG...]: runs the function's steps in the background, at a lower priority. From 15, they
 # can get next to no CPU time for minutes. They must then ignore the real clock, and their limits must cover other steps.

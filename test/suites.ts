@@ -1,4 +1,7 @@
-/** Which suite each test file belongs to. `npm test` runs every `*.test.ts` that no list here names. */
+/**
+ * Which suite each test file belongs to. A new file gets its tier from its folder or its name (test/README.md), and
+ * needs no entry here.
+ */
 import { globSync } from 'node:fs';
 import path from 'node:path';
 
@@ -6,7 +9,7 @@ import path from 'node:path';
 export const INTEGRATION = [
   'test/{clouds,crash,faults,lifecycle,release,sessions,soak,stores}/**/*.test.ts',
   'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
-  'test/**/local-*.test.ts',
+  'test/**/{local-*,*.integration,*.nightly}.test.ts',
   'test/conformance/*.test.ts',
   'test/domains/real/*.test.ts',
   'test/planning/volumes/reachable-records.test.ts',
@@ -33,6 +36,7 @@ const REAL_TIME = [
 
 /** Slow files that run no swarm. CI runs them at a lower priority, beside the tests on real engines. */
 const COMPONENT = [
+  'test/**/*.component.test.ts',
   'test/bootstrap/{bootstrap-machine,steps/engine}.test.ts',
   'test/cli/{bad-input,damaged-files,invalid-*,machines}.test.ts',
   'test/clouds/!(booting|*controller*|doctor|first-hour|original-belt|user-bastion).test.ts',
@@ -48,11 +52,12 @@ const COMPONENT = [
   'test/swarm/{backups/{disks,restic},volumes/changes}.test.ts',
   'test/swarm-agent/{log/raft-log,rpc/authorize}.test.ts',
   'test/workspace/network/network-plan.test.ts',
-  'test/{sum-results,tidy/ci-*}.test.ts',
+  'test/sum-results.test.ts',
 ];
 
 /** Slow files that only compute. CI runs them on idle CPU time, so they must set no time limit of their own. */
 const SIMULATORS = [
+  'test/**/*.sim.test.ts',
   'test/{lifecycle,sim}/*.test.ts',
   'test/planning/volumes/{reachable-records,sequences}.test.ts',
   'test/planning/steps/interrupted-plans.test.ts',
@@ -102,8 +107,17 @@ const ROOT = [
   'test/operations/backup/local-data',
 ];
 
-/** Integration and end-to-end files that `.ci/run` leaves to `.ci/full deferred`. */
-export const DEFERRED = [
+/** Integration files that `.ci/run` leaves to the release gate. */
+const GATED = [
+  ...filesMatching(['test/clouds/lost-regions/{azure,digitalocean,ec2,hetzner,openstack}.test.ts']),
+  // Real processes that are killed at seeded moments. CI's simulator kills the commands of its histories, but does not
+  // replace these files for `cluster new`, `cluster import`, `bootstrap` and `swarm form`.
+  ...filesMatching(['test/crash/{create,recovery,swarm}.test.ts']),
+];
+
+/** Integration and end-to-end files that `.ci/run` leaves to `.ci/search deferred`. */
+const NIGHTLY = [
+  ...filesMatching(['test/**/*.nightly.test.ts']),
   // Long scenarios on each cloud's fake. CI runs the drivers' own tests, conformance, faults and the firewall rules.
   'test/clouds/azure-first-run.test.ts',
   'test/clouds/new-accounts.test.ts',
@@ -114,22 +128,12 @@ export const DEFERRED = [
   'test/clouds/several-clouds.test.ts',
   'test/clouds/snapshots.test.ts',
   'test/clouds/ec2-session.test.ts',
-  'test/clouds/lost-regions/azure.test.ts',
-  'test/clouds/lost-regions/digitalocean.test.ts',
-  'test/clouds/lost-regions/ec2.test.ts',
-  'test/clouds/lost-regions/hetzner.test.ts',
-  'test/clouds/lost-regions/openstack.test.ts',
-  // Smaller forms of `.ci/full stress` and of the benchmarks at the clouds' limits.
+  // Smaller forms of `.ci/search stress` and of the benchmarks at the clouds' limits.
   'test/clouds/at-limits.test.ts',
   'test/clouds/declared-at-limits.test.ts',
   'test/clouds/crash.test.ts',
   'test/clouds/progress.test.ts',
   'test/soak/certs-soak.test.ts',
-  // Real processes that are killed at seeded moments. CI's simulator kills the commands of its histories, but does not
-  // replace these files for `cluster new`, `cluster import`, `bootstrap` and `swarm form`.
-  'test/crash/create.test.ts',
-  'test/crash/recovery.test.ts',
-  'test/crash/swarm.test.ts',
   // A declared cluster on real agents. CI runs `apply` and `keep` in the simulator.
   'test/crash/declared.test.ts',
   // Checks the simulator itself.
@@ -145,7 +149,6 @@ export const DEFERRED = [
   'test/sessions/local-temporary-managers.test.ts',
   'test/sessions/reused-addresses.test.ts',
   // CI runs these commands on the fakes, and bootstraps real hosts in swarm.e2e.ts and adoption.e2e.ts.
-  'test/e2e/book.e2e.ts',
   'test/e2e/generic.e2e.ts',
   // The data guards and killed moves on their own clusters. CI runs the long-lived cluster and the simulator.
   'test/e2e/data-safety.e2e.ts',
@@ -169,6 +172,8 @@ export const DEFERRED = [
   'test/domains/real/next.test.ts',
 ];
 
+export const DEFERRED = [...GATED, 'test/e2e/book.e2e.ts', ...NIGHTLY];
+
 export const LEFT_OUT = process.env['BELT_TEST_DEFERRED'] === 'skip' ? DEFERRED : [];
 
 interface Suite {
@@ -179,11 +184,12 @@ interface Suite {
 
 const VITEST = 'scripts/test.ts';
 const ON_ENGINES = ['--config', 'vitest.e2e.config.ts'];
-const deferred = (suffix: string): string[] => DEFERRED.filter((file) => file.endsWith(suffix));
+const deferred = (suffix: string): string[] => NIGHTLY.filter((file) => file.endsWith(suffix));
 
 /** What `npm run suite -- NAME` starts. docs/internals/testing.md and test/e2e/README.md describe each. */
 export const SUITES: Readonly<Record<string, Suite>> = {
   root: { args: [VITEST, ...ROOT] },
+  'deferred:gate': { args: [VITEST, '--built', ...GATED] },
   'deferred:integration': { args: [VITEST, '--built', ...deferred('.test.ts')] },
   'deferred:e2e': { args: [VITEST, '--built', ...ON_ENGINES, ...deferred('.e2e.ts')] },
   large: { args: [VITEST, ...ON_ENGINES], env: { BELT_E2E: 'large' } },

@@ -26,7 +26,7 @@ async function commandsThatChangeData() {
 
 const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
 
-// `.ci/full sim` runs every history of up to three operations.
+// `.ci/search enumeration` runs every history of up to three operations.
 test('every operation and a sample of pairs keep their rows, and no command that changes data is left out', async () => {
   const summaries = [await launch('--enumerate', '1'), await launch('--enumerate', '2', '--part', '3/11')];
   expect(summaries.map(reportsOf)).toEqual(['', '']);
