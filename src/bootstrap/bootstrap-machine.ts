@@ -58,6 +58,7 @@ export interface ForeignIdentity {
   readonly owner: string;
   /** Whether it was cloned from a machine of this cluster that runs elsewhere or was removed. Nothing is lost with it. */
   readonly isCopy: boolean;
+  readonly isOtherCluster: boolean;
 }
 
 export interface Bootstrapped {
@@ -196,7 +197,7 @@ async function withOrigin(
   return {
     wanted: { ...wanted, forgets: owner },
     twin: twin ?? (sharesId && 'machine' in stranger ? stranger.machine : null),
-    foreign: { owner, isCopy: 'machine' in stranger && other !== null },
+    foreign: { owner, isCopy: 'machine' in stranger && other !== null, isOtherCluster: 'cluster' in stranger },
   };
 }
 
@@ -243,6 +244,7 @@ async function act(
     deeds.flatMap(({ payload }) => payload),
   );
   let signed = deeds.find((deed) => deed.signed !== undefined)?.signed ?? null;
+  let awaitsRequest = answer !== undefined;
   const notes: string[] = [];
   const ways = Object.fromEntries(steps.map(({ id, hint }) => [id, hint]));
   for (;;) {
@@ -252,14 +254,24 @@ async function act(
     if (said.word === 'engine') notes.push(...newEngineRemarks(said.rest, facts, wanted));
     if (said.word === 'restored')
       throw await rollbackError(conversation, { machine: job.machine.name, restored: said.rest }, job.signal);
+    if (said.word === 'said' && said.rest === 'ready' && awaitsRequest) throw enrolledElsewhere(job.machine.name);
     if (said.word === 'said' && said.rest !== 'ready') {
       if (answer === undefined) throw notStarted(job.machine.name, said.rest);
       const reply = answer(said.rest);
       await conversation.send(reply.script, reply.payload);
       signed = reply.signed ?? signed;
+      awaitsRequest = false;
     }
     if (said.word === 'finished') return { signed, notes };
   }
+}
+
+/** The agent got another bootstrap's certificate, so it sends no request. The script would wait for an answer forever. */
+function enrolledElsewhere(machine: string): BeltError {
+  return new BeltError('locked', `Another command bootstrapped ${machine} at the same time`, {
+    machine,
+    hint: { rerun: true },
+  });
 }
 
 /** Warnings about the engine that was just installed; `output` is that of `dockerd --version`. */

@@ -1,7 +1,7 @@
 /** Bootstraps with the real templates in a real `sh`, and agents that are real processes. */
 import { spawn } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { cpSync, existsSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { authoritySigner } from '../../src/bootstrap/signer.ts';
@@ -63,6 +63,19 @@ test('a bare machine gets all of it, its agent answers with a certificate of our
     value: { planned: [], agentKey: first?.ok === true ? first.value.agentKey : '' },
   });
   expect(bench.pid('node1')).toBe(facts.pid);
+});
+
+test("fails at once if the agent gets another bootstrap's certificate instead of sending a request", async () => {
+  const machine = bench.machine('node1');
+  await bench.bootstrap([machine]);
+  const [certificate, other] = ['var/lib/belt/pki/agent.crt', 'other.crt'].map((file) => bench.at('node1', file));
+  renameSync(certificate, other);
+  // The other bootstrap installs its certificate after this one has removed any, and before the agent starts.
+  const start = bench.read('node1', 'etc/belt/start').replace('\n', `\ncp ${other} ${certificate}\n`);
+  writeFileSync(bench.at('node1', 'etc/belt/start'), start);
+
+  const [outcome] = await bench.bootstrap([machine], { only: ['certificate'] });
+  expect(outcome).toMatchObject({ ok: false, error: { code: 'locked', machine: 'node1' } });
 });
 
 test('a dry run says what would be done and leaves the machine as it is', async () => {

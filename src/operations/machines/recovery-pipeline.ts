@@ -21,10 +21,17 @@ import type { LockedCluster, WorkspaceView } from '../../workspace/workspace.ts'
 export const ACTIVE_MS = 600_000;
 /** A machine is a straggler once the others have waited this long. Swarm places tasks on the first nodes to join. */
 const STRAGGLER_MS = 10_000;
+/** How long the recovery waits for its stragglers, ms. A bootstrap is only given up after 15 minutes of silence. */
+export const LATE_MS = 600_000;
 /** The interval of checks for machines that failed to start, ms. */
 const CHECK_MS = 250;
 
 type Failure = Extract<Outcome<never>, { ok: false }>;
+
+function tooLate(name: string): Failure {
+  const message = `Timed out after ${LATE_MS / 1000}s waiting for ${name} to start and finish its bootstrap`;
+  return { name, ok: false, error: new BeltError('timeout', message, { machine: name, hint: { rerun: true } }) };
+}
 
 export interface RecoverySession {
   readonly ws: WorkspaceView;
@@ -104,13 +111,16 @@ export class RecoveryPipeline implements AsyncDisposable {
     };
   }
 
-  /** Joins the stragglers as they become ready. Returns the machines that failed to start. */
+  /** Joins the stragglers as they become ready. Returns the machines that failed to start, or are still not ready. */
   async finish(actions: Actions): Promise<Failure[]> {
+    const deadline = performance.now() + LATE_MS;
+    const isAnyReady = (): boolean => this.#late.some(({ on }) => on.some((name) => !this.#isPending(name)));
     while (this.#late.length > 0) {
-      await this.#until(() => this.#late.some(({ on }) => on.some((name) => !this.#isPending(name))));
+      await this.#until(() => isAnyReady() || performance.now() > deadline);
+      if (!isAnyReady()) break;
       for (const step of this.#late.splice(0)) await this.#join(actions, step, () => undefined);
     }
-    return [...this.#failures.values()];
+    return [...this.#failures.values(), ...this.#late.splice(0).flatMap(({ on }) => on.map(tooLate))];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
