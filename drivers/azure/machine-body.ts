@@ -97,7 +97,7 @@ export function machineBody(
     ...(machine.zone === null ? {} : { zones: [machine.zone] }),
     hardwareProfile: { vmSize: type },
     storageProfile: storageProfile(order, options),
-    osProfile: { computerName: machine.name, ...osProfile(order, options) },
+    osProfile: { computerName: machine.name.toLowerCase(), ...osProfile(order, options) },
     networkProfile: { networkInterfaces: [{ id: nicId, primary: true, deleteOption: 'Delete' }] },
     ...(order.spot ? { priority: 'Spot' as const, evictionPolicy: 'Delete' as const } : {}),
   };

@@ -12,6 +12,8 @@ import type {
   MachineType,
   OrderedMachine,
 } from '../../src/machines/machine.ts';
+import { hasAlias } from '../../src/machines/generation.ts';
+import { UPPER_CASE } from '../../src/provision/cloud-names.ts';
 import { type CreateOrder, uniqueName } from '../../src/provision/driver.ts';
 import type { Placed } from './addresses.ts';
 import { deviceRules, diskSlots, ownerVariable } from './disk-slots.ts';
@@ -127,7 +129,8 @@ export function containerSpec(order: CreateOrder, placement: Placement, host: Ho
   return {
     name: containerName(order, uniqueName(order, machine.name)),
     Image: placement.imageTag,
-    Hostname: machine.name,
+    // Docker sets the host name at every start, so it must not be the machine's alias.
+    Hostname: hasAlias(order) ? UPPER_CASE.nameOf(machine.name) : machine.name,
     Cmd: placement.command ?? ['/usr/local/sbin/boot'],
     Env: ['container=docker', `AUTHORIZED_KEYS=${order.sshPublicKeys.join('\n')}`, ownerVariable(slots)],
     // systemd shuts down in order on this signal; it ignores SIGTERM.

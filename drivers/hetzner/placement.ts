@@ -14,7 +14,7 @@ const SERVERS_MAX = 10;
 
 /** `mg0` and `mg1` share a group, and so do all names without a number. */
 function groupName({ clusterId }: ClusterTag, machine: string): string {
-  const stem = /^(\D{1,32}?)-*\d/.exec(machine)?.[1];
+  const stem = /^(\D{1,32}?)-*\d/.exec(machine.toLowerCase())?.[1];
   return stem === undefined ? partName(clusterId) : `${partName(clusterId)}-${stem}`;
 }
 

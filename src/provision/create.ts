@@ -32,6 +32,8 @@ export interface CreateDeps {
   readonly withOwn?: ((userData: string) => string) | undefined;
   /** Told of other clouds and regions that do not answer: what is remembered of them is taken to be there. */
   readonly onDown?: (down: Down) => void;
+  /** Is called before the listed machines are recorded, which may replace this folder's. It may throw. */
+  readonly onListed?: () => void;
   readonly newId: () => string;
   readonly now: () => number;
   readonly signal: AbortSignal;
@@ -43,6 +45,7 @@ export interface CreateDeps {
 export async function prepareCreate(ask: CreateAsk, deps: CreateDeps): Promise<CreatePlan> {
   const { store } = deps;
   const sweeps = await lookAtAll(ask, deps);
+  deps.onListed?.();
   const down = sweeps.flatMap((one) => one.down);
   refuseUnanswered(ask, store.state, down);
   for (const one of down) deps.onDown?.(one);

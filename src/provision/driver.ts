@@ -69,9 +69,12 @@ export interface CreateOrder extends ClusterTag {
   readonly takenNames?: readonly string[];
 }
 
-/** The name of a machine's resources in a cloud that requires unique names. A tag or label has the machine's own name. */
+/**
+ * The name of a machine's resources in a cloud that requires unique names. A tag or label has the machine's own name,
+ * or its alias (cloud-names.ts).
+ */
 export const uniqueName = ({ id, takenNames }: CreateOrder, name: string): string =>
-  takenNames?.includes(name) ? `${name.slice(0, 56)}-${id.slice(0, 6)}` : name;
+  (takenNames?.includes(name) ? `${name.slice(0, 56)}-${id.slice(0, 6)}` : name).toLowerCase();
 
 /** What a failed machine of an order comes back as, beside the machines that were made. */
 export type Created = Machine | { readonly failed: string; readonly error: BeltError };

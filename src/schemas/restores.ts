@@ -14,7 +14,30 @@ const Resume = v.pipe(
   ),
 );
 
-export const ClusterRestore = v.object({ version: v.literal(1), backup: Text, startedAt: Time, resume: Resume });
+const GenerationNumber = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(1e14));
+
+/** See machines/generation.ts. */
+export const StoredGeneration = v.object({ number: GenerationNumber, hasAliases: v.boolean() });
+
+const RestoreGeneration = v.object({
+  ...StoredGeneration.entries,
+  /** The newest generation before this restore. Only a cluster of that one continues if the restore is abandoned. */
+  replaces: GenerationNumber,
+  /** The generation that owned the destination before (swarm/backups/ownership.ts), or 0. */
+  formerOwner: Time,
+  /** Set before the first manager gets the backup. From then on, the restored cluster may be running. */
+  isCommitted: v.boolean(),
+});
+export type RestoreGeneration = v.InferOutput<typeof RestoreGeneration>;
+
+export const ClusterRestore = v.object({
+  version: v.literal(1),
+  backup: Text,
+  startedAt: Time,
+  resume: Resume,
+  /** Missing if belt 0.7 began the restore, or if it repeats one that has ended. */
+  generation: v.optional(RestoreGeneration),
+});
 export type ClusterRestore = v.InferOutput<typeof ClusterRestore>;
 
 const DataRestore = v.object({

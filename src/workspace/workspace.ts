@@ -50,6 +50,8 @@ import type { Grant } from '../planning/tokens/grant.ts';
 import { UnsavedChanges } from './inventory/unsaved.ts';
 import type { RemotePorts } from './remote-ports.ts';
 import { RecentAnswers } from './inventory/recent.ts';
+import { PREFIXED, UPPER_CASE, withCloudNames } from '../provision/cloud-names.ts';
+import { fenceBeside, fenceDriver, refuseEarly } from './generation/fence.ts';
 import { type Outages, outagesIn } from '../provision/outages.ts';
 import { guardDisks, guardDriver, guardSnapshots } from './require-grants.ts';
 
@@ -204,6 +206,8 @@ export class Workspace {
 
   /** Asks whether to continue, and grants the acts that the question names. Throws `protected` if it is declined. */
   async ask(question: Question, acts: readonly IrreversibleAct[] = []): Promise<void> {
+    // These commands change the swarm before they reach the cloud, where the fence would stop them.
+    if (question.code === 'destroy' || question.code === 'apply') await refuseEarly(this);
     if (!(await this.listener.ask(question)))
       throw new BeltError('protected', `Not confirmed: ${question.message}`, {
         hint: question.instead === undefined ? undefined : [{ shell: question.instead }],
@@ -352,7 +356,7 @@ export class Workspace {
 
   async #makeDriver(name: string, settings: Settings): Promise<Driver> {
     const given = this.ports.drivers?.[name];
-    if (given !== undefined) return checkedDriver(given);
+    if (given !== undefined) return fenceDriver(this, checkedDriver(given));
     const registered = findDriver(name, this.ports.env);
     if (registered === undefined) throw unknownDriver(name, driverNames(this.ports.env));
     const options = await this.#allowedOptions(name, settings);
@@ -362,7 +366,12 @@ export class Workspace {
       hasLogin: async (endpoint) => (await import('../ssh/logins.ts')).hasLogin(endpoint),
       currentMachines: () => this.cluster().state.machines,
     };
-    return checkedDriver(await registered.create(options as never, access));
+    const driver = await registered.create(options as never, access);
+    // No controller can list the hosts that another computer has claimed.
+    if (name === 'generic') return checkedDriver(driver);
+
+    const aliases = pluginOf(name, this.ports.env) === null ? UPPER_CASE : PREFIXED;
+    return fenceDriver(this, checkedDriver(withCloudNames(driver, aliases)));
   }
 
   /**
@@ -378,12 +387,12 @@ export class Workspace {
 
   async #makeBeside<K extends keyof Beside>(name: string, kind: K): Promise<Beside[K] | null> {
     const given: Partial<Beside> | undefined = this.ports.drivers?.[name];
-    if (given !== undefined) return given[kind] ?? null;
+    if (given !== undefined) return given[kind] ? fenceBeside(this, name, kind, given[kind] as Beside[K]) : null;
 
     const make = findDriver(name, this.ports.env)?.[kind];
-    return make === undefined
-      ? null
-      : ((await make((await this.#allowedOptions(name, await this.settings())) as never)) as Beside[K]);
+    if (make === undefined) return null;
+    const part = await make((await this.#allowedOptions(name, await this.settings())) as never);
+    return fenceBeside(this, name, kind, part as Beside[K]);
   }
 
   /**

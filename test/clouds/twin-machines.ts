@@ -6,8 +6,8 @@ import { randomUUID } from 'node:crypto';
 
 import { createDriver } from '../../drivers/local/driver.ts';
 import { DRIVERS } from '../../drivers/registry.ts';
+import { UPPER_CASE } from '../../src/provision/cloud-names.ts';
 import { ListedInPart } from '../../src/provision/driver.ts';
-import { checkedDriver } from '../../src/provision/validate-machine.ts';
 
 const { signal } = new AbortController();
 
@@ -29,13 +29,18 @@ export function twinMachines(cloudName, home) {
   const confirmed = (outcomes) => outcomes.flatMap(({ name, ok }) => (ok ? (twins.get(name)?.id ?? []) : []));
 
   const wrap = (cloud) => ({
-    ...cloud,
+    validate: (...args) => cloud.validate(...args),
+    verifyWrite: async (...args) => cloud.verifyWrite?.(...args),
+    types: (...args) => cloud.types(...args),
+    resize: (...args) => cloud.resize(...args),
     name: 'local',
     abilities: { ...cloud.abilities, userData: false, givesAddress: null },
     async *create(order, until) {
       for await (const one of cloud.create(order, until)) {
         if (!('failed' in one) && !twins.has(one.id)) {
-          const machines = order.machines.filter(({ name }) => name === one.name);
+          const machines = order.machines
+            .filter(({ name }) => name === one.name)
+            .map((machine) => ({ ...machine, name: UPPER_CASE.nameOf(machine.name) }));
           const own = { ...order, id: randomUUID(), machines, type: '512mb', image: null };
           for await (const twin of local.create(own, signal)) twins.set(one.id, twin);
         }
@@ -66,7 +71,7 @@ export function twinMachines(cloudName, home) {
   DRIVERS.local = {
     ...registered,
     block: async () => ({ ...(await registered.block()), name: 'local' }),
-    create: async (...args) => wrap(checkedDriver(await registered.create(...args))),
+    create: async (...args) => wrap(await registered.create(...args)),
     // Some balancers list their members by the cloud's own address.
     async loadBalancers(...args) {
       const balancers = await registered.loadBalancers(...args);

@@ -6,7 +6,7 @@ const { CREATE, DEPLOY, WRITE, byBob, edit, ok, refused, run, setUp, start, wait
 
 export const THREE_REGIONS = { managers: 3, regions: ['a', 'b', 'c'] };
 /** More than any of the recoveries makes. */
-const CHANGES = 67;
+const CHANGES = 73;
 
 export const REGION_EVENTS = {
   'lose-regions': ({ world }, { regions }) => {
@@ -155,6 +155,54 @@ export const REGION_STORIES = {
     byBob(ok('swarm status', '!has not finished')),
     byBob(refused(restoreTo('d,e,f'), 5)),
     rows(3),
+  ],
+  'a folder from before a relocation changes nothing when its region returns': [
+    BACKED_UP,
+    loseRegions('a', 'b', 'c'),
+    setUp(restoreTo('d,e,f'), WRITE, { do: 'return-regions' }),
+    ...['create 1gb extra', 'cluster rm life3 --force'].map((command) =>
+      byBob(refused(command, 5, 'recovery has replaced this cluster')),
+    ),
+    rows(2),
+  ],
+  'a second restore is told who runs the first': [
+    BACKED_UP,
+    loseRegions('a', 'b', 'c'),
+    {
+      ...ok(restoreTo('d,e,f')),
+      during: { change: 4, step: byBob(run(restoreTo('d,e,f'), 5, 'alice is restoring this cluster')) },
+    },
+    byBob(refused(restoreTo('d,e,f'), 5, 'already recreated')),
+    setUp(CREATE),
+    rows(1),
+  ],
+  'a restore stops if a colleague has restored the cluster during its prompt': [
+    BACKED_UP,
+    loseRegions('a', 'b', 'c'),
+    {
+      ...run(restoreTo('d,e,f'), 5, 'already recreated'),
+      answers: [{ agrees: true, steps: [byBob(ok(restoreTo('d,e,f'))), WRITE] }],
+    },
+    byBob(ok(CREATE)),
+    rows(2),
+  ],
+  'a colleague continues a relocation that has crashed': [
+    BACKED_UP,
+    loseRegions('a', 'b', 'c'),
+    { ...run(restoreTo('d,e,f'), 'killed'), during: { change: 6, step: { do: 'kill' } }, isSetup: true },
+    byBob(ok(restoreTo('d,e,f'))),
+    byBob(ok(CREATE)),
+    rows(1),
+  ],
+  'an abandoned relocation replaces nothing': [
+    BACKED_UP,
+    setUp(byBob(ok('swarm status'))),
+    loseRegions('a', 'b', 'c'),
+    { ...run(restoreTo('d,e,f'), 'killed'), during: { change: 6, step: { do: 'kill' } }, isSetup: true },
+    byBob(refused('create 1gb extra --region g', 5, 'recovery has replaced this cluster')),
+    ok('backup restore --abandon'),
+    byBob(ok('backup restore --abandon')),
+    byBob(ok('create 1gb extra --region g')),
   ],
   'a relocated cluster names the deploy tokens to replace': [
     setUp({ do: 'issue-token' }, story.assume({ certificates: [TOKEN_CERTIFICATE] })),

@@ -19,6 +19,16 @@ export function writeRestoreMarker({ store, keys }: Destination, restore: Cluste
   return restore === null ? store.remove(MARKER) : store.put(MARKER, signDocument(keys, MARKER, restore));
 }
 
+/** Null if no restore is unfinished. */
+export async function readRestoreMarker({ store, keys }: Destination): Promise<ClusterRestore | null> {
+  try {
+    return readDocument(keys, MARKER, String(await readWhole(store, MARKER, MARKER_BYTES_MAX)), ClusterRestore);
+  } catch (error) {
+    if (isNotFound(error)) return null;
+    throw error;
+  }
+}
+
 /** The marker in the destination that this folder knows. Warns if the destination cannot be read. */
 export async function findRestoreMarker(
   ws: WorkspaceView,
@@ -26,8 +36,8 @@ export async function findRestoreMarker(
   if (!existsSync(ws.cluster().files.backupKey)) return null;
   try {
     const destination = await openDestination(ws, cachedDestination(ws));
-    const text = String(await readWhole(destination.store, MARKER, MARKER_BYTES_MAX));
-    return { destination, restore: readDocument(destination.keys, MARKER, text, ClusterRestore) };
+    const restore = await readRestoreMarker(destination);
+    return restore && { destination, restore };
   } catch (error) {
     if (!isNotFound(error))
       ws.tell('old_backup', `Failed to check for an unfinished restore: ${failureIn(error).message}`);

@@ -45,15 +45,3 @@ export function isStillValid(probe: Probe, machines: Machines, now: number): boo
     isDeepStrictEqual(places(probe.machines), places(machines))
   );
 }
-
-/** Whether a manager answers, or a worker reports one, after a prompt that took `waitedMs`. */
-export async function findsManagerAfter(
-  waitedMs: number,
-  swarm: Pick<Swarm, 'healths'>,
-  machines: Machines,
-): Promise<boolean> {
-  if (waitedMs <= VALID_MS) return false;
-  return (await swarm.healths(Object.keys(machines), ANSWER_MS)).some(
-    ({ health }) => (health?.raft ?? health?.session) != null,
-  );
-}

@@ -1,13 +1,17 @@
 /**
  * Keeps the controller of a replaced cluster from changing what its successor owns. Both have the same credentials and
- * tags. The backup destination is the only place where they meet, so its owner decides.
+ * cluster ID. Every change to a cloud checks the generations of its machines (workspace/generation/). A successor in
+ * another cloud, or on existing machines, only shows in the backup destination, so the controller also asks who owns that.
  */
 import { within } from '../../concurrency/clock.ts';
 import { BeltError } from '../../errors.ts';
+import type { AbandonedGeneration } from '../../planning/recovery/restore-generation.ts';
 import { readOwner } from '../../swarm/backups/ownership.ts';
 import { readBackupState } from '../../swarm/backups/record.ts';
+import { listedSuccessors, requireNewestGeneration } from '../../workspace/generation/require-newest.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { continueAfter, findAbandoned, readAbandoned } from '../backup-store/abandoned-restores.ts';
 import { STORE_SECRET } from '../backup-store/backup-facts.ts';
 import { openWriter, type WriterTarget } from '../backup-store/destination.ts';
 import { controllerSecret } from '../controller/controller-secret.ts';
@@ -49,15 +53,28 @@ async function check(ws: Workspace, target: WriterTarget, before: Ownership | un
   }
 }
 
+/** Throws `refused` if the machines of a newer generation still exist, unless their restore was abandoned. */
+async function checkSuccessors(ws: Workspace, target: WriterTarget | null): Promise<void> {
+  const bounded = ws.with({}, { signal: within(QUERY_MS, ws.signal) });
+  const read = async (): Promise<AbandonedGeneration[]> =>
+    target === null ? findAbandoned(bounded) : readAbandoned((await openWriter(bounded, target)).store);
+  const abandoned = await read().catch(() => []);
+  ws.signal.throwIfAborted();
+
+  await continueAfter(ws, abandoned);
+  await requireNewestGeneration(ws, { signal: ws.signal });
+}
+
 /**
- * Throws `refused` if another cluster owns the scheduled destination. With `waits`, throws `locked` for a while if that
+ * Throws `refused` if a recovery has replaced this cluster, or owns its scheduled destination. With `waits`, throws `locked` for a while if that
  * is unknown. A process that ends at its first error must not wait, or it would never heal while the store is down.
  */
 export async function requireCurrentCluster(ws: Workspace, { waits }: { readonly waits: boolean }): Promise<void> {
   const secret = controllerSecret(ws, STORE_SECRET);
-  if (secret === null) return;
+  const target = secret === null ? null : (JSON.parse(secret) as WriterTarget);
+  if (listedSuccessors(ws).length > 0) await checkSuccessors(ws, target);
+  if (target === null) return;
 
-  const target = JSON.parse(secret) as WriterTarget;
   const before = known.get(ws.ports.env);
   const isFresh = before !== undefined && Math.abs(ws.ports.now() - before.checkedAt) < VALID_MS;
   const { refusal, returnedAt, checkedAt } = isFresh ? before : await check(ws, target, before);

@@ -49,6 +49,8 @@ const StoredGroups = v.object({
   former: v.optional(Groups, {}),
   /** Machines with a duplicate name, and when each was first seen. */
   surplus: v.optional(times, {}),
+  /** The machines have aliases in their cloud, so belt 0.7 would take them for gone (provision/cloud-names.ts). */
+  hasAliases: v.optional(v.boolean()),
 });
 
 export interface StoredGroups {
@@ -60,6 +62,7 @@ export interface StoredGroups {
   readonly earlier: Readonly<Record<string, GroupEntry>>;
   readonly former: Readonly<Record<string, GroupEntry>>;
   readonly surplus: Readonly<Record<string, number>>;
+  readonly hasAliases?: boolean | undefined;
 }
 
 const EMPTY: StoredGroups = {
@@ -73,7 +76,7 @@ const EMPTY: StoredGroups = {
   surplus: {},
 };
 const record = new ClusterRecord<StoredGroups>('groups', StoredGroups, {
-  version: 3,
+  version: 4,
   empty: EMPTY,
   tooLarge: () =>
     new BeltError('config', 'The groups are too large to store in the cluster', {
@@ -151,7 +154,9 @@ export class GroupState {
 }
 
 /** A newer format is only written when it is required, so that earlier releases can still manage other clusters. */
-function formatOf({ groups, earlier, former, limits }: StoredGroups): { readonly version?: number } {
+function formatOf({ groups, earlier, former, limits, hasAliases }: StoredGroups): { readonly version?: number } {
+  if (hasAliases === true) return { version: 4 };
+
   const entries = [groups, earlier, former].flatMap((all) => Object.values(all));
   const version = Math.max(requiredFormat(entries), typeof limits.price === 'object' ? 2 : 1);
   return version === 1 ? {} : { version };

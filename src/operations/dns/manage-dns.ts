@@ -14,7 +14,7 @@ import { propose, stepOn, endDryRun } from '../../workspace/propose.ts';
 import { readControllerSetup, ensureController } from '../controller/ensure-controller.ts';
 import { knownDnsEntry } from './withdrawal.ts';
 import { publishFacts, noteFacts } from '../../workspace/facts/publish.ts';
-import { openZone } from './open-zone.ts';
+import { openClusterZone } from './open-zone.ts';
 import { parseHostPattern } from '../../planning/domains/label.ts';
 import { parseSection } from '../../config/sections.ts';
 import { pick } from '../../planning/stacks/compose.ts';
@@ -45,7 +45,7 @@ export async function findDnsAccess(ws: Workspace, entry: DnsEntry, folder: stri
 /** Throws `protected` unless a script is approved. */
 export async function openApprovedZone(ws: Workspace, entry: DnsEntry, access: DnsAccess): Promise<DnsZone> {
   await requireApproval(ws, dnsScriptClaims(ws, entry, access.script));
-  return openZone(entry, access, ws.signal);
+  return openClusterZone(ws, entry, access);
 }
 
 export interface DnsReport {

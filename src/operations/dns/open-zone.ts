@@ -6,6 +6,8 @@ import type { ZonePlan } from '../../planning/domains/dns-records.ts';
 import { digitalOceanZone, cloudflareZone } from './providers/single-records.ts';
 import { commandZone } from './providers/command.ts';
 import { hetznerZone } from './providers/hetzner.ts';
+import { requireNewestGeneration } from '../../workspace/generation/require-newest.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 
 export async function openZone({ provider, zone }: DnsEntry, access: DnsAccess, signal: AbortSignal): Promise<DnsZone> {
@@ -18,6 +20,24 @@ export async function openZone({ provider, zone }: DnsEntry, access: DnsAccess, 
     command: commandZone,
   };
   return providers[provider](options);
+}
+
+/** Opens a zone that rejects changes once a recovery has replaced this cluster. */
+export async function openClusterZone(ws: WorkspaceView, entry: DnsEntry, access: DnsAccess): Promise<DnsZone> {
+  const { signal } = ws;
+  const zone = await openZone(entry, access, signal);
+  // Several names change at once, and one list serves them all.
+  let checked: Promise<void> | undefined;
+  const check = (): Promise<void> => {
+    checked ??= requireNewestGeneration(ws, { signal });
+    return checked;
+  };
+
+  return {
+    list: () => zone.list(),
+    put: (set) => check().then(() => zone.put(set)),
+    remove: (set) => check().then(() => zone.remove(set)),
+  };
 }
 
 /** A name that fails delays no other. Throws the first failure. */

@@ -2,7 +2,7 @@
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WantedZone } from './wanted-records.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { openZone, applyZonePlan } from './open-zone.ts';
+import { openClusterZone, applyZonePlan } from './open-zone.ts';
 import { dnsFailure } from './providers/zone.ts';
 import { dnsStateRecord, dnsRecord } from '../../swarm/domains/records.ts';
 import { isBeltError, failureIn } from '../../errors.ts';
@@ -18,7 +18,7 @@ async function publish(ws: Workspace, { entry, request }: WantedZone): Promise<s
   const access = storedDnsAccess(ownSetup(ws), entry);
   if (access === null) throw dnsFailure(entry.zone, 'the controller has no credentials for it');
 
-  const zone = await openZone(entry, access, ws.signal);
+  const zone = await openClusterZone(ws, entry, access);
   const plan = planZone(await zone.list(), request);
   await applyZonePlan(zone, plan, ws.signal);
   if (plan.changes.size > 0)

@@ -8,6 +8,8 @@ import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { pollDelayMs, type RoundPolicy, type Wait, type ObservedState } from '../../planning/groups/observed-state.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
+import { establishedGeneration } from '../../workspace/generation/own-generation.ts';
+import { refuseIfSuperseded } from '../../workspace/generation/require-newest.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { folderId } from '../../workspace/with-lease.ts';
 import type { StoredGroups } from '../declaration/group-state.ts';
@@ -89,6 +91,8 @@ export async function reconcileOnce(
   onChange?: () => Promise<void>,
 ): Promise<readonly Wait[] | null> {
   const observation = await observe(declared);
+  // A round drains and removes nodes before it reaches the cloud.
+  refuseIfSuperseded(declared.ws);
   // Later rounds wait for changes, and must see them.
   declared.ws.choice.link?.reads.end();
   const { observed: seen, listed, surplus } = observation;
@@ -102,6 +106,7 @@ export async function reconcileOnce(
     adopted: adopt(ctx, observedState),
     surplus: duplicates.since,
   });
+  if (establishedGeneration(ws).hasAliases) groupState.update({ hasAliases: true });
   if (duplicates.due.length > 0) {
     await onChange?.();
     const steps = stepOn(

@@ -9,18 +9,22 @@ import type { MachineFleet } from '../../planning/machines/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { isSameMachine } from '../../machines/identity.ts';
+import { FIRST_GENERATION, generationOf } from '../../machines/generation.ts';
+import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 
 /** How long a duplicate must be listed before it is destroyed, ms. A listing may show a machine that is gone. */
 const CONFIRM_MS = 30_000;
 
 /**
- * The duplicates to destroy. The machine that runs the node is kept, or else the oldest, so all operators agree. Pure.
+ * The duplicates to destroy. The machine that runs the node is kept, or else the oldest, so all operators agree. A
+ * namesake that is not older than the node may belong to a cluster that was restored from a backup of this one. It only
+ * counts if it is in one of `orders`, or has the node's own generation and that is not the first. Pure.
  */
 export function findDuplicates(
   { machines, doubles }: Pick<MachineFleet, 'machines' | 'doubles'>,
   nodes: readonly NodeRow[],
+  orders: ReadonlySet<string> = new Set(),
 ): Machine[] {
   const names = new Set(doubles.map(({ name }) => name));
   const hosts = new Map(nodes.map(({ name, address }) => [name, hostOf(address)]));
@@ -33,7 +37,19 @@ export function findDuplicates(
   );
   // A node whose address has changed may run on any of the machines.
   const settled = [...byName].filter(([name, all]) => !hosts.has(name) || all.some(isNode));
-  return settled.flatMap(([, all]) => all.toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1)).slice(1));
+  return settled.flatMap(([, all]) => {
+    const [kept, ...others] = all.toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1));
+    if (kept === undefined || !isNode(kept)) return others;
+    return others.filter((one) => isCreatedAfter(kept, one) || isOrderedHere(one, kept, orders));
+  });
+}
+
+function isOrderedHere(machine: Machine, node: Machine, orders: ReadonlySet<string>): boolean {
+  const order = machine.tags['belt.order'];
+  if (order !== undefined && (orders.has(order) || order === node.tags['belt.order'])) return true;
+
+  const { number } = generationOf(machine);
+  return number > FIRST_GENERATION.number && number === generationOf(node).number;
 }
 
 export interface DuplicateCheck {

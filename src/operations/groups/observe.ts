@@ -139,7 +139,8 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   const unpaused = new Set(
     desired.groups.flatMap(({ name, names }) => (Object.hasOwn(history.paused, name) ? [] : names)),
   );
-  const duplicates = findDuplicates(fleet, view?.rows ?? []).filter(
+  const orders = new Set(Object.keys(ws.cluster().state.orders));
+  const duplicates = findDuplicates(fleet, view?.rows ?? [], orders).filter(
     (one) => unpaused.has(one.name) && !isProtected(one),
   );
   return {

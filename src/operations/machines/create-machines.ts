@@ -13,6 +13,9 @@ import { record } from '../../state/machine-records.ts';
 import { type CreatePlan, planCreate } from '../../provision/create-plan.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
 import { nameOfDown } from '../../planning/machines/fleet.ts';
+import { generationTags } from '../../machines/generation.ts';
+import { ownGeneration } from '../../workspace/generation/own-generation.ts';
+import { refuseIfSuperseded } from '../../workspace/generation/require-newest.ts';
 import { compressNames } from '../../range/compress.ts';
 import { planNetworkForCreate, warnAboutNetwork } from '../../workspace/network/planned-network.ts';
 import { reportOptionEffects, requireFactConsent } from '../../workspace/consent.ts';
@@ -174,14 +177,21 @@ async function depsOf(
         'driver_silent',
         `${nameOfDown(down)} is unreachable, so belt uses the last known list of its machines: ${down.error.message}`,
       ),
+    onListed: () => refuseIfSuperseded(ws),
     newId,
     now: ws.ports.now,
     signal: ws.signal,
   };
 }
 
+/** The order carries the generation, so that a resumed one requests the same machines again. */
+function inOwnGeneration(ws: WorkspaceView, ask: ResolvedRequest['ask']): ResolvedRequest['ask'] {
+  const tags = generationTags(ownGeneration(ws));
+  return Object.keys(tags).length === 0 ? ask : { ...ask, tags: { ...ask.tags, ...tags } };
+}
+
 function buildPlan(ws: WorkspaceView, { ask }: ResolvedRequest, deps: CreateDeps): Promise<CreatePlan> {
-  return ws.during('look', 'listing existing machines', null, () => prepareCreate(ask, deps));
+  return ws.during('look', 'listing existing machines', null, () => prepareCreate(inOwnGeneration(ws, ask), deps));
 }
 
 function reportExisting(ws: WorkspaceView, plan: CreatePlan, request: ResolvedRequest['ask']): void {

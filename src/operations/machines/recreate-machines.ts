@@ -2,6 +2,7 @@
 import { BeltError, type Outcome } from '../../errors.ts';
 import { topInForce } from '../../config/settings.ts';
 import type { Machine } from '../../machines/machine.ts';
+import { eraseState } from '../../planning/steps/grants.ts';
 import type { Action, Actions } from '../../planning/steps/step.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
 import { resolveSize } from '../../provision/sizes.ts';
@@ -186,6 +187,8 @@ export function startRecovery(
           hint: failure.hint,
         });
       for (const machine of created) machines.set(machine.name, machine);
+      // The prompt has named these machines, which had no IDs yet.
+      ws.grants.add(created.map(eraseState), 'confirmed');
       ordered.push(...created);
     }
     access.swarm.meet(ordered);

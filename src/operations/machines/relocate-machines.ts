@@ -214,26 +214,33 @@ async function requireNetwork(
   });
 }
 
+/** The unrecorded machines that have the name of a lost one, and are newer. */
+export function successorsOf({ lost }: RegionMove, { strangers }: MachineFleet): Machine[] {
+  return strangers.filter((one) => lost.some((former) => former.name === one.name && isCreatedAfter(one, former)));
+}
+
+export function alreadyRecreated(successors: readonly Machine[]): BeltError {
+  const names = successors.map(({ name }) => name);
+  const places = [...new Set(successors.map(({ datacenter }) => datacenter))].join(', ');
+  return new BeltError('refused', `Another operator has already recreated ${compressNames(names)} in ${places}`, {
+    hint: {
+      commands: [cmd`belt doctor --adopt ${names}`],
+      text: 'Update this folder, and then run belt swarm status.',
+    },
+  });
+}
+
 /** Compares the plan with the clouds' lists. Throws `refused`, or the error of a target that is unavailable. */
-export function checkTargets({ moves, lost }: RegionMove, { machines, strangers, down }: MachineFleet): void {
+export function checkTargets(relocation: RegionMove, fleet: MachineFleet): void {
+  const { moves } = relocation;
+  const { machines, down } = fleet;
   const isResultOf = (machine: Machine, { name, to }: MachineMove): boolean =>
     machine.name === name && isWithinPlace(machine.datacenter, to);
 
   // A folder keeps a machine's record while its region is down, so belt never asks the successor whether a swarm runs
   // there. A successor at the planned place belongs to the same relocation, which another computer may resume.
-  const successors = strangers
-    .filter((one) => lost.some((former) => former.name === one.name && isCreatedAfter(one, former)))
-    .filter((one) => !moves.some((move) => isResultOf(one, move)));
-  if (successors.length > 0) {
-    const names = successors.map(({ name }) => name);
-    const places = [...new Set(successors.map(({ datacenter }) => datacenter))].join(', ');
-    throw new BeltError('refused', `Another operator has already recreated ${compressNames(names)} in ${places}`, {
-      hint: {
-        commands: [cmd`belt doctor --adopt ${names}`],
-        text: 'Update this folder, and then run belt swarm status.',
-      },
-    });
-  }
+  const successors = successorsOf(relocation, fleet).filter((one) => !moves.some((move) => isResultOf(one, move)));
+  if (successors.length > 0) throw alreadyRecreated(successors);
 
   // A driver may validate a region without calling its API, so only the list shows that a target is down too.
   const pending = moves.filter((move) => !machines.some((one) => isResultOf(one, move)));

@@ -42,6 +42,7 @@ export interface ObservedRestore {
   readonly disks: ObservedDisks;
   /** Whether this folder has an unfinished restore. */
   readonly isRerun: boolean;
+  readonly foreign?: readonly string[];
   readonly hasClusterFile: boolean;
 }
 
@@ -64,6 +65,8 @@ export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachineP
   /** The reachable workers that keep their identity, and those that joined after the backup and have to join again. */
   readonly rejoining: readonly string[];
   readonly strangers: readonly string[];
+  /** The future managers that another cluster has taken over. */
+  readonly foreign: readonly string[];
   /** The servers of `--onto`. */
   readonly servers: readonly string[];
   readonly copies: readonly PlannedCopy[];
@@ -93,6 +96,8 @@ export function planRestore<B extends SavedSwarm & { readonly data?: readonly Da
     ...machines,
     rejoining: machines.workers.filter(isKnown).map(({ name }) => name),
     strangers: machines.workers.filter((one) => !isKnown(one)).map(({ name }) => name),
+    // The prompt of `--onto` precedes this observation, so it cannot have named them.
+    foreign: isOnto ? [] : (observed.foreign ?? []),
     servers: isOnto ? backup.agents.nodes.map(({ name }) => name) : [],
     copies: planCopies(withSwitchedCopies(withDiskCopies(copies, disks), backup.data ?? [], witnesses), machines, {
       disks,

@@ -1,4 +1,6 @@
 /** The steps of a rebuild. Pure. */
+import type { Machine } from '../../machines/machine.ts';
+import { eraseState, type IrreversibleAct } from '../steps/grants.ts';
 import type { Step } from '../steps/step.ts';
 import type { RebuildPlan } from './rebuild-plan.ts';
 import { type Seen, namesOf, OPEN, begin } from '../swarm/steps.ts';
@@ -52,4 +54,11 @@ export function rebuildSteps(plan: RebuildPlan, { successors, recreated, moving 
     .add('open', [...newManagers, ...joining], OPEN)
     .add('join', newManagers, instead, { as: 'manager', gains: newManagers })
     .add('join', joining, 'replaces a lost worker', { as: 'worker' }).steps;
+}
+
+/** A rebuild replaces the state of every other manager with the survivor's, now or when that manager returns. */
+export function rebuildActs({ reform, survivor }: RebuildPlan, machines: readonly Machine[]): IrreversibleAct[] {
+  if (!reform) return [];
+  const others = new Set(survivor.raft.members.map(({ name }) => name).filter((name) => name !== survivor.machine));
+  return machines.filter(({ name }) => others.has(name)).map(eraseState);
 }

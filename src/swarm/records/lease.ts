@@ -9,7 +9,7 @@ import * as v from 'valibot';
 
 import { type Pace, realPace } from '../../concurrency/clock.ts';
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { isStale, processStartTime } from '../../state/lock.ts';
+import { type Holder, isStale, processStartTime } from '../../state/lock.ts';
 import { ClusterRecord, type RecordClient } from './cluster-record.ts';
 import { pausePoll } from '../../concurrency/poll.ts';
 
@@ -208,7 +208,7 @@ export async function isLeaseHeld(swarm: RecordClient): Promise<boolean> {
 const requestId = (): string => randomBytes(16).toString('hex');
 
 /** Identifies this boot and PID namespace. Empty if the system does not provide them. */
-function thisComputer(): string {
+export function thisComputer(): string {
   try {
     return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/pid')}`;
   } catch {
@@ -217,8 +217,10 @@ function thisComputer(): string {
 }
 
 /** Whether the holder is known to be dead, which can only be checked on the same computer. */
-function isGone(held: LeaseRecord): boolean {
-  return held.computer !== '' && isStale({ ...held, hostname: held.computer }, thisComputer(), processStartTime);
+export function isGone(held: Omit<Holder, 'command'> & Pick<LeaseRecord, 'computer'>): boolean {
+  return (
+    held.computer !== '' && isStale({ ...held, command: '', hostname: held.computer }, thisComputer(), processStartTime)
+  );
 }
 
 function ownLeaseRecord({ who, folder, command, now }: LeaseOptions): LeaseRecord {

@@ -18,6 +18,7 @@ import { updateLostManagers, readLostManagers, recordedManagers, stillLost } fro
 import type { Report } from '../../machines/progress.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
+import { rebuildActs } from '../../planning/recovery/steps.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { restoreGossip } from './restore-gossip.ts';
 import { recoverExpiredSwarm } from './swarm-folder.ts';
@@ -88,6 +89,7 @@ export class RebuildWork {
     const address = machine === undefined ? swarm.endpoint(survivor).address : agentAddress(machine);
     return {
       rebuild: async () => {
+        access.grants.require(rebuildActs(this.#plan, [...machines.values()]));
         const survivors = this.#plan.survivors.map((one) => one.machine);
         if (!this.#plan.isDockerOnly) await startStoppedEngines(access, survivors, report);
         if (machine !== undefined) await reviveEngine(access, machine, this.#plan.survivors);

@@ -7,12 +7,13 @@ import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { ownAddress } from '../../planning/network/reach.ts';
 import { relocateNetwork } from '../../planning/recovery/relocate.ts';
+import { eraseState } from '../../planning/steps/grants.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { agentAddress } from '../client/agent-address.ts';
 import type { Report } from '../../machines/progress.ts';
-import { bootstrapAll, unbootstrapped, unprepared } from '../client/operations.ts';
+import { bootstrapAll, throwBootstrapFailures, unbootstrapped, unprepared } from '../client/operations.ts';
 import { handOverAuthority } from '../client/install-authority.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { FullBackup } from './backup-archive.ts';
@@ -99,6 +100,7 @@ export class RestoreWork {
     const { swarm } = access;
     const backup = this.#backupOn(target);
     const { agents } = backup;
+    access.grants.require([eraseState(target)]);
     // A follower refuses to resume a restore, and the leader may have changed since an earlier run.
     if ((this.#plan.leader ?? target.name) !== target.name) await swarm.cluster('nodes.lead', { node: target.name });
     const engines = await seat(access, target, backup, { remade: this.#remade, doubtful: this.doubtful }, report);
@@ -183,6 +185,21 @@ async function prepare(
     if (!outcome.ok && outcome.name === target.name) throw outcome.error;
 }
 
+/** The machines that have another cluster's identity. Asks over SSH, where the pinned host key proves who answers. */
+export async function findTakenOver(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
+  if (machines.length === 0) return [];
+  const outcomes = await bootstrapAll(access, machines, { anew: true, dryRun: true }, () => undefined);
+  return outcomes.flatMap((one) => (one.ok && one.value.foreign?.isOtherCluster ? one.name : []));
+}
+
+/** Gives future managers that have another cluster's identity a new one. That erases their Swarm state. */
+export async function takeBack({ access, machines, report }: StepSight, names: readonly string[]): Promise<void> {
+  const foreign = names.flatMap((name) => machines.get(name) ?? []);
+  access.grants.require(foreign.map(eraseState));
+  throwBootstrapFailures(await bootstrapAll(access, foreign, { anew: true }, report));
+  access.swarm.forgetSurvey();
+}
+
 /** Docker's half first: what its workers run ends where they miss their managers for long. */
 async function seat(
   { connections, signal }: SwarmAccess,
@@ -229,7 +246,8 @@ async function joinAnew(
   strangers: readonly string[],
   address: string,
 ): Promise<Outcome<string>[]> {
-  const { swarm, signal, limit } = access;
+  const { swarm, signal, limit, grants } = access;
+  grants.require(strangers.flatMap((name) => machines.get(name) ?? []).map(eraseState));
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const left = await runAll(
     names,

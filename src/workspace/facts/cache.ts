@@ -5,9 +5,10 @@ import * as v from 'valibot';
 import { BeltError, cmd } from '../../errors.ts';
 import { isUnwritable, replaceFileSync } from '../../files/atomic-file.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
+import { StoredGeneration } from '../../schemas/restores.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { StoredFacts } from '../../swarm-agent/protocol/facts.ts';
-import { factsFile, type FactsPlace, noticeFacts, unwrittenCaches } from './place.ts';
+import { factsFile, type FactsPlace, GENERATION_FACT, noticeFacts, unwrittenCaches } from './place.ts';
 
 const Base = v.record(
   v.string(),
@@ -15,7 +16,7 @@ const Base = v.record(
 );
 
 const FactsCache = v.object({
-  version: v.literal(1),
+  version: v.picklist([1, 2]),
   facts: StoredFacts,
   /** The name in this folder's certificate. */
   operator: v.string(),
@@ -38,7 +39,7 @@ let lastParsed: { readonly text: string; readonly cache: FactsCache } | undefine
 function parse(text: string, file: string): FactsCache {
   if (lastParsed?.text === text) return lastParsed.cache;
 
-  refuseNewerJson(text, 1, file);
+  refuseNewerJson(text, 2, file);
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), FactsCache), text);
   if (parsed.success) {
     lastParsed = { text, cache: parsed.output };
@@ -61,12 +62,19 @@ export function readFactsCache(ws: FactsPlace): FactsCache {
   return cache;
 }
 
+/** belt 0.7 would take machines with aliases for unknown ones, so it must not open the folder of such a cluster. */
+function requiredVersion({ facts }: FactsCache): FactsCache['version'] {
+  const generation = facts[GENERATION_FACT]?.value;
+  return v.is(StoredGeneration, generation) && generation.hasAliases ? 2 : 1;
+}
+
 /** Writes the cache if it has changed. In a dry run or a read-only folder, only this process sees the change. */
 export function updateFactsCache(ws: FactsPlace, change: (cache: FactsCache) => Partial<FactsCache>): void {
   if (!clusterExists(ws.home, ws.clusterName)) return;
   const file = factsFile(ws);
   const before = readFactsCache(ws);
-  const cache = v.parse(FactsCache, { ...before, ...change(before) });
+  const changed = { ...before, ...change(before) };
+  const cache = v.parse(FactsCache, { ...changed, version: requiredVersion(changed) });
   const text = `${JSON.stringify(cache)}\n`;
   const replaces = textIn(file);
 

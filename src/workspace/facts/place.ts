@@ -13,6 +13,9 @@ export interface FactsPlace {
   readonly choice: { readonly dryRun?: boolean | undefined; readonly revert?: boolean | undefined };
 }
 
+/** The fact that holds the cluster's generation (machines/generation.ts). */
+export const GENERATION_FACT = 'generation';
+
 export const factsFile = ({ home, clusterName }: FactsPlace): string =>
   path.join(clusterFiles(home, clusterName).folder, 'facts.json');
 

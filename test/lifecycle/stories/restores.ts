@@ -238,7 +238,7 @@ export const RESTORE_STORIES = {
     start('db'),
     setUp(CREATE, WRITE, 'volume backup --to @bucket'),
     lose({ keepsFolder: true }),
-    { ...run('backup restore latest --create', 'killed'), during: { change: 6, step: { do: 'kill' } }, isSetup: true },
+    { ...run('backup restore latest --create', 'killed'), during: { change: 7, step: { do: 'kill' } }, isSetup: true },
     { belt: 'backup ls', prints: ['Run: belt backup restore latest --create'] },
     ok('backup restore latest --create', 'shop_data on node1: restored'),
     HEALTHY,

@@ -96,7 +96,7 @@ export const SWITCH_STORIES = {
   'after an abandoned restore, the advice keeps the surviving copy': [
     FAILED_OVER,
     lose({ survivors: ['node1', 'node2'] }),
-    setUp(killedAt(25, RECOVER), wait(130), 'backup restore --abandon'),
+    setUp(killedAt(29, RECOVER), wait(130), 'backup restore --abandon'),
     ok('swarm status', 'Run: belt swarm label node2 belt.volume.shop_data=true'),
     ok('swarm label node2 belt.volume.shop_data=true'),
     ok('swarm status', '!has not finished'),
@@ -104,7 +104,7 @@ export const SWITCH_STORIES = {
   ],
   'after an abandoned restore, the folder knows the destination': [
     start('db'),
-    setUp(CREATE, lose(), killedAt(16, RECOVER), wait(130), 'backup restore --abandon', 'apply'),
+    setUp(CREATE, lose(), killedAt(19, RECOVER), wait(130), 'backup restore --abandon', 'apply'),
     ok('backup restore --volume shop_data'),
     rows(1),
   ],

@@ -47,6 +47,7 @@ function withPlaceholders(text) {
     .replaceAll(/age1\w+|belt1_[\w-]+|AAAAC3[^'\n]+/g, '<key>')
     .replaceAll(/\b\d+(?:[smh]| days) (ago|old)\b/g, '<age> $1')
     .replaceAll(/\b\d+(\.\d+)?kB\b|(?<=[bB]ytes"?[:=] ?)[1-9]\d{2,}/g, '<size>')
+    .replaceAll(/(?<=restoring this cluster from )\S+/g, '<host>')
     .replaceAll(/(?<=instead of )\d{4,}/g, '<size>')
     .replaceAll(/(?<=\S) {2,}/g, '  ')
     .replaceAll(/ +$/gm, '');

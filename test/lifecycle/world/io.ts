@@ -251,8 +251,10 @@ export class ProcessIo {
     return socket;
   }
 
-  bootstrap({ machines, cluster, signal, connect, only, restartEngine }) {
+  bootstrap({ machines, cluster, signal, connect, only, restartEngine, dryRun }) {
     const install = (machine, { name, datacenter }) => {
+      if (dryRun)
+        return { planned: [], found: null, notes: [], agentKey: null, certificateExpires: null, signed: null };
       if (machine.engineFault === 'stopped') delete machine.engineFault;
       if (this.world.state.stoppedAgent === name) this.world.state.stoppedAgent = null;
       if (machine.isServer) Object.assign(machine, { name, listed: { ...machine.listed, name, datacenter } });
@@ -270,7 +272,7 @@ export class ProcessIo {
     };
     const run = async (machine) => {
       await connect(machine, signal);
-      const options = { signal, changes: true, isSsh: true, ms: LATENCY_MS.bootstrap };
+      const options = { signal, changes: !dryRun, isSsh: true, ms: LATENCY_MS.bootstrap };
       return this.#on({ machine: machine.name, address: machine.privateIpv4 }, options, (host) =>
         install(host, machine),
       );

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { findsManagerAfter, isStillValid } from '../../../src/operations/backup/probe-machines.ts';
+import { isStillValid } from '../../../src/operations/backup/probe-machines.ts';
 
 const mg0 = { name: 'mg0', id: '1', status: 'active', publicIpv4: '203.0.113.1' };
 const probe = { machines: { mg0 }, answers: [{ health: null }], survey: { reachable: [] }, endedAt: 0 };
@@ -15,15 +15,4 @@ test.each([
   ['a machine was unknown', false, { machines: {} }],
 ])('a probe from before the lease counts if %s: %s', (_, expected, change) => {
   expect(isStillValid({ ...probe, ...change }, { mg0 }, 1_000)).toBe(expected);
-});
-
-test.each([
-  [60_000, { raft: {} }, true],
-  [60_000, { raft: null }, false],
-  [60_000, { raft: null, session: {} }, true],
-  [60_000, null, false],
-  [0, { raft: {} }, false],
-])('after a prompt of %i ms, the answer %j counts as a returned manager: %s', async (waitedMs, health, expected) => {
-  const swarm = { healths: async (names) => names.map((machine) => ({ machine, health })) };
-  expect(await findsManagerAfter(waitedMs, swarm, { mg0: {} })).toBe(expected);
 });

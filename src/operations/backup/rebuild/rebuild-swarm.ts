@@ -18,7 +18,8 @@ import {
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import { RebuildWork, type Rebuilt } from '../../../swarm/recovery/rebuild.ts';
 import { hasLeader, planRebuild, type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
-import { type MovingWorkers, rebuildSteps } from '../../../planning/recovery/steps.ts';
+import type { IrreversibleAct } from '../../../planning/steps/grants.ts';
+import { type MovingWorkers, rebuildActs, rebuildSteps } from '../../../planning/recovery/steps.ts';
 import { isElecting, nameMembers, noSwarm } from '../../../planning/swarm/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { noteFirewalls } from '../../../workspace/deferred-work.ts';
@@ -66,6 +67,8 @@ export interface RebuildRequest {
   readonly allowSplitBrain?: boolean;
   /** The nodes that `create` recreates in other regions. */
   readonly move?: { readonly relocation: RegionMove; readonly workers: MovingWorkers };
+  /** The caller has asked, with the acts of {@link previewRebuild}. Any other act stops the rebuild. */
+  readonly isConfirmed?: boolean;
 }
 
 interface PlannedRebuild {
@@ -75,16 +78,19 @@ interface PlannedRebuild {
   readonly verdict: RecoveryVerdict | null;
 }
 
+interface RebuildPreview extends Pick<PlannedRebuild, 'steps'>, Pick<Replacements, 'order'> {
+  readonly warnings: RecoveryVerdict['warnings'];
+  readonly acts: readonly IrreversibleAct[];
+}
+
 /** Throws `unknown_machine`, `no_swarm`, `refused`, `no_survivor`. */
-export async function previewRebuild(
-  ws: Workspace,
-  request: RebuildRequest,
-): Promise<Pick<PlannedRebuild, 'steps'> & Pick<RecoveryVerdict, 'warnings'> & Pick<Replacements, 'order'>> {
+export async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<RebuildPreview> {
   const replacements = await planReplacements(ws, request);
   return withSwarmAccess(ws, async (access, { store }) => {
     const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
     if (request.move === undefined) reportSurvivors(ws, plan);
-    return { steps, warnings: verdict?.warnings ?? [], order: replacements.order };
+    const acts = rebuildActs(plan, Object.values(store.state.machines));
+    return { steps, warnings: verdict?.warnings ?? [], order: replacements.order, acts };
   });
 }
 
@@ -108,7 +114,16 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
     if (plan.reform || (request.managers.length === 0 && request.move === undefined)) reportSurvivors(ws, plan);
     const question = questionFor(plan, order);
     const askedAt = monotonicMs();
-    if (question !== '') await confirm(ws, `${question}?`, verdict?.warnings ?? []);
+    // The warnings are also reported on their own, because `--yes` prints no prompt.
+    const warnings = question === '' ? [] : (verdict?.warnings ?? []);
+    for (const warning of warnings) ws.tell('recovery_unverified', warning);
+    if (question !== '' && request.isConfirmed !== true) {
+      const message = [`${question}?`, ...warnings].join(' ');
+      await ws.ask(
+        { code: 'rebuild', message, default: false },
+        rebuildActs(plan, Object.values(store.state.machines)),
+      );
+    }
     if (plan.reform && monotonicMs() - askedAt > VALID_MS) {
       // The managers may have returned during the prompt. With `from`, the planner refuses if they have a quorum.
       access.swarm.forgetSurvey();
@@ -146,12 +161,6 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
       return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
     });
   });
-}
-
-/** The warnings are also reported on their own, because `--yes` prints no prompt. */
-function confirm(ws: Workspace, question: string, warnings: readonly string[]): Promise<void> {
-  for (const warning of warnings) ws.tell('recovery_unverified', warning);
-  return ws.ask({ code: 'rebuild', message: [question, ...warnings].join(' '), default: false });
 }
 
 /** The confirmation prompt, or an empty string if nothing can be lost. */

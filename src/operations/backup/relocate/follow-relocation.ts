@@ -19,6 +19,7 @@ import { dnsRecord } from '../../../swarm/domains/records.ts';
 import type { RecordClient } from '../../../swarm/records/cluster-record.ts';
 import { publishFacts, requestKeys } from '../../../workspace/facts/publish.ts';
 import { noteMoves } from '../../../workspace/facts/recoveries.ts';
+import { establishedGeneration } from '../../../workspace/generation/own-generation.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { balancersRecord, readStored } from '../../declaration/balancers-record.ts';
 import { noteAppliedEdit } from '../../declaration/declared-facts.ts';
@@ -193,6 +194,7 @@ export async function followRelocation(ws: Workspace, swarm: Swarm, relocation: 
   );
   const groups = relocateGroups(state.current.groups, driver, relocation);
   state.update({ groups });
+  if (establishedGeneration(ws).hasAliases) state.update({ hasAliases: true });
   if (Object.keys(groups).length > 0) await state.write(swarm);
   await balancersRecord.update(swarm, (stored) => ({
     ...stored,

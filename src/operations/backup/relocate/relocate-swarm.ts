@@ -7,6 +7,7 @@
 import { within } from '../../../concurrency/clock.ts';
 import { asBeltError, BeltError, failureIn } from '../../../errors.ts';
 import { cmd } from '../../../hint.ts';
+import { nextGeneration } from '../../../machines/generation.ts';
 import { isSameMachine } from '../../../machines/identity.ts';
 import { driverIn } from '../../../planning/groups/providers.ts';
 import { lostMachines } from '../../../planning/machines/deferred.ts';
@@ -18,6 +19,10 @@ import { readBackupState, updateBackupState } from '../../../swarm/backups/recor
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import type { Rebuilt } from '../../../swarm/recovery/rebuild.ts';
 import { noteDeferred, readDeferred, shareDeferred } from '../../../workspace/deferred-work.ts';
+import { publishFacts } from '../../../workspace/facts/publish.ts';
+import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
+import { establishedGeneration } from '../../../workspace/generation/own-generation.ts';
+import { requireNewestGeneration } from '../../../workspace/generation/require-newest.ts';
 import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 import { completeListener, type Listener } from '../../../workspace/listener.ts';
 import { syncServicePortsWithLock } from '../../../workspace/network/network-plan.ts';
@@ -68,10 +73,9 @@ export async function rebuildAndRelocate(ws: Workspace, request: RelocatingReque
   const move = await planSwarmMove(ws, request, rules);
   const lacksQuorum = await confirm(ws, request, move);
 
-  const ask: Listener['ask'] = async (question) =>
-    ['rebuild', 'restore'].includes(question.code) || ws.listener.ask(question);
+  const ask: Listener['ask'] = async (question) => question.code === 'restore' || ws.listener.ask(question);
   const confirmed = ws.with({}, { listener: { ...completeListener(ws.listener), ask } });
-  const first = lacksQuorum ? await rebuildSwarm(confirmed, { ...request, create: false }) : null;
+  const first = lacksQuorum ? await rebuildSwarm(confirmed, { ...request, create: false, isConfirmed: true }) : null;
 
   const replace = (leased: Workspace): Promise<Relocated> => replaceNodes(leased, request, move);
   const result = await withLease(confirmed, replace, { waitMs: DEPLOYMENT_WAIT_MS });
@@ -90,7 +94,7 @@ export async function rebuildAndRelocate(ws: Workspace, request: RelocatingReque
 
 /** Ends a dry run, or asks. Returns whether the swarm must be rebuilt first. */
 async function confirm(ws: Workspace, request: RelocatingRequest, move: SwarmMove): Promise<boolean> {
-  const { steps, warnings, order } = await previewRebuild(ws, { ...request, move });
+  const { steps, warnings, order, acts } = await previewRebuild(ws, { ...request, move });
   const [survivor] = steps.find((step) => step.do === 'rebuild')?.on ?? [];
   if (survivor !== undefined && request.requiresQuorum === true)
     throw new BeltError('no_quorum', 'The swarm has lost quorum, so it must be rebuilt first', {
@@ -113,7 +117,7 @@ async function confirm(ws: Workspace, request: RelocatingRequest, move: SwarmMov
     ' ',
   );
   if (steps.length + move.replacements.size + move.relocation.lost.length > 0)
-    await ws.ask({ code: 'rebuild', message, default: false });
+    await ws.ask({ code: 'rebuild', message, default: false }, acts);
   return survivor !== undefined;
 }
 
@@ -134,11 +138,20 @@ async function replaceNodes(ws: Workspace, request: RelocatingRequest, confirmed
   const withManagers = (act: (current: Workspace, swarm: Swarm) => Promise<unknown>): Promise<unknown> =>
     withLeasedSwarm(ws.with({}), act);
 
+  // A rerun finds no machine to declare lost, and keeps the generation of its orders.
+  const isLost = ({ name }: { readonly name: string }): boolean => relocation.lost.some((one) => one.name === name);
+  if (relocation.moves.some((one) => one.role === 'manager' && isLost(one))) await withManagers(startGeneration);
   await declareLost(ws, relocation, (name) => replacements.get(name) ?? null);
   await withManagers(shareDeferred);
   if (relocation.moves.some(({ role }) => role === 'manager')) await withManagers(takeOverBackups);
 
-  const rebuilt = await rebuildSwarm(ws.with({}), { ...request, from: undefined, force: false, move });
+  const rebuilt = await rebuildSwarm(ws.with({}), {
+    ...request,
+    from: undefined,
+    force: false,
+    move,
+    isConfirmed: true,
+  });
   const failed = new Set(rebuilt.replaced.flatMap(({ name, ok }) => (ok ? [] : name)));
   const joined = [...replacements].filter(([name]) => !failed.has(name));
   if (joined.length === 0) return { ...rebuilt, volumes: [], problems };
@@ -187,6 +200,15 @@ async function restoreData(ws: Workspace, nodes: readonly [string, PendingReplac
     }
   }
   return outcomes;
+}
+
+/** After a rebuild, the lost managers may be a majority that returns with its controller. */
+async function startGeneration(ws: Workspace, swarm: Swarm): Promise<void> {
+  if ((await swarm.survey()).epoch === 0) return;
+
+  await requireNewestGeneration(ws, { signal: ws.signal });
+  noteGeneration(ws, nextGeneration(establishedGeneration(ws), ws.ports.now(), { hasAliases: true }));
+  await publishFacts(ws, swarm);
 }
 
 /** The lost managers may be a majority. Their controller must find that the destination has another owner. */

@@ -87,6 +87,8 @@ export class DataProgress {
 
 /** The results of the other phases. */
 export class Findings {
+  /** Set if the former swarm answered after the restore had begun. */
+  hasFormerSwarm = false;
   nodes: Omit<Restored, 'warnings'> | null = null;
   /** The recreated machines that failed to start. */
   unstarted: readonly Outcome<never>[] = [];

@@ -1,6 +1,7 @@
 /** Reads what the plan of a cluster restore depends on: the clouds, the machines and the witnesses. It changes nothing. */
 import { monotonicMs } from '../../../concurrency/clock.ts';
-import { BeltError, cmd, failureIn, isBeltError } from '../../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError, UNVERIFIED_PEER } from '../../../errors.ts';
+import type { Machine } from '../../../machines/machine.ts';
 import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
 import { type ObservedMachines, placeOf, planMachines } from '../../../planning/recovery/restore-machines.ts';
 import type { ObservedRestore } from '../../../planning/recovery/restore-plan.ts';
@@ -8,15 +9,22 @@ import { NO_RESTORES, restoreRefusal, unfinishedRestores } from '../../../planni
 import { readRestoreFile } from '../../../state/restore-file.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { readRestores } from '../../../swarm/records/restores.ts';
-import { needSameRestore } from '../../../swarm/recovery/restore.ts';
+import { findTakenOver, needSameRestore } from '../../../swarm/recovery/restore.ts';
 import { awaitMachinesUp } from '../../../workspace/booting-machines.ts';
 import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 import { requireMachines } from '../../../workspace/machines.ts';
 import { withSwarm, withSwarmAccess } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
+import { readRestoreMarker } from '../../backup-store/restore-marker.ts';
 import { findUpward } from '../../declaration/declared.ts';
 import { describeRecreation, planRecreation, type Recreation } from '../../machines/recreate-machines.ts';
-import { describeRelocation, planRelocation, type RegionMove } from '../../machines/relocate-machines.ts';
+import {
+  alreadyRecreated,
+  describeRelocation,
+  planRelocation,
+  type RegionMove,
+  successorsOf,
+} from '../../machines/relocate-machines.ts';
 import { savedRecords } from '../../resources/copied-records.ts';
 import { askWitnesses } from '../ask-witnesses.ts';
 import { describeAddresses } from '../relocate/follow-relocation.ts';
@@ -29,6 +37,8 @@ import type { RestoreSource } from './source.ts';
 
 export interface Observation extends ObservedRestore {
   readonly recreation: Recreation | null;
+  /** Every machine that the clouds list or the folder has recorded. */
+  readonly listed: readonly Machine[];
   /** The machines to create and their price, as a phrase. Null if there are none. */
   readonly order: string | null;
   /** The plan's sentences about a relocation and about `allow_from`. */
@@ -62,8 +72,10 @@ export async function observeRestore(
   await awaitMachinesUp(ws, named);
   const relocation = await planRestoreMove(ws, source, request);
   const recreation = request.create === false ? null : await planRecreation(ws, saved, request, relocation);
+  if (recreation !== null) await refuseFinishedRelocation(source, recreation);
 
-  const observed = await withSwarmAccess(ws, async ({ swarm }, { store, files }) => {
+  const observed = await withSwarmAccess(ws, async (access, { store, files }) => {
+    const { swarm } = access;
     const { machines: records, cluster } = store.state;
     const managers =
       recreation ?? (await requireMachines(ws, ws.cluster(store), named).catch(adviceOnLost)).map(placeOf);
@@ -82,7 +94,7 @@ export async function observeRestore(
     };
 
     // The plan says whom to ask next, and its refusals spare the wait for the witnesses.
-    const { backup, leader, target, scope } = planMachines(saved, machines);
+    const { backup, leader, target, others, scope } = planMachines(saved, machines);
     // Only a leader can confirm which backup it was restored from.
     if (answers.some(({ health }) => health?.raft != null))
       await needSameRestore(swarm, leader ?? target.name, backup).catch((error) => nameOtherRestore(swarm, error));
@@ -98,7 +110,13 @@ export async function observeRestore(
     // An interrupted restore may have added nodes since the backup.
     const { nodes } = survey.leader === null ? saved.agents : await swarm.cluster('cluster.nodes', {});
     const nodeIds = new Map(nodes.map(({ name, id }) => [name, id]));
-    return { machines, verdict, nodeIds, isRerun: readRestoreFile(files) !== null };
+
+    const unverified = new Set(
+      answers.flatMap(({ machine, wrong }) => (wrong?.reason === UNVERIFIED_PEER ? machine : [])),
+    );
+    const suspects = [target, ...others].flatMap(({ name }) => (unverified.has(name) ? (records[name] ?? []) : []));
+    const foreign = await findTakenOver(access, suspects);
+    return { machines, verdict, nodeIds, foreign, isRerun: readRestoreFile(files) !== null };
   });
 
   const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
@@ -108,10 +126,22 @@ export async function observeRestore(
     const records = savedRecords(full?.setup.records ?? {});
     notes.unshift(...describeRelocation(relocation), ...(await describeAddresses(ws, records, relocation)));
   }
-  return { ...observed, ...surroundings, recreation, order, notes };
+  const known = recreation?.fleet ?? fleet;
+  const listed = known === null ? [] : [...known.machines, ...known.doubles];
+  return { ...observed, ...surroundings, recreation, listed, order, notes };
 }
 
-export async function answeringMachines(ws: Workspace, names: readonly string[]): Promise<string[]> {
+/**
+ * Successors at the planned places are those of an interrupted run, which this one resumes without asking them. If the
+ * destination has no unfinished restore, they are a running cluster.
+ */
+async function refuseFinishedRelocation({ full }: RestoreSource, { relocation, fleet }: Recreation): Promise<void> {
+  const successors = relocation === null ? [] : successorsOf(relocation, fleet);
+  if (full === null || successors.length === 0) return;
+  if ((await readRestoreMarker(full.destination).catch(failureIn)) === null) throw alreadyRecreated(successors);
+}
+
+async function answeringMachines(ws: Workspace, names: readonly string[]): Promise<string[]> {
   if (names.length === 0) return [];
   const answers = await withSwarm(ws, ws.cluster(), (swarm) => swarm.healths(names, ANSWER_MS));
   return answers.flatMap(({ machine, health }) => (health === null ? [] : machine));
@@ -179,6 +209,7 @@ export function forecastOnto(
     verdict: { isVerified: false, isOverridden: false, warnings: doubts },
     isRerun: false,
     recreation: null,
+    listed: [],
     order: null,
     notes: [],
   };

@@ -3,8 +3,8 @@
  * its `after` have ended, or else after all earlier ones. A dry run prints the phases that have a `step`.
  *
  * All checks run before any machine is created. belt looks for the old managers while it requests the lease and lists
- * the clouds' machines. It looks again if a manager answered, a machine has changed, or the result is over 5 s old, and
- * after a prompt that took as long.
+ * the clouds' machines. It looks again if a manager answered, a machine has changed, or the result is over 5 s old. After
+ * a prompt it repeats every check.
  *
  * Before Docker's state is restored, belt reads the stamps on the surviving nodes, and renames a replaced copy on which
  * Docker would start a task. The script that restores that state also stops the services of every copy that is in doubt.
@@ -94,6 +94,13 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
   return [
     machinePhase({ id: 'create', title: 'recreate lost machines', step: { do: 'create', on: plan.recreated } }),
     machinePhase({ id: 'open', title: OPEN, step: { do: 'open', on: coming } }),
+    {
+      id: 'take back',
+      title: "erase another cluster's identity and Swarm state",
+      isNeeded: plan.foreign.length > 0,
+      step: { do: 'bootstrap', on: plan.foreign },
+      run: swarm.takeBackManagers,
+    },
     machinePhase({ id: 'bootstrap', title: LACK, step: { do: 'bootstrap', on: coming } }),
     {
       id: 'still lost',

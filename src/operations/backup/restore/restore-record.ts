@@ -7,7 +7,14 @@ import { describeData } from '../../../planning/volumes/copies.ts';
 import { updateRestores, readRestores, endDataRestores } from '../../../swarm/records/restores.ts';
 import { propose, stepOn, endDryRun } from '../../../workspace/propose.ts';
 import { isBeltError, failureIn } from '../../../errors.ts';
-import { writeRestoreMarker, findRestoreMarker } from '../../backup-store/restore-marker.ts';
+import { writeRestoreMarker, findRestoreMarker, readRestoreMarker } from '../../backup-store/restore-marker.ts';
+import { continueAfter, findAbandoned, voidInDestination } from '../../backup-store/abandoned-restores.ts';
+import { RestoreLease } from '../../backup-store/restore-lease.ts';
+import type { ClusterRestore } from '../../../schemas/restores.ts';
+import type { Destination } from '../../../swarm/backups/catalog.ts';
+import { confirmFacts } from '../../../workspace/facts/confirm.ts';
+import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
+import type { Restore } from './context.ts';
 import { writeRestoreFile, readRestoreFile } from '../../../state/restore-file.ts';
 import { requireCluster } from '../../../workspace/require-cluster.ts';
 import { withLeasedSwarm, withLease } from '../../../workspace/with-lease.ts';
@@ -68,20 +75,71 @@ async function abandonCluster(ws: Workspace): Promise<boolean> {
   const stored = await withSwarm(ws, cluster, readRestores).catch(failureIn);
   const isStored = !isBeltError(stored) && stored.cluster?.hasEnded === false;
   const marker = await findRestoreMarker(ws);
-  if (!isStored && marker === null && readRestoreFile(cluster.files) === null) {
+  const own = readRestoreFile(cluster.files);
+  if (!isStored && marker === null && own === null) {
+    if (await continueAfterEarlier(ws)) return true;
     if (isBeltError(stored, 'no_quorum')) throw stored;
     const [other] = isBeltError(stored) ? [] : unfinishedRestores(stored);
     if (other !== undefined) throw restoreRefusal(other, 'Specify the volume with --volume.');
     return false;
   }
 
+  await using lease = new RestoreLease(ws, marker?.destination ?? null);
+  await lease.requireFree();
   await confirmEnd(
     ws,
     cluster.name,
     `End the restore of cluster ${cluster.name}? Whatever is not back yet stays missing, and the next backup becomes the latest.`,
   );
+  await lease.acquire();
+
+  // The restore may have continued during the prompt.
+  const marked = marker && (await readRestoreMarker(marker.destination));
+  const records = [own, marked].flatMap((one) => one ?? []);
+  if (isStored || records.some(({ generation }) => generation?.isCommitted)) await keepGeneration(ws, own);
+  else for (const record of records) await voidRestore(ws, record, marker?.destination ?? null);
+
   if (marker !== null) await writeRestoreMarker(marker.destination, null);
   if (isStored) await withSwarm(ws, cluster, (swarm) => endClusterRestore(ws, swarm));
   writeRestoreFile(cluster.files, null);
   return true;
+}
+
+/** The restored managers may be running, and may not have their generation yet. */
+async function keepGeneration(ws: Workspace, own: ClusterRestore | null): Promise<void> {
+  if (own?.generation?.isCommitted !== true) return;
+  noteGeneration(ws, own.generation);
+  await confirmFacts(ws);
+}
+
+/** Lets the former cluster continue, because the restore has not started a swarm. */
+async function voidRestore(ws: Workspace, record: ClusterRestore, destination: Destination | null): Promise<void> {
+  if (record.generation === undefined) return;
+  if (destination !== null) await voidInDestination(destination.store, record);
+  await continueAfter(ws, [record.generation]);
+}
+
+/** Another folder may have abandoned a restore while this cluster was unreachable. */
+async function continueAfterEarlier(ws: Workspace): Promise<boolean> {
+  if (ws.choice.dryRun === true) return false;
+  const abandoned = await findAbandoned(ws).catch(failureIn);
+  return !isBeltError(abandoned) && continueAfter(ws, abandoned);
+}
+
+/** Ends the record of a restore that finds the former swarm running before it has started its own. Throws `error`. */
+export async function endIfRefused({ ws, source, findings }: Restore, error: unknown): Promise<never> {
+  const { files } = ws.cluster();
+  const own = readRestoreFile(files);
+  if (!findings.hasFormerSwarm || own?.generation?.isCommitted !== false) throw error;
+
+  const destination = source.full?.destination ?? null;
+  const end = async (): Promise<void> => {
+    await voidRestore(ws, own, destination);
+    if (destination !== null) await writeRestoreMarker(destination, null);
+    writeRestoreFile(files, null);
+  };
+  const failure = await end().catch(failureIn);
+  if (failure !== undefined)
+    ws.tell('left_behind', `Failed to end the refused restore: ${failure.message}. Run belt backup restore --abandon.`);
+  throw error;
 }

@@ -1,51 +1,47 @@
 /** Restores a cluster that has lost all its managers: observe, plan, ask, and run the stages of phases.ts. */
-import { monotonicMs } from '../../../concurrency/clock.ts';
-import { BeltError } from '../../../errors.ts';
+import { assert, BeltError } from '../../../errors.ts';
 import type { Report } from '../../../machines/progress.ts';
 import { parseRelocations } from '../../../planning/recovery/relocate-regions.ts';
 import { planRestore } from '../../../planning/recovery/restore-plan.ts';
 import type { Actions } from '../../../planning/steps/step.ts';
-import { listSome } from '../../../planning/volumes/messages.ts';
-import { compressNames } from '../../../range/compress.ts';
 import { RestoreWork } from '../../../swarm/recovery/restore.ts';
 import { learnDeferred } from '../../../workspace/deferred-work.ts';
 import { cacheFacts } from '../../../workspace/facts/learn.ts';
+import { withoutGeneration } from '../../../workspace/generation/own-generation.ts';
 import { propose } from '../../../workspace/propose.ts';
 import { type Phase, runPlan, stepsOf } from '../../../workspace/run-plan.ts';
-import { withSwarm, withSwarmAccess } from '../../../workspace/swarm-session.ts';
+import { withSwarmAccess } from '../../../workspace/swarm-session.ts';
 import { withLease } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { ChosenBackup } from '../../backup-store/list-backups.ts';
+import { RestoreLease } from '../../backup-store/restore-lease.ts';
 import { openRecoveryPaths, startRecovery } from '../../machines/recreate-machines.ts';
 import { endWithPreview, type Preview } from '../../preview.ts';
 import { savedRecords } from '../../resources/copied-records.ts';
 import { volumeAccess, withVolumeAccess } from '../../volumes/volume-access.ts';
-import { describeBackupAge } from '../relocate/lost-data.ts';
 import { recreateFolder, withScratchFolder } from './cluster-from-backup.ts';
+import { confirmRestore, reportMove } from './confirm-restore.ts';
 import { DataProgress, Findings, type Restore, type SwarmStage } from './context.ts';
 import { EarlyTransfers } from './early-transfers.ts';
-import {
-  answeringMachines,
-  forecastOnto,
-  type Observation,
-  observeRestore,
-  observeSurroundings,
-  type Surroundings,
-} from './observe.ts';
+import { forecastOnto, type Observation, observeRestore, observeSurroundings, type Surroundings } from './observe.ts';
 import { addOperatorAccess } from './operator-access.ts';
 import { restoreStages } from './phases.ts';
+import { currentRecord } from './phases/generation.ts';
 import { planOnto } from './plan-onto.ts';
-import { findsManagerAfter, probeEarly, VALID_MS } from '../probe-machines.ts';
+import { probeEarly } from '../probe-machines.ts';
 import type { RestoreRequest } from './request.ts';
-import { readRestoreInputs } from './restore-inputs.ts';
+import { readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
+import { endIfRefused } from './restore-record.ts';
 import { fileSource, fullSource, type StateFile } from './source.ts';
+
+type Backup = RestoreInputs | StateFile;
 
 /** Everything that is read before the machines are. */
 type Opened = Pick<Restore, 'request' | 'source' | 'onto'> & { readonly surroundings: Surroundings };
 
 /**
  * Restores the cluster after confirmation, and returns what the phases have found. Throws `refused` while a manager of
- * the original cluster answers. Safe to rerun with the same backup.
+ * the original cluster answers, and `locked` while another restore runs. Safe to rerun with the same backup.
  */
 export async function restoreCluster(
   origin: Workspace,
@@ -59,26 +55,31 @@ export async function restoreCluster(
   if (origin.choice.dryRun)
     endWithPreview(origin, await withScratchFolder(origin, (scratch) => preview(scratch, chosen, request)));
 
-  const opened = await open(origin, chosen, request);
-  if (opened.onto !== null) {
-    const forecast = planned(origin.with({}), opened, forecastOnto(opened.onto, opened.surroundings));
-    for (const note of opened.onto.notes) origin.tell('backup_note', note);
-    await confirm(forecast);
-    await runStage(forecast, restoreStages(forecast).servers);
-  }
+  const state = await readBackup(origin, chosen, request);
+  await using lease = new RestoreLease(
+    origin,
+    'entry' in state ? state.destination : (state.beside?.destination ?? null),
+  );
+  const held = origin.with({}, { signal: AbortSignal.any([origin.signal, lease.lost]) });
+  const opened =
+    request.onto === undefined ? await open(held, state, request) : await takeServers(held, state, request, lease);
 
   // A new workspace reads the settings again, which the folder and the servers have changed.
-  const ws = origin.with({});
-  const restore = { ...(await restoreSwarm(ws, opened)), ws };
+  const ws = held.with({});
+  const restore = { ...(await restoreSwarm(ws, opened, lease)), ws };
   const stages = restoreStages(restore);
   await runStage(restore, stages.records);
   if (stages.lateData.length > 0) await withLease(ws, (leased) => runLateData({ ...restore, ws: leased }, stages));
-  await runStage({ ...restore, ws: origin.with({}) }, stages.finish);
+  await runStage({ ...restore, ws: held.with({}) }, stages.finish);
   return restore;
 }
 
 /** Reads the backup, and recreates the cluster's folder from it if that is lost. */
-async function open(origin: Workspace, chosen: ChosenBackup | StateFile, request: RestoreRequest): Promise<Opened> {
+async function readBackup(
+  origin: Workspace,
+  chosen: ChosenBackup | StateFile,
+  request: RestoreRequest,
+): Promise<Backup> {
   if (!('entry' in chosen) && request.onto !== undefined)
     throw new BeltError('usage', '--onto requires a backup of belt backup create', {
       hint: 'Add the servers as machines, and specify the managers with --managers.',
@@ -90,7 +91,10 @@ async function open(origin: Workspace, chosen: ChosenBackup | StateFile, request
     if ('entry' in state) await learnDeferred(origin, savedRecords(state.setup.records));
     if (request.allowFrom !== undefined) await addOperatorAccess(origin.with({}), request.allowFrom);
   }
+  return state;
+}
 
+async function open(origin: Workspace, state: Backup, request: RestoreRequest): Promise<Opened> {
   const ws = origin.with({});
   const onto = 'entry' in state && request.onto !== undefined ? await planOnto(ws, request, state) : null;
   const source = await ('entry' in state
@@ -104,12 +108,32 @@ function planned(ws: Workspace, { request, source, onto }: Opened, observed: Obs
   return { ws, request, source, onto, observed, plan, data: new DataProgress(), findings: new Findings() };
 }
 
+/** `--onto`: asks, and records the servers in place of the former machines. */
+async function takeServers(
+  ws: Workspace,
+  state: Backup,
+  request: RestoreRequest,
+  lease: RestoreLease,
+): Promise<Opened> {
+  const forecast = await confirmRestore(ws, async () => {
+    await lease.requireFree();
+    const opened = await open(ws, state, request);
+    assert(opened.onto !== null, '--onto has a plan');
+    return planned(ws.with({}), opened, forecastOnto(opened.onto, opened.surroundings));
+  });
+  await lease.acquire();
+  await runStage(forecast, restoreStages(forecast).servers);
+
+  const { disks, hasClusterFile } = forecast.observed;
+  return { request, source: forecast.source, onto: forecast.onto, surroundings: { disks, hasClusterFile } };
+}
+
 async function preview(
   scratch: Workspace,
   chosen: ChosenBackup | StateFile,
   request: RestoreRequest,
 ): Promise<Preview> {
-  const opened = await open(scratch, chosen, request);
+  const opened = await open(scratch, await readBackup(scratch, chosen, request), request);
   const { onto, source, surroundings } = opened;
   const ws = scratch.with({});
   const restore = planned(ws, opened, onto ? forecastOnto(onto, surroundings) : await observeRestore(ws, opened));
@@ -122,35 +146,6 @@ async function preview(
   };
 }
 
-/** Prints where the machines go, whom they admit, and how old the data of those that move is. */
-function reportMove({ ws, plan, observed }: Restore): void {
-  const moved = new Set(observed.recreation?.relocation?.moves.map(({ name }) => name));
-  const ages = plan.copies
-    .filter(({ node, backup, isRequired }) => moved.has(node) && (backup !== null || isRequired))
-    .map((copy) => describeBackupAge({ ...copy, savedAt: copy.backup?.savedAt ?? null }, ws.ports.now()));
-  for (const note of [...observed.notes, ...ages]) ws.tell('relocation', note);
-}
-
-/** The doubts are reported on their own, because `--yes` prints no prompt. */
-async function confirm({ ws, plan, source, observed }: Restore): Promise<void> {
-  const { clusterName, takenAt } = plan.backup.agents;
-  const items: string[] = [];
-  if (observed.order !== null) items.push(`First ${observed.order}.`);
-  if (plan.servers.length > 0) items.push('The servers replace the former machines, which belt forgets.');
-  items.push(`Restore the backup of ${takenAt} on ${plan.target.name}.`);
-  items.push('Changes since the backup will be lost, and the join tokens will change.');
-
-  const copies = plan.copies.filter(({ backup }) => backup !== null).map(({ volume, node }) => `${volume} on ${node}`);
-  if (copies.length > 0)
-    items.push(`Volumes are restored unless a node still has their current data: ${listSome(copies)}.`);
-
-  const doubts = plan.verdict.warnings;
-  for (const doubt of doubts) ws.tell('recovery_unverified', doubt);
-  const question = `Restore cluster ${clusterName}${doubts.length > 0 ? ', although it may still be running' : ''}?`;
-  const list = [...items, ...source.notes].map((item) => `  - ${item}`);
-  await ws.ask({ code: 'restore', message: ['Planned changes:', ...list, question].join('\n'), default: false });
-}
-
 /** The caller holds the lease if the stage requires it. */
 function runStage<Context extends Pick<Restore, 'ws'>>(
   context: Context,
@@ -161,20 +156,30 @@ function runStage<Context extends Pick<Restore, 'ws'>>(
 }
 
 /** Observes, asks, and runs the stages that require the lease, if the managers of an earlier run can grant one. */
-async function restoreSwarm(ws: Workspace, opened: Opened): Promise<Restore> {
-  // The request for the lease waits for the lost managers too.
+async function restoreSwarm(ws: Workspace, opened: Opened, lease: RestoreLease): Promise<Restore> {
+  await lease.requireFree();
+  // The request for the cluster's lease waits for the lost managers too.
   const probing = probeEarly(ws);
   const run = async (leased: Workspace): Promise<Restore> => {
     const { agents, folder } = opened.source.backup;
-    if (agents.clusterId === leased.cluster().tag.clusterId) await cacheFacts(leased, folder?.facts ?? {});
+    if (agents.clusterId === leased.cluster().tag.clusterId)
+      await cacheFacts(leased, withoutGeneration(folder?.facts ?? {}));
 
-    const restore = planned(leased, opened, await observeRestore(leased, opened, probing));
-    if (opened.onto === null) await confirmWhileLost(restore, opened);
+    let early: typeof probing | null = probing;
+    const observe = async (): Promise<Restore> => {
+      if (early === null) await lease.requireFree();
+      const observed = await observeRestore(leased, opened, early);
+      early = null;
+      return planned(leased, opened, observed);
+    };
+    const confirmed = await (opened.onto === null ? confirmRestore(leased, observe) : observe());
+    await lease.acquire();
 
+    const restore = { ...confirmed, source: { ...confirmed.source, record: await currentRecord(confirmed) } };
     const stages = restoreStages(restore);
     await runStage(restore, stages.begin);
     propose(leased, stepsOf(stages.swarm));
-    await runSwarmStage(restore, stages.swarm);
+    await runSwarmStage(restore, stages.swarm).catch((error: unknown) => endIfRefused(restore, error));
     return restore;
   };
 
@@ -183,27 +188,6 @@ async function restoreSwarm(ws: Workspace, opened: Opened): Promise<Restore> {
   } finally {
     await probing;
   }
-}
-
-/** A manager may return during the prompt. Observing again refuses it, and accepts those of an interrupted restore. */
-async function confirmWhileLost(restore: Restore, opened: Opened): Promise<void> {
-  const { ws } = restore;
-  reportMove(restore);
-  const askedAt = monotonicMs();
-  await confirm(restore);
-
-  const waitedMs = monotonicMs() - askedAt;
-  const cluster = ws.cluster();
-  if (await withSwarm(ws, cluster, (swarm) => findsManagerAfter(waitedMs, swarm, cluster.state.machines)))
-    await observeRestore(ws, opened);
-
-  const lost = waitedMs > VALID_MS ? (restore.observed.recreation?.relocation?.lost ?? []) : [];
-  const returned = await answeringMachines(
-    ws,
-    lost.map(({ name }) => name),
-  );
-  if (returned.length > 0)
-    throw new BeltError('locked', `${compressNames(returned)} returned during the prompt`, { hint: { rerun: true } });
 }
 
 function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): Promise<void> {

@@ -7,12 +7,14 @@ import { clusterNamedIn } from '../../../../config/cluster-file.ts';
 import { readUserText, writeUserText } from '../../../../files/user-text.ts';
 import { editYaml, valueAt } from '../../../../input/yaml-edit.ts';
 import { throwFailure } from '../../../../machines/outcome-error.ts';
+import { eraseState } from '../../../../planning/steps/grants.ts';
 import { destroyMachines } from '../../../../provision/bulk.ts';
 import { CLUSTER_FILE } from '../../../../state/find-home.ts';
 import { forget } from '../../../../state/machine-records.ts';
 import { cacheFacts } from '../../../../workspace/facts/learn.ts';
 import { requestKeys } from '../../../../workspace/facts/publish.ts';
 import { noteRestoredServers } from '../../../../workspace/facts/recoveries.ts';
+import { withoutGeneration } from '../../../../workspace/generation/own-generation.ts';
 import { agentCache } from '../../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../../workspace/workspace.ts';
 import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
@@ -48,7 +50,7 @@ export async function recordServers({ ws, onto: plan }: Restore): Promise<void> 
     'generic.hosts': entries,
     ssh_proxy: plan.proxy,
   };
-  await cacheFacts(ws, inputs.backup.folder?.facts ?? {});
+  await cacheFacts(ws, withoutGeneration(inputs.backup.folder?.facts ?? {}));
   noteRestoredServers(
     ws,
     entries.map(({ address }) => address),
@@ -78,6 +80,10 @@ export async function recordServers({ ws, onto: plan }: Restore): Promise<void> 
     entries.flatMap(({ name }) => (name in ws.cluster().state.machines ? [] : name)),
   );
   if (failure !== undefined) throw failure.error;
+
+  // The prompt has named these servers, which had no IDs yet.
+  const { machines } = ws.cluster().state;
+  ws.grants.add(entries.flatMap(({ name }) => machines[name] ?? []).map(eraseState), 'confirmed');
 }
 
 /** Otherwise the next `belt apply` would look for the former servers. The user's other keys and comments stay. */

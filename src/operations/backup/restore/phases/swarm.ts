@@ -1,11 +1,12 @@
 /** The phases that bring back the machines, the managers and the nodes. */
-import { assert } from '../../../../errors.ts';
+import { assert, isBeltError } from '../../../../errors.ts';
 import { formerManagers } from '../../../../planning/recovery/recreate-plan.ts';
 import { refuseReturnedManagers } from '../../../../planning/recovery/restore-nodes.ts';
 import type { Step } from '../../../../planning/steps/step.ts';
 import { journalDecision } from '../../../../swarm/records/journal.ts';
 import { recordMarks, updateRestores } from '../../../../swarm/records/restores.ts';
 import { endLostOperations } from '../../../../swarm/records/unfinished.ts';
+import { takeBack } from '../../../../swarm/recovery/restore.ts';
 import { restoreLayers, savedLayers } from '../../data/image-layers.ts';
 import { layersOf, restoreImages } from '../../../images/image-backup.ts';
 import { askWitnesses } from '../../ask-witnesses.ts';
@@ -14,15 +15,28 @@ import { ANSWER_MS } from '../../probe-machines.ts';
 import { writeDiskRecord } from '../../data/restore-disks.ts';
 import { openCopy } from '../source.ts';
 import { attempt } from './finish.ts';
+import { commitGeneration, shareGeneration } from './generation.ts';
 
-export async function runMachineStep({ waitingActions }: SwarmStage, step: Step | null): Promise<void> {
-  const action = step && waitingActions[step.do];
+export async function runMachineStep(stage: SwarmStage, step: Step | null): Promise<void> {
+  const action = step && stage.waitingActions[step.do];
   assert(step && action, 'a step on machines has an action');
+  if (step.do === 'restore') await commitGeneration(stage);
   await action(step, () => undefined);
 }
 
+export function takeBackManagers({ plan, session }: SwarmStage): Promise<void> {
+  return takeBack(session, plan.foreign);
+}
+
 /** Creating machines takes minutes. Throws `refused` if the former swarm has returned meanwhile. */
-export async function requireManagersStillLost({ ws, plan, observed, session }: SwarmStage): Promise<void> {
+export async function requireManagersStillLost(stage: SwarmStage): Promise<void> {
+  await askFormerSwarm(stage).catch((error: unknown) => {
+    stage.findings.hasFormerSwarm = isBeltError(error, 'refused');
+    throw error;
+  });
+}
+
+async function askFormerSwarm({ ws, plan, observed, session }: SwarmStage): Promise<void> {
   const { swarm } = session.access;
   const { agents } = plan.backup;
   const { existing = [], skipped = [], fleet = null } = observed.recreation ?? {};
@@ -50,14 +64,11 @@ export function sendVolumes(stage: SwarmStage, node: string, signal: AbortSignal
 }
 
 /** Gives the restored managers the records of this restore, the disks and the switches. A rerun keeps what they know. */
-export async function handOverRestore({
-  source: { record },
-  plan,
-  data,
-  observed,
-  session,
-}: SwarmStage): Promise<void> {
+export async function handOverRestore(stage: SwarmStage): Promise<void> {
+  const { plan, data, observed, session } = stage;
+  const { generation: _generation, ...record } = stage.source.record;
   const { swarm } = session.access;
+  await shareGeneration(stage);
   await updateRestores(swarm, ({ cluster }) => ({
     cluster: {
       hasEnded: false,

@@ -1,0 +1,107 @@
+/** Refuses changes from a folder or controller whose cluster a recovery has replaced. */
+import { monotonicMs, untilAborted, within } from '../../concurrency/clock.ts';
+import { eachOf } from '../../concurrency/fan-out.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
+import { generationOf } from '../../machines/generation.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { ListedInPart } from '../../provision/driver.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
+import { compressNames } from '../../range/compress.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import { cloudWaitMs } from '../inventory/needs.ts';
+import type { GenerationContext } from './context.ts';
+import {
+  hasListedRecovery,
+  type Listing,
+  listedRecoveredMachines,
+  listingsOf,
+  NEVER_LISTED,
+} from './listed-generations.ts';
+import { ownGeneration } from './own-generation.ts';
+
+/** How long a list shows that there is no successor, ms. A recovery takes longer than this to put data on a machine. */
+const VALID_MS = 30_000;
+
+/** The machines of a newer generation in the lists so far. */
+export function listedSuccessors(ws: GenerationContext): Machine[] {
+  if (!hasListedRecovery(ws) || !clusterExists(ws.home, ws.clusterName)) return [];
+
+  const own = ownGeneration(ws).number;
+  return listedRecoveredMachines(ws).filter((machine) => generationOf(machine).number > own);
+}
+
+function supersededError(ws: GenerationContext, successors: readonly Machine[]): BeltError {
+  const names = [...new Set(successors.map(({ name }) => name))];
+  const places = [...new Set(successors.map(({ datacenter }) => datacenter))].join(', ');
+  const actor = ws.ports.env['BELT_CONTROLLER'] ? 'controller' : 'folder';
+  return new BeltError(
+    'refused',
+    `A recovery has replaced this cluster with ${compressNames(names)} in ${places}, so this ${actor} changes nothing`,
+    {
+      hint: {
+        commands: [cmd`belt swarm adopt --help`],
+        text: 'Use the folder that ran the recovery, or run belt swarm adopt USER@MANAGER in an empty directory. If the recovery was given up, run belt backup restore --abandon.',
+      },
+    },
+  );
+}
+
+/** Throws `refused` if a list that this process has already received shows a newer generation. Asks no cloud. */
+export function refuseIfSuperseded(ws: GenerationContext): void {
+  const successors = listedSuccessors(ws);
+  if (successors.length > 0) throw supersededError(ws, successors);
+}
+
+async function list(ws: GenerationContext, driver: string, signal: AbortSignal): Promise<void> {
+  await (await ws.driver(driver)).list(ws.cluster().tag, signal).catch((error: unknown) => {
+    if (!(error instanceof ListedInPart)) throw error;
+  });
+}
+
+/** A cloud that is down must not stop the work on another one, or the DNS records from following its failure. */
+async function tryListing(ws: GenerationContext, driver: string, signal: AbortSignal): Promise<void> {
+  const limit = within(cloudWaitMs('listed', 0), signal);
+  try {
+    await untilAborted(list(ws, driver, limit), limit);
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!limit.aborted && !isBeltError(error)) throw error;
+  }
+}
+
+async function requireListing(ws: GenerationContext, driver: string, signal: AbortSignal): Promise<void> {
+  const cause = await list(ws, driver, signal).catch(failureIn);
+  if (cause === undefined) return;
+
+  const message = `Nothing is destroyed while ${driver} does not list the cluster's machines: ${cause.message}`;
+  throw new BeltError(cause.code, message, { cause, hint: cause.hint ?? { rerun: true } });
+}
+
+interface CloudChange {
+  /** The driver that makes the change, if any. */
+  readonly driver?: string;
+  /** The change deletes something, so it requires that driver's list. */
+  readonly destroys?: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Lists the cluster's clouds unless that has just happened, and throws `refused` if they have a newer generation. */
+export async function requireNewestGeneration(ws: GenerationContext, change: CloudChange): Promise<void> {
+  if (!clusterExists(ws.home, ws.clusterName) || ws.choice.grant !== undefined || ws.ports.env['BELT_NO_CLOUD']) return;
+
+  const { state, tag } = ws.cluster();
+  const listings = listingsOf(ws, tag.clusterId);
+  const isOutdated = (driver: string, time: Exclude<keyof Listing, 'machines'>): boolean =>
+    monotonicMs() - (listings.get(driver) ?? NEVER_LISTED)[time] > VALID_MS;
+  const update = async (driver: string): Promise<void> => {
+    const isRequired = change.destroys === true && driver === change.driver;
+    if (isRequired && isOutdated(driver, 'answeredAt')) await requireListing(ws, driver, change.signal);
+    else if (isOutdated(driver, 'askedAt')) await tryListing(ws, driver, change.signal);
+  };
+
+  // The generic driver has no cloud. It only lists the hosts that this computer has claimed.
+  const clouds = new Set([...driversInPlay(state), change.driver ?? 'generic']);
+  clouds.delete('generic');
+  await eachOf([...clouds], update);
+  refuseIfSuperseded(ws);
+}
