@@ -5,12 +5,11 @@ import { once } from 'node:events';
 import { sh, until } from './stage.ts';
 
 const MINIO = '/opt/belt-minio/bin/minio';
-const [ID, SECRET] = ['belt-test', 'belt-test-secret'];
 
 /** Serves the bucket `backups` from `folder` on `host`, the gateway of a cluster's network. */
-export async function startMinio(folder, host) {
+export async function startMinio(folder, host, { id = 'belt-test', secret = 'belt-test-secret' } = {}) {
   const url = `http://${host}:9000`;
-  const credentials = { MINIO_ROOT_USER: ID, MINIO_ROOT_PASSWORD: SECRET };
+  const credentials = { MINIO_ROOT_USER: id, MINIO_ROOT_PASSWORD: secret };
   const server = spawn(MINIO, ['server', '--quiet', '--address', `${host}:9000`, `${folder}/data`], {
     env: { ...credentials, HOME: folder, MINIO_UPDATE: 'off', MINIO_BROWSER: 'off' },
     stdio: ['ignore', 'ignore', 'inherit'],
@@ -21,7 +20,7 @@ export async function startMinio(folder, host) {
     server.kill('SIGKILL');
     await exited;
   };
-  const signed = ['--aws-sigv4', 'aws:amz:us-east-1:s3', '--user', `${ID}:${SECRET}`];
+  const signed = ['--aws-sigv4', 'aws:amz:us-east-1:s3', '--user', `${id}:${secret}`];
   const request = async (method) =>
     (await sh('curl', ['--silent', '--noproxy', '*', ...signed, '--request', method, `${url}/backups`])).stdout;
   try {
@@ -32,7 +31,7 @@ export async function startMinio(folder, host) {
   }
   return {
     url,
-    env: { AWS_ENDPOINT_URL_S3: url, AWS_ACCESS_KEY_ID: ID, AWS_SECRET_ACCESS_KEY: SECRET },
+    env: { AWS_ENDPOINT_URL_S3: url, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret },
     /** The keys of all objects, read without belt's client. */
     keys: async () => [...(await request('GET')).matchAll(/<Key>(.*?)<\/Key>/g)].map(([, key]) => key),
     stop,

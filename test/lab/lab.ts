@@ -204,6 +204,11 @@ export class Lab {
     return host.network;
   }
 
+  /** Whether the machine's container has started. */
+  isRunning(name: string): boolean {
+    return (this.#current.get(name)?.namespace ?? null) !== null;
+  }
+
   /** Returns a machine's namespace for probes. `name` is its name in the cloud or its SSH address. */
   namespaceOf(name: string): Namespace {
     const at = [...this.#current.values()].find(({ host }) => `${host.publicIpv4}:22` === name);

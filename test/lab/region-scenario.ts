@@ -68,9 +68,10 @@ async function recoverElsewhere(session, script) {
 }
 
 /** The machines keep running, as behind a failed network. Returns their names in the lab, and the end of the outage. */
-async function failRegions(session, regions) {
+export async function failRegions(session, regions, program = BELT) {
   const { lab, setup } = session;
-  const machines = JSON.parse(await session.belt('ls --json')).filter(({ region }) => regions.includes(region));
+  const { stdout } = await session.shell(`"${program}" ls --json`);
+  const machines = JSON.parse(stdout).filter(({ region }) => regions.includes(region));
   const hosts = lab.hosts().filter((host) => machines.some(({ publicIpv4 }) => publicIpv4 === host.publicIpv4));
   const names = hosts.map(({ name }) => name);
   assert.notEqual(names.length, 0);

@@ -12,6 +12,7 @@ import { BELT, type CloudSetup, LabSession } from './session.ts';
 import { OPERATOR, PublicAddresses, OUTSIDER } from './model.ts';
 import { openProviders, playProviders } from './providers-scenario.ts';
 import { loseRegion } from './region-scenario.ts';
+import { CREDENTIALS, returnWithController, STORE_URL } from './returning-scenario.ts';
 import { failRegion } from '../fakes/region-outage.ts';
 
 export interface Scenario {
@@ -147,6 +148,10 @@ export const SCENARIOS = {
       script: 'everything-lost.sh backups .belt/default/backup.key eu-central-1 eu-west-1',
     },
   ),
+  'back-new': returningScenario({ isReleased: false, isScheduled: false }),
+  'back-new-s3': returningScenario({ isReleased: false, isScheduled: true }),
+  'back-old': returningScenario({ isReleased: true, isScheduled: false }),
+  'back-old-s3': returningScenario({ isReleased: true, isScheduled: true }),
   'other-cloud': regionScenario(
     'all of EC2 is lost, and an operator at a new address restores on DigitalOcean',
     openEc2AndDigitalOcean,
@@ -369,6 +374,21 @@ function regionScenario(description, open, settings, story) {
     topology: '',
     open: async (lab) => ({ ...(await open(lab)), config: `${settings}\n${ALLOWED}` }),
     run: (session) => loseRegion(session, story),
+  };
+}
+
+function returningScenario(story) {
+  const controller = story.isReleased ? 'the controller of 0.7.0' : 'its controller';
+  const store = { AWS_SECRET_ACCESS_KEY: CREDENTIALS.secret, AWS_ENDPOINT_URL_S3: STORE_URL };
+  return {
+    description: `a restored cluster's region returns with ${controller}, ${story.isScheduled ? 'with' : 'without'} a backup schedule`,
+    create: [],
+    topology: '',
+    async open(lab) {
+      const ec2 = await openAllOfEc2(lab);
+      return { ...ec2, env: { ...ec2.env, ...store }, config: `driver: ec2\nregion: eu-west-1\n${ALLOWED}` };
+    },
+    run: (session) => returnWithController(session, story),
   };
 }
 
