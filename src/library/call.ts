@@ -27,7 +27,7 @@ export function libraryFunction<const List extends readonly Parameter[], Result>
   return async (place, ...given) => {
     checkPlace(place);
     const args = readArguments(parameters, given);
-    return await run(place, name, (ws) => act(ws, ...args), { dryRun });
+    return await on(place, name, (ws) => act(ws, ...args), { dryRun });
   };
 }
 
@@ -50,12 +50,12 @@ export function previewFunction<const List extends readonly Parameter[]>(
   return libraryFunction<List, Preview>(name, parameters, plan, { dryRun: true });
 }
 
-/** An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
-async function run<T>(
+/** Runs `act` as the command `name`. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
+export async function on<T>(
   place: Workplace,
   name: string,
   act: Operation<[], T>,
-  { dryRun }: { readonly dryRun: boolean },
+  { dryRun = false } = {},
 ): Promise<T> {
   const { folder, cluster, driver, env, listener, allowDataLoss, acceptUnpaused } = place;
   // Many calls can share the caller's signal. Listeners on a derived one do not count towards its limit.
