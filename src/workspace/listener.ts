@@ -53,6 +53,7 @@ export const EVENTS = {
   there_already: 'note',
   goes_on: 'note',
   node_silent: 'note',
+  docker_election: 'note',
   work_moves: 'warning',
   data_omitted: 'warning',
   work_ends: 'warning',

@@ -60,6 +60,11 @@ export function openSwarm(
     signal: ctx.signal,
     agents: ctx.ports.agents,
     engines: ctx.ports.engines,
+    election: {
+      mayWait: () => ctx.recent.get(ctx, 'noDockerLeader') === undefined,
+      onWait: () => ctx.tell('docker_election', "Waiting for Docker's managers to elect a leader"),
+      onTimeout: () => ctx.recent.set(ctx, 'noDockerLeader', true),
+    },
     link: ctx.choice.link,
     // These directories cannot list the machines in the cloud.
     followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']),

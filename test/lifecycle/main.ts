@@ -57,6 +57,7 @@ const { values: options } = parseArgs({
     relocations: { type: 'string' },
     enumerate: { type: 'string' },
     kills: { type: 'string' },
+    upsets: { type: 'string' },
     mount: { type: 'string' },
     part: { type: 'string', default: '1/1' },
     ignore: { type: 'string' },
@@ -70,8 +71,7 @@ const { values: options } = parseArgs({
 });
 
 if (options.seed === 'random') options.seed = String(randomInt(1_000, 1_000_000_000));
-for (const kind of ['recoveries', 'logs', 'servers', 'disks'])
-  options[kind] ??= PLANTED[options.plant]?.[kind];
+for (const kind of ['recoveries', 'logs', 'servers', 'disks']) options[kind] ??= PLANTED[options.plant]?.[kind];
 options.seeds ??= options.planted || options.plant ? '1000' : '1';
 
 function count(name) {
@@ -191,10 +191,9 @@ async function search(patches) {
   return summary.failed === 0;
 }
 
-/** `--enumerate DEPTH`. A failed path is printed as a name that `--only` accepts. */
+/** `--enumerate DEPTH` and `--upsets STRIDE`. A failed path is printed as a name that `--only` accepts. */
 async function enumerate(patches) {
   installRuntime(patches);
-  const { explore } = await import('./enumeration/explore.ts');
   const print = options.json ? () => undefined : console.log;
   const summary = { histories: 0, failed: 0, commands: {}, failures: [] };
 
@@ -215,14 +214,21 @@ async function enumerate(patches) {
   const [index, parts] = options.part.split('/').map(Number);
   if (!(index >= 1 && index <= parts)) throw new Error('--part requires a value such as 2/6');
   const killStride = options.kills && count('kills');
-  await explore({
-    mount: options.mount,
-    depth: count('enumerate'),
-    part: [index - 1, parts],
-    only: options.only ?? '',
-    killStride,
-    onResult,
-  });
+  const only = options.only ?? '';
+  if (options.upsets) {
+    const { upsetEachRequest } = await import('./upsets.ts');
+    await upsetEachRequest({ stride: count('upsets'), only, onResult });
+  } else {
+    const { explore } = await import('./enumeration/explore.ts');
+    await explore({
+      mount: options.mount,
+      depth: count('enumerate'),
+      part: [index - 1, parts],
+      only,
+      killStride,
+      onResult,
+    });
+  }
 
   const { user, system } = process.cpuUsage();
   print(`${summary.histories} histories, ${summary.failed} failed, ${Math.round((user + system) / 1e6)} s of CPU`);
@@ -249,6 +255,6 @@ async function findPlanted() {
 if (options.update && !options.stories) throw new Error('--update requires --stories');
 if (options.plant && !PLANTED[options.plant])
   throw new Error(`--plant requires one of ${Object.keys(PLANTED).join(', ')}`);
-const run = options.enumerate ? enumerate : search;
+const run = options.enumerate || options.upsets ? enumerate : search;
 const hasPassed = await (options.planted ? findPlanted() : run(PLANTED[options.plant]?.patches ?? []));
 process.exitCode = hasPassed ? 0 : 1;

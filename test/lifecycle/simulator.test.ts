@@ -27,6 +27,12 @@ describe('the lifecycle simulator', () => {
     expect(summary.commands['apply'][5]).toBeGreaterThan(0);
   });
 
+  test('commands succeed although Docker loses an answer, or elects a leader', async () => {
+    const summary = await launch('--upsets', '3', '--failures', '10');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.histories).toBeGreaterThan(150);
+  });
+
   test('servers are added, invited and replaced despite kills and reboots', async () => {
     const summary = await launch('--servers', '--seed', '3', '--steps', '20');
     expect(reportsOf(summary)).toBe('');

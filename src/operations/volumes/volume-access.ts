@@ -66,6 +66,8 @@ export async function withVolumeAccess<T>(
 /** Runs `undo` over a connection that also works after Ctrl-C. Returns whether it succeeded. */
 export function tryUndo(ws: Workspace, undo: (swarm: Swarm, signal: AbortSignal) => Promise<void>): Promise<boolean> {
   const late = ws.with({}, { signal: AbortSignal.timeout(UNDO_MS) });
+  // The command may have failed because Docker had no leader. The undo waits for one again.
+  late.recent.clear();
   return withSwarm(late, late.cluster(), (swarm) => undo(swarm, late.signal)).then(
     () => true,
     () => false,

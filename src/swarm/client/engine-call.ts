@@ -28,6 +28,8 @@ export interface EngineRequest {
   readonly login?: string | undefined;
   /** Keep 64-bit integers exact, for an answer that is sent back. */
   readonly exact?: boolean;
+  /** Fail at once without a leader, because the request is to find out whether there is one. */
+  readonly isProbe?: boolean;
 }
 
 export interface EngineCaller extends Pick<AgentClientOptions, 'identify' | 'isRevoked' | 'route'> {
@@ -46,16 +48,18 @@ const context = new DialContext();
  */
 export async function callEngine(agent: AgentEndpoint, request: EngineRequest, caller: EngineCaller): Promise<unknown> {
   const signal = within(TIMEOUT_MS.call, caller.signal);
+  let isSent = false;
   try {
     const socket = await openAgentPort(agent, caller, signal);
     try {
+      isSent = true;
       return await sendRequest(socket, agent.machine, request, signal);
     } finally {
       socket.destroy();
     }
   } catch (error) {
     if (isBeltError(error)) throw error;
-    throw failureOf(agent.machine, error, { isInterrupted: caller.signal.aborted, isTimeout: signal.aborted });
+    throw failureOf(agent.machine, error, { isInterrupted: caller.signal.aborted, isTimeout: signal.aborted, isSent });
   }
 }
 
@@ -68,7 +72,11 @@ export async function relayToEngine(
 ): Promise<{ readonly value: unknown } | null> {
   const { machine } = agent;
   const failure = (error: unknown): BeltError =>
-    failureOf(machine, error, { isInterrupted: signal.aborted, isTimeout: isBeltError(error, 'timeout') });
+    failureOf(machine, error, {
+      isInterrupted: signal.aborted,
+      isTimeout: isBeltError(error, 'timeout'),
+      isSent: true,
+    });
   const headers = login ? { 'x-registry-auth': login } : {};
   const sent = body === undefined ? undefined : Buffer.from(stringifyExact(body));
 
@@ -85,7 +93,7 @@ export async function relayToEngine(
 function failureOf(
   machine: string,
   cause: unknown,
-  { isInterrupted, isTimeout }: { readonly isInterrupted: boolean; readonly isTimeout: boolean },
+  { isInterrupted, isTimeout, isSent }: Readonly<Record<'isInterrupted' | 'isTimeout' | 'isSent', boolean>>,
 ): BeltError {
   if (isInterrupted) return new BeltError('interrupted', 'interrupted', { cause });
   if (isTimeout)
@@ -97,7 +105,7 @@ function failureOf(
       },
     );
   const message = `Docker Engine on ${machine} is unreachable: ${(cause as Error).message}`;
-  return new BeltError('unreachable', message, { machine, cause });
+  return new BeltError('unreachable', message, { machine, cause, reason: isSent ? ANSWER_LOST : undefined });
 }
 
 /** The agent's endpoint with the port of the Docker API. */
@@ -207,6 +215,15 @@ export const RATE_LIMITED = 'rate limited';
 /** An update would change the content of a config or secret. */
 export const IMMUTABLE = 'immutable';
 
+/** An object of that name exists. */
+export const EXISTS = 'already exists';
+/** A service, task or container uses the object. */
+export const IN_USE = 'in use';
+/** Docker's managers are electing a leader, or have lost their quorum. */
+export const NO_LEADER = 'no leader';
+/** The connection failed after the request was sent, so a write may have been carried out. */
+export const ANSWER_LOST = 'answer lost';
+
 /** The agent cannot connect to the Docker socket of its machine. */
 export const ENGINE_STOPPED = 'engine stopped';
 /** How an agent of any release responds then. The response has no code. */
@@ -216,9 +233,18 @@ const NO_SOCKET = /^Docker Engine is not responding on this machine: connect (EN
 const REASONS = [
   [OUTDATED, /out of sequence/],
   [IMMUTABLE, /only updates to Labels/],
+  [
+    NO_LEADER,
+    /does not have a leader|no elected cluster leader|lost leader status|code = (Unavailable|DeadlineExceeded)/,
+  ],
+  [EXISTS, /already exists|conflicts with an existing object/],
+  [IN_USE, /is in use|has active endpoints|conflict: unable to/],
   [RATE_LIMITED, /toomanyrequests|Too Many Requests/],
-  [NOT_FOUND, /not found|manifest unknown|name unknown|denied|unauthorized/i],
+  [NOT_FOUND, /not found|no such (image|network|service)|manifest unknown|name unknown|denied|unauthorized/i],
 ] as const;
+
+export const reasonOf = (message: unknown): string | undefined =>
+  REASONS.find(([, pattern]) => pattern.test(String(message)))?.[0];
 
 function read(text: string, status: number, machine: string, exact: boolean): unknown {
   const value: unknown = text === '' ? null : exact ? parseExact(text) : JSON.parse(text);
@@ -238,7 +264,7 @@ function read(text: string, status: number, machine: string, exact: boolean): un
     });
   throw new BeltError('engine', `Docker on ${machine} reported: ${typeof message === 'string' ? message : status}`, {
     machine,
-    reason: REASONS.find(([, pattern]) => pattern.test(String(message)))?.[0],
+    reason: reasonOf(message),
     // The engine is not a Swarm manager, or currently has no leader.
     retryable: status >= 500,
   });

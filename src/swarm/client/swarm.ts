@@ -57,6 +57,7 @@ import type { TLSSocket } from 'node:tls';
 import { IMAGE_PROTOCOL } from '../../swarm-agent/protocol/images.ts';
 import type { AgentPort, EnginePort } from './ports.ts';
 import { pausePoll } from '../../concurrency/poll.ts';
+import { askEngines, type ElectionWatch } from './engine-rule.ts';
 
 export interface SwarmOptions extends SurveyorOptions {
   readonly credentials: OperatorCredentials;
@@ -71,6 +72,8 @@ export interface SwarmOptions extends SurveyorOptions {
   readonly route?: AgentClientOptions['route'];
   readonly agents?: AgentPort | undefined;
   readonly engines?: EnginePort | undefined;
+  /** Without it, requests to Docker wait for no leader. */
+  readonly election?: ElectionWatch | undefined;
 }
 
 /** The timeout for the first attempt at a TCP connection, ms. */
@@ -314,27 +317,28 @@ export class Swarm {
   }
 
   /**
-   * Asks Docker's API on the managers, the agents' leader first. Rejects with `engine` where none of their engines
-   * answers as a manager of Docker's swarm; a change names the version it was made for, so that a repeat is harmless.
+   * Asks Docker's API on the managers, the agents' leader first, by the rule of engine-rule.ts. Rejects with `engine`
+   * if Docker refuses, or if none of the engines answers as a manager of Docker's swarm.
    */
-  async engine(request: EngineRequest, signal?: AbortSignal): Promise<unknown> {
+  async engine(request: EngineRequest, signal = this.#options.signal): Promise<unknown> {
     const survey = await this.survey();
     if (survey.voters.length === 0) throw noSwarm();
-    let last: unknown = quorumError(survey, this);
-    for (const manager of this.#surveyor.managersOf(survey)) {
-      try {
-        return await this.engineOn(manager, request, signal);
-      } catch (error) {
-        if (!isBeltError(error) || !(error.code === 'unreachable' || (error.code === 'engine' && error.retryable)))
-          throw error;
-        last = error;
-      }
-    }
-    throw last;
+    const managers = this.#surveyor.managersOf(survey);
+    if (managers.length === 0) throw quorumError(survey, this);
+
+    const engines = managers.map((manager) => (one: EngineRequest) => this.#sendToEngine(manager, one, signal));
+    // Docker has the same managers as belt, so it cannot elect a leader without belt's quorum.
+    const election = hasQuorum(survey) ? (this.#options.election ?? null) : null;
+    return askEngines(request, { engines, election, signal });
   }
 
   /** Asks Docker's API on one machine (its {@link endpoint}), for what only its own engine knows. */
-  async engineOn(agent: AgentEndpoint, request: EngineRequest, signal = this.#options.signal): Promise<unknown> {
+  engineOn(agent: AgentEndpoint, request: EngineRequest, signal = this.#options.signal): Promise<unknown> {
+    const election = request.isProbe ? null : (this.#options.election ?? null);
+    return askEngines(request, { engines: [(one) => this.#sendToEngine(agent, one, signal)], election, signal });
+  }
+
+  async #sendToEngine(agent: AgentEndpoint, request: EngineRequest, signal: AbortSignal): Promise<unknown> {
     const { relay } = this.#client;
     const answer = relay && (await relayToEngine(relay, agent, request, signal));
     return answer ? answer.value : this.#engines.call(engineOf(agent), request, this.#caller(signal));

@@ -32,7 +32,9 @@ export function hasDockerQuorum(
 ): Promise<boolean> {
   const probe = async (name: string): Promise<void> => {
     const deadline = within(TIMEOUT_MS.probe, signal);
-    const api = { engine: (request: EngineRequest) => swarm.engineOn(swarm.endpoint(name), request, deadline) };
+    const api = {
+      engine: (request: EngineRequest) => swarm.engineOn(swarm.endpoint(name), { ...request, isProbe: true }, deadline),
+    };
     const leader = (await readList(api, MANAGER_NODES, ApiNode)).find(({ ManagerStatus }) => ManagerStatus?.Leader);
     if (leader === undefined) throw new BeltError('engine', 'Docker lists no leader');
     if (writes) await rewriteNode(api, leader.ID, deadline);

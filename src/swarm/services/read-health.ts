@@ -17,6 +17,7 @@ import { isHealthy } from '../../planning/docker/health.ts';
 import { redact } from '../../input/secrets.ts';
 import { readCrashLoops } from './read-crashes.ts';
 import { counted } from '../../range/counted.ts';
+import { NO_LEADER } from '../client/engine-call.ts';
 
 /** Docker blocks for 20 s when it has no quorum, and a status report must not. */
 const TIMEOUT_MS = 10_000;
@@ -48,7 +49,7 @@ export async function tryReadingServices(
     return await readServiceStates({ engine }, down, options);
   } catch (error) {
     if (signal.aborted || !isBeltError(error)) throw error;
-    const isLate = limit.aborted || error.code === 'interrupted';
+    const isLate = error.reason !== NO_LEADER && (limit.aborted || error.code === 'interrupted');
     return isLate ? new BeltError('timeout', `Docker did not respond within ${TIMEOUT_MS / 1000}s`) : error;
   }
 }

@@ -3,14 +3,15 @@ import { randomBytes } from 'node:crypto';
 import * as v from 'valibot';
 
 import { forEach } from '../../concurrency/fan-out.ts';
-import { BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import type { ObjectKind, StackObject } from '../../planning/stacks/convert.ts';
 import { type EngineApi, readList } from './read-stack.ts';
 import { keptReleases, isRestorable, type Release, StoredConfig } from '../../swarm-agent/protocol/releases.ts';
 import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { canonical, type LiveSpec, referencesOf } from '../../planning/stacks/live.ts';
 import { withContainer } from '../../planning/stacks/specification.ts';
-import { IMMUTABLE, OUTDATED } from '../client/engine-call.ts';
+import { IN_USE, NOT_FOUND } from '../client/engine-call.ts';
+import { secretHasData } from '../client/read-back.ts';
 
 /** Marks what belt created for a stack. Nothing else is ever removed. */
 const OWNER_LABEL = 'belt.stack';
@@ -85,22 +86,14 @@ export async function createObjects(swarm: EngineApi, stack: string, objects: re
   }
 }
 
-/**
- * Whether the config or secret `name` has the object's content. Docker never returns a secret, but it checks the content
- * of an update before its version. An outdated version therefore gets the answer without changing anything.
- */
+/** Whether the config or secret `name` has the object's content. */
 export async function hasContent(swarm: EngineApi, name: string, object: StackObject): Promise<boolean> {
   const path = `/${object.kind}s/${encodeURIComponent(name)}`;
   const { Spec } = v.parse(StoredConfig, await swarm.engine({ method: 'GET', path }));
   const Data = Buffer.from(object.content).toString('base64');
   if (((Spec['Templating'] as { Name?: string } | undefined)?.Name ?? null) !== object.templateDriver) return false;
   if (object.kind === 'config') return Spec.Data === Data;
-  const answer = await swarm
-    .engine({ method: 'POST', path: `${path}/update?version=1`, body: { ...Spec, Data } })
-    .catch(failureIn);
-  if (!isBeltError(answer) || answer.reason === OUTDATED) return true;
-  if (answer.reason === IMMUTABLE) return false;
-  throw answer;
+  return secretHasData((request) => swarm.engine(request), path, { ...Spec, Data });
 }
 
 /** Fills in the IDs of the configs and secrets that the specifications name. Throws `failed` for a missing one. */
@@ -125,13 +118,13 @@ export async function withObjectIds(swarm: EngineApi, specs: readonly LiveSpec[]
   });
 }
 
-/** Resolves with false if Docker refuses, which it does for anything that a service still uses. */
+/** Resolves with false if the object is in use, or already gone. Any other failure is thrown, because it then stays. */
 export async function removeUnlessInUse(swarm: EngineApi, path: string): Promise<boolean> {
   try {
     await swarm.engine({ method: 'DELETE', path });
     return true;
   } catch (error) {
-    if (isBeltError(error, 'engine')) return false;
+    if (isBeltError(error, 'engine') && (error.reason === IN_USE || error.reason === NOT_FOUND)) return false;
     throw error;
   }
 }

@@ -8,6 +8,8 @@ interface Answers {
   readonly searched: true;
   /** The machines that this folder has contacted reported no managers. */
   readonly noSwarm: true;
+  /** A request has waited in vain for Docker's managers to elect a leader. */
+  readonly noDockerLeader: true;
 }
 
 interface Asker {

@@ -3,9 +3,11 @@ import { BeltError } from '../../../src/errors.ts';
 import { ENGINE_VERSION, nodeOn } from './agents.ts';
 import { localRequest } from './compose.ts';
 import { containerList, imageOf, volumeJson, volumeList } from './disks.ts';
+import { reasonOf } from '../../../src/swarm/client/engine-call.ts';
+import { clock } from '../runtime/clock.ts';
 
 function fail(status, message) {
-  const reason = message.includes('out of sequence') ? 'out of sequence' : undefined;
+  const reason = reasonOf(message);
   throw new BeltError('engine', `Docker reported: ${message}`, { reason, retryable: status >= 500 });
 }
 
@@ -141,13 +143,16 @@ export function dockerApi(world, machine, request) {
   const [path, search] = request.path.split('?');
   const [parts, query] = [path.split('/').slice(1).map(decodeURIComponent), new URLSearchParams(search)];
   const [kind, id] = parts;
-  if (kind === 'networks' && nodeOn(world, machine)?.role !== 'manager')
+  const isElecting = clock.now < (world.state.electionEndsAt ?? 0);
+  // Without a leader, Docker lists only the local networks, and reports no error.
+  const isLocal = nodeOn(world, machine)?.role !== 'manager' || (isElecting && id === undefined);
+  if (kind === 'networks' && isLocal)
     return id === undefined
       ? select(world, machine.networks ?? [], query)
       : localRequest(world, machine, request, parts);
   if (kind in world.docker || kind === 'swarm') {
     if (nodeOn(world, machine)?.role !== 'manager') fail(503, 'This node is not a swarm manager');
-    if (!world.leader || world.state.lacksDockerQuorum) fail(503, 'The swarm does not have a leader');
+    if (!world.leader || world.state.lacksDockerQuorum || isElecting) fail(503, 'The swarm does not have a leader');
     return kind === 'swarm'
       ? { ID: 'swarm', Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [] }
       : swarmObjects(world, request, parts, query);

@@ -23,7 +23,7 @@ import { PROXY_PROJECT } from './proxy.ts';
 import { hostKeyOf } from './hosts.ts';
 import { createAgentClient } from '../../../src/swarm/client/agent-client.ts';
 import { connectionTo } from './connection.ts';
-import { ENGINE_STOPPED } from '../../../src/swarm/client/engine-call.ts';
+import { ENGINE_STOPPED, ANSWER_LOST } from '../../../src/swarm/client/engine-call.ts';
 import { checkMachineLoss, checkVolumeScript } from '../grants.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
@@ -46,6 +46,15 @@ const agentError = ({ code = 'failed', message }) => new BeltError(code, message
 const shellError = ({ status, message }) => new ShellExit(message, status);
 
 /** `machine.engineFault` is `stopped` or `hanging`. */
+/** Counts down to the request that `upset-each-request` disturbs, and returns the kind of disturbance. */
+function takeUpset({ state }, { method, path }) {
+  if (state.upset === undefined || state.upset.skips-- !== 0) return null;
+
+  state.upset.request = `${method} ${path}`;
+  if (state.upset.kind === 'election') state.electionEndsAt = clock.now + 3_000;
+  return state.upset.kind;
+}
+
 async function failEngine({ name: machine, engineFault }, signal) {
   if (engineFault === 'stopped')
     throw new BeltError('engine', `Docker is not running on ${machine}`, {
@@ -233,7 +242,10 @@ export class ProcessIo {
     return this.#on(agent, { signal, changes: request.method !== 'GET', ms: LATENCY_MS.engine }, (machine) => {
       this.world.failIfBroken(`${machine.name} engine ${request.method} ${request.path}`, agentError);
       if (machine.engineFault) return failEngine(machine, signal);
+      const upset = takeUpset(this.world, request);
       const answer = dockerApi(this.world, machine, request);
+      if (upset === 'lost answer')
+        throw new BeltError('unreachable', 'The connection was reset', { machine: machine.name, reason: ANSWER_LOST });
       return answer === undefined ? this.unsupported(`${request.method} ${request.path}`) : answer;
     });
   }
