@@ -57,6 +57,7 @@ import { prepareForManagers } from '../../swarm/network/compact-log.ts';
 import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
 import { describeActs } from '../../planning/steps/grants.ts';
 import { actsOfSteps, namesInSteps, termsOfSteps } from '../../planning/steps/irreversible.ts';
+import { stepOn } from '../../workspace/propose.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -70,6 +71,8 @@ export interface PreparedChange extends JournaledOperation {
   readonly warnings: readonly string[];
   /** The confirmation prompt, or null for none. */
   readonly question: string | null;
+  /** The machines whose Swarm state one of the `actions` erases. */
+  readonly erases?: readonly string[];
   /** The caller has obtained the grants of the steps. */
   readonly isGranted?: boolean;
   readonly inheritedSettings?: InheritedSettings | undefined;
@@ -135,14 +138,14 @@ interface PlannedChange extends Confirmation {
 async function confirmationOf(
   ws: WorkspaceView,
   { store }: LockedCluster,
-  { steps, question, isGranted }: PreparedChange,
+  { steps, question, isGranted, erases = [] }: PreparedChange,
 ): Promise<Confirmation> {
   if (isGranted || steps.length === 0) return { question: null, acts: [] };
 
   const destroyed = namesInSteps(steps, 'destroy');
   const recorded = Object.values(store.state.machines).filter(({ name }) => !destroyed.includes(name));
   const listed = destroyed.length === 0 ? [] : await machinesToDestroy(ws, ws.cluster(store), destroyed);
-  const acts = actsOfSteps(steps, [...recorded, ...listed]);
+  const acts = actsOfSteps([...steps, ...stepOn('clear', erases, '')], [...recorded, ...listed]);
 
   const missing = ws.grants.missing(acts);
   const message = question ?? (missing.length === 0 ? null : `Continue, and ${describeActs(missing)}?`);

@@ -195,7 +195,9 @@ async function prepareReplacement(
     steps,
     warnings: [...drain.warnings, ...surplusManagerWarnings(context, steps)],
     inheritedSettings,
-    ...(name === request.old ? { actions: { bootstrap: ({ on }) => resetAndBootstrap(ws, context, on) } } : {}),
+    ...(name === request.old
+      ? { erases: [name], actions: { bootstrap: ({ on }) => resetAndBootstrap(ws, context, on) } }
+      : {}),
     question:
       name === request.old
         ? `Discard the swarm state of ${name} and rejoin it?`

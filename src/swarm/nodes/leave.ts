@@ -15,6 +15,7 @@ import { isAllOf, isLost, type Survey } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
 import { mayAnswer } from '../../planning/nodes/liveness.ts';
+import { eraseState } from '../../planning/steps/grants.ts';
 
 export interface Left {
   /** False: it was no node. */
@@ -60,6 +61,8 @@ export function leaveWork(
   const certified: Certified[] = [];
   return {
     leave: async (on, report) => {
+      access.grants.require(on.flatMap((name) => swarm.machine(name) ?? []).map(eraseState));
+
       // Only a pinned key is certified again, and once a node is removed its certificate proves nothing.
       if (!ends) await pinNodes(swarm, on).catch(failureIn);
       if (!ends && survey.reachable.some((name) => on.includes(name))) await handOverImages(swarm, on, signal, force);

@@ -7,6 +7,7 @@ import { type EngineOffer, readOffer } from './engine-version.ts';
 import { runScript } from '../client/machine-script.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import { withRuntimes } from './system-packages.ts';
+import { eraseState } from '../../planning/steps/grants.ts';
 
 /** Timeouts for listing and installing packages, in ms. */
 const TIMEOUT_MS = { check: 300_000, install: 900_000 } as const;
@@ -21,6 +22,7 @@ const run = (access: SwarmAccess, machine: Machine, script: string, ms: number):
 
 /** Moves aside a corrupt swarm directory that stops the engine from starting. Only for a node that has left. */
 export async function moveSwarmAside(access: SwarmAccess, machine: Machine): Promise<void> {
+  access.grants.require([eraseState(machine)]);
   if (machine.driver !== 'local')
     await run(access, machine, renderShell('engine/set-swarm-aside.sh'), TIMEOUT_MS.check);
 }
