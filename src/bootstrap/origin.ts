@@ -3,7 +3,7 @@ import { readPem } from '../certs/authority.ts';
 import { type CertificateFacts, factsOf, keyDigest } from '../certs/identity.ts';
 import { BeltError, cmd, FOREIGN_MANAGER } from '../errors.ts';
 import { formatCommand } from '../hint.ts';
-import { resetHint } from './recorded-identity.ts';
+import { otherClusterHint, resetHint } from './foreign-hints.ts';
 import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
 import type { DesiredState } from './desired-state.ts';
@@ -71,35 +71,18 @@ export function checkForeignIdentity(
   return other;
 }
 
-/** Leads to adoption, unless the host has lost its place in this cluster or has none in the other one. */
-function otherClusterError(desired: DesiredState, owner: string, role: CertificateFacts['role']): BeltError {
-  const { machine, login } = desired;
-  if (isNode(desired))
-    return new BeltError('refused', `${machine} belongs to ${owner}, which has erased this cluster's state on it`, {
-      machine,
-      hint: resetHint(machine),
-    });
-  if (role !== 'manager' && role !== 'worker')
-    return new BeltError('refused', `${machine} belongs to ${owner}, but is not one of its nodes`, {
-      machine,
-      hint: resetHint(machine),
-    });
-
+function otherClusterError({ machine, login }: DesiredState, owner: string, role: CertificateFacts['role']): BeltError {
   // A round of `belt apply` reports only the message, so the message has the advice too.
-  const adopt = cmd`belt swarm adopt ${role === 'manager' ? login : 'USER@MANAGER'}`;
-  return new BeltError(
-    'refused',
-    `${machine} belongs to ${owner}, as a ${role}. To manage that cluster with its services and data, use ${formatCommand(adopt)}.`,
-    {
-      machine,
-      reason: role === 'manager' ? FOREIGN_MANAGER : undefined,
-      hint: {
-        commands: [role === 'manager' ? adopt : cmd`belt swarm adopt --help`],
-        text: `If that cluster no longer exists, belt bootstrap --reset ${machine} erases the host's identity and Swarm state.`,
-        verbatim: true,
-      },
-    },
-  );
+  const adopt = formatCommand(cmd`belt swarm adopt ${role === 'manager' ? login : 'USER@MANAGER'}`);
+  const place =
+    role === 'manager' || role === 'worker'
+      ? `as a ${role}. To manage that cluster with its services and data, use ${adopt}.`
+      : 'but is not one of its nodes';
+  return new BeltError('refused', `${machine} belongs to ${owner}, ${place}`, {
+    machine,
+    reason: role === 'manager' ? FOREIGN_MANAGER : undefined,
+    hint: otherClusterHint(machine, role, login),
+  });
 }
 
 /** `belt swarm nodes` and `belt certs renew` would lead back to this error, so the hint is a way to rejoin. */

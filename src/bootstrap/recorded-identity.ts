@@ -2,6 +2,7 @@
 import { cmd, type HintInput } from '../errors.ts';
 import type { CertificateFacts } from '../certs/identity.ts';
 import { isCallersOwn } from '../certs/profiles.ts';
+import { resetHint } from './foreign-hints.ts';
 
 /** What the local state and the cluster have recorded about a machine. */
 export interface RecordedIdentity {
@@ -67,14 +68,6 @@ export function entitlementOf(
 
 type NodeRole = 'manager' | 'worker';
 type Refuse = (reason: string, hint?: HintInput) => Entitlement;
-
-/** Returns the hint for a machine that only a reset makes usable. */
-export function resetHint(machine: string): HintInput {
-  return {
-    commands: [cmd`belt bootstrap --reset ${machine}`],
-    text: "A reset erases the identity and the Swarm state that the host has now. It asks before it erases a manager's.",
-  };
-}
 
 /** Returns the hint for a node whose certificate cannot be renewed. */
 export function rejoin(machine: string): HintInput {

@@ -11,6 +11,19 @@ import { certificate, NOW, ready, wanted } from './ready-machine.ts';
 
 const foreignCa = createAuthority('b'.repeat(32), NOW);
 
+test.each([
+  ['manager', 'belt swarm adopt root@10.0.0.1;'],
+  ['worker', 'belt swarm adopt --help;'],
+  ['machine', 'belt bootstrap --reset node1;'],
+])('a %s of another cluster leads to %s also if it was a node of this one', (role, next) => {
+  const facts = { ...ready, certificate: certificate(role, 1, foreignCa) };
+  for (const rememberedManager of [null, 'x']) {
+    const desired = { ...wanted, standing: { ...NO_RECORDED_IDENTITY, rememberedManager } };
+    const check = () => checkForeignIdentity(facts, desired, foreignOwnerOf(facts, desired), 'gone', false);
+    expect(check).toThrow(expect.objectContaining({ next: expect.stringMatching(`^${next}.* erases `) }));
+  }
+});
+
 describe('the identity on a machine', () => {
   const HOST = hostFacts().host?.instance ?? '';
   const copy: Partial<Facts> = { certificate: certificate('worker', 1), agentOf: 'node9' };

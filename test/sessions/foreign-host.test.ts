@@ -3,6 +3,7 @@ import { cpSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } fro
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
+import { createDriver } from '../../drivers/local/driver.ts';
 import { CrashSite } from '../crash/crash.ts';
 
 const other = new CrashSite();
@@ -17,6 +18,12 @@ function on(owner, name, file) {
 
 function plant(from, to, files) {
   for (const file of files) cpSync(on(other, from, file), on(site, to, file), { recursive: true });
+}
+
+/** `belt start` would wait for an agent of its own cluster. */
+function power(name, action) {
+  const driver = createDriver({ home: site.env.BELT_LOCAL_HOME, ssh_port: 2222 });
+  return driver.power([path.basename(on(site, name, '..'))], action, new AbortController().signal);
 }
 
 const belt = (command) => site.belt(command.split(' '));
@@ -56,15 +63,16 @@ test('a reset lists what it erases, and asks only about a manager', { timeout: 1
 test('the hints of a folder whose only manager was taken over form no loop', { timeout: 120_000 }, async () => {
   await site.done('swarm init a1');
   await site.done('swarm join a1 a2');
-  await site.done('stop --yes --force a1');
+  await power('a1', 'kill');
   for (const file of ['raft', 'node.json']) rmSync(on(site, 'a1', `var/lib/belt/${file}`), { recursive: true });
   plant('a1', 'a1', ['var/lib/belt/pki']);
   const config = on(site, 'a1', 'etc/belt/agent.json');
   const { clusterId } = JSON.parse(readFileSync(on(other, 'a1', 'etc/belt/agent.json'), 'utf8'));
   writeFileSync(config, JSON.stringify({ ...JSON.parse(readFileSync(config, 'utf8')), clusterId }, null, 1));
-  await site.done('start a1');
+  await power('a1', 'start');
+  await expect.poll(async () => (await belt('swarm status')).stderr, { timeout: 60_000 }).toContain('another cluster');
 
-  for (const command of ['swarm status', 'swarm nodes', 'certs renew a1'])
+  for (const command of ['swarm status', 'certs renew a1'])
     expect((await belt(command)).stderr, command).toContain('next: belt bootstrap --reset a1\n');
   await site.done('bootstrap --reset a1 --yes');
   expect((await belt('swarm status')).stderr).toContain('next: belt backup restore latest');

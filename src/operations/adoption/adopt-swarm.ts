@@ -209,7 +209,7 @@ async function planSwarm(ws: Workspace, found: Discovery, request: AdoptRequest)
 function replacementWarnings(owned: readonly FoundHost[]): string[] {
   if (owned.length === 0) return [];
   return [
-    `Replacing the agents on ${compressNames(owned.map(({ name }) => name))} erases ${AGENT_STATE}. Its folders and deploy tokens stop working. Docker's swarm, services and volumes stay.`,
+    `Replacing the agents on ${compressNames(owned.map(({ name }) => name))} erases ${AGENT_STATE}. That cluster's folders and deploy tokens stop working. Docker's swarm, services and volumes stay.`,
   ];
 }
 

@@ -12,7 +12,7 @@ import {
   MANAGER_OF_OTHER_CA,
   UNVERIFIED_PEER,
 } from '../../errors.ts';
-import { resetHint } from '../../bootstrap/recorded-identity.ts';
+import { otherClusterHint } from '../../bootstrap/foreign-hints.ts';
 import type { HintInput } from '../../hint.ts';
 
 /** The identity in a certificate (docs/internals/authorization.md). */
@@ -114,7 +114,7 @@ function verifyCertificate(
       const claim = claimOf(certificate, identify);
       // A renewal cannot help a host that another cluster has taken over.
       if (claim !== null && claim.cluster !== clusterId)
-        throw refuse(`${problem}. It belongs to another cluster.`, resetHint(agent.machine));
+        throw refuse(`${problem}. It belongs to another cluster.`, otherClusterHint(agent.machine, claim.role));
       if (claim?.role !== 'manager') throw refuse(problem);
       const advice =
         'If a colleague has rotated the CA, import a new export. With root on a manager, use belt swarm adopt.';
