@@ -73,6 +73,7 @@ const DRIVER = [
   'src/planning/network/',
   'src/provision/quota.ts',
   'src/provision/change.ts',
+  'src/provision/cloud-names.ts',
   'src/provision/disk-changes.ts',
   'src/provision/disks.ts',
   'src/provision/driver.ts',

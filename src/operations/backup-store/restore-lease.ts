@@ -21,7 +21,7 @@ import { operatorName } from '../../workspace/facts/learn.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 /** The interval of the heartbeat, and the time without one after which another operator takes over, ms. */
-export const RESTORE_LEASE = { heartbeatMs: 10_000, expiryMs: 45_000 } as const;
+const RESTORE_LEASE = { heartbeatMs: 10_000, expiryMs: 45_000 } as const;
 /** No two clocks differ by this much, so an older claim has expired without being watched, ms. */
 const ANCIENT_MS = 86_400_000;
 const POLL_MS = 1_000;

@@ -42,7 +42,8 @@ export interface ObservedRestore {
   readonly disks: ObservedDisks;
   /** Whether this folder has an unfinished restore. */
   readonly isRerun: boolean;
-  readonly foreign?: readonly string[];
+  /** The machines that have another cluster's identity. */
+  readonly takenOver?: readonly string[];
   readonly hasClusterFile: boolean;
 }
 
@@ -89,6 +90,8 @@ export function planRestore<B extends SavedSwarm & { readonly data?: readonly Da
   const isKnown = ({ name, id }: (typeof machines.workers)[number]): boolean => nodeIds.get(name) === id;
   const defersData = setup?.hasGroupSetup === true;
 
+  const managers = [machines.target, ...machines.others].map(({ name }) => name);
+
   // A rerun finds its own machines, and `--onto` has forgotten the former ones, so neither can verify their loss.
   const isOnto = backup.replaced !== undefined;
   const isVerified = verdict.isVerified && (machines.isRelocated || !observed.isRerun) && !isOnto;
@@ -97,7 +100,7 @@ export function planRestore<B extends SavedSwarm & { readonly data?: readonly Da
     rejoining: machines.workers.filter(isKnown).map(({ name }) => name),
     strangers: machines.workers.filter((one) => !isKnown(one)).map(({ name }) => name),
     // The prompt of `--onto` precedes this observation, so it cannot have named them.
-    foreign: isOnto ? [] : (observed.foreign ?? []),
+    foreign: isOnto ? [] : managers.filter((name) => observed.takenOver?.includes(name)),
     servers: isOnto ? backup.agents.nodes.map(({ name }) => name) : [],
     copies: planCopies(withSwitchedCopies(withDiskCopies(copies, disks), backup.data ?? [], witnesses), machines, {
       disks,

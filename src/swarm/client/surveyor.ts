@@ -46,6 +46,7 @@ export class Surveyor {
   readonly #options: SurveyorOptions;
   readonly #client: AgentClient;
   readonly #endpoint: (name: string) => AgentEndpoint;
+  readonly #givenUp = new Set<string>();
   #survey: Promise<Survey> | null = null;
   #fullSurvey: Promise<Survey> | null = null;
   #revocations: Promise<boolean> | null = null;
@@ -100,6 +101,12 @@ export class Surveyor {
     if (keepsLink) this.#options.link?.forgetObservations();
     else this.#options.link?.clear();
     this.#client.dropOthersThanManagers();
+  }
+
+  /** Treats managers whose hosts another cluster has taken over as unreachable, instead of failing for their certificates. */
+  giveUp(names: readonly string[]): void {
+    for (const name of names) this.#givenUp.add(name);
+    if (names.length > 0) this.forget();
   }
 
   /** Refreshes the revocation list if the managers have quorum. */
@@ -200,7 +207,9 @@ export class Surveyor {
     const unverified = survey.voters.filter(({ name }) =>
       survey.wrong.some(({ machine, reason }) => machine === name && reason === UNVERIFIED_PEER),
     );
-    const vacated = new Set(unverified.filter(({ id }) => cache.isDestroyed(id)).map(({ name }) => name));
+    const vacated = new Set(
+      unverified.filter(({ id, name }) => cache.isDestroyed(id) || this.#givenUp.has(name)).map(({ name }) => name),
+    );
     const uncertain = unverified.filter(({ name }) => !vacated.has(name)).map(({ name }) => this.#endpoint(name));
     if (uncertain.length > 0 && findVacated !== undefined && !hasQuorum(survey))
       for (const name of await findVacated(uncertain)) {

@@ -438,6 +438,11 @@ export class Swarm {
     return this.#surveyor.healths(names, timeoutMs);
   }
 
+  /** See {@link Surveyor.giveUp}. */
+  giveUpManagers(names: readonly string[]): void {
+    this.#surveyor.giveUp(names);
+  }
+
   #learnNodes({ nodes }: CallResult<'cluster.nodes'>): void {
     this.#nodeIds.clear();
     for (const { name, id } of nodes) this.#nodeIds.set(name, id);

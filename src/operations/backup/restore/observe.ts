@@ -7,6 +7,7 @@ import { type ObservedMachines, placeOf, planMachines } from '../../../planning/
 import type { ObservedRestore } from '../../../planning/recovery/restore-plan.ts';
 import { NO_RESTORES, restoreRefusal, unfinishedRestores } from '../../../planning/recovery/unfinished.ts';
 import { readRestoreFile } from '../../../state/restore-file.ts';
+import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { readRestores } from '../../../swarm/records/restores.ts';
 import { findTakenOver, needSameRestore } from '../../../swarm/recovery/restore.ts';
@@ -79,9 +80,10 @@ export async function observeRestore(
     const { machines: records, cluster } = store.state;
     const managers =
       recreation ?? (await requireMachines(ws, ws.cluster(store), named).catch(adviceOnLost)).map(placeOf);
-    const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
+    const { answers, survey, takenOver } = await ws.during('look', 'checking the machines', null, async () => {
       const early = await probing;
-      return early !== null && isStillValid(early, records, monotonicMs()) ? early : probeMachines(swarm, records);
+      const valid = early !== null && isStillValid(early, records, monotonicMs()) ? early : null;
+      return probeWithTakeovers(access, records, valid);
     });
     const machines: ObservedMachines = {
       clusterId: cluster.id,
@@ -94,7 +96,7 @@ export async function observeRestore(
     };
 
     // The plan says whom to ask next, and its refusals spare the wait for the witnesses.
-    const { backup, leader, target, others, scope } = planMachines(saved, machines);
+    const { backup, leader, target, scope } = planMachines(saved, machines);
     // Only a leader can confirm which backup it was restored from.
     if (answers.some(({ health }) => health?.raft != null))
       await needSameRestore(swarm, leader ?? target.name, backup).catch((error) => nameOtherRestore(swarm, error));
@@ -111,12 +113,7 @@ export async function observeRestore(
     const { nodes } = survey.leader === null ? saved.agents : await swarm.cluster('cluster.nodes', {});
     const nodeIds = new Map(nodes.map(({ name, id }) => [name, id]));
 
-    const unverified = new Set(
-      answers.flatMap(({ machine, wrong }) => (wrong?.reason === UNVERIFIED_PEER ? machine : [])),
-    );
-    const suspects = [target, ...others].flatMap(({ name }) => (unverified.has(name) ? (records[name] ?? []) : []));
-    const foreign = await findTakenOver(access, suspects);
-    return { machines, verdict, nodeIds, foreign, isRerun: readRestoreFile(files) !== null };
+    return { machines, verdict, nodeIds, takenOver, isRerun: readRestoreFile(files) !== null };
   });
 
   const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
@@ -129,6 +126,28 @@ export async function observeRestore(
   const known = recreation?.fleet ?? fleet;
   const listed = known === null ? [] : [...known.machines, ...known.doubles];
   return { ...observed, ...surroundings, recreation, listed, order, notes };
+}
+
+/** Also finds the machines that another cluster has taken over. A survey fails if those are all of the managers. */
+async function probeWithTakeovers(
+  access: SwarmAccess,
+  records: Probe['machines'],
+  early: Probe | null,
+): Promise<Probe & { readonly takenOver: readonly string[] }> {
+  const { swarm } = access;
+  const probe = early ?? (await probeMachines(swarm, records).catch(failureIn));
+  if (isBeltError(probe) && probe.reason !== UNVERIFIED_PEER) throw probe;
+
+  const answers = isBeltError(probe) ? await swarm.healths(Object.keys(records), ANSWER_MS) : probe.answers;
+  const suspects = answers.filter(({ wrong }) => wrong?.reason === UNVERIFIED_PEER);
+  const takenOver = await findTakenOver(
+    access,
+    suspects.flatMap(({ machine }) => records[machine] ?? []),
+  );
+  if (!isBeltError(probe)) return { ...probe, takenOver };
+
+  swarm.giveUpManagers(takenOver);
+  return { ...(await probeMachines(swarm, records)), takenOver };
 }
 
 /**

@@ -197,6 +197,7 @@ function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): 
     ws.during('restore', 'restoring the swarm', 1, async (report) => {
       // The folder forgets the kind of network with its last manager, and a migration may have followed the backup.
       const access = { ...current, cluster: { ...current.cluster, mesh: backup.agents.mesh !== null } };
+      access.swarm.giveUpManagers(observed.takenOver ?? []);
       const managers = [target, ...plan.others].map(({ name }) => name);
       await using recovery = startRecovery(ws, { access, open, report, managers }, observed.recreation);
       const session = { ...recovery.context, takesWorkers: plan.verdict.isOverridden };
