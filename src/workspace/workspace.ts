@@ -392,7 +392,7 @@ export class Workspace {
     const make = findDriver(name, this.ports.env)?.[kind];
     if (make === undefined) return null;
     const part = await make((await this.#allowedOptions(name, await this.settings())) as never);
-    return fenceBeside(this, name, kind, part as Beside[K]);
+    return part === null ? null : fenceBeside(this, name, kind, part as Beside[K]);
   }
 
   /**
