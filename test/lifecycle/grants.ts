@@ -38,6 +38,7 @@ export function checkVolumeScript(world, process, name, [volume, ...rest]) {
 export function checkObjectLoss(world, process, key) {
   const id = /\/catalog\/([\d-]+)\.json$/.exec(key)?.[1] ?? (key.endsWith('.age') ? key.split('/').at(-1) : null);
   // The files of a manifest are removed after it. A prompt lists five backups, and counts the others.
-  if (id === null || /\/(state|images|archives|logs|damaged)\//.test(key) || /and \d+ more/.test(process.agreed ?? '')) return;
+  if (id === null || /\/(state|images|archives|logs|damaged)\//.test(key) || /and \d+ more/.test(process.agreed ?? ''))
+    return;
   checkDataLoss(world, process, { what: 'deleted backup', names: [id], flags: /^keep|^volume backup/ });
 }

@@ -103,7 +103,7 @@ export class Surveyor {
     this.#client.dropOthersThanManagers();
   }
 
-  /** Treats managers whose hosts another cluster has taken over as unreachable, instead of failing for their certificates. */
+  /** Treats managers that another cluster has taken over as unreachable, instead of failing for their certificates. */
   giveUp(names: readonly string[]): void {
     for (const name of names) this.#givenUp.add(name);
     if (names.length > 0) this.forget();
