@@ -1,4 +1,6 @@
 /** The cluster file that `belt init` writes, with the chosen values and further options as comments. Pure. */
+import { parseTopology } from '../planning/topology/parse.ts';
+import { FILL_IN } from './fill-in.ts';
 
 export interface InitialFileOptions {
   readonly cluster: string;
@@ -8,26 +10,50 @@ export interface InitialFileOptions {
   readonly size: string;
   readonly workers: number;
   readonly workerSize: string;
-  /** The operator's source address. Null if it is unknown, or if the driver creates no firewall rules. */
+  /** The operator's source address. Null if the file does not require one. */
   readonly allowFrom: string | null;
+  /** Whether the file must ask for the OpenStack image, which has no default. */
+  readonly lacksImage?: boolean;
+  /** Whether the file must ask for the hosts of the generic driver. */
+  readonly lacksHosts?: boolean;
 }
 
-/** The default regions for each driver. */
-export const DEFAULT_REGIONS: Readonly<Record<string, string>> = {
-  digitalocean: 'nyc3,sfo3,tor1',
-  ec2: 'us-east-1a,us-east-1b,us-east-1c',
-  azure: 'swedencentral/1,swedencentral/2,swedencentral/3',
-  openstack: 'RegionOne',
-  hetzner: 'fsn1,nbg1,hel1',
-};
+/** The range has spare names, because an update creates new machines before it removes the old ones. */
+function workerNames(workers: number): string {
+  const last = [99, 999].find((limit) => workers * 1.1 <= limit) ?? 10_000;
+  return `node[1:${last}]`;
+}
+
+function allowFromLines(allowFrom: string | null): string {
+  if (allowFrom === null) return '';
+  const advice =
+    allowFrom === FILL_IN
+      ? `Replace ${FILL_IN} with your public address, such as 203.0.113.7.`
+      : 'This is your current address; you can add other addresses and networks.';
+  return `# Addresses that may reach the machines. ${advice}\nallow_from: [${allowFrom}]\n`;
+}
+
+const IMAGE_LINES = `openstack:
+  # Replace ${FILL_IN} with a name or ID from 'openstack image list'.
+  image: ${FILL_IN}
+`;
+
+const HOSTS_LINES = `generic:
+  # Replace ${FILL_IN} with a host for each machine, such as { address: 203.0.113.5, region: a }.
+  hosts: [${FILL_IN}]
+`;
 
 export function renderInitialFile(options: InitialFileOptions): string {
   const { cluster, driver, topology, regions, size, workers, workerSize, allowFrom } = options;
   const regionList = `[${regions.join(', ')}]`;
-  const from =
-    allowFrom === null
-      ? ''
-      : `# Addresses that may reach the machines. This is your current address; you can add other addresses and networks.\nallow_from: [${allowFrom}]\n`;
+  const regionAdvice = regions.includes(FILL_IN) ? `    # Replace each ${FILL_IN} with another region or zone.\n` : '';
+  const managerNames = parseTopology(topology).managers < 10 ? 'mg[0:9]' : 'mg[0:99]';
+  const workerRegions = regions.filter((region) => region !== FILL_IN);
+
+  let from = allowFromLines(allowFrom);
+  if (options.lacksImage) from += IMAGE_LINES;
+  if (options.lacksHosts) from += HOSTS_LINES;
+
   return `# Run 'belt plan' to preview the changes in this file, and 'belt apply' to apply them.
 cluster: ${cluster}
 
@@ -39,15 +65,15 @@ groups:
     role: manager
     # Managers/datacenters. Run 'belt topology ${topology}' to see which failures this tolerates.
     topology: ${topology}
-    regions: ${regionList}
+${regionAdvice}    regions: ${regionList}
     size: ${size}
     # Machines with these names belong to the group.
-    names: mg[0:9]
+    names: ${managerNames}
   workers:
     count: ${workers}
-    regions: ${regionList}
+    regions: [${workerRegions.join(', ')}]
     size: ${workerSize}
-    names: node[1:99]
+    names: ${workerNames(workers)}
     #labels: { tier: web }
     #spot: true
     # How machines are replaced when the size, image or regions change.

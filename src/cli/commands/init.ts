@@ -1,4 +1,5 @@
 /** `belt init` writes an initial cluster file, or one that describes an existing cluster. */
+import { unfilledValues } from '../../config/fill-in.ts';
 import { CLUSTER_FILE } from '../../state/home.ts';
 import { writeClusterFile } from '../../operations/cluster-file/write-cluster-file.ts';
 import { defineCommand } from '../command.ts';
@@ -24,6 +25,7 @@ export const command = defineCommand({
     const { file, content } = await writeClusterFile(ctx, args, ctx.ui.prompt);
     ctx.ui.report({ file, content }, (ui) => {
       ui.line(`Wrote ${CLUSTER_FILE}`);
+      for (const { place, message } of unfilledValues({ name: CLUSTER_FILE, content })) ui.note(`${place}: ${message}`);
       ui.note('next: belt plan');
     });
   },
