@@ -118,7 +118,10 @@ export const TRUST_BACKUP = {
 
 /** For commands that read a cluster file. */
 export const CLUSTER_FILE_OPTIONS = {
-  file: { alias: 'f', ...text('Cluster file (default: belt.cluster.yml in this or a parent directory)') },
+  file: {
+    alias: 'f',
+    ...text('Cluster file, or - for stdin (default: belt.cluster.yml in this or a parent directory)'),
+  },
   ...DATA_LOSS,
   force: flag("Continue even if the only copy of a service's data is destroyed"),
   revert: flag("Use the file's settings even if the cluster has replaced them since"),

@@ -12,6 +12,9 @@ import { closest } from '../input/closest.ts';
 import { configData, type ConfigFile, type ConfigValue, readConfigFile } from './config-file.ts';
 import { configError, type ConfigProblem, isSecretKey, withoutSecrets } from './config-problem.ts';
 import { CLUSTER_FILE, CLUSTER_NAME } from '../state/find-home.ts';
+import { hostSizeDefaults } from './host-sizes.ts';
+import { unfilledValues } from './fill-in.ts';
+import { isUnset } from './typed-values.ts';
 import { variableName } from './variables.ts';
 import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 import { SECTION_KEYS, SECTIONS, type SectionKey, type Sections } from './sections.ts';
@@ -53,7 +56,10 @@ export function clusterNamedIn(content: string): string | undefined {
 
 /** Parses a cluster file. Throws `config` with all problems, each with its line and column. */
 export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]): Declaration {
-  const withColumns = { ...file, columns: true };
+  const unfilled = unfilledValues(file);
+  if (unfilled.length > 0) throw configError(unfilled);
+
+  const withColumns = { ...file, columns: true, withDefaults: hostSizeDefaults(file) };
   const keys = { ...TOP_LEVEL, ...CLUSTER_KEYS, ...sectionSchemas(file) };
   const { values, problems } = readConfigFile(withColumns, keys, blocks);
   const topLevelValue = (key: string): unknown =>
@@ -61,7 +67,7 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
   const config = values.filter(({ block, key }) => block !== null || !Object.hasOwn(CLUSTER_KEYS, key));
   const all = [...problems.map(withSuggestion), ...config.flatMap(secretProblem)];
   const groups = topLevelValue('groups') as Declaration['groups'] | undefined;
-  if (groups === undefined && !/^groups\s*:/m.test(file.content) && !problems.some(isAboutLimit))
+  if (groups === undefined && !hasGroupsKey(file) && !problems.some(isAboutLimit))
     all.push({ place: `${file.name}:1:1`, message: 'groups is required. Run belt init to write an example file.' });
   const sections: Sections = Object.fromEntries(SECTION_KEYS.map((key) => [key, topLevelValue(key)]));
   if (groups !== undefined) all.push(...unknownGroups(file, sections.load_balancers ?? {}, groups));
@@ -73,6 +79,14 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
     sections,
     config,
   };
+}
+
+/** Whether the file has the key, whatever its value. */
+function hasGroupsKey({ content }: ConfigFile): boolean {
+  const { root } = readYaml(content);
+  if (isMap(root) && root.has('groups')) return !isUnset(Groups, root.get('groups', true));
+  // A file with a syntax error may have no usable tree.
+  return /^['"]?groups['"]?\s*:/m.test(content);
 }
 
 /** A union with `off` would hide which key of a mapping is wrong, so it only applies to a section that is off. */

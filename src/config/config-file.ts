@@ -9,7 +9,7 @@ import { innermost, complaint, configError, type ConfigProblem, strayIn } from '
 import type { DriverBlock } from './top-level-keys.ts';
 import { currentName } from './variables.ts';
 import { exceededLimit } from './size-limits.ts';
-import { typedValue } from './typed-values.ts';
+import { isUnset, typedValue } from './typed-values.ts';
 
 export interface ConfigFile {
   /** As shown in messages. */
@@ -19,6 +19,8 @@ export interface ConfigFile {
   readonly foreign?: readonly string[];
   /** Whether messages name the column too. */
   readonly columns?: boolean;
+  /** Completes a key's value before it is checked, for defaults that depend on other keys. */
+  readonly withDefaults?: (key: string, value: unknown) => unknown;
 }
 
 export interface ConfigValue {
@@ -133,11 +135,14 @@ class KeyReader {
       const keys = [...Object.keys(schemas), ...(block === null ? Object.keys(this.#blocks) : [])];
       return wrong(`${block === null ? '' : `${block}.`}${key}: ${noSuchKey(key, keys)}`);
     }
+    if (isUnset(schema, pair.value)) return;
     const plain = toData(pair.value);
     const tooLarge = exceededLimit(key, plain);
     if (tooLarge !== null) return wrong(`${key}: ${tooLarge}`);
     if (/\$\{?[A-Z_]+\}?/.test(JSON.stringify(plain, withoutText) ?? '')) return wrong(noVariables(block, key));
-    const entry = { block: owner[0] ?? null, key, value: typedValue(schema, pair.value, key), place };
+    const typed = typedValue(schema, pair.value, key);
+    const value = this.#file.withDefaults?.(key, typed) ?? typed;
+    const entry = { block: owner[0] ?? null, key, value, place };
     const read = checked(schema, entry, (path) => this.#at(offsetOf(pair.value, path)));
     if (Array.isArray(read)) this.problems.push(...read);
     else this.values.push(read);

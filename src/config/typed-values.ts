@@ -1,6 +1,6 @@
 /** Converts YAML to the types that a schema expects, so that `yes` can be a boolean and `1.10` can be text. */
 import * as v from 'valibot';
-import { isMap, isScalar, isSeq, type YAMLSeq } from 'yaml';
+import { isMap, isScalar, isSeq, type Pair, type YAMLSeq } from 'yaml';
 
 import { booleanOf, splitList } from '../input/spellings.ts';
 import { keyOf, textOf, toData } from '../input/yaml.ts';
@@ -15,6 +15,14 @@ interface Shape extends v.GenericSchema {
   readonly getter?: (input: unknown) => Shape;
 }
 
+/**
+ * Whether a key counts as omitted. Terraform writes `null` for an attribute that is not set. A key without any value is
+ * more likely a mistake, and is still reported.
+ */
+export function isUnset(schema: v.GenericSchema | undefined, node: unknown): boolean {
+  return schema !== undefined && isScalar(node) && node.value === null && node.source === 'null' && !v.is(schema, null);
+}
+
 /** Returns the plain data where no spelling fits, so that the schema reports the mistake. `key` is the node's key. */
 export function typedValue(schema: Shape, node: unknown, key: string): unknown {
   const inner = schema.wrapped ?? schema.getter?.(toData(node));
@@ -25,11 +33,15 @@ export function typedValue(schema: Shape, node: unknown, key: string): unknown {
     // daemon.json takes labels as a list, and Compose files take both forms.
     if (schema.type === 'array' && key === 'labels' && node.items.every(({ value }) => isScalar(value)))
       return node.items.map((pair) => `${keyOf(pair)}=${textOf(pair.value)}`);
-    const entries = node.items.map((pair) => {
-      const name = keyOf(pair);
-      const child = Object.hasOwn(schema.entries ?? {}, name) ? schema.entries?.[name] : schema.value;
-      return [name, child === undefined ? toData(pair.value) : typedValue(child, pair.value, name)];
-    });
+    const isOmitted = (pair: Pair): boolean =>
+      Object.hasOwn(schema.entries ?? {}, keyOf(pair)) && isUnset(schema.entries?.[keyOf(pair)], pair.value);
+    const entries = node.items
+      .filter((pair) => !isOmitted(pair))
+      .map((pair) => {
+        const name = keyOf(pair);
+        const child = Object.hasOwn(schema.entries ?? {}, name) ? schema.entries?.[name] : schema.value;
+        return [name, child === undefined ? toData(pair.value) : typedValue(child, pair.value, name)];
+      });
     return Object.fromEntries(entries);
   }
   const value = toData(node);
@@ -54,7 +66,7 @@ function listValue({ type, item, value }: Shape, list: YAMLSeq, key: string): un
   if (item !== undefined) return list.items.map((one) => typedValue(item, one, ''));
   const texts = list.items.map(textOf);
   const isFlat = texts.every((text) => text !== undefined);
-  if (type === 'string' && key === 'region' && isFlat) return texts.join();
+  if (type === 'string' && (key === 'region' || key === 'names') && isFlat) return texts.join();
   if (value === undefined || value.entries !== undefined) return toData(list);
   // A list would pass as a record with the keys 0, 1, 2.
   if (!isFlat) return 'a list with nested items';

@@ -12,6 +12,7 @@ import { Workspace } from '../../workspace/workspace.ts';
 import { configData } from '../../config/config-file.ts';
 import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
 import { findDriver } from '../../../drivers/registry.ts';
+import { readPiped } from './piped-file.ts';
 
 export interface Declared extends Declaration {
   /** A workspace for the declared cluster. Only flags and environment variables override the file's keys. */
@@ -41,8 +42,16 @@ export async function readDeclared(
   fileArg: string | undefined,
   edit: Edit = unchanged,
 ): Promise<Declared> {
-  const found = fileArg === undefined ? findUpward(ws.ports.cwd) : path.resolve(ws.ports.cwd, fileArg);
-  const read = found === null ? null : readConfig(found, ws.ports.cwd);
+  const piped = fileArg === undefined ? null : await readPiped(ws.ports, fileArg);
+  if (piped !== null && edit !== unchanged)
+    throw new BeltError('usage', 'This command edits the cluster file, so it cannot read the file from a pipe', {
+      hint: 'Change the source of the file, and pipe the result to belt apply.',
+    });
+
+  // The relative paths in a piped file start at the current directory.
+  const named = piped === null ? fileArg : '-';
+  const found = named === undefined ? findUpward(ws.ports.cwd) : path.resolve(ws.ports.cwd, named);
+  const read = piped ?? (found === null ? null : readConfig(found, ws.ports.cwd));
   if (found === null) for (const warning of misnamedFiles(ws.ports.cwd, ws.home)) ws.tell('file_ignored', warning);
   if (found === null || read === null)
     throw new BeltError(
