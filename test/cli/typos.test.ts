@@ -104,7 +104,10 @@ const VALUES: [string[], string][] = [
   [['ls', '--columns', 'name,ip'], 'belt ls --columns name,publicIpv4'],
   [['ls', '-o', 'JSON'], 'belt ls -o json'],
   [['swarm', 'token', 'manger'], 'belt swarm token manager'],
-  [['swarm', 'form', '3/1', 'mg0'], 'belt ls'],
+  [
+    ['swarm', 'form', '3/1', 'mg0'],
+    "belt create 512mb 'mg[1:2]' --region local --driver local && belt swarm form 3/1 'mg[0:2]'",
+  ],
   [['cluster', 'config', '--cluster', 'nowhere'], 'belt cluster ls'],
   [['belt', 'ls'], 'belt ls'],
 ];

@@ -16,11 +16,11 @@ import {
   whyWithdrawn,
 } from '../../provision/sizes.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
-import { dealOut } from '../../planning/topology/placement.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { forExplicitImage, ProblemCollector } from '../../workspace/hints/problems.ts';
 import { readRanges } from '../../workspace/ranges.ts';
+import { placeMachines } from './place-machines.ts';
 import { imageOf } from './snapshots.ts';
 import { corrected, verbatim } from '../../workspace/hints/command-line.ts';
 import { likelyRanges, refuseSplitRegions, requireSize } from './suggest-ranges.ts';
@@ -102,7 +102,9 @@ export async function resolveCreateRequests(
       const given =
         args.region ?? String(topInForce(settings, driver.name, 'region') ?? options['region'] ?? driver.name);
       const places = readRegions(ctx, driver.name, given);
-      return dealOut(names.length, places, topology).map((assigned, at) => toOrderedMachine(names[at] ?? '', assigned));
+      const typed = ctx.choice.typed ?? [];
+      const placement = { names, regions: places, driver: driver.name, topology, ranges: args.ranges, typed };
+      return placeMachines(placement).map((assigned, at) => toOrderedMachine(names[at] ?? '', assigned));
     }) ?? [];
   if (args.spot && DRIVERS[driver.name]?.hasSpot !== true)
     ctx.tell('no_spot', `Ignoring --spot, because ${driver.name} does not offer spot instances`);

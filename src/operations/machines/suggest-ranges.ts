@@ -19,6 +19,7 @@ export function requireSize(
       hint: verbatim(['belt', ...typed.flatMap((word) => (word === last ? [] : word === size ? [last, size] : word))]),
     });
   requireOneSize(size, ranges, typed);
+  if (SIZE.test(size)) refuseCount(ranges, typed);
   if (!/^\d+$/.test(size)) return;
   const [unit = ''] = ranges;
   if (/^(mb?|gb?|tb?)$/i.test(unit))
@@ -38,6 +39,18 @@ export function requireSize(
   );
   throw new BeltError('usage', `The size ${size} requires a unit, such as ${size}mb or ${size}gb`, {
     hint: verbatim(['belt', ...typed.map((word) => replacements.get(word) ?? word)]),
+  });
+}
+
+/** Throws `usage` for a name with a count, as in `web 3`, which would create machines named web and 3. */
+function refuseCount(ranges: readonly string[], typed: readonly string[]): void {
+  const name = ranges.find((word) => /^[a-z][a-z-]*$/.test(word));
+  const count = ranges.find((word) => /^[1-9]\d{0,3}$/.test(word));
+  if (ranges.length !== 2 || name === undefined || count === undefined) return;
+
+  const words = typed.toSpliced(typed.lastIndexOf(count), 1);
+  throw new BeltError('usage', `Specify the number of machines as a range, or ${count} would be read as a name`, {
+    hint: verbatim(['belt', ...words.with(words.lastIndexOf(name), `${name}[1:${count}]`)]),
   });
 }
 

@@ -1,13 +1,13 @@
 /** Forms a swarm with the managers of a topology, chosen by their machines' datacenters. */
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
 import { together } from '../../concurrency/together.ts';
-import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
+import { BeltError, type Outcome } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Action, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { AuthorityInstaller } from '../../swarm/client/install-authority.ts';
 import { formWork } from '../../swarm/nodes/form.ts';
-import { type FormPlan, planForm } from '../../planning/swarm/form-plan.ts';
+import type { FormPlan } from '../../planning/swarm/form-plan.ts';
 import type { Joined } from '../../swarm/nodes/join.ts';
 import { unprepared } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
@@ -17,8 +17,7 @@ import { hasQuorum, quorumError, type Survey } from '../../planning/swarm/survey
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { describePlacement } from '../../planning/topology/explain.ts';
-import { formatTopology, type Topology } from '../../planning/topology/parse.ts';
-import { fittingTopology } from '../../planning/topology/placement.ts';
+import type { Topology } from '../../planning/topology/parse.ts';
 import { joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { applyRules, type ClusterPlan, planPaths } from '../../workspace/network/network-plan.ts';
@@ -26,6 +25,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import { planOrSuggest } from './form-suggestions.ts';
 import { confirmReset, discardLostSwarm, planReset } from './reset-swarm.ts';
 import { drainManagersAction, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../engines/engine-warnings.ts';
@@ -70,7 +70,8 @@ export async function formSwarm(ws: Workspace, request: FormRequest, round?: For
   if (request.anew === true)
     await confirmReset(ws, request.names, async () => {
       await refuseNewSwarm(ws);
-      return planOf(request.topology, await requireMachines(ws, ws.cluster(), request.names), EMPTY_SURVEY).managers;
+      return planOrSuggest(ws, request.topology, await requireMachines(ws, ws.cluster(), request.names), EMPTY_SURVEY)
+        .managers;
     });
 
   const operation = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
@@ -151,7 +152,7 @@ async function planFor(
   // A manager that was off when its swarm was dissolved still considers itself a member. Continuing would result in two
   // swarms.
   if (survey.voters.length > 0 && !hasQuorum(survey)) throw quorumError(survey, access.swarm);
-  const plan = planOf(request.topology, machines, survey);
+  const plan = planOrSuggest(ws, request.topology, machines, survey);
   await guardFirstManagers(
     ws,
     plan.managers.map(({ name }) => name),
@@ -180,20 +181,6 @@ function reportPlacement(ws: WorkspaceView, plan: FormPlan): void {
   }));
   const places = placement.map(({ datacenter, managers }) => `${managers} in ${datacenter}`).join(', ');
   ws.tell('placement', `${describePlacement(placement)}: ${places}`);
-}
-
-/** Like {@link planForm}, but if the machines do not fit, suggests a command with a topology that does. */
-function planOf(topology: Topology, machines: readonly Machine[], survey: Survey): FormPlan {
-  try {
-    return planForm(topology, machines, survey);
-  } catch (error) {
-    const { managers } = topology;
-    if (!isBeltError(error, 'does_not_fit') || machines.length < managers) throw error;
-    const fits = formatTopology(fittingTopology(managers, machines));
-    const commands = [cmd`belt swarm form ${fits} ${compressNames(machines.map(({ name }) => name))}`];
-    const hint = { commands: [...commands, ...(error.hint?.commands ?? [])], text: error.hint?.text };
-    throw new BeltError('does_not_fit', error.message, { cause: error, hint });
-  }
 }
 
 /** Returns advice for the kind of network that the engines will use. */
