@@ -1,7 +1,16 @@
 /** Exit statuses and error codes. docs/reference/errors.md lists them. */
 
 /** The exit statuses of belt. */
-export const EXIT = { done: 0, failed: 1, usage: 2, partly: 3, unknown: 4, refused: 5, interrupted: 130 } as const;
+export const EXIT = {
+  done: 0,
+  failed: 1,
+  usage: 2,
+  partly: 3,
+  unknown: 4,
+  refused: 5,
+  drift: 6,
+  interrupted: 130,
+} as const;
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 const define = (retryable: boolean) => (exit: ExitCode, meaning: string, next: string) =>

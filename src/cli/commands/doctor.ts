@@ -5,6 +5,7 @@
 import { BeltError, cmd, EXIT } from '../../errors.ts';
 import { examine, remedy, selectFindings } from '../../operations/doctor/doctor.ts';
 import { diagnose, NO_DIAGNOSIS, type Advice, type Diagnosis, withProblem } from '../../operations/doctor/advice.ts';
+import { withDeclaration } from '../../operations/doctor/declaration.ts';
 import { labelOf } from '../../operations/doctor/findings.ts';
 import { subjectOf, fixCommandsOf } from '../../operations/doctor/fix-commands.ts';
 import { fixNodes, fixFindings } from '../../operations/doctor/fix-findings.ts';
@@ -23,7 +24,7 @@ export const command = defineCommand({
     ...DATA_LOSS,
     adopt: flag('Adopt unknown machines, complete partial cloud resources and drop stale records'),
     fix: flag('Like --adopt, and also remove nodes whose machines no longer exist'),
-    strict: flag('Also exit with 1 for unhealthy services, unfinished operations and failing backups'),
+    strict: flag('Also exit with 1 for unhealthy services, unfinished operations, failing backups and drift'),
     'fail-on': oneOf(['warning', 'critical'], 'Exit with 1 from this severity, or if a check could not run'),
     remove: flag('Destroy unknown or duplicate machines and unused resources, and drop stale records'),
   },
@@ -48,13 +49,16 @@ export const command = defineCommand({
     const findings = selectFindings(all, names);
     const scoped = <Row extends { readonly next?: string | null }>(row: Row): Row =>
       row.next == null ? row : { ...row, next: ctx.ui.suggest(row.next) };
-    const diagnosis =
+    const checked =
       names.length > 0 || isSilent
         ? NO_DIAGNOSIS
         : await diagnose(
             ctx,
             findings.map(({ document }) => document),
           );
+    // A finding about a machine comes first, because `belt apply` may not be its remedy.
+    const comparesFile = names.length === 0 && !isSilent && findings.length === 0;
+    const diagnosis = comparesFile ? await withDeclaration(ctx, checked) : checked;
     const advice = diagnosis.advice.map(scoped);
     const rows = findings.map(({ document }) => scoped(withProblem(document, diagnosis)));
     // A cron job in the wrong directory must not pass.
@@ -70,7 +74,7 @@ export const command = defineCommand({
       for (const notice of diagnosis.notices) ui.note(printableLine(`notice: ${noticeLine(notice)}`));
       if (rows.length === 0)
         return ui.text(
-          `Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${isMissing ? 'nothing was checked' : summaryOf(diagnosis)}`,
+          `Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${cluster.exists ? summaryOf(diagnosis) : 'nothing was checked'}`,
         );
       ui.table(rows, {
         FINDING: labelOf,
