@@ -76,6 +76,7 @@ export function formatHint(hint: HintInput): string {
 export const DESTRUCTIVE: ReadonlySet<string> = new Set([
   ...['rm', 'kill', 'stop', 'restart', 'pause', 'resize', 'cluster rm', 'snapshot rm', 'certs rotate', 'group rm'],
   ...['stack rm', 'stack rollback', 'image prune', 'volume rm', 'volume move', 'volume restore', 'cluster detach'],
+  'destroy',
   ...[
     'backup restore',
     'backup rm',

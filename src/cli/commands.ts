@@ -10,6 +10,7 @@ import { STACK_COMMANDS } from './stack-commands.ts';
 
 const apply = verbsOf(() => import('./commands/apply.ts'));
 const cluster = verbsOf(() => import('./commands/cluster.ts'));
+const removal = verbsOf(() => import('./commands/cluster-rm.ts'));
 const controller = verbsOf(() => import('./commands/controller.ts'));
 const share = verbsOf(() => import('./commands/cluster-share.ts'));
 const driver = verbsOf(() => import('./commands/driver.ts'));
@@ -162,7 +163,8 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'cluster import [FILE]  Import an exported cluster, or print your public key': share('importFile'),
     'cluster detach [NAME]  Remove belt from a cluster and leave its swarm running': () =>
       import('./commands/cluster-detach.ts'),
-    'cluster rm NAME  Remove a cluster and destroy its machines': () => import('./commands/cluster-rm.ts'),
+    'destroy  Destroy the current cluster and all its machines': removal('destroy'),
+    'cluster rm NAME  Remove a cluster and destroy its machines': removal('command'),
     'use NAME  ': cluster('use'),
   }),
   commandGroup('Drivers', {

@@ -8,7 +8,7 @@ const roles = verbsOf(() => import('./commands/swarm-roles.ts'));
 
 export const SWARM_COMMANDS = commandGroup('Swarm', {
   'bootstrap RANGE…  Install Docker, the agent and certificates on machines': () => import('./commands/bootstrap.ts'),
-  'swarm adopt MANAGER  Manage an existing swarm or server, using your SSH login': () =>
+  'swarm adopt MANAGER  Manage an existing swarm or server with your SSH login': () =>
     import('./commands/swarm-adopt.ts'),
   'swarm init NAME  Create a swarm with one manager': form('init'),
   'swarm form TOPOLOGY RANGE…  Create a swarm with several managers, such as 5/3': form('command'),

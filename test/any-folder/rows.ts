@@ -187,6 +187,7 @@ export const ROWS = {
   'cluster export': skip('It issues a new certificate each time. The imported folder comes from the outdated one.'),
   'cluster import': FOLDERS,
   'cluster detach': plan('', ENGINE),
+  destroy: plan(''),
   'cluster rm': plan('CLUSTER'),
   use: FOLDERS,
   'driver ls': NO_CLUSTER,

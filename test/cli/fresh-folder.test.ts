@@ -6,7 +6,8 @@ import { expect, test } from 'vitest';
 import { stage } from './line.ts';
 
 test.each<[string, RegExp]>([
-  ['help', /^Run applications on a server:$/m],
+  ['help', /^Build +create +Create machines$/m],
+  ['help --all', /^ +certs rotate +Replace.*^Global options:$/ms],
   ['version', /^belt \d/],
   ['help create', /^Usage: belt create SIZE RANGE…$/m],
   ['docker --help', /^Usage: belt \[--host RANGE\] docker /],

@@ -35,7 +35,7 @@ test("the README's fleet example runs on one address without GNU tools", { timeo
   const readme = readFileSync('README.md', 'utf8');
   const example = /^belt create 512mb[^`]*/m
     .exec(readme)[0]
-    .replaceAll(/^belt |'| +#.*/gm, '')
+    .replaceAll(/^belt |'|^#.*\n/gm, '')
     .trim()
     .split('\n');
   for (const line of example.slice(0, 2)) await belt(line);

@@ -7,7 +7,7 @@ import { launch } from './launch.ts';
 const SAME_AS = {
   'volume move': ['swarm replace', 'swarm availability', 'group scale', 'group rollback', 'group rm'],
   restart: ['stop', 'swarm upgrade', 'network migrate', 'swarm promote', 'swarm demote'],
-  rm: ['swarm leave', 'doctor', 'cluster rm'],
+  rm: ['swarm leave', 'doctor', 'cluster rm', 'destroy'],
   deploy: ['stack deploy', 'service run'],
   apply: ['plan'],
   'backup create': ['backup schedule'],

@@ -10,22 +10,15 @@ import { nodeCommands } from './docker-spellings.ts';
 /** What is typed, and what it does. */
 export type HelpRow = readonly [typed: string, does: string];
 
-/** The commands that `belt --help` describes, in the order in which a new user needs them. */
+/** The commands that `belt --help` describes, in the order of a cluster's life. The page must fit a small terminal. */
 const COMMON: Readonly<Record<string, readonly string[]>> = {
-  'Run applications on a server': [
-    'swarm adopt',
-    'deploy',
-    'swarm status',
-    'service logs',
-    'stack rollback',
-    'backup schedule',
-    'backup restore',
-    'swarm add',
-    'dashboard',
-    'doctor',
-  ],
-  'Build and recover a fleet': ['create', 'swarm form', 'swarm join', 'swarm rebuild', 'ls', 'ssh', 'rm'],
-  'Declare a cluster in a file': ['init', 'plan', 'apply'],
+  Build: ['create', 'swarm form', 'swarm join', 'swarm adopt'],
+  Declare: ['init', 'plan', 'apply'],
+  Inspect: ['ls', 'swarm status', 'doctor'],
+  Change: ['group scale', 'swarm upgrade'],
+  Recover: ['swarm rebuild', 'backup restore'],
+  Destroy: ['rm', 'destroy'],
+  Deploy: ['deploy'],
 };
 
 const GROUPS: readonly HelpRow[] = [
@@ -97,26 +90,42 @@ export function optionRows(options: OptionSpecs): HelpRow[] {
 const section = (title: string, rows: readonly HelpRow[], columns: number | null): string[] =>
   rows.length === 0 ? [] : ['', `${title}:`, ...inColumns(rows, columns)];
 
+const INTRODUCTION = [
+  'Usage: belt [OPTIONS] COMMAND',
+  '',
+  'Provision Docker Swarm clusters, recover them, and deploy Compose projects.',
+];
+const RANGE_ADVICE = "Select machines with a quoted range, such as 'node[1:10]' or 'mg0,node[1,3]'.";
+
 /** What `belt --help` prints on a terminal of so many columns, null for none. */
 export function mainHelp(groups: readonly CommandGroup[], columns: number | null = null): string {
   const entries = groups.flatMap((group) => group.entries);
-  const rowOf = (name: string): HelpRow => [name, entries.find(({ path }) => path === name)?.summary ?? ''];
-  const common = Object.entries(COMMON).flatMap(([title, names]) => section(title, names.map(rowOf), columns));
-  const byTask = groups.map(({ title, entries: own }): HelpRow => {
-    const words = new Set(own.filter(isListed).map(({ path }) => path.split(' ')[0]));
-    return [title, [...words].join(', ')];
-  });
+  const rows = Object.entries(COMMON).flatMap(([task, paths]) =>
+    paths.map((path, index): HelpRow => {
+      const summary = entries.find((entry) => entry.path === path)?.summary ?? '';
+      return [`${(index === 0 ? task : '').padEnd(8)} ${path}`, summary];
+    }),
+  );
+  // The task column has no indentation, so that the summaries fit 80 columns.
+  const table = inColumns(rows, columns === null ? null : columns + 2).map((line) => line.slice(2));
   return [
-    'Usage: belt [OPTIONS] COMMAND',
+    ...INTRODUCTION,
     '',
-    'Deploy Compose projects to your own servers, with HTTPS, rollbacks and backups.',
-    'Create Docker Swarm clusters from ranges of machines, and recover them.',
-    ...common,
-    ...section('Command groups', GROUPS, columns),
-    ...section('All commands by task', byTask, columns),
+    ...table,
+    '',
+    RANGE_ADVICE,
+    "Run 'belt help --all' for all commands, or 'belt COMMAND --help' for one.",
+  ].join('\n');
+}
+
+/** What `belt help --all` prints. */
+export function fullHelp(groups: readonly CommandGroup[], columns: number | null = null): string {
+  return [
+    ...INTRODUCTION,
+    ...groups.flatMap(({ title, entries }) => section(title, entryRows(entries), columns)),
     ...section('Global options', optionRows(GLOBAL_OPTIONS), columns),
     '',
-    "Select machines with a quoted range, such as 'node[1:10]' or 'mg0,node[1,3]'.",
+    RANGE_ADVICE,
     "Run 'belt COMMAND --help' for more information on a command.",
   ].join('\n');
 }
@@ -174,7 +183,7 @@ export function overview(
     throw new BeltError('usage', `Unknown flag '${stray}'`, {
       hint: /^-+v/i.test(stray) ? cmd`belt --version` : cmd`belt --help`,
     });
-  if (group === null) return mainHelp(groups, columns);
+  if (group === null) return own.includes('--all') ? fullHelp(groups, columns) : mainHelp(groups, columns);
   return groupHelp(
     group,
     groups.flatMap(({ entries }) => entries),

@@ -15,6 +15,7 @@ import { DESTRUCTIVE_FLAGS } from './suggest-command.ts';
 import {
   type CorrectionHint,
   flagAsAssignment,
+  refuseHabits,
   refuseNegatedFlag,
   refuseOneDash,
   refuseTerminal,
@@ -75,6 +76,7 @@ export async function parseLine(
     return { help: true, flags: {} as GlobalFlags, args: { rest: [] } as never };
   }
   const known = [...Object.keys(command.options), ...Object.keys(GLOBAL_OPTIONS)];
+  refuseHabits(entry.path, own);
   const mends = DESTRUCTIVE.has(entry.path) ? null : mended;
   if (entry.path === 'exec') refuseTerminal(own, rest);
   refuseOneDash(own, { ...command.options, ...GLOBAL_OPTIONS }, usage, mends);

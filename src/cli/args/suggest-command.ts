@@ -66,12 +66,18 @@ const ALIASES: Readonly<Record<string, string | null>> = {
   activate: 'swarm activate',
   reboot: null,
   delete: null,
-  destroy: null,
   remove: null,
   terminate: null,
   // Only the help of a destructive command is suggested.
   down: 'stack rm --help',
+  ...Object.fromEntries(
+    ['reset', 'teardown', 'swarm destroy', 'cluster destroy'].map((habit) => [habit, 'destroy --help']),
+  ),
   leave: null,
+  restore: 'backup restore --help',
+  validate: 'plan',
+  diff: 'plan',
+  preview: 'plan',
   ...Object.fromEntries(
     'container images volume secret compose build pull push events system'
       .split(' ')
@@ -158,6 +164,9 @@ function closestCommand(
   // Other verbs for nodes, such as `node upgrade`.
   if (typed.startsWith('node ') && alias === undefined)
     return closestCommand(typed.replace('node', 'swarm'), after, entries);
+  // The arguments of another tool's command may mean something else to belt.
+  if (alias === 'destroy --help' || (typed === 'delete' && verb === undefined))
+    return { path: 'destroy --help', after: [] };
   if (alias === null) return null;
   if (alias?.startsWith('docker '))
     return {

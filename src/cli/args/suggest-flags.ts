@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
 import type { CommandEntry, CommandSpec, OptionSpecs } from './command.ts';
-import type { Hint } from '../../hint.ts';
+import { DESTRUCTIVE, type Hint } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 
 /** Builds a hint with the typed command, with one argument replaced. */
@@ -14,6 +14,22 @@ export function refuseTerminal(args: readonly string[], rest: readonly string[])
   if (invalid === undefined) return;
   const hint = verbatim(cmd`belt ssh -t ${args.filter((word) => word !== invalid)} ${rest}`);
   throw new BeltError('usage', `Unknown flag '${invalid}'. Use belt ssh for an interactive terminal.`, { hint });
+}
+
+/** Throws `usage` for Terraform's `-auto-approve` and for `rm --all`, and names belt's equivalent. */
+export function refuseHabits(path: string, args: readonly string[]): void {
+  if (path === 'rm' && args.includes('--all'))
+    throw new BeltError('usage', "Unknown flag '--all'. To destroy all machines, use belt destroy.", {
+      hint: cmd`belt destroy --dry-run`,
+    });
+
+  const approval = args.find((word) => /^--?auto-approve$/.test(word));
+  if (approval === undefined) return;
+  // The command prompts without the flag, so the suggestion never confirms anything.
+  const others = DESTRUCTIVE.has(path) ? ['--help'] : args.filter((word) => word !== approval);
+  throw new BeltError('usage', `Unknown flag '${approval}'. Did you mean '--yes'?`, {
+    hint: verbatim(cmd`belt ${path.split(' ')} ${others}`),
+  });
 }
 
 /** Throws `usage` for `-json` and `-out`, which yargs would read as several flags. */

@@ -1,35 +1,49 @@
-/** `belt cluster rm NAME`: destroys the machines of a cluster, then forgets it, keys and CA included. */
+/** `belt cluster rm NAME` and `belt destroy` destroy the machines of a cluster, then remove its state, keys and CA. */
 import { removeCluster } from '../../operations/cluster/remove-cluster.ts';
+import { onDeclared } from '../../operations/declaration/declared.ts';
+import type { CommandArgs } from '../args/command.ts';
 import { defineCommand } from '../command.ts';
+import type { Context } from '../command-context.ts';
 import { DISSOLVE, DRY_RUN, flag, oneOf } from '../options.ts';
+
+const OPTIONS = {
+  ...DRY_RUN,
+  ...DISSOLVE,
+  'allow-data-loss': flag('Also delete its cloud disks'),
+  'ignore-unreachable': flag('Remove even if a cloud is unreachable. Its machines stay billed'),
+  'ignore-pending': flag('Remove even if an unfinished create may still produce machines, which stay billed'),
+  force: flag('Ignore unreachable clouds, pending and missing machines, and resources that cannot be removed'),
+  backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
+  snapshots: oneOf(
+    ['keep', 'remove'],
+    'Keep or remove its snapshots. belt cannot list them after the cluster is removed',
+  ),
+} as const;
+
+async function removeAndReport(outer: Context, args: CommandArgs<{ name: 'one' }, typeof OPTIONS>): Promise<void> {
+  // All below is about the named cluster, whichever is current.
+  const ctx = outer.for(outer.with({ cluster: args.name, typed: [] }));
+  const { name } = args;
+  const removed = await removeCluster(ctx, {
+    ...args,
+    ignoreUnreachable: args['ignore-unreachable'],
+    ignorePending: args['ignore-pending'],
+  });
+  if (removed === null)
+    return ctx.ui.report({ cluster: name, note: 'already gone' }, (ui) => ui.line(`${name}: already gone`));
+  ctx.ui.report({ cluster: name, removed }, (ui) => ui.line(`${name}: removed`));
+}
 
 export const command = defineCommand({
   positionals: { name: 'one' },
-  options: {
-    ...DRY_RUN,
-    ...DISSOLVE,
-    'allow-data-loss': flag('Also delete its cloud disks'),
-    'ignore-unreachable': flag('Remove even if a cloud is unreachable. Its machines stay billed'),
-    'ignore-pending': flag('Remove even if an unfinished create may still produce machines, which stay billed'),
-    force: flag('Ignore unreachable clouds, pending and missing machines, and resources that cannot be removed'),
-    backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
-    snapshots: oneOf(
-      ['keep', 'remove'],
-      'Keep or remove its snapshots. belt cannot list them after the cluster is removed',
-    ),
-  },
+  options: OPTIONS,
   examples: ['belt cluster rm staging', 'belt cluster rm --yes --snapshots remove staging'],
-  async run(outer, args) {
-    // All below is about the named cluster, whichever is current.
-    const ctx = outer.for(outer.with({ cluster: args.name, typed: [] }));
-    const { name } = args;
-    const removed = await removeCluster(ctx, {
-      ...args,
-      ignoreUnreachable: args['ignore-unreachable'],
-      ignorePending: args['ignore-pending'],
-    });
-    if (removed === null)
-      return ctx.ui.report({ cluster: name, note: 'already gone' }, (ui) => ui.line(`${name}: already gone`));
-    ctx.ui.report({ cluster: name, removed }, (ui) => ui.line(`${name}: removed`));
-  },
+  run: removeAndReport,
+});
+
+export const destroy = defineCommand({
+  options: OPTIONS,
+  examples: ['belt destroy --dry-run', 'belt destroy', 'belt destroy --cluster staging --yes'],
+  // As with `plan` and `apply`, a cluster file selects the cluster unless --cluster or $BELT_CLUSTER does.
+  run: (ctx, args) => removeAndReport(ctx, { ...args, name: onDeclared(ctx).clusterName }),
 });

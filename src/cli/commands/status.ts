@@ -4,10 +4,17 @@ import { awaitMachines, fetchMachines, parseWait, STATUSES } from '../../operati
 import { compressNames } from '../../range/compress.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
+import { agentCache } from '../../workspace/swarm-session.ts';
+import type { Context } from '../command-context.ts';
 import { defineCommand } from '../command.ts';
 import { text, textOr } from '../options.ts';
 import { withOtherClusters } from '../other-projects.ts';
 import { isInComposeProject } from '../project-hints.ts';
+
+function hasKnownManagers(ctx: Context): boolean {
+  const { exists, files } = ctx.cluster();
+  return exists && agentCache(files).managers.length > 0;
+}
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },
@@ -38,6 +45,8 @@ export const command = defineCommand({
     if (!ctx.cluster().exists) ctx.ui.note(withOtherClusters(ctx, noCluster(ctx.cluster())).message);
     else if (wait === undefined && isInComposeProject(ctx))
       ctx.ui.note('These are machines. For the application, run: belt stack ps');
+    if (wait === undefined && !ctx.ui.json && hasKnownManagers(ctx))
+      ctx.ui.note("For the swarm's health, run: belt swarm status");
     if (!arrived)
       throw new BeltError('timeout', `Timed out after ${timeout} waiting for ${wait}`, {
         hint: { commands: [cmd`belt ls`], text: 'Rerun the command to keep waiting.' },

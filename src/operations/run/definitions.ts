@@ -59,6 +59,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   cp: DIAGNOSTIC,
   create: { ...EARLY, ...CATCHES_UP, precedesSwarm: true, readsFirst: 'lease' },
   deploy: RELEASE,
+  destroy: OWN_REFRESH,
   'disk ls': DIAGNOSTIC,
   doctor: { ...EARLY, precedesSwarm: true },
   'domain ls': { ...TOKEN, readsFirst: 'none' },

@@ -24,7 +24,9 @@ export function resolveError(thrown: unknown, ports: Pick<Ports, 'cwd' | 'env'>,
   const suggested = commands.map((one) => fillPlaceholders(verbatim ? one : withoutDestructive(one, isUsage), known));
   if (suggested.length === 0 && rerun && !isDestructive) suggested.push(['belt', ...typed.args]);
   const lines = new Set((correction === null ? suggested : [correction]).map(formatCommand));
-  const fallback = isUsage ? `belt ${typed.path} --help` : ERROR_CODES[code].next;
+  // After a declined or missing confirmation, the command's help is more useful than a list of machines.
+  const isUnconfirmed = code === 'protected' && typed.path !== '';
+  const fallback = isUsage || isUnconfirmed ? `belt ${typed.path} --help` : ERROR_CODES[code].next;
   // A corrected typo needs no explanation of the syntax.
   const advice = correction !== null && error.slip !== undefined ? '' : text || (rerun ? 'Rerun the command.' : '');
   const separator = error.message.includes('\n') ? '\n' : /[.?]$/.test(error.message) ? ' ' : '. ';
