@@ -1,6 +1,7 @@
 /** Compares the cluster with its cluster file, for `belt doctor`. */
 import { clusterNamedIn } from '../../config/cluster-file.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
+import { isInScope } from '../../planning/problems/problem.ts';
 import { counted } from '../../range/counted.ts';
 import { readConfig } from '../../workspace/read-config.ts';
 import { SILENT } from '../../workspace/listener.ts';
@@ -47,12 +48,15 @@ async function compare(ws: Workspace): Promise<Advice | null> {
   return driftOf(await planGroups(new Workspace(ws.ports, SILENT, choice, 'plan')));
 }
 
+const isOutage = ({ level, problem }: Advice): boolean =>
+  level === 'critical' || isInScope(problem, ['node', 'engine']);
+
 /**
  * Adds a warning if the cluster differs from its file, or if the two cannot be compared. Adds nothing during an outage,
  * which the diagnosis explains better than a plan does.
  */
 export async function withDeclaration(ws: Workspace, diagnosis: Diagnosis): Promise<Diagnosis> {
-  if (diagnosis.unchecked.length > 0 || diagnosis.advice.some(({ level }) => level === 'critical')) return diagnosis;
+  if (diagnosis.unchecked.length > 0 || diagnosis.advice.some(isOutage)) return diagnosis;
 
   const result = await compare(ws).catch(failureIn);
   ws.signal.throwIfAborted();
