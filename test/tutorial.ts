@@ -46,6 +46,11 @@ export class Terminal {
   }
 }
 
+function commandsIn(block) {
+  const lines = block.trim().split('\n');
+  return lines.filter((line) => !line.startsWith('#'));
+}
+
 /**
  * The blocks of a page mean:
  *
@@ -69,7 +74,7 @@ export class Reader {
 
   async follow(text) {
     for (const [, language, body] of text.matchAll(BLOCK)) {
-      if (language === 'sh') for (const command of body.trim().split('\n')) await this.#run('', command, '');
+      if (language === 'sh') for (const command of commandsIn(body)) await this.#run('', command, '');
       else if (language === 'console')
         for (const [, prompt, command, shown] of body.matchAll(EXCHANGE)) await this.#run(prompt, command, shown);
       else if (language === 'diff') this.#edit(this.adapt(body));
