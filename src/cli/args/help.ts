@@ -119,7 +119,7 @@ export function mainHelp(groups: readonly CommandGroup[], columns: number | null
 }
 
 /** What `belt help --all` prints. */
-export function fullHelp(groups: readonly CommandGroup[], columns: number | null = null): string {
+function fullHelp(groups: readonly CommandGroup[], columns: number | null = null): string {
   return [
     ...INTRODUCTION,
     ...groups.flatMap(({ title, entries }) => section(title, entryRows(entries), columns)),

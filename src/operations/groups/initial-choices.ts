@@ -11,8 +11,6 @@ import { parseTopology } from '../../planning/topology/parse.ts';
 import { detectOwnAddress } from '../../workspace/network/own-address.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { driverIn, HOSTS_DRIVER } from '../../planning/groups/providers.ts';
-import { regionOf } from '../../../drivers/generic/match-hosts.ts';
-import type { HostOptions } from '../../../drivers/generic/options.ts';
 import { findDriver } from '../../../drivers/registry.ts';
 
 export interface InitOptions {
@@ -120,11 +118,10 @@ async function availableRegions(ws: WorkspaceView, settings: Settings, driver: s
     return { all, defaultCount: all.length };
   }
 
-  const hosts = (driver === HOSTS_DRIVER ? settings.blocks[driver]?.['hosts']?.value : undefined) as
-    | HostOptions[]
-    | undefined;
-  if (hosts !== undefined && hosts.length > 0) {
-    const all = [...new Set(hosts.map(regionOf))];
+  const hosts = (settings.blocks[HOSTS_DRIVER]?.['hosts']?.value ?? []) as readonly { readonly region?: string }[];
+  if (driver === HOSTS_DRIVER && hosts.length > 0) {
+    // A host without a region is in the region that is named after the driver.
+    const all = [...new Set(hosts.map(({ region }) => region ?? HOSTS_DRIVER))];
     return { all, defaultCount: Math.min(all.length, DEFAULT_REGION_COUNT) };
   }
 

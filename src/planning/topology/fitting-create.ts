@@ -1,7 +1,7 @@
 /** The arguments of a `belt create` that makes a topology fit. Pure. */
-import type { Machine } from '../../machines/machine.ts';
 import { proposedRegions } from './default-regions.ts';
 import type { Topology } from './parse.ts';
+import type { Candidate } from './placement.ts';
 
 export interface FittingCreate {
   readonly names: readonly string[];
@@ -45,7 +45,7 @@ export function fittedRequest(topology: Topology, driver: string, asked: Fitting
  */
 export function missingManagers(
   topology: Topology,
-  machines: readonly Pick<Machine, 'name' | 'driver' | 'datacenter'>[],
+  machines: readonly (Candidate & { readonly driver: string })[],
   taken: ReadonlySet<string>,
 ): FittingCreate | null {
   const last = machines.at(-1);
