@@ -1,6 +1,6 @@
 /** Confirms a plan. An operator can wait at a prompt for hours, so the answer only counts if the plan still holds. */
 import { BeltError, cmd } from '../errors.ts';
-import type { IrreversibleAct } from '../planning/steps/grants.ts';
+import { type IrreversibleAct, describeActs } from '../planning/steps/grants.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 import type { Question } from './listener.ts';
 import type { WorkspaceView } from './workspace.ts';
@@ -39,7 +39,8 @@ export async function confirmPlan<Plan extends Confirmation>(ws: WorkspaceView, 
       ws.grants.add(current.acts, 'confirmed');
       return current;
     }
-    ws.tell('plan_changed', 'The cluster changed during the prompt, so the plan is different now.');
+    const acts = current.acts.length === 0 ? '' : ` It would ${describeActs(current.acts)}.`;
+    ws.tell('plan_changed', `The cluster changed during the prompt, so the plan is different now.${acts}`);
     plan = current;
   }
   throw new BeltError('locked', `The plan changed during each of ${QUESTIONS_MAX} prompts`, {

@@ -82,7 +82,7 @@ export async function machinesToDestroy(
   throw new BeltError('usage', `Several machines have the same name: ${listSome(details)}. Nothing was changed.`, {
     hint: {
       commands: [cmd`belt doctor`],
-      text: 'It shows which of them is the duplicate, and how to remove that one.',
+      text: 'belt doctor shows which machine is the duplicate, and how to remove it.',
     },
   });
 }

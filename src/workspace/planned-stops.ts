@@ -7,12 +7,10 @@ import { currentStops, latestEntries, mergeStops, newStopEntry } from '../planni
 import { isAgentReady } from '../planning/nodes/liveness.ts';
 import { clusterFiles } from '../state/cluster.ts';
 import { readInventoryFile, updateInventoryFile } from '../state/inventory-file.ts';
-import { StopEntry } from '../state/stop-entry.ts';
+import type { StopEntry } from '../state/stop-entry.ts';
 import type { RecordClient } from '../swarm/records/cluster-record.ts';
-import { PagedRecord } from '../swarm/records/paged-record.ts';
+import { stopsRecord } from '../swarm/records/stops.ts';
 import type { WorkspaceView } from './workspace.ts';
-
-const record = new PagedRecord<StopEntry>('stops', StopEntry, ({ name }) => name);
 
 const folderOf = ({ home, clusterName }: WorkspaceView): string => clusterFiles(home, clusterName).folder;
 
@@ -35,21 +33,21 @@ export async function shareStops(ws: WorkspaceView, client: RecordClient): Promi
   const unshared = unsharedStops(ws);
   if (unshared.length === 0) return;
 
-  await record.update(client, (shared) => mergeStops(shared, unshared));
+  await stopsRecord.update(client, (shared) => mergeStops(shared, unshared));
   updateInventoryFile(folderOf(ws), { stops: undefined });
 }
 
 /** Without `client`, returns only the stops of this folder. */
 export async function readStops(ws: WorkspaceView, client: RecordClient | null): Promise<StopEntry[]> {
-  return mergeStops(client === null ? [] : await record.read(client), unsharedStops(ws));
+  return mergeStops(client === null ? [] : await stopsRecord.read(client), unsharedStops(ws));
 }
 
 /** Ends the stops of machines that were removed, or started without belt. Requires the lease. */
 export async function endOutdatedStops(ws: WorkspaceView, client: RecordClient): Promise<void> {
-  if ((await record.read(client)).length === 0) return;
+  if ((await stopsRecord.read(client)).length === 0) return;
 
   const { nodes } = await client.cluster('cluster.nodes', {});
   const ready = new Set(nodes.filter((node) => isAgentReady(node)).map(({ name }) => name));
   const machines = Object.values(ws.cluster().state.machines);
-  await record.update(client, (stops) => currentStops(stops, { machines, ready, now: ws.ports.now() }));
+  await stopsRecord.update(client, (stops) => currentStops(stops, { machines, ready, now: ws.ports.now() }));
 }

@@ -163,6 +163,8 @@ export const REGION_STORIES = {
     ...['create 1gb extra', 'cluster rm life3 --force'].map((command) =>
       byBob(refused(command, 5, 'recovery has replaced this cluster')),
     ),
+    byBob(ok('cluster rm life3 --force --dry-run', 'warning: A recovery has replaced')),
+    byBob(run('doctor', 1, 'warning: A recovery has replaced', '!duplicate name')),
     rows(2),
   ],
   'a second restore is told who runs the first': [

@@ -7,7 +7,7 @@ import { BeltError, failureIn, type Outcome, cmd } from '../../errors.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { forget, record } from '../../state/machine-records.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
-import type { Machine } from '../../machines/machine.ts';
+import { type Machine, machineKey } from '../../machines/machine.ts';
 import { sweep } from '../../provision/fleet.ts';
 import { type Down, type MachineFleet, mergeFleet } from '../../planning/machines/fleet.ts';
 import type { CloudPart, PartsFound } from '../../provision/parts.ts';
@@ -22,6 +22,7 @@ import { misconfiguredDrivers } from '../machines/driver-scope.ts';
 import { KINDS } from '../resources/kinds.ts';
 import type { CloudResource, DataResource } from '../declaration/resource-kind.ts';
 import { formatCommand } from '../../hint.ts';
+import { listedSuccessors } from '../../workspace/generation/require-newest.ts';
 
 /** Clouds asked at once for their parts. */
 const CLOUDS_AT_ONCE = 8;
@@ -31,6 +32,14 @@ export interface Examination {
   readonly findings: readonly Finding[];
   /** The swarm's agents do not answer. */
   readonly isSilent?: boolean;
+}
+
+/** To the folder of a replaced cluster, the machines of the recovery look like duplicates of its own. */
+function withoutSuccessors(ws: WorkspaceView, fleet: MachineFleet): MachineFleet {
+  const successors = new Set(listedSuccessors(ws).map(machineKey));
+  const hidden = new Set(fleet.doubles.filter((one) => successors.has(machineKey(one))));
+  const isShown = (machine: Machine): boolean => !hidden.has(machine);
+  return { ...fleet, doubles: fleet.doubles.filter(isShown), strangers: fleet.strangers.filter(isShown) };
 }
 
 /** Asks all clouds for machines and parts at once. */
@@ -48,7 +57,7 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
     sweep([...drivers.values()], cluster.tag, ctx.signal),
     partsOf(ctx, cluster, [...drivers.keys()]),
   ]);
-  const merged = mergeFleet(cluster.state, sweeps);
+  const merged = withoutSuccessors(ctx, mergeFleet(cluster.state, sweeps));
   const elsewhere = await misconfiguredDrivers(ctx, cluster, merged.missing);
   const [hidden = [], missing = []] = [true, false].map((is) =>
     merged.missing.filter(({ driver }) => elsewhere.has(driver) === is),

@@ -170,7 +170,7 @@ async function stopTest(
   { isFormed }: { readonly isFormed: boolean },
 ): Promise<(machine: Machine) => boolean> {
   const isDown = ({ machine, node }: ObservedMember): boolean =>
-    node === null ? machine === 'off' : !canTakeWork(node);
+    machine === 'off' || (node !== null && !canTakeWork(node));
   if (![...members.values()].some(isDown)) return () => false;
 
   const stops = isFormed ? withSwarm(ws, ws.cluster(), (swarm) => readStops(ws, swarm)) : readStops(ws, null);

@@ -16,6 +16,7 @@ import { chooseTargets, type Evacuee, withoutMoved } from '../../planning/volume
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { inspectHosts, mayHoldData, readClusterWorkload, type ClusterWorkload } from '../volumes/inspect.ts';
 import { canTakeWork } from '../../planning/nodes/liveness.ts';
+import { namesInSteps } from '../../planning/steps/irreversible.ts';
 
 interface Decision {
   readonly steps: readonly Step[];
@@ -106,9 +107,7 @@ export function isDisposable({ members }: ObservedState, history: History, { nam
   return !wasNode && (seen.machine === 'broken' || history.troubles[name] !== undefined);
 }
 
-const namesIn = ({ steps }: Decision, action: Step['do']): string[] => [
-  ...new Set(steps.flatMap((step) => (step.do === action ? step.on : []))),
-];
+const namesIn = ({ steps }: Decision, action: Step['do']): string[] => namesInSteps(steps, action);
 
 /** The number of assessment rounds after which all remaining machines are assessed together. */
 const SINGLE_ROUNDS = 3;

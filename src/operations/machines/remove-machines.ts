@@ -52,12 +52,13 @@ async function previewRemove(
 ): Promise<Preview> {
   if (!ws.cluster().exists) refuseShadowedCluster(ws.home, ws.cluster());
   const { machines } = await selectMachines(ws, ws.cluster(), names);
+  const present = machines.map(({ name }) => name);
+  warnAboutTypos(ws, ws.cluster(), names, present);
   if (machines.length > 0) await machinesToDestroy(ws, ws.cluster(), names);
   if (machines.length > 0 && !options.keep) await guardForeignSwarm(ws, names, options);
   const { objections } = await assessRemoval(ws, machines);
   const refusal = options.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
   const warnings = refusal === null ? objections.map(({ text }) => text) : [refusedWarning(refusal)];
-  const present = machines.map(({ name }) => name);
   // Scripts read the plan of such a removal, so the refusal is a warning and keeps exit code 0.
   await guardQuorum(ws, ws.cluster(), present, 'rm', options.force).catch((error: unknown) => {
     if (!isBeltError(error, 'refused')) throw error;
@@ -182,9 +183,9 @@ async function destroyable(ws: WorkspaceView, machines: readonly MachineRecord[]
   return machines.filter(({ driver }) => !kept.has(driver)).map(({ name }) => name);
 }
 
-/** Warns about likely typos, because the intended machine would keep running. Throws `unknown_machine` for `all`. */
+/** Warns about likely typos, because the intended machine would keep running. Throws for `all`, and for an ID. */
 function warnAboutTypos(
-  ws: Workspace,
+  ws: WorkspaceView,
   cluster: ClusterView,
   names: readonly string[],
   present: readonly string[],
@@ -194,6 +195,16 @@ function warnAboutTypos(
   const absent = names.filter((name) => !existing.has(name));
   if (absent.includes('all') && known.length > 0)
     throw new BeltError('unknown_machine', `'all' is not a machine of cluster ${cluster.name}. Nothing was changed.`);
+
+  const byId = new Map(Object.values(cluster.state.machines).map(({ id, name }) => [id, name]));
+  for (const id of absent)
+    if (byId.has(id))
+      throw new BeltError(
+        'usage',
+        `${id} is the ID of machine ${byId.get(id)}. Specify its name. Nothing was changed.`,
+        { hint: cmd`belt ls` },
+      );
+
   for (const name of absent) {
     const suggestion = known.includes(name) ? null : mistypedFor(name, known);
     if (suggestion !== null) ws.tell('machines_unfound', `Machine ${name} not found. Did you mean ${suggestion}?`);

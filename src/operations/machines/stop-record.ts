@@ -1,4 +1,6 @@
 /** Keeps the record of stopped machines in step with power actions. */
+import path from 'node:path';
+
 import { failureIn, type Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { PowerAction } from '../../provision/driver.ts';
@@ -7,6 +9,7 @@ import { noteStops, unsharedStops } from '../../workspace/planned-stops.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { clusterFileIn } from '../../state/find-home.ts';
 
 /** The errors after which the cloud may still stop the machine. */
 const UNDECIDED: readonly string[] = ['interrupted', 'outcome_unknown', 'timeout'];
@@ -43,12 +46,15 @@ export async function withStopRecord(
 async function recordStop(ws: Workspace, machines: readonly Machine[]): Promise<void> {
   noteStops(ws, machines, { isStopped: true });
   await ws.choice.share?.('machines');
-  if (!hasUnsharedStops(ws) || ws.cluster().state.hasController !== true) return;
+
+  const { files, state } = ws.cluster();
+  const mayHeal = state.hasController === true || clusterFileIn(path.dirname(ws.home.folder)) !== null;
+  if (!mayHeal || !hasUnsharedStops(ws) || agentCache(files).managers.length === 0) return;
 
   const range = compressNames(machines.map(({ name }) => name));
   ws.tell(
-    'controller_problem',
-    `The managers could not record that ${range} is stopped on purpose. Start them from this folder, or the controller may replace it.`,
+    'settings_unconfirmed',
+    `The managers did not record the stop of ${range}, so only this folder knows of it. Start the managers from this folder, or healing may replace ${range}.`,
   );
 }
 

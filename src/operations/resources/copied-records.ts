@@ -4,6 +4,7 @@ import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
 import type { NamedRecord, RecordClient } from '../../swarm/records/cluster-record.ts';
 import { scalingRecord } from '../../swarm/autoscaling/record.ts';
 import { eachOf, gather } from '../../concurrency/fan-out.ts';
+import { stopsRecord } from '../../swarm/records/stops.ts';
 
 type SavedRecords = ClusterSetup['records'];
 
@@ -11,6 +12,8 @@ const CONCURRENCY = 16;
 
 const COPIED: readonly NamedRecord[] = [
   scalingRecord,
+  // A stopped machine can outlive the managers.
+  stopsRecord,
   ...KINDS.flatMap(({ records, backup }) => records.filter((record) => backup?.omits.includes(record) === false)),
 ];
 

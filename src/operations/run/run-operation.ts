@@ -14,6 +14,8 @@ import type { CommandLink } from '../../swarm/client/command-link.ts';
 import { formatCommand } from '../../hint.ts';
 import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import type { UnfinishedRestore } from '../../planning/recovery/unfinished.ts';
+import { refuseEarly } from '../../workspace/generation/fence.ts';
+import { DryRun } from '../../workspace/propose.ts';
 
 const noticeSwarm = () => import('../hosts/notice-swarm.ts');
 
@@ -77,6 +79,15 @@ async function catchUp(ws: Workspace): Promise<void> {
   if (failure !== undefined) ws.tell('deferred', `Failed to finish the deferred changes: ${failure.message}`);
 }
 
+/** A replaced cluster's folder can still read and plan. It must not take the result for the state of its successor. */
+async function warnIfReplaced(ws: Workspace): Promise<void> {
+  // A restore starts a generation of its own.
+  if (ws.command.endsWith(' restore')) return;
+
+  const refusal = await refuseEarly(ws).catch(failureIn);
+  if (refusal?.code === 'refused') ws.tell('another_swarm', `${refusal.message}. ${refusal.hint?.text}`);
+}
+
 async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
   const { inventory, precedesSwarm, movesContext, readsFirst, catchesUp } = definitionOf(ws.command);
   // An operation that refreshes the inventory itself may select another cluster first.
@@ -87,6 +98,7 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
   const restore = inventory === 'cached' ? undefined : await noticeRestore(ws);
 
   const result = await withCommandJournal(ws, () => act(ws)).catch(async (error: unknown) => {
+    if (error instanceof DryRun || isBeltError(error, 'no_quorum')) await warnIfReplaced(ws);
     const hasNoSwarm = isBeltError(error) && error.reason === NO_SWARM;
     // The advice to form a swarm is wrong if the machines were created for a restore.
     if (hasNoSwarm && restore !== undefined)
@@ -100,6 +112,7 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     throw tunnelFailure(ws) ?? (await noticeSwarm()).pointToDetach(ws, error);
   });
 
+  await warnIfReplaced(ws);
   await catchUp(ws);
   if (precedesSwarm) await (await noticeSwarm()).warnOfUnmanagedSwarm(ws);
   if (movesContext && !ws.choice.dryRun) await (await import('../docker/docker-context.ts')).refreshContext(ws);

@@ -226,7 +226,9 @@ export class RoundPlanner {
 
   /** Whether an operator has stopped the machine. If so, reports that once. */
   staysOff({ name: group }: Pick<Group, 'name'>, member: ObservedMember): boolean {
-    if (!member.isStopped || member.machine === 'gone' || canTakeWork(member.node)) return false;
+    // The managers take a moment to notice that a machine is off.
+    const isRunning = member.machine !== 'off' && canTakeWork(member.node);
+    if (!member.isStopped || member.machine === 'gone' || isRunning) return false;
 
     const { name } = member;
     const replace = this.isVoter(member) ? `belt swarm replace ${name}` : `belt rm ${name}`;

@@ -36,11 +36,11 @@ function supersededError(ws: GenerationContext, successors: readonly Machine[]):
   const actor = ws.ports.env['BELT_CONTROLLER'] ? 'controller' : 'folder';
   return new BeltError(
     'refused',
-    `A recovery has replaced this cluster with ${compressNames(names)} in ${places}, so this ${actor} changes nothing`,
+    `A recovery has replaced this cluster with ${compressNames(names)} in ${places}, so belt refuses changes from this ${actor}`,
     {
       hint: {
         commands: [cmd`belt swarm adopt --help`],
-        text: 'Use the folder that ran the recovery, or run belt swarm adopt USER@MANAGER in an empty directory. If the recovery was given up, run belt backup restore --abandon.',
+        text: 'Use the folder that ran the recovery, or run belt swarm adopt USER@MANAGER in an empty directory. To give up a restore that has not finished, run belt backup restore --abandon.',
       },
     },
   );

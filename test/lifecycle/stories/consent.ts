@@ -1,5 +1,5 @@
 /** Stories in which the cluster changes during a prompt or between rounds, and machines that must not be destroyed. */
-import { byBob, declare, ok, powerOff, refused, run, setUp, start, wait } from './steps.ts';
+import { byBob, CREATE, declare, ok, powerOff, refused, run, setUp, start, wait } from './steps.ts';
 
 const APPLY = 'apply --timeout 20m --drain-timeout 30s';
 const KEEP = 'keep --once --drain-timeout 30s';
@@ -64,6 +64,13 @@ export const CONSENT_STORIES = {
     ok(KEEP),
     expectMachines('mg0 node1 node2* node3'),
   ],
+  'a stopped machine stays off after the restore of its managers': [
+    start('db'),
+    setUp(remember, 'stop node2', { belt: CREATE }, { do: 'destroy', node: 'mg0' }, wait(60)),
+    setUp({ belt: 'backup restore latest --from @bucket --create' }, wait(900)),
+    run(APPLY, 5, 'node2 was stopped with belt'),
+    expectMachines('mg0* node1 node2 node3'),
+  ],
   'a machine that was started without belt is healed again': [
     start('db'),
     setUp(remember, 'stop node2', { do: 'power-on' }, wait(900), KEEP, powerOff('node2'), wait(400)),
@@ -104,7 +111,9 @@ export const MANAGER_CONSENT_STORIES = {
   ],
   'a machine that was stopped without quorum stays off': [
     start('db'),
-    setUp(remember, 'stop mg0 mg1 --force', wait(30), 'stop node2', 'start mg0 mg1', wait(900)),
+    setUp(remember, 'stop mg0 mg1 --force', wait(30)),
+    ok('stop node2', 'only this folder knows'),
+    setUp('start mg0 mg1', wait(900)),
     byBob(ok(KEEP)),
     expectMachines('mg0 mg1 mg2 node1 node2 node3'),
   ],
