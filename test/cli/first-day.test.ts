@@ -146,3 +146,8 @@ test.each([
   using cli = stage();
   expect((await belt(cli, command)).stderr).toContain(`\nnext: ${next}\n`);
 });
+
+test('a command that has --auto-approve accepts it', async () => {
+  using cli = stage();
+  expect((await belt(cli, 'swarm invite --uses 2 --auto-approve')).stderr).not.toContain('Unknown flag');
+});

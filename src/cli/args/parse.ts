@@ -76,7 +76,7 @@ export async function parseLine(
     return { help: true, flags: {} as GlobalFlags, args: { rest: [] } as never };
   }
   const known = [...Object.keys(command.options), ...Object.keys(GLOBAL_OPTIONS)];
-  refuseHabits(entry.path, own);
+  refuseHabits(entry.path, own, known);
   const mends = DESTRUCTIVE.has(entry.path) ? null : mended;
   if (entry.path === 'exec') refuseTerminal(own, rest);
   refuseOneDash(own, { ...command.options, ...GLOBAL_OPTIONS }, usage, mends);

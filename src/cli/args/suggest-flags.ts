@@ -17,14 +17,14 @@ export function refuseTerminal(args: readonly string[], rest: readonly string[])
 }
 
 /** Throws `usage` for Terraform's `-auto-approve` and for `rm --all`, and names belt's equivalent. */
-export function refuseHabits(path: string, args: readonly string[]): void {
+export function refuseHabits(path: string, args: readonly string[], known: readonly string[]): void {
   if (path === 'rm' && args.includes('--all'))
     throw new BeltError('usage', "Unknown flag '--all'. To destroy all machines, use belt destroy.", {
       hint: cmd`belt destroy --dry-run`,
     });
 
   const approval = args.find((word) => /^--?auto-approve$/.test(word));
-  if (approval === undefined) return;
+  if (approval === undefined || known.includes('auto-approve')) return;
   // The command prompts without the flag, so the suggestion never confirms anything.
   const others = DESTRUCTIVE.has(path) ? ['--help'] : args.filter((word) => word !== approval);
   throw new BeltError('usage', `Unknown flag '${approval}'. Did you mean '--yes'?`, {
