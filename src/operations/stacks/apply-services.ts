@@ -21,6 +21,8 @@ import { withRoomForMesh } from './network-mtu.ts';
 import type { PlannedRelease } from './plan-release.ts';
 import { LiveNetwork } from '../../planning/stacks/immutable.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
+import { EXISTS } from '../../swarm/client/engine-call.ts';
+import { hasAllOf } from '../../swarm/client/own-write.ts';
 
 const CONCURRENCY = 16;
 
@@ -38,6 +40,17 @@ async function requireNetwork(swarm: Swarm, target: string): Promise<void> {
     const listed = isBeltError(error, 'engine') ? await readList(swarm, '/networks', LiveNetwork) : [];
     if (!listed.some(({ Id, Name }) => Id === target || Name === target)) throw error;
   }
+}
+
+/** Without a leader, Docker omits the swarm's networks from its list, and reports no error. So the network may exist. */
+async function createNetwork(swarm: Swarm, network: PlannedRelease['rendered']['networks'][number]): Promise<void> {
+  const body = await withRoomForMesh(swarm, { ...network, CheckDuplicate: true });
+  await swarm.engine({ method: 'POST', path: '/networks/create', body }).catch(async (error: unknown) => {
+    if (!isBeltError(error, 'engine') || error.reason !== EXISTS) throw error;
+
+    const stored = await swarm.engine({ method: 'GET', path: `/networks/${encodeURIComponent(network.Name)}` });
+    if (!hasAllOf(network, stored)) throw error;
+  });
 }
 
 export class ServiceWriter {
@@ -140,12 +153,7 @@ export class ServiceWriter {
     );
     await forEach(external, CONCURRENCY, (target) => requireNetwork(swarm, target));
     for (const network of rendered.networks)
-      if (!networks.some(({ Name }) => Name === network.Name))
-        await swarm.engine({
-          method: 'POST',
-          path: '/networks/create',
-          body: await withRoomForMesh(swarm, { ...network, CheckDuplicate: true }),
-        });
+      if (!networks.some(({ Name }) => Name === network.Name)) await createNetwork(swarm, network);
     return new Map(bound.map((spec) => [shortName(spec), spec]));
   }
 }

@@ -37,7 +37,7 @@ async function withNetworkIds(send: Send, spec: object): Promise<object> {
 
   const Networks: object[] = [];
   for (const use of spec.TaskTemplate.Networks) {
-    const network = await send({ method: 'GET', path: `/networks/${encodeURIComponent(use.Target)}?scope=swarm` });
+    const network = await send({ method: 'GET', path: `/networks/${encodeURIComponent(use.Target)}` });
     Networks.push({ ...use, Target: v.is(Network, network) ? network.Id : use.Target });
   }
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks } };
