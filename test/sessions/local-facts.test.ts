@@ -198,7 +198,11 @@ describe('facts', { timeout: 300_000 }, () => {
 
     cpSync(`${site.folder}/.belt/default/backup.key`, `${untouched.folder}/.belt/default/backup.key`);
     await run(untouched, `backup restore latest --from ${store} --create --yes`);
-    expect(await storedFacts(untouched)).toEqual({ ...before, members_from: 'anywhere' });
+    expect(await storedFacts(untouched)).toEqual({
+      ...before,
+      members_from: 'anywhere',
+      generation: { number: expect.any(Number), hasAliases: false },
+    });
     expect(await keysFor(workspaceIn(untouched))).toEqual([key]);
   });
 
