@@ -42,7 +42,7 @@ afterAll(() => Promise.all([site.end(), other.end()]));
 
 test('hosts of another cluster lead to the adoption of its manager', { timeout: 120_000 }, async () => {
   for (const command of ['bootstrap a1', 'bootstrap a[1:2]', 'swarm form 2/1 a[1:2]'])
-    expect((await belt(command)).stderr, command).toMatch(/^next: belt swarm adopt \w+@127\./m);
+    expect((await belt(command)).stderr, command).toMatch(/^next: belt swarm adopt [\w.-]+@127\./m);
 });
 
 test('a reset lists what it erases, and asks only about a manager', { timeout: 120_000 }, async () => {
