@@ -68,7 +68,7 @@ export const REGION_STORIES = {
   'a region is relocated while only Docker lacks its quorum': [
     BACKED_UP,
     loseRegions('a'),
-    story.assume({ lacksDockerQuorum: true }),
+    story.engineState('node1', 'dead member'),
     ok('swarm rebuild --create --relocate a=d'),
     AFTERWARDS,
   ],

@@ -76,9 +76,6 @@ export const RECOVERY_EVENTS = {
   reconnect: ({ world }) => {
     for (const machine of world.machines) machine.isCutOff = false;
   },
-  'lose-docker-member': ({ world }, { machine }) => {
-    world.docker.nodes.find(({ ID }) => ID === machine.dockerId).ManagerStatus.Reachability = 'unreachable';
-  },
   'lose-managers': ({ world }, { fate, spared }) => {
     const machines = world.managers.flatMap((node) => world.hostOf(node) ?? []);
     for (const machine of machines.slice(0, Math.max(1, machines.length - spared)))

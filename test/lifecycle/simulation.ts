@@ -16,6 +16,7 @@ import { disksIn, formerDisks } from './world/cloud-disks.ts';
 import { storageOf } from './world/disks.ts';
 import { deployService } from './world/docker-cli.ts';
 import { simulatedDriver } from './world/driver.ts';
+import { ENGINE_EVENTS } from './world/engine-states.ts';
 import { ProcessIo } from './world/io.ts';
 import { emptyState, LAG_MS, World } from './world/world.ts';
 import { UNATTENDED_EVENTS } from './unattended-year.ts';
@@ -66,6 +67,7 @@ const EVENTS = {
   ...ADVICE_EVENTS,
   ...DISASTER_EVENTS,
   ...DISK_EVENTS,
+  ...ENGINE_EVENTS,
   ...DRILL_EVENTS,
   ...STORY_EVENTS,
   ...VERDICT_EVENTS,

@@ -21,6 +21,8 @@ export const edit = (service, set = {}) => ({ do: 'edit', service, set });
 export const declare = (set) => ({ do: 'resize', set });
 export const lose = (options) => ({ do: 'lose-machines', ...options });
 export const powerOff = (node) => [wait(15), { do: 'power-off', node }, wait(30)];
+/** The states are those of `world/engine-states.ts`. */
+export const engineState = (node, state) => ({ do: 'engine-state', node, state });
 export const POWER_ON = [{ do: 'power-on' }, wait(30)];
 
 /** Makes the next requests that match `call` fail. `fault` has `skips`, `times`, and an exit `status` or an error `code`. */

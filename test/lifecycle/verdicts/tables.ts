@@ -1,5 +1,18 @@
 /** `--verdicts`: every view reports a breakage alike, and no failed request turns a verdict into "fine". */
-import { ALWAYS, assume, breaks, CREATE, DEPLOY, edit, ok, REPAIR, run, start, wait } from '../stories/steps.ts';
+import {
+  ALWAYS,
+  assume,
+  breaks,
+  CREATE,
+  DEPLOY,
+  edit,
+  engineState,
+  ok,
+  REPAIR,
+  run,
+  start,
+  wait,
+} from '../stories/steps.ts';
 
 const set = (node, values) => ({ do: 'set-machine', node, set: values });
 const FOLLOW = { do: 'follow-advice' };
@@ -30,7 +43,7 @@ const OF_ONLY_MANAGER = [
   [set('mg0', { engineFault: 'stopped' }), ['critical docker'], FOLLOW],
   [set('mg0', { engineFault: 'hanging' }), ['critical docker'], FOLLOW],
   [
-    assume({ lacksDockerQuorum: true }),
+    engineState('mg0', 'dead member'),
     ['critical docker'],
     [run('swarm status', 3, 'Run: belt swarm rebuild$'), FOLLOW],
   ],

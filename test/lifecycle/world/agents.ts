@@ -7,7 +7,8 @@ import { limitScan } from '../../../src/planning/volumes/model.ts';
 import { clock } from '../runtime/clock.ts';
 import { files } from '../runtime/files.ts';
 import { containerList, volumeList } from './disks.ts';
-import { enforceConstraints } from './scheduler.ts';
+import { isRebuilding, noEngineRecords, settleEngines, stepDown } from './engine-agents.ts';
+import { ENGINE_VERSION, electionLeftMs, initSwarm, leaveSwarm } from './membership.ts';
 import { LAG_MS } from './world.ts';
 import { nodeMetrics } from './load.ts';
 import { pinLabel } from '../../../src/planning/volumes/pin-label.ts';
@@ -17,7 +18,6 @@ import { conflictsOn } from './compose.ts';
 import { dockerApi } from './docker-api.ts';
 import { PROXY_HANDLERS } from './proxy.ts';
 
-export const ENGINE_VERSION = '29.9.0';
 const EXPIRES = '2031-01-01T00:00:00.000Z';
 const LOG = {
   epoch: 0,
@@ -51,34 +51,6 @@ const rows = (world) =>
     }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
 
-/** The leader copies labels, roles and availability to Docker, which therefore lags behind. */
-export function syncNodes(world) {
-  const { docker, belt } = world;
-  const kept = docker.nodes.filter(({ ID }) => belt.nodes.some(({ dockerId }) => dockerId === ID));
-  if (kept.length < docker.nodes.length) world.wake();
-  docker.nodes = kept;
-  for (const node of belt.nodes) {
-    const own = docker.nodes.find(({ ID }) => ID === node.dockerId);
-    const State = world.hostOf(node)?.engineFault ? 'down' : statusOf(world, node);
-    const manages = node.role === 'manager' && managerStatus(world, node);
-    const seen = `${node.revision} ${State} ${manages}`;
-    if (own.hidden === seen) continue;
-    Object.assign(world.touch(own), {
-      hidden: seen,
-      Spec: { Labels: { ...node.labels }, Role: node.role, Availability: node.availability },
-      Status: { State, Addr: node.nodeAddress },
-      ManagerStatus: manages
-        ? {
-            Leader: manages === 'leader',
-            Reachability: manages.replace('leader', 'reachable'),
-            Addr: `${node.nodeAddress}:2377`,
-          }
-        : undefined,
-    });
-    enforceConstraints(world, own);
-  }
-}
-
 function scan(machine, paths) {
   const listed = candidatesOf(volumeList(machine), containerList(machine));
   for (const { kind, name } of listed) if (kind === 'bind') machine.paths[name].wasMounted = true;
@@ -111,17 +83,14 @@ export function sendReports(world) {
   }
 }
 
-function join(world, machine, role, availability = 'active') {
-  const existing = nodeOn(world, machine);
-  machine.isDetached = false;
-  if (existing) return { id: existing.id, role: existing.role, already: true };
+function addNode(world, machine, role, availability) {
   const { name, datacenter, privateIpv4: ip } = machine.listed;
   if (world.belt.nodes.some((node) => node.name === name)) throw new BeltError('refused', `The name ${name} is in use`);
-  Object.assign(machine, { nodeId: world.id(32), dockerId: world.id() });
+  machine.nodeId = world.id(32);
   world.belt.nodes.push({
     name,
     id: machine.nodeId,
-    dockerId: machine.dockerId,
+    dockerId: null,
     role,
     availability,
     datacenter,
@@ -133,17 +102,22 @@ function join(world, machine, role, availability = 'active') {
     joinedAt: new Date().toISOString(),
     becoming: null,
   });
-  world.docker.nodes.push({
-    ID: machine.dockerId,
-    Description: {
-      Hostname: name,
-      Platform: { Architecture: 'x86_64', OS: 'linux' },
-      Resources: { NanoCPUs: 2e9, MemoryBytes: 2 ** 30 },
-      Engine: { EngineVersion: ENGINE_VERSION },
-    },
-  });
-  syncNodes(world);
-  return { id: machine.nodeId, role, already: false };
+}
+
+function join(world, machine, role, { availability = 'active', isFounder = false } = {}) {
+  const existing = nodeOn(world, machine);
+  machine.isDetached = false;
+  if (!existing) addNode(world, machine, role, availability);
+  if (isFounder && machine.dockerId === null) initSwarm(world, machine, { availability });
+
+  settleEngines(world);
+  return { id: machine.nodeId, role: existing?.role ?? role, already: existing !== undefined };
+}
+
+/** A restored Swarm state has the workers that the backup knows. Its managers are gone. */
+function keepRestoredNodes({ docker, belt }) {
+  docker.nodes = docker.nodes.filter(({ ID }) => belt.nodes.some(({ dockerId }) => dockerId === ID));
+  belt.engines = noEngineRecords();
 }
 
 const findNode = (world, ref) => world.belt.nodes.find(({ name, id }) => name === ref || id === ref);
@@ -262,16 +236,14 @@ export const AGENT_CALLS = {
   },
   'node.reform': (world, { epoch }, machine) => {
     for (const node of world.managers) if (!world.hostOf(node)) node.missedRebuild = true;
-    delete world.state.lacksDockerQuorum;
     Object.assign(world.belt, { epoch, leader: machine.nodeId });
-    // The new leader marks the lost nodes as down.
-    world.wake();
+    settleEngines(world);
     return { changed: true, raft: AGENT_CALLS['node.health'](world, {}, machine).raft };
   },
   'node.rejoin': (world, _, machine) => ({ id: machine.nodeId, role: nodeOn(world, machine).role }),
   'node.restore': (world, { epoch, backup, docker }, machine) => {
     world.belt.epoch = epoch;
-    if (nodeOn(world, machine)) return join(world, machine, 'manager');
+    if (nodeOn(world, machine)) return join(world, machine, 'manager', { isFounder: true });
 
     const { nodes: saved, takenAt } = unpack(backup);
     const nodes = world.belt.nodes.flatMap((node) => {
@@ -283,7 +255,8 @@ export const AGENT_CALLS = {
     world.observer.backups.forgetMigrationsAfter(Date.parse(takenAt));
     forgetMachinesAfter(world, takenAt);
     Object.assign(world.belt, { nodes, notes: {}, journal: [], reports: {}, schedule: null, restoredFrom: takenAt });
-    return join(world, machine, 'manager', docker ? 'drain' : 'active');
+    keepRestoredNodes(world);
+    return join(world, machine, 'manager', { availability: docker ? 'drain' : 'active', isFounder: true });
   },
   ...PROXY_HANDLERS,
   'node.metrics': nodeMetrics,
@@ -299,10 +272,13 @@ export const AGENT_CALLS = {
   'node.renew': () => ({ changed: false }),
   'nodes.place': () => ({ changed: false }),
   'node.endpoints': () => ({ changed: false }),
-  'node.init': (world, _, machine) => join(world, machine, 'manager'),
+  'node.init': (world, _, machine) => join(world, machine, 'manager', { isFounder: !nodeOn(world, machine) }),
   'node.join': (world, { token }, machine) => join(world, machine, token),
-  'node.leave': (_world, _, machine) =>
-    Object.assign(machine, { nodeId: null, dockerId: null, restoredSwarm: undefined, isStranger: false }) && CHANGED,
+  'node.leave': (world, _, machine) => {
+    leaveSwarm(world, machine);
+    Object.assign(machine, { nodeId: null, restoredSwarm: undefined, isStranger: false });
+    return CHANGED;
+  },
   'node.data': (_world, { paths }, machine) => ({ engine: true, knowsDisks: true, ...scan(machine, paths) }),
   'node.data-reports': ({ belt }, { names, after }) => ({
     reports: after ? [] : (names ?? Object.keys(belt.reports)).flatMap((name) => belt.reports[name] ?? []),
@@ -332,8 +308,9 @@ export const AGENT_CALLS = {
       reachable,
       workers: { ready: workers.filter(({ status }) => status === 'ready').length, total: workers.length },
       tolerates: { nodes: reachable - quorum, datacenters: [] },
-      warnings: [],
-      rebuilding: false,
+      warnings: world.belt.engines.warnings.map(({ message }) => message),
+      reported: world.belt.engines.warnings,
+      rebuilding: isRebuilding(world),
       network: { kind: 'private', subnet: null },
       backup: world.belt.schedule ? scheduleStatus(world.belt.schedule) : null,
       raft: LOG,
@@ -380,12 +357,17 @@ export const AGENT_CALLS = {
   'nodes.availability': (world, { node, availability }) =>
     changeNode(world, node, (own) => (own.availability = availability)),
   'nodes.promote': (world, { node }) => changeNode(world, node, (own) => (own.role = 'manager')),
-  'nodes.demote': (world, { node }) => changeNode(world, node, (own) => (own.role = 'worker')),
+  'nodes.demote': (world, { node, force }) =>
+    changeNode(world, node, (own) => {
+      if (own.role === 'manager') stepDown(world, own, { force });
+      own.role = 'worker';
+    }),
   'nodes.lead': (world, { node }) => changeNode(world, node, ({ id }) => (world.belt.leader = id)),
   'nodes.remove': (world, { node: ref, leaving, force }) => {
     const node = findNode(world, ref);
     if (node && statusOf(world, node) === 'ready' && !leaving && !force)
       throw new BeltError('refused', `${ref} is still ready`);
+    if (node?.role === 'manager') stepDown(world, node, { force });
     world.belt.nodes = world.belt.nodes.filter((other) => other !== node);
     return { changed: node !== undefined };
   },
@@ -413,3 +395,12 @@ export const AGENT_CALLS = {
     return { changed: entry !== undefined };
   },
 };
+
+/** These calls wait for Docker, so an election only delays them. */
+for (const name of ['node.join', 'nodes.demote', 'nodes.remove']) {
+  const handle = AGENT_CALLS[name];
+  AGENT_CALLS[name] = (world, ...args) => {
+    const ms = electionLeftMs(world);
+    return ms > 0 ? clock.sleep(ms).then(() => handle(world, ...args)) : handle(world, ...args);
+  };
+}

@@ -9,6 +9,7 @@ import { LEAD_IN } from '../../../src/quote.ts';
 import { ShellExit } from './shell-exit.ts';
 import { createVolume } from './disks.ts';
 import { putService } from './docker-api.ts';
+import { quorumOf } from './membership.ts';
 import { LOG_PREFIX } from './logs.ts';
 import { checkObjectLoss } from '../grants.ts';
 
@@ -99,7 +100,7 @@ export async function putSwarm(world, machine, script, stdin) {
   if (machine.restoredSwarm === crc32(packed)) return '';
   if (machine.restoredSwarm || machine.dockerId) throw new ShellExit('Docker is already part of a swarm (active)');
   // The world has one swarm. The rule `two-swarms` judges a restore beside a leader.
-  if (world.leader) return '';
+  if (world.leader && quorumOf(world).length > 0) return '';
   machine.restoredSwarm = crc32(packed);
 
   const [{ data }] = await unpackTar(gunzipSync(packed));

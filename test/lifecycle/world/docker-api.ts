@@ -1,15 +1,17 @@
 /** The Docker Engine API, with the JSON that a real engine returns. */
-import { BeltError } from '../../../src/errors.ts';
-import { ENGINE_VERSION, nodeOn } from './agents.ts';
 import { localRequest } from './compose.ts';
 import { containerList, imageOf, volumeJson, volumeList } from './disks.ts';
-import { reasonOf } from '../../../src/swarm/client/engine-call.ts';
-import { clock } from '../runtime/clock.ts';
-
-function fail(status, message) {
-  const reason = reasonOf(message);
-  throw new BeltError('engine', `Docker reported: ${message}`, { reason, retryable: status >= 500 });
-}
+import { fail } from './docker-error.ts';
+import {
+  ENGINE_VERSION,
+  engineInfo,
+  hasLeader,
+  managesSwarm,
+  removeNode,
+  requireManager,
+  SWARM_ID,
+  updateNode,
+} from './membership.ts';
 
 const idOf = (object) => object.ID ?? object.Id;
 const nameOf = (object) => object.Spec?.Name ?? object.Name;
@@ -106,9 +108,12 @@ function swarmObjects(world, { method, body }, [kind, id], query) {
   }
   const object = objects.find((one) => idOf(one) === id || nameOf(one) === id) ?? fail(404, `${id} not found`);
   if (method === 'GET') return shown(object);
-  if (method === 'DELETE') objects.splice(objects.indexOf(object), 1);
+  if (method === 'DELETE' && kind === 'nodes')
+    removeNode(world, object, { force: /^(1|true)$/.test(query.get('force')) });
+  else if (method === 'DELETE') objects.splice(objects.indexOf(object), 1);
   else if (Number(query.get('version')) !== object.Version.Index) fail(500, 'update out of sequence');
   else if (kind === 'services') putService(world, body);
+  else if (kind === 'nodes') updateNode(world, object, body);
   else world.touch(object).Spec = normalized(body);
   return null;
 }
@@ -143,24 +148,21 @@ export function dockerApi(world, machine, request) {
   const [path, search] = request.path.split('?');
   const [parts, query] = [path.split('/').slice(1).map(decodeURIComponent), new URLSearchParams(search)];
   const [kind, id] = parts;
-  const isElecting = clock.now < (world.state.electionEndsAt ?? 0);
   // Without a leader, Docker lists only the local networks, and reports no error.
-  const isLocal = nodeOn(world, machine)?.role !== 'manager' || (isElecting && id === undefined);
-  if (kind === 'networks' && isLocal)
+  if (kind === 'networks' && (!managesSwarm(machine) || (id === undefined && !hasLeader(world, machine))))
     return id === undefined
       ? select(world, machine.networks ?? [], query)
       : localRequest(world, machine, request, parts);
   if (kind in world.docker || kind === 'swarm') {
-    if (nodeOn(world, machine)?.role !== 'manager') fail(503, 'This node is not a swarm manager');
-    if (!world.leader || world.state.lacksDockerQuorum || isElecting) fail(503, 'The swarm does not have a leader');
+    requireManager(world, machine);
     return kind === 'swarm'
-      ? { ID: 'swarm', Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [] }
+      ? { ID: SWARM_ID, Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [] }
       : swarmObjects(world, request, parts, query);
   }
   if (request.method !== 'GET') return localRequest(world, machine, request, parts);
   if (kind === 'version') return { Version: ENGINE_VERSION, ApiVersion: '1.52', MinAPIVersion: '1.44' };
   if (kind === 'system') return { LayersSize: 1e9, Volumes: [{ UsageData: { Size: 18e9 } }], Containers: null };
-  if (kind === 'info') return { Swarm: { LocalNodeState: machine.dockerId ? 'active' : 'inactive' } };
+  if (kind === 'info') return engineInfo(world, machine);
   if (kind === 'distribution') fail(403, 'requested access to the resource is denied');
   if (kind === 'images')
     return id === 'json' ? [] : (imageJson(parts.slice(1, -1).join('/')) ?? fail(404, 'No such image'));

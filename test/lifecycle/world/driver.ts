@@ -4,6 +4,7 @@ import { clock } from '../runtime/clock.ts';
 import { BeltError } from '../../../src/errors.ts';
 import { checkCloudAction } from '../machine-rules.ts';
 import { simulatedDisks } from './cloud-disks.ts';
+import { newEngine } from './membership.ts';
 import { imageRefusal, simulatedSnapshots } from './snapshots.ts';
 import { ListedInPart } from '../../../src/provision/driver.ts';
 import { checkMachineLoss } from '../grants.ts';
@@ -48,6 +49,7 @@ export function create(world, driver, order, { name, region, privateIpv4 }) {
     hasAgent: false,
     nodeId: null,
     dockerId: null,
+    engine: newEngine(`engine-${uid}`),
     volumes: {},
     paths: { [HOST_PATH]: { data: null } },
     containers: [],

@@ -2,6 +2,7 @@
 import { clock } from '../runtime/clock.ts';
 import { nodeOn } from './agents.ts';
 import { create, simulatedDriver } from './driver.ts';
+import { engineInfo, hasLeader } from './membership.ts';
 
 export const hostKeyOf = ({ uid }) => `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIA${uid.padEnd(42, 'A')}`;
 
@@ -12,29 +13,15 @@ export function rackServer(world, name) {
   return Object.assign(world.machines.at(-1), { isServer: true, hasKey: false });
 }
 
-/** Without a quorum, a manager reports an empty ID and default settings. */
-function clusterInfo(world) {
-  const hasQuorum = world.leader && !world.state.lacksDockerQuorum;
-  return { ID: hasQuorum ? 'swarm' : '', Spec: { EncryptionConfig: { AutoLockManagers: false } } };
-}
-
 export function inspectHost(world, machine) {
-  const manages = nodeOn(world, machine)?.role === 'manager';
-  const Swarm = {
-    NodeID: machine.dockerId,
-    NodeAddr: machine.listed.privateIpv4,
-    LocalNodeState: machine.dockerId ? 'active' : 'inactive',
-    ControlAvailable: manages,
-    Cluster: manages ? clusterInfo(world) : undefined,
-  };
   const facts = {
     hostname: machine.name,
     instance: machine.listed.id,
-    info: JSON.stringify({ Swarm }),
+    info: !machine.engineFault && JSON.stringify(engineInfo(world, machine)),
     cluster: machine.hasAgent && machine.clusterId,
     agent: machine.hasAgent,
     node: machine.nodeId !== null && !machine.isDetached,
-    'node-list': manages && world.leader && JSON.stringify(world.docker.nodes),
+    'node-list': hasLeader(world, machine) && JSON.stringify(world.docker.nodes),
     'service-list': JSON.stringify(world.docker.services),
     end: true,
   };

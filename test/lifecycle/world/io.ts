@@ -11,6 +11,8 @@ import { AGENT_CALLS, nodeOn } from './agents.ts';
 import { simulatedBucket } from './backups.ts';
 import { dockerApi, nodeEvent } from './docker-api.ts';
 import { composeConfig, stackRequests } from './docker-cli.ts';
+import { restartEngine, startEngine } from './engine-states.ts';
+import { startElection } from './membership.ts';
 import { DiskShell } from './disk-shell.ts';
 import { answerToken } from '../../../src/swarm-agent/node/token-calls.ts';
 import { decodeToken } from '../../../src/operations/tokens/token-value.ts';
@@ -45,18 +47,18 @@ const unreachable = (machine) => new BeltError('unreachable', `${machine} is unr
 const agentError = ({ code = 'failed', message }) => new BeltError(code, message);
 const shellError = ({ status, message }) => new ShellExit(message, status);
 
-/** `machine.engineFault` is `stopped` or `hanging`. */
 /** Counts down to the request that `upset-each-request` disturbs, and returns the kind of disturbance. */
-function takeUpset({ state }, { method, path }) {
+function takeUpset(world, { method, path }) {
+  const { state } = world;
   if (state.upset === undefined || state.upset.skips-- !== 0) return null;
 
   state.upset.request = `${method} ${path}`;
-  if (state.upset.kind === 'election') state.electionEndsAt = clock.now + 3_000;
+  if (state.upset.kind === 'election') startElection(world, 3_000);
   return state.upset.kind;
 }
 
 async function failEngine({ name: machine, engineFault }, signal) {
-  if (engineFault === 'stopped')
+  if (engineFault !== 'hanging')
     throw new BeltError('engine', `Docker is not running on ${machine}`, {
       machine,
       reason: ENGINE_STOPPED,
@@ -87,9 +89,9 @@ function setupShell() {
   };
 }
 
-function restartDocker(machine) {
-  delete machine.engineFault;
-  return { ...setupShell(), stdout: Readable.from([]) };
+function restartDocker(world, machine) {
+  const code = restartEngine(world, machine) ? 0 : 1;
+  return { ...setupShell(), stdout: Readable.from([]), exit: Promise.resolve({ code }) };
 }
 
 function synchronizeClock(machine) {
@@ -263,15 +265,15 @@ export class ProcessIo {
     return socket;
   }
 
-  bootstrap({ machines, cluster, signal, connect, only, restartEngine, dryRun }) {
+  bootstrap({ machines, cluster, signal, connect, only, restartEngine: restarts, dryRun }) {
     const install = (machine, { name, datacenter }) => {
       if (dryRun)
         return { planned: [], found: null, notes: [], agentKey: null, certificateExpires: null, signed: null };
-      if (machine.engineFault === 'stopped') delete machine.engineFault;
+      startEngine(this.world, machine);
       if (this.world.state.stoppedAgent === name) this.world.state.stoppedAgent = null;
       if (machine.isServer) Object.assign(machine, { name, listed: { ...machine.listed, name, datacenter } });
       // The base image already runs Docker, so its configuration is incomplete without a restart.
-      if (only?.includes('engine') && !only.includes('certificate')) machine.hasSoftware = restartEngine === true;
+      if (only?.includes('engine') && !only.includes('certificate')) machine.hasSoftware = restarts === true;
       else Object.assign(machine, { hasAgent: true, clusterId: cluster.id });
       return {
         planned: [],
@@ -320,7 +322,7 @@ export class ProcessIo {
       if (/; exec sh\W*$/.test(command))
         return this.#on(target, { ...options, isSsh: true, changes: true }, setupShell);
       if (command.includes('systemctl restart docker'))
-        return this.#on(target, { ...options, isSsh: true, changes: true }, restartDocker);
+        return this.#on(target, { ...options, isSsh: true, changes: true }, (host) => restartDocker(this.world, host));
       if (command.includes('timedatectl set-ntp true'))
         return this.#on(target, { ...options, isSsh: true, changes: true }, synchronizeClock);
       if (command.includes('journalctl')) return this.#on(target, { ...options, isSsh: true }, emptyJournal);

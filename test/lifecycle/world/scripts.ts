@@ -3,7 +3,10 @@ import { readTemplate } from '../../../src/files/template.ts';
 import { memoize } from '../runtime/memoize.ts';
 import { copySwarm, putSwarm } from './backups.ts';
 import { manageController } from './controller.ts';
+import { startEngine } from './engine-states.ts';
 import { inspectHost, readAuthority } from './hosts.ts';
+import { leaveSwarm } from './membership.ts';
+import { ShellExit } from './shell-exit.ts';
 
 const SCRIPTS = {
   'adoption/inspect.sh': ({ world, machine }) => inspectHost(world, machine),
@@ -13,13 +16,15 @@ const SCRIPTS = {
     return 'belt: removed';
   },
   'bootstrap/own-config.sh': () => '\n\n\n',
-  'bootstrap/take-away.sh': ({ machine }) =>
-    Object.assign(machine, { hasAgent: false, nodeId: null, dockerId: null }) && '',
+  'bootstrap/take-away.sh': ({ world, machine }) => {
+    leaveSwarm(world, machine);
+    return Object.assign(machine, { hasAgent: false, nodeId: null }) && '';
+  },
   'adoption/unlabel.sh': () => '',
   'engine/set-swarm-aside.sh': () => '',
   'engine/log-position.sh': () => 'belt: log running 1 1\n',
   'engine/restore-gossip.sh': () => '',
-  /** A detached machine keeps its row in `world.belt.nodes`, which stands for its membership in Docker too. */
+  /** A detached machine keeps its row in `world.belt.nodes`, so that an adoption finds its labels. */
   'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',
   'bootstrap/generalize.sh': ({ machine }) => Object.assign(machine, { isGeneralized: true }) && '',
   'engine/copy-swarm.sh': ({ world }) => copySwarm(world),
@@ -32,8 +37,8 @@ const SCRIPTS = {
     manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin, world.state.controllerCrash),
 };
 
-function startDocker({ machine }) {
-  if (machine.engineFault === 'stopped') delete machine.engineFault;
+function startDocker({ world, machine }) {
+  if (!startEngine(world, machine)) throw new ShellExit('Job for docker.service failed');
   return '';
 }
 

@@ -1,6 +1,8 @@
 /** The simulated cluster. `state` is plain data, so that every history can start from a copy of it. */
 import { clock } from '../runtime/clock.ts';
-import { sendReports, syncNodes } from './agents.ts';
+import { sendReports } from './agents.ts';
+import { noEngineRecords, tickEngines } from './engine-agents.ts';
+import { noteSilence, swarmLeader } from './membership.ts';
 import { orchestrate } from './scheduler.ts';
 
 const TICK_MS = 400;
@@ -11,7 +13,7 @@ export const emptyState = () => ({
   serial: 0,
   /** A machine has `volumes`, host `paths` and `containers`. Data is null (no files) or `{ dataset, source, rows }`. */
   machines: [],
-  belt: { nodes: [], leader: null, notes: {}, journal: [], reports: {} },
+  belt: { nodes: [], leader: null, notes: {}, journal: [], reports: {}, engines: noEngineRecords() },
   docker: { nodes: [], services: [], tasks: [], configs: [], secrets: [], networks: [] },
   bucket: {},
   /** When the bucket received each object. */
@@ -132,8 +134,7 @@ export class World {
     const node = this.belt.nodes.find(({ id }) => id === machine.nodeId);
     if (node !== undefined) node.seenAt = clock.now;
     if (isOn) delete node?.missedRebuild;
-    this.wake();
-    this.wakeIn(LAG_MS.down);
+    noteSilence(this, machine);
   }
 
   destroy(machine) {
@@ -144,7 +145,14 @@ export class World {
 
   /** The managers' state is lost with the last machine. */
   forgetSwarm() {
-    Object.assign(this.belt, { nodes: [], leader: null, notes: {}, journal: [], reports: {} });
+    Object.assign(this.belt, {
+      nodes: [],
+      leader: null,
+      notes: {},
+      journal: [],
+      reports: {},
+      engines: noEngineRecords(),
+    });
     for (const kind of Object.keys(this.docker)) this.docker[kind] = [];
   }
 
@@ -162,9 +170,8 @@ export class World {
     if (!this.#isAwake)
       clock.after(TICK_MS, () => {
         this.#isAwake = false;
-        if (!this.leader) return;
-        orchestrate(this);
-        syncNodes(this);
+        if (swarmLeader(this)) orchestrate(this);
+        tickEngines(this);
       });
     this.#isAwake = this.#isReportDue = true;
   }
