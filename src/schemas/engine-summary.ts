@@ -8,5 +8,9 @@ export const EngineSummary = v.object({
   versions: v.array(v.object({ version: text, role: v.picklist(['manager', 'worker']), names: v.array(text) })),
   /** Docker's ids of the nodes that are not ready. */
   down: v.array(text),
+  /** The nodes in which the leader's diagnosis has found something. Earlier releases send neither this nor the next. */
+  suspects: v.optional(v.array(text)),
+  /** The number of managers that Docker can lose. */
+  tolerance: v.optional(v.nullable(v.number())),
 });
 export type EngineSummary = v.InferOutput<typeof EngineSummary>;

@@ -183,6 +183,7 @@ export interface Question {
     | 'new_managers'
     | 'revoke_own'
     | 'rebuild'
+    | 'repair'
     | 'restore'
     | 'takeover';
   readonly message: string;

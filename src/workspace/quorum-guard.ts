@@ -5,7 +5,7 @@ import { BeltError, cmd } from '../errors.ts';
 import { judgeLoss, type LossAct } from '../planning/topology/quorum.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
 import { agentCache, withSwarm } from './swarm-session.ts';
-import { leftoverMembers, judgeDockerLoss } from '../planning/topology/docker-quorum.ts';
+import { leftoverMembers, judgeDockerLoss } from '../planning/engines/guard.ts';
 import { readDockerMembers } from '../swarm/nodes/docker-managers.ts';
 import type { SwarmAccess } from '../swarm/client/access.ts';
 import type { Step } from '../planning/steps/step.ts';

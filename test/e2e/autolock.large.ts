@@ -91,7 +91,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
     await belt('kill --yes --force mg0 mg1');
     const rebuilt = await session.tried('swarm rebuild --yes');
     console.log(`$ belt swarm rebuild --yes\n${rebuilt.stdout}${rebuilt.stderr}`);
-    expect(rebuilt).toMatchObject({ code: 0, stderr: expect.stringMatching(/autolock is enabled.*unlock each/) });
+    expect(rebuilt).toMatchObject({ code: 3, stderr: expect.stringMatching(/autolock is enabled.*unlock each/) });
     await warned(/cannot read Docker's Swarm state: .*lost quorum.*autolock/);
     // The gossip port is only sometimes closed at this point, so the repair runs again on a port that always is.
     const repair = renderShell('engine/restore-gossip.sh').replace(':1F0A ', ':0001 ');
@@ -101,7 +101,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
     ).toBe('active true');
     expect((await session.on('mg2', 'ls /var/lib/belt/backup 2>/dev/null || true')).trim()).toBe('');
     await belt('start mg0 mg1');
-    await belt('swarm rebuild --yes');
+    expect((await session.tried('swarm rebuild --yes')).code).toBe(3);
     for (const name of ['mg0', 'mg1'])
       await until(
         `the engine of ${name}`,

@@ -3,7 +3,7 @@
  * nodes that the swarm's two lists have differently; `--adopt` and `--remove` mend what is the clouds'.
  */
 import { BeltError, cmd, EXIT } from '../../errors.ts';
-import { examine, remedy, selectFindings } from '../../operations/doctor/doctor.ts';
+import { examine, remedy, selectFindings, stillSo } from '../../operations/doctor/doctor.ts';
 import { diagnose, NO_DIAGNOSIS, type Advice, type Diagnosis, withProblem } from '../../operations/doctor/advice.ts';
 import { withDeclaration } from '../../operations/doctor/declaration.ts';
 import { labelOf } from '../../operations/doctor/findings.ts';
@@ -16,6 +16,15 @@ import { DATA_LOSS, DRY_RUN, flag, oneOf } from '../options.ts';
 import { passes } from '../../operations/doctor/verdict.ts';
 import type { Ui } from '../output/ui.ts';
 import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
+import { findEngineFaults, fixEngines, stepsOfRepairs } from '../../operations/doctor/fix-engines.ts';
+import { engineError } from '../../operations/engines/repair-engines.ts';
+
+const ENGINE_FINDINGS: readonly string[] = [
+  'node without engine',
+  'engine without node',
+  'half a manager',
+  'silent swarm',
+];
 
 export const command = defineCommand({
   positionals: { names: 'any' },
@@ -23,7 +32,7 @@ export const command = defineCommand({
     ...DRY_RUN,
     ...DATA_LOSS,
     adopt: flag('Adopt unknown machines, complete partial cloud resources and drop stale records'),
-    fix: flag('Like --adopt, and also remove nodes whose machines no longer exist'),
+    fix: flag("Like --adopt, and also repair Docker's engines and remove nodes without machines"),
     strict: flag('Also exit with 1 for unhealthy services, unfinished operations, failing backups and drift'),
     'fail-on': oneOf(['warning', 'critical'], 'Exit with 1 from this severity, or if a check could not run'),
     remove: flag('Destroy unknown or duplicate machines and unused resources, and drop stale records'),
@@ -67,8 +76,10 @@ export const command = defineCommand({
       !isMissing && passes(open, diagnosis, { strict, failOn }) ? EXIT.done : EXIT.failed;
     for (const failure of new Set(diagnosis.unchecked)) ctx.ui.warn(printableLine(failure));
     const mends = adopt || fix || remove;
+    const faults = fix && !isSilent ? await findEngineFaults(ctx, names) : [];
+    const options = { fixesNodes: fix, laterSteps: stepsOfRepairs(ctx, faults) };
     // A dry run prints its steps instead of the findings.
-    if (mends && ctx.choice.dryRun === true) await fixFindings(ctx, findings, remove, fix);
+    if (mends && ctx.choice.dryRun === true) await fixFindings(ctx, findings, remove, options);
     ctx.ui.report([...rows, ...advice], (ui) => {
       showAdvice(ui, advice);
       for (const notice of diagnosis.notices) ui.note(printableLine(`notice: ${noticeLine(notice)}`));
@@ -87,13 +98,26 @@ export const command = defineCommand({
       for (const [way, of] of fixCommandsOf(open.map(({ document }) => withProblem(document, diagnosis))))
         ui.text(printableLine(`${of}: ${way}`));
     });
-    if (rows.length === 0 || !mends) return exitWith(rows);
-    const { done, left } = await fixFindings(ctx, findings, remove, fix);
-    const fixed = fix ? await fixNodes(ctx, names) : 0;
-    ctx.ui.note(`Fixed ${Math.min(done + fixed, rows.length)} of ${counted(rows.length, 'problem')}`);
+    if (rows.length + faults.length === 0 || !mends) return exitWith(rows);
+
+    const { done, left } = await fixFindings(ctx, findings, remove, options);
+    const remaining = await fixEngines(ctx, names, faults);
+    const removed = fix ? await fixNodes(ctx, names) : 0;
+
+    // A row about an engine mostly reports the same as one of the faults, so both count once.
+    const ofEngines = findings.filter(({ document }) => fix && !isSilent && ENGINE_FINDINGS.includes(document.finding));
+    const open = ofEngines.length === 0 ? [] : stillSo(ofEngines, (await examine(ctx, ctx.cluster())).findings);
+    const others = rows.length - ofEngines.length;
+    const engines = Math.max(faults.length, ofEngines.length);
+    const total = others + engines;
+    const fixed = Math.min(done + removed, others) + Math.max(0, engines - Math.max(remaining.length, open.length));
+    ctx.ui.note(`Fixed ${fixed} of ${counted(total, 'problem')}`);
     if (left > 0)
       ctx.ui.note(`Skipped ${counted(left, 'problem')}. Try: belt doctor ${remove ? '--adopt' : '--remove'}`);
-    return done + fixed < rows.length ? EXIT.partly : exitWith([]);
+    if (remaining.length > 0) throw engineError(remaining, 'partly');
+    if (fixed < total) return EXIT.partly;
+    if (engines === 0 || (!strict && failOn === undefined)) return exitWith([]);
+    return passes([], await diagnose(ctx), { strict, failOn }) ? EXIT.done : EXIT.failed;
   },
 });
 

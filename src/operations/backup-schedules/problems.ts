@@ -13,7 +13,7 @@ import { journalOf } from '../../swarm/records/journal.ts';
 import { lastBackupAt, staleBackup } from './stale-backup.ts';
 import { backupFindings } from './fact-findings.ts';
 import { backupProblems, swarmBackupProblems, volumeBackupProblems } from './schedule-problems.ts';
-import { readServices } from '../engines/problems.ts';
+import { readServices } from '../engines/read-diagnosis.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { type DataMount, serviceData } from '../../planning/volumes/service-data.ts';
 import { LOST_KEY, lostKeyProblems } from './lost-key.ts';

@@ -12,7 +12,7 @@ import { replaceCommand } from '../../workspace/hints/replace-machine.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { readServices } from '../engines/problems.ts';
+import { readServices } from '../engines/read-diagnosis.ts';
 import { exposureWarnings } from '../hosts/exposed-ports.ts';
 import { readEngineHealths } from '../images/problems.ts';
 import { findProblems } from '../status/find-problems.ts';

@@ -30,7 +30,10 @@ export async function fixFindings(
   ws: Workspace,
   findings: readonly Finding[],
   remove: boolean,
-  fixesNodes = false,
+  {
+    fixesNodes = false,
+    laterSteps = [],
+  }: { readonly fixesNodes?: boolean; readonly laterSteps?: readonly Step[] } = {},
 ): Promise<AppliedFixes> {
   const fixable = findings.filter((finding) => remedy(finding, remove) !== null);
   const stepOf = (finding: Finding): Step[] =>
@@ -39,7 +42,7 @@ export async function fixFindings(
       [finding.document.name ?? finding.document.id ?? ws.clusterName],
       `${finding.document.finding}: ${remedy(finding, remove) ?? 'remove the node'}`,
     );
-  const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.repair !== undefined);
+  const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.repair === 'forget');
   const machines = remove ? machinesToDestroy(fixable) : [];
   await refuseDataHolders(ws, machines);
   const hostDrivers = await nonDestroyingDrivers(ws, machines);
@@ -50,7 +53,7 @@ export async function fixFindings(
       `${counted(destroyed.length, 'unknown machine')} ${destroyed.length === 1 ? 'is' : 'are'}`,
     );
 
-  propose(ws, [...fixable, ...nodes].flatMap(stepOf));
+  propose(ws, [...[...fixable, ...nodes].flatMap(stepOf), ...laterSteps]);
   if (remove && fixable.some((finding) => remedy(finding, true) !== 'forget'))
     await ws.ask(
       { code: 'destroy', message: confirmationPrompt(fixable, destroyed), default: false },
@@ -129,7 +132,7 @@ async function withMemory(ws: WorkspaceView, findings: readonly Finding[], remov
 }
 
 /**
- * Removes nodes and Docker entries whose machines are gone (all, if no names are given), and returns the count.
+ * Removes the nodes whose machines are gone (all, if no names are given), and returns the count.
  * Rethrows the refusal if a node still exists or is needed for quorum.
  */
 export async function fixNodes(ws: Workspace, names: readonly string[]): Promise<number> {
@@ -138,18 +141,12 @@ export async function fixNodes(ws: Workspace, names: readonly string[]): Promise
   const isRequested = ({ document: { name } }: Finding): boolean => names.length === 0 || names.includes(name ?? '');
   const due = findings
     .filter(isRequested)
-    .flatMap((finding) =>
-      finding.about === 'node' && finding.repair !== undefined
-        ? [{ repair: finding.repair, id: finding.document.id ?? finding.document.name ?? '' }]
-        : [],
-    );
+    .filter((finding) => finding.about === 'node' && finding.repair === 'forget')
+    .map(({ document }) => document.id ?? document.name ?? '');
   if (due.length === 0) return 0;
   await withLease(ws, (leased) =>
     withSwarm(leased, leased.cluster(), async (swarm) => {
-      for (const { repair: action, id } of due) {
-        if (action === 'forget') await swarm.cluster('nodes.remove', { node: id });
-        else await swarm.engine({ method: 'DELETE', path: `/nodes/${encodeURIComponent(id)}` });
-      }
+      for (const node of due) await swarm.cluster('nodes.remove', { node });
     }),
   );
   return due.length;

@@ -67,10 +67,10 @@ export async function examineNodes(
   try {
     return await withSwarm(ws, seen, inspect, discovered);
   } catch (error) {
-    const { code, message, reason, machine } = failureIn(error);
+    const { code, message, reason } = failureIn(error);
     ws.tell('swarm_unknown', `Failed to check the swarm's nodes: ${message}`);
 
-    const next = reason === ENGINE_STOPPED ? `belt bootstrap ${machine} # starts Docker` : 'belt swarm status';
+    const next = reason === ENGINE_STOPPED ? 'belt doctor --fix # starts Docker' : 'belt swarm status';
     const unreachable = { finding: 'silent swarm', name: cluster.name, id: null, next } as const;
     return { mismatches: [unreachable], nodes: null, isSilent: code !== 'engine' && code !== 'timeout' };
   }

@@ -5,7 +5,7 @@ import { cmd } from '../../hint.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
-import { readServices } from './problems.ts';
+import { readServices } from './read-diagnosis.ts';
 
 const Network = v.object({ Name: v.string(), Scope: v.optional(v.string()), Driver: v.optional(v.string()) });
 

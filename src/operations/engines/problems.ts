@@ -2,71 +2,50 @@
 import { cmd } from '../../hint.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
-import { type BeltError, isBeltError } from '../../errors.ts';
-import { ENGINE_STOPPED } from '../../swarm/client/engine-call.ts';
-import { type ServiceState, tryReadingServices } from '../../swarm/services/read-health.ts';
+import { isBeltError } from '../../errors.ts';
 import { type NodeEngine, swarmEngineBugs } from '../../bootstrap/engine-issues.ts';
 import { isEngineVersion, readNodeEngines } from '../../swarm/upgrade/node-engines.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
-import { type EngineFault, probeEngines } from './probe-engine.ts';
 import { type NodeState, readLiveness } from '../../swarm/nodes/read-liveness.ts';
 import { readNodeRows } from './node-readings.ts';
 import { isAgentDown, isAgentReady, isEngineDown, isUndecided } from '../../planning/nodes/liveness.ts';
+import { commandsFor, describeFindings } from '../../planning/engines/describe.ts';
+import type { EngineDiagnosis, EngineFinding } from '../../planning/engines/findings.ts';
+import { readDiagnosis, readServices } from './read-diagnosis.ts';
 
 /** Docker's managers have lost their quorum, or do not answer. */
 export const ENGINE_PROBLEM = 'docker';
 
-/** The services, or why Docker did not list them. Null if no node has an engine. */
-export async function readServices({
-  ws,
-  swarm,
-  isThorough,
-  status: { engines },
-}: CheckContext): Promise<ServiceState[] | BeltError | null> {
-  if (engines === null) return null;
-  if (engines !== undefined) return tryReadingServices(swarm, ws.signal, engines.down, { isThorough });
-
-  const { nodes } = await swarm.cluster('cluster.nodes', {});
-  return nodes.some(({ engine }) => engine === 'docker')
-    ? tryReadingServices(swarm, ws.signal, undefined, { isThorough })
-    : null;
-}
-
-/** Why Docker did not list the services. {@link readServices} tries every reachable manager before it fails. */
-async function explainFailure(context: CheckContext, error: BeltError): Promise<EngineFault> {
-  const message = `Failed to check the services: ${error.message}`;
-  if (error.reason === ENGINE_STOPPED) return { message, commands: error.hint?.commands ?? [] };
-
-  const inspect = cmd`belt docker service ls`;
-  const mayLackLeader = error.code === 'timeout' || (error.code === 'engine' && error.retryable);
-  if (!mayLackLeader) return { message, commands: [inspect] };
-
-  const managers = context.status.managers.filter(({ status }) => status !== 'unreachable');
-  const faults = [...(await probeEngines(context, managers)).values()];
-  if (faults.length > 0)
-    return {
-      message: `Failed to check the services: ${faults.map((one) => one.message).join('; ')}`,
-      commands: faults.flatMap(({ commands }) => commands),
-    };
-
-  // The rebuild waits for an election, and changes nothing if Docker has a quorum then.
-  return {
-    message: `${message.replace(/\.$/, '')}. Docker may have lost its quorum, although belt's managers have theirs`,
-    commands: [cmd`belt swarm rebuild`, inspect],
-  };
+/** The findings that explain why Docker has no quorum. The wait for a leader is only named if nothing else is known. */
+function causesOfOutage(
+  { findings }: EngineDiagnosis,
+  managers: readonly { readonly name: string }[],
+): EngineFinding[] {
+  const ofManagers = findings.filter(({ node }) => managers.some(({ name }) => name === node));
+  const ofSwarm = findings.filter(
+    ({ node, cause }) => node === null && (cause !== 'no-leader' || ofManagers.length === 0),
+  );
+  return [...ofManagers, ...ofSwarm];
 }
 
 const dockerCheck: ProblemCheck = {
   scopes: [ENGINE_PROBLEM],
-  async run(context) {
-    const { files, read, isThorough } = context;
+  async run({ files, read, isThorough, status }) {
     const services = await read(readServices);
-    if (!isBeltError(services)) return { problems: [] };
     // A read-only certificate has no access to Docker. `belt doctor --strict` must not pass without having looked.
-    if (!isThorough && ownCertificate(files).role === 'reader') return { problems: [], unknown: [ENGINE_PROBLEM] };
+    if (isBeltError(services) && !isThorough && ownCertificate(files).role === 'reader')
+      return { problems: [], unknown: [ENGINE_PROBLEM] };
 
-    const fault = await explainFailure(context, services);
-    return { problems: [{ id: ENGINE_PROBLEM, severity: 'critical', subject: null, ...fault }] };
+    const diagnosis = await read(readDiagnosis).catch(() => null);
+    if (!isBeltError(services) && diagnosis?.quorum !== 'lost') return { problems: [] };
+
+    const causes =
+      diagnosis === null || diagnosis.quorum === 'healthy' ? [] : causesOfOutage(diagnosis, status.managers);
+    const why = isBeltError(services) && causes.length === 0 ? services.message : describeFindings(causes);
+    const message = `Failed to check the services: ${why}`;
+    return {
+      problems: [{ id: ENGINE_PROBLEM, severity: 'critical', subject: null, message, commands: commandsFor(causes) }],
+    };
   },
 };
 
@@ -96,23 +75,33 @@ export async function readOutageCauses({ read }: CheckContext): Promise<Map<stri
   return causes;
 }
 
+/** The agents end these states within seconds, unless Docker also lists the node as down. */
+const isPassing = ({ cause }: EngineFinding): boolean => cause === 'joining' || cause === 'unpromoted';
+
 const engineCheck: ProblemCheck = {
   scopes: ['engine'],
-  async run(context) {
-    if (isBeltError(await context.read(readServices))) return { problems: [], unknown: ['engine'] };
+  async run({ read }) {
+    const diagnosis = await read(readDiagnosis);
+    if (isBeltError(await read(readServices)) || (diagnosis !== null && diagnosis.quorum !== 'healthy'))
+      return { problems: [], unknown: ['engine'] };
 
-    const suspects = await context.read(readSuspects);
-    const down = suspects.filter((node) => isAgentReady(node) && isEngineDown(node));
-    const faults = await probeEngines(context, down);
-    const describe = ({ name }: NodeState): Problem => ({
-      ...warning(`engine/${name}`, `Docker Engine is down on ${name}`, cmd`belt logs --unit engine ${name}`, {
-        kind: 'node',
-        name,
-      }),
-      ...faults.get(name),
-    });
+    const suspects = await read(readSuspects);
+    const isDown = (name: string): boolean => suspects.some((node) => node.name === name && isEngineDown(node));
+    const problems: Problem[] = [];
+    for (const [name, findings] of Map.groupBy(diagnosis?.findings ?? [], ({ node }) => node)) {
+      if (name === null || (findings.every(isPassing) && !isDown(name))) continue;
+      const subject = { kind: 'node', name };
+      problems.push({
+        id: `engine/${name}`,
+        severity: 'warning',
+        subject,
+        message: describeFindings(findings),
+        commands: commandsFor(findings),
+      });
+    }
+
     return {
-      problems: down.map(describe),
+      problems,
       unknown: suspects.flatMap((node) => (isUndecided(node) || isAgentDown(node) ? `engine/${node.name}` : [])),
     };
   },

@@ -58,6 +58,7 @@ import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts'
 import { describeActs } from '../../planning/steps/grants.ts';
 import { actsOfSteps, namesInSteps, termsOfSteps } from '../../planning/steps/irreversible.ts';
 import { stepOn } from '../../workspace/propose.ts';
+import { requireHealthyEngines } from '../engines/repair-engines.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -255,6 +256,8 @@ function planAndRun(
         await balancers.release(steps.flatMap(({ on }) => on));
       }
       await prepared.atEnd?.();
+      if (workload)
+        await requireHealthyEngines(ws, access, { nodes: namesInSteps(steps, 'join', 'upgrade'), report: stepReport });
       report({ done: steps.length });
     };
     const title = TITLES[prepared.action] ?? 'changing nodes';

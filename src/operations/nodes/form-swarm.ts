@@ -31,7 +31,7 @@ import { drainManagersAction, warnAboutSmallManagers } from '../tasks/drain-mana
 import { warnAfterJoin } from '../engines/engine-warnings.ts';
 import { endWithPreview, type Preview } from '../preview.ts';
 import { guardFirstManagers } from '../hosts/notice-swarm.ts';
-import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
+import { confirmEngines } from '../engines/repair-engines.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
 
@@ -125,7 +125,7 @@ function form(ws: Workspace, request: FormRequest, round?: FormRound): Promise<O
       const outcomes = await end();
       // `belt apply` joins its workers meanwhile, and waits at its end.
       const waits = round === undefined && hasEngines(access, plan.managers);
-      return waits ? confirmManagers({ ...access, report }, outcomes) : outcomes;
+      return waits ? confirmEngines(ws, access, outcomes, { report, hasManagers: true }) : outcomes;
     });
     await warnAboutSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
     // The workers that have joined beside the managers get no check of their own.

@@ -30,7 +30,7 @@ import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../hosts/foreign-joiners.ts';
 import { compressNames } from '../../range/compress.ts';
 import { readSettledFleet } from '../../swarm/nodes/read-fleet.ts';
-import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
+import { confirmEngines } from '../engines/repair-engines.ts';
 import { refuseLockout, warnOfJoinerConflicts } from '../servers/ongoing-conflicts.ts';
 import { endWithPreview } from '../preview.ts';
 import { isAgentDown, isAgentUnknown } from '../../planning/nodes/liveness.ts';
@@ -103,9 +103,10 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       if (request.joiningManagers === undefined) await warnAfterJoin(ws, swarm, request.names);
       await warnOfJoinerConflicts(ws, swarm, machines);
     }
-    if (request.role !== 'manager' || !hasEngines(access, machines)) return joined;
+    if (!hasEngines(access, machines)) return joined;
+    if (request.role !== 'manager') return confirmEngines(ws, access, joined, { hasManagers: false });
     return ws.during('check', "waiting for Docker's managers", null, (report) =>
-      confirmManagers({ ...access, report }, joined),
+      confirmEngines(ws, access, joined, { report, hasManagers: true }),
     );
   };
   return withSwarmAccess(ws, action, ws.choice.dryRun ? [] : request.names);

@@ -2,7 +2,8 @@
 import { cmd, type Command } from '../../hint.ts';
 import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
-import { readServices, readOutageCauses } from '../engines/problems.ts';
+import { readOutageCauses } from '../engines/problems.ts';
+import { readServices } from '../engines/read-diagnosis.ts';
 import { isBeltError } from '../../errors.ts';
 import { readUnavailableData } from '../volumes/problems.ts';
 import { describeService, isOutage } from '../../planning/tasks/service-health.ts';

@@ -64,8 +64,12 @@ export const leaderCheck = {
   run({ status }: Pick<CheckContext, 'status'>): CheckResult {
     const reported = status.reported ?? status.warnings.map(fromOldAgent);
     const isBlind = reported.some(({ kind }) => kind === 'docker-state' || kind === OTHER);
+    const problemOf = (one: AgentProblem): Problem => {
+      const isDeadEntry = one.kind === 'unmanaged' && status.engines?.down.includes(one.name ?? '');
+      return isDeadEntry ? { ...leaderProblem(one), commands: [cmd`belt doctor --fix`] } : leaderProblem(one);
+    };
     return {
-      problems: reported.filter(({ kind }) => kind !== 'unreachable').map(leaderProblem),
+      problems: reported.filter(({ kind }) => kind !== 'unreachable').map(problemOf),
       unknown: isBlind ? FROM_DOCKER.map((kind) => `swarm/${kind}`) : [],
     };
   },

@@ -13,7 +13,8 @@ import type { ControllerStatus } from '../../swarm/controller/status.ts';
 import type { BackupState } from '../../swarm/backups/record.ts';
 import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
-import { readServices } from '../engines/problems.ts';
+import { limitTolerance } from '../../planning/engines/quorum.ts';
+import { readDockerTolerance, readServices } from '../engines/read-diagnosis.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { awaitWorkers, readAbsentWorkers } from './absent-workers.ts';
 import { findProblems } from './find-problems.ts';
@@ -93,6 +94,7 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
     );
     return {
       ...(await readSummary(context)),
+      status: { ...status, tolerates: limitTolerance(status.tolerates, await read(readDockerTolerance)) },
       unchecked,
       problems,
       awaitedWorkers: (await read(readAbsentWorkers).catch(() => null))?.unknown ?? [],

@@ -2,7 +2,7 @@
 import { rootCommand } from '../../bootstrap/login.ts';
 import { lookFor, whileFailing } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import type { Actions } from '../../planning/steps/step.ts';
@@ -22,7 +22,8 @@ import { changeSizes } from '../machines/resize-machines.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { changeEngines } from './engine-changes.ts';
 import { AGENT_STEPS, type PendingChanges, type UpgradeOptions } from './pending-changes.ts';
-import { reconnectEngines } from '../../swarm/recovery/reconnect-engines.ts';
+import { repairEngines } from '../engines/repair-engines.ts';
+import type { EngineFinding } from '../../planning/engines/findings.ts';
 
 /** The timeout for sending the reboot command to a host. */
 const REBOOT_MS = 30_000;
@@ -36,6 +37,24 @@ interface UpgradeContext {
   readonly changeContext: NodeChangeContext;
   readonly due: PendingChanges;
   readonly failing: FailingBefore;
+}
+
+/** A drained worker has no tasks that a restart could stop. The caller has waited, and checks the result. */
+async function reconnectEngines({ ws, changeContext }: UpgradeContext, names: readonly string[]): Promise<void> {
+  const { access, progress } = changeContext;
+  const consent = async (findings: readonly EngineFinding[]): Promise<EngineFinding[]> => {
+    const { nodes } = await access.swarm.cluster('cluster.nodes', {});
+    const idle = nodes.filter(({ role, availability }) => role === 'worker' && availability === 'drain');
+    return findings.filter(({ node, repair }) => repair === 'restart' && idle.some(({ name }) => name === node));
+  };
+
+  await repairEngines(ws, access, {
+    nodes: names,
+    hasWaited: true,
+    consent,
+    isDone: ({ findings }) => findings.every(({ repair }) => repair === 'wait'),
+    report: ({ note }) => progress(note),
+  }).catch(failureIn);
 }
 
 export function rollActions(upgrade: UpgradeContext): Actions {
@@ -52,7 +71,7 @@ export function rollActions(upgrade: UpgradeContext): Actions {
         timeoutMs: changeContext.timeoutMs,
         signal,
         ignored: failing,
-        repair: () => reconnectEngines(changeContext.access, names, changeContext.progress),
+        repair: () => reconnectEngines(upgrade, names),
       },
       changeContext.progress,
     );

@@ -2,7 +2,8 @@
 import { cmd, formatCommand } from '../../hint.ts';
 import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
-import { readServices, readOutageCauses } from '../engines/problems.ts';
+import { readOutageCauses } from '../engines/problems.ts';
+import { readServices } from '../engines/read-diagnosis.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import {
   mayHaveDataProblems,

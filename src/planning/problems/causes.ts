@@ -5,7 +5,10 @@ import { isInScope, type Problem } from './problem.ts';
 const RULES: readonly (readonly [consequences: readonly string[], causes: readonly string[]])[] = [
   [['node/*', 'agent/*/certificate', 'agent/*/renewal'], ['clock/*']],
   [['agent/*/low-disk-space', 'agent/*/swarm-growth', 'agent/*/raft', 'engine/*'], ['disk/*']],
-  [['agent/*/engine'], ['engine/*', 'docker']],
+  [
+    ['agent/*/engine', 'swarm/former-manager/*'],
+    ['engine/*', 'docker'],
+  ],
   [['engine/*', 'swarm/docker-state', 'controller/check', 'controller/duty', 'domains/unchecked', 'check'], ['docker']],
 ];
 

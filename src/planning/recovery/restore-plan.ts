@@ -44,6 +44,8 @@ export interface ObservedRestore {
   readonly isRerun: boolean;
   /** The machines that have another cluster's identity. */
   readonly takenOver?: readonly string[];
+  /** The running managers, if none of their engines has a usable Swarm state, and why. */
+  readonly stateless?: { readonly names: readonly string[]; readonly why: string } | null;
   readonly hasClusterFile: boolean;
 }
 
@@ -68,6 +70,8 @@ export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachineP
   readonly strangers: readonly string[];
   /** The future managers that another cluster has taken over. */
   readonly foreign: readonly string[];
+  /** The running managers whose state is erased first. */
+  readonly stateless: readonly string[];
   /** The servers of `--onto`. */
   readonly servers: readonly string[];
   readonly copies: readonly PlannedCopy[];
@@ -100,6 +104,7 @@ export function planRestore<B extends SavedSwarm & { readonly data?: readonly Da
     rejoining: machines.workers.filter(isKnown).map(({ name }) => name),
     strangers: machines.workers.filter((one) => !isKnown(one)).map(({ name }) => name),
     // The prompt of `--onto` precedes this observation, so it cannot have named them.
+    stateless: observed.stateless?.names ?? [],
     foreign: isOnto ? [] : managers.filter((name) => observed.takenOver?.includes(name)),
     servers: isOnto ? backup.agents.nodes.map(({ name }) => name) : [],
     copies: planCopies(withSwitchedCopies(withDiskCopies(copies, disks), backup.data ?? [], witnesses), machines, {

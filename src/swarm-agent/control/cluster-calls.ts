@@ -18,6 +18,7 @@ import { isAdopted } from '../engine/swarm-record.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
 import { EVICTED_LABEL, SPOT_LABEL } from '../../planning/nodes/spot.ts';
 import type { AgentProblem } from '../../schemas/agent-problem.ts';
+import type { EngineDiagnosis } from '../../planning/engines/findings.ts';
 
 export interface ClusterCallsOptions {
   readonly group: RaftGroup;
@@ -32,7 +33,11 @@ export interface ClusterCallsOptions {
   /** Has an engine leave Docker's swarm; it joins again by itself. */
   readonly sendAway: (id: string) => Promise<void>;
   /** What the operator should know of the engines. */
-  readonly engines: () => { readonly warnings: readonly AgentProblem[]; readonly rebuilding: boolean };
+  readonly engines: () => {
+    readonly warnings: readonly AgentProblem[];
+    readonly rebuilding: boolean;
+    readonly diagnosis: EngineDiagnosis | null;
+  };
   /** Docker's nodes as the leader last saw them. */
   readonly dockerNodes: () => readonly EngineNode[];
 }
@@ -69,9 +74,13 @@ export class ClusterCalls {
   async status(): Promise<CallResult<'cluster.status'>> {
     await this.#options.group.read();
     const status = swarmStatus(this.#options.sight());
-    const { warnings, rebuilding } = this.#options.engines();
+    const { warnings, rebuilding, diagnosis } = this.#options.engines();
     const reported = [...(status.reported ?? []), ...warnings];
-    const engines = summarizeEngines([...this.#options.group.state.tables.nodes.values()], this.#options.dockerNodes());
+    const engines = summarizeEngines(
+      [...this.#options.group.state.tables.nodes.values()],
+      this.#options.dockerNodes(),
+      diagnosis,
+    );
     return {
       ...status,
       warnings: reported.map(({ message }) => message),

@@ -128,7 +128,11 @@ export class Manager {
       }),
       stepDown: (id, deadline, force) => this.#engines.stepDown(id, { force, signal: this.#until(deadline) }),
       sendAway: (id) => this.#engines.sendAway(id),
-      engines: () => ({ warnings: this.#engines.warnings(), rebuilding: this.#engines.rebuilding }),
+      engines: () => ({
+        warnings: this.#engines.warnings(),
+        rebuilding: this.#engines.rebuilding,
+        diagnosis: this.#engines.diagnosis,
+      }),
       dockerNodes: () => this.#engines.list.nodes,
     });
     const rotating = { onBatchChange: () => this.#sessions.changed(), nodeProgress: () => this.#following() };

@@ -26,6 +26,8 @@ import { openEngineProxy, type EngineProxy } from './proxy.ts';
 import { readText, writeText } from '../identity/files.ts';
 import type { VolumeReports } from '../../planning/tokens/policy.ts';
 import { type AgentProblem, agentProblems } from '../../schemas/agent-problem.ts';
+import type { EngineFacts } from '../../schemas/engine-facts.ts';
+import { type FactSources, factsBeside, readOwnFacts } from './own-facts.ts';
 
 export interface AttachmentOptions {
   readonly engine: Engine;
@@ -94,6 +96,16 @@ export class EngineAttachment {
       if (isBeltError(error, 'config')) return undefined;
       throw error;
     }
+  }
+
+  #factSources(): FactSources {
+    const { engine, identity } = this.#options;
+    return { engine, identity, wanted: this.wantedAddresses()?.advertise };
+  }
+
+  /** Null if the machine has no engine. */
+  facts(): Promise<EngineFacts | null> {
+    return readOwnFacts(this.#factSources());
   }
 
   /** In the mesh; null where the engine does not use it. */
@@ -198,6 +210,7 @@ export class EngineAttachment {
     const pruner = new CopyPruner({ state: identity.files.paths.state, clock, log });
     this.#follower ??= new EngineFollower({
       engine,
+      facts: (info) => factsBeside(this.#factSources(), info),
       onHealth: (health) => pruner.observe(health),
       ownJoin: { isSet: () => readText(joinedBy) === self().node, set: () => writeText(joinedBy, self().node) },
       advertise: () => this.advertise,

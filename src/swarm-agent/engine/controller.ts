@@ -22,7 +22,7 @@ import { stepAsideIfMistakenFor, transferLeadership } from './transfer-leadershi
 import { type ReportOrigin, JoinQueue } from './join-queue.ts';
 import { EngineList } from './list.ts';
 import { DOCKER_DECIDES_MS } from './quorum-watch.ts';
-import { type EngineAction, type BeltNode, decide, mayDemote, pendingPromotions } from './reconcile.ts';
+import { type EngineAction, type BeltNode, decide, pendingPromotions } from './reconcile.ts';
 import { type OwnEngine, Reform } from './reform.ts';
 import { AGREED_SETTING, agreeOn, allAgreed, hasEngine } from '../store/engine-settings.ts';
 import { remember } from '../store/remember.ts';
@@ -30,6 +30,11 @@ import { SwarmRecorder, isAdopted } from './swarm-record.ts';
 import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
 import { isSwarmHealthy } from './swarm-health.ts';
 import { ReconcilePace } from './reconcile-pace.ts';
+import { diagnoseEngines, mustRejoin } from '../../planning/engines/diagnose.ts';
+import type { EngineDiagnosis, ObservedEngines } from '../../planning/engines/findings.ts';
+import { mayDemote } from '../../planning/engines/members.ts';
+import { factsOf, reportedNodes } from './reported-nodes.ts';
+import { forgetWithheld, updateWithheld, withoutWithheld } from './withheld-labels.ts';
 
 export interface EngineControllerOptions extends OwnEngine {
   readonly group: RaftGroup;
@@ -78,6 +83,7 @@ export class EngineController {
   #founderDue: number | null = null;
   /** When the last look at Docker's list found a healthy swarm, monotonic ms. Null if it did not. */
   #healthyAt: number | null = null;
+  #diagnosis: EngineDiagnosis | null = null;
 
   constructor(options: EngineControllerOptions) {
     this.#options = options;
@@ -111,6 +117,11 @@ export class EngineController {
     return this.#toReform && this.#reform.says !== SEALED;
   }
 
+  /** From the last look at Docker's list, and the reports until then. Null if that look failed. */
+  get diagnosis(): EngineDiagnosis | null {
+    return this.#diagnosis;
+  }
+
   /** Answers a node's report. Only the leader is asked. */
   async report(id: string, report: EngineReport, { from, passedOnBy }: ReportOrigin): Promise<Assignment> {
     const { group } = this.#options;
@@ -120,8 +131,7 @@ export class EngineController {
     this.#receivedAt.set(report, this.#options.clock.monotonic());
     if (report.swarm === 'inactive' && !(await this.#joins.mayJoin(id, passedOnBy === undefined))) return WAIT;
     if (report.swarm !== 'inactive') this.#joins.joined(id);
-    // It never comes back as the node that it was; of a swarm without a leader its disk may hold all that is left.
-    if (report.expired != null && (await this.list.isSeen())) {
+    if (await this.#mustRejoin(node, report)) {
       await this.sendAway(id);
       return { act: 'leave' };
     }
@@ -133,9 +143,37 @@ export class EngineController {
     const nonce = this.#claims.nonceOf(id);
     if (assignment.act === 'join') return { ...assignment, nonce };
     if (assignment.act !== 'none') return assignment;
-    if (assignment.settled) return { ...assignment, isHealthy: this.#isHealthy };
+    if (assignment.settled) {
+      await this.#write(updateWithheld(group.state.tables, node, report));
+      return { ...assignment, isHealthy: this.#isHealthy };
+    }
     this.pace.endPause();
     return (await this.#learn(node, report, from)) ? { act: 'none', settled: true } : { ...assignment, nonce };
+  }
+
+  #observed(): ObservedEngines {
+    const { group, ready } = this.#options;
+    const { nodes, swarm } = group.state.tables;
+    const isReady = ready();
+    return {
+      nodes: reportedNodes(nodes.values(), this.#reports, (id) => id === group.id || isReady(id)),
+      listed: this.list.nodes,
+      swarmId: swarm?.swarmId,
+    };
+  }
+
+  /** Decides from a new look at Docker's list, which is only worth it for an engine that cannot come back by itself. */
+  async #mustRejoin({ name }: NodeRecord, report: EngineReport): Promise<boolean> {
+    const { swarm, dockerId, expired } = report;
+    const isSuspect =
+      expired != null || (swarm === 'pending' && dockerId !== null && !(await this.list.shows(dockerId)));
+    return isSuspect && (await this.list.isSeen()) && mustRejoin(this.#observed(), name, factsOf(report));
+  }
+
+  async #write(changes: Change[]): Promise<void> {
+    if (changes.length === 0) return;
+    await this.#options.group.write(freshId(), { type: 'all', changes });
+    this.pace.nodeChanged();
   }
 
   /** An engine may stand in another swarm: only an id that our swarm lists is written down. */
@@ -146,8 +184,12 @@ export class EngineController {
     // A restore also puts an engine into a swarm, and then sets the availability itself.
     const isRestored = isAdopted(group) === undefined && node.role === 'manager';
     const member = report.byHand && !isRestored ? this.list.nodes.find(({ id }) => id === report.dockerId) : undefined;
-    await group.write(freshId(), firstSight(node, report.dockerId, member));
-    this.pace.nodeChanged();
+    const sight = firstSight(node, report.dockerId, member);
+    await this.#write([
+      ...this.#record.leaveBehind(node.dockerId === null ? [] : [node.dockerId]),
+      ...updateWithheld(group.state.tables, node, report),
+      ...(sight.type === 'all' ? sight.changes : [sight]),
+    ]);
     return true;
   }
 
@@ -180,6 +222,7 @@ export class EngineController {
         byHand,
       });
       this.#warnings = decision.warnings;
+      this.#diagnosis = diagnoseEngines(this.#observed());
       this.#healthyAt = isSwarmHealthy(nodes, docker) ? this.#options.clock.monotonic() : null;
       this.#unseenSince = null;
       await this.#carryOut(decision.actions, signal);
@@ -293,17 +336,20 @@ export class EngineController {
   #wait(says: string): false {
     this.list.lost();
     this.#healthyAt = null;
+    this.#diagnosis = null;
     this.#warnings = [agentProblem('docker-state', says)];
     return false;
   }
 
-  #situation(node: NodeRecord, { dockerId }: EngineReport): Situation {
+  #situation(node: NodeRecord, report: EngineReport): Situation {
     const { group, sealer, advertise } = this.#options;
     const { swarm } = group.state.tables;
     const reachable = this.list.nodes.filter(
       (other) => other.reachability === 'leader' || other.reachability === 'reachable',
     );
     const addresses = reachable.map(({ address }) => address).filter((one) => one !== '' && one !== '0.0.0.0');
+    // An engine that has failed to load its state reports no ID.
+    const dockerId = report.dockerId ?? (report.swarm === 'error' ? node.dockerId : null);
     const own = !this.list.isLost && this.#reports.get(group.id)?.isManager === true ? [advertise()] : [];
     return {
       swarm: swarm === null ? null : { workerToken: sealer().open('swarm/worker', swarm.workerToken) },
@@ -396,14 +442,16 @@ export class EngineController {
     const { group } = this.#options;
     const ready = this.#options.ready();
     return [...group.state.tables.nodes.values()].map((node) => ({
-      ...node,
+      ...withoutWithheld(group.state.tables, node),
       ready: node.id === group.id || ready(node.id),
+      facts: factsOf(this.#reports.get(node.id)),
     }));
   }
 
   async #carryOut(actions: readonly EngineAction[], signal: AbortSignal): Promise<void> {
     const { engine, group, clock } = this.#options;
     await changeDockerNodes(engine, actions, { clock, signal, committed: (ms) => this.#joins.committed(ms) });
+    const { tables } = group.state;
     const changes: Change[] = [];
     const gone: string[] = [];
     for (const action of actions) {
@@ -413,9 +461,13 @@ export class EngineController {
         changes.push({ type: 'setting.remove', key: AGREED_SETTING + action.node });
         gone.push(action.dockerId);
       }
+      if (action.do === 'remove') changes.push(...forgetWithheld(tables, action.node));
       if (action.do === 'forget') changes.push({ type: 'node.facts', node: action.node, facts: { dockerId: null } });
       else if (action.do === 'agree') changes.push(agreeOn(action.node, action.agreed));
-      else if (action.do === 'adopt') changes.push(...adoption(action, group.state.tables.nodes.get(action.node)));
+      else if (action.do === 'adopt') {
+        const node = tables.nodes.get(action.node);
+        changes.push(...adoption(action, node && withoutWithheld(tables, node)));
+      }
     }
     changes.push(...this.#record.leaveBehind(gone));
     for (let at = 0; at < changes.length; at += BATCH)

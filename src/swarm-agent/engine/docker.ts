@@ -14,14 +14,7 @@ import path from 'node:path';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { SWARM_PORT } from '../../net/ports.ts';
 import { askEngine } from './call.ts';
-import {
-  type ApiInfo,
-  type ApiNode,
-  type ApiSwarm,
-  hasExpired,
-  toEngineInfo,
-  toEngineNode,
-} from './docker-responses.ts';
+import { type ApiInfo, type ApiNode, type ApiSwarm, toEngineInfo, toEngineNode } from './docker-responses.ts';
 import { addressesOf, poolsOf } from './docker-network.ts';
 import type { Engine, EngineInfo, EngineNetwork, EngineNode, EngineTokens } from './engine.ts';
 import { removeRedirects, redirectToManager } from './manager-redirect.ts';
@@ -85,7 +78,8 @@ class DockerEngine implements Engine {
     try {
       const info = await this.#call<ApiInfo>('GET', '/info', undefined, signal);
       this.dataRoot = info.DockerRootDir || this.dataRoot;
-      return { ...toEngineInfo(info), expired: hasExpired(info) ? await lastWritten(this.dataRoot) : null };
+      const converted = toEngineInfo(info);
+      return { ...converted, expired: converted.facts?.fault === 'expired' ? await lastWritten(this.dataRoot) : null };
     } catch {
       return null;
     }

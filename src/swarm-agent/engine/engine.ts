@@ -4,6 +4,7 @@
  * Engine, `none.ts` is a node without one.
  */
 import type { EngineProof } from '../protocol/engine-report.ts';
+import type { InfoFacts } from '../../schemas/engine-facts.ts';
 
 /** A node as the engine's own swarm lists it. */
 export interface EngineNode {
@@ -11,8 +12,6 @@ export interface EngineNode {
   readonly id: string;
   readonly hostname: string;
   readonly address: string;
-  /** The source address of the node's last session. For a manager, `address` is that of its Raft member. */
-  readonly connectsFrom?: string | undefined;
   readonly role: 'manager' | 'worker';
   readonly availability: 'active' | 'pause' | 'drain';
   readonly state: 'ready' | 'down' | 'disconnected' | 'unknown';
@@ -36,6 +35,8 @@ export interface EngineInfo {
    * Null where that is not so.
    */
   readonly expired: number | null;
+  /** The same answer, as the diagnosis reads it. */
+  readonly facts?: InfoFacts;
 }
 
 export interface EngineTokens {

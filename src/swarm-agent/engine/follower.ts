@@ -9,6 +9,7 @@ import type { Log } from '../ports.ts';
 import type { Assignment, EngineReport, EngineProof } from '../protocol/engine-report.ts';
 import type { Engine, EngineInfo, EngineNetwork } from './engine.ts';
 import { proofText } from './node-proof.ts';
+import type { EngineFacts, InfoFacts } from '../../schemas/engine-facts.ts';
 
 export interface EngineFollowerOptions {
   readonly engine: Engine;
@@ -25,6 +26,8 @@ export interface EngineFollowerOptions {
   readonly beforeLeave?: () => Promise<void>;
   /** Runs after each report. Healthy means that the leader confirms it, and that this engine is in the swarm. */
   readonly onHealth?: (health: { readonly isHealthy: boolean }) => Promise<void>;
+  /** Adds what the machine shows to the engine's answer, which is null if there was none. */
+  readonly facts?: (info: InfoFacts | null) => Promise<EngineFacts>;
   /** Whose engine it is. */
   readonly self: () => { readonly cluster: string; readonly node: string };
   /** Brings the report to the leader. Rejects while there is none. */
@@ -196,14 +199,25 @@ export class EngineFollower {
   async #look(): Promise<EngineReport> {
     const { engine } = this.#options;
     const info = await this.#info();
+    const facts = await this.#options.facts?.(info?.facts ?? null);
     if (info === null)
-      return { version: null, swarm: 'absent', dockerId: null, isManager: false, tokens: null, proof: null };
+      return { version: null, swarm: 'absent', dockerId: null, isManager: false, tokens: null, proof: null, facts };
     const manages = info.isManager && info.swarm === 'active';
     // A manager whose swarm has lost its quorum cannot read the tokens; that is no reason not to report.
     const tokens = manages ? await engine.tokens(this.#within(ENGINE_MS.info)).catch(() => null) : null;
     const { version, swarm, nodeId: dockerId, isManager, expired } = info;
     const origin = this.#options.ownJoin?.isSet() === false ? { byHand: true } : {};
-    return { version, swarm, dockerId, isManager, tokens, expired, ...origin, proof: await this.#prove(dockerId) };
+    return {
+      version,
+      swarm,
+      dockerId,
+      isManager,
+      tokens,
+      expired,
+      facts,
+      ...origin,
+      proof: await this.#prove(dockerId),
+    };
   }
 
   async #prove(dockerId: string | null): Promise<EngineProof | null> {

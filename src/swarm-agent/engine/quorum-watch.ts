@@ -4,6 +4,7 @@
  * elected. Only what lasts counts. Pure.
  */
 import type { EngineNode } from './engine.ts';
+import { isMember, quorumMargin } from '../../planning/engines/members.ts';
 
 /**
  * How long an appearance must last, ms. swarmkit ticks once a second with an election timeout of 10 ticks
@@ -22,11 +23,10 @@ export class QuorumWatch {
     list: readonly EngineNode[] | null,
     { started, now }: { readonly started: number; readonly now: number },
   ): QuorumVerdict {
-    const members = list?.filter(({ reachability }) => reachability !== null) ?? [];
+    const members = list?.filter(isMember) ?? [];
     // The only member, and it answers: its engine has gone on alone already.
     if (members.length === 1 && members[0]?.reachability === 'leader') return 'kept';
-    const reachable = members.filter(({ reachability }) => reachability !== 'unreachable').length;
-    const seen = list !== null && reachable > members.length / 2 ? 'kept' : 'lost';
+    const seen = quorumMargin(members) >= 0 ? 'kept' : 'lost';
     if (seen !== this.#seen) [this.#seen, this.#since] = [seen, started];
     return now - this.#since >= DOCKER_DECIDES_MS ? seen : 'unsure';
   }

@@ -19,13 +19,18 @@
  * - Crashes. An engine that dies before it stores its certificate joins again. Its nameless entry in Docker's list is
  *   removed after a minute. A new leader waits 10 s for the founding engine before it picks another, and never forms a
  *   swarm beside a locked engine, to avoid creating a second swarm.
- * - Expired certificates. While Docker has quorum, an engine whose certificate has expired leaves and rejoins.
+ * - Former identities. When an engine joins as a new node, its former entry is left behind. No node is promoted while
+ *   such an entry is a Raft member, because that member would raise the quorum without having a vote.
+ * - Rejoins. While Docker has quorum, an engine leaves and rejoins if its certificate has expired or its ID was removed.
+ *   `planning/engines/diagnose.ts` decides that.
  */
 import type { Agreed } from '../store/engine-settings.ts';
 import { displacedManagers, type ListedNode } from './displacement.ts';
 import type { EngineNode } from './engine.ts';
 import { placeLabels, withoutPlace } from './place-labels.ts';
 import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
+import { isLeftoverMember, mayDemote } from '../../planning/engines/members.ts';
+import type { EngineFacts } from '../../schemas/engine-facts.ts';
 
 type Availability = EngineNode['availability'];
 type Role = EngineNode['role'];
@@ -45,6 +50,8 @@ export interface BeltNode {
   readonly dockerId: string | null;
   /** Whether its agent answers. */
   readonly ready: boolean;
+  /** From its agent's last report. */
+  readonly facts?: EngineFacts | null;
 }
 
 export type EngineAction =
@@ -132,32 +139,16 @@ export function pendingPromotions(nodes: readonly BeltNode[], docker: readonly E
   return docker.filter(({ id, reachability }) => managers.has(id) && reachability === null).length;
 }
 
-/**
- * Whether swarmkit will let this manager go: afterwards a majority of those left must be reachable
- * (manager/state/raft/raft.go CanRemoveMember). It would refuse silently; belt does not ask.
- */
-export function mayDemote(target: EngineNode, docker: readonly EngineNode[]): boolean {
-  const others = docker.filter((node) => node.reachability !== null && node.id !== target.id);
-  const reachable = others.filter((node) => node.reachability !== 'unreachable').length;
-  return others.length > 0 && reachable >= Math.floor(others.length / 2) + 1;
-}
-
-/**
- * An engine that is killed during its demotion can rejoin Docker's Raft with its old certificate, and then stop its
- * manager. Docker considers that demotion complete, so only another promotion and demotion removes the member. The
- * engine must be stopped meanwhile: it would rejoin as that member with an empty log, and panic on every start.
- */
-function isLeftoverMember(node: EngineNode, docker: readonly EngineNode[]): boolean {
-  const isRunningWorker = node.role === 'worker' && node.state === 'ready';
-  return isRunningWorker && node.reachability === 'unreachable' && mayDemote(node, docker);
-}
-
 interface Draft {
   readonly actions: EngineAction[];
   /** At most one of these is carried out at a time: promotions first, the leader's demotion last. */
   readonly roles: { readonly order: number; readonly action: EngineAction }[];
   readonly warnings: AgentProblem[];
+  /** A former identity is still a member of Docker's Raft group. */
+  hasFormerMember: boolean;
 }
+
+const PROMOTION = 0;
 
 function decideRole(
   node: BeltNode,
@@ -195,7 +186,7 @@ function decideRole(
     });
   };
   if (node.role === 'manager') {
-    if (node.ready && engine.state === 'ready') change(0);
+    if (node.ready && engine.state === 'ready') change(PROMOTION);
   } else if (mayDemote(engine, view.docker)) {
     change(engine.reachability === 'leader' ? 2 : 1);
   } else {
@@ -316,11 +307,12 @@ function demoteGone(node: string, engine: EngineNode, view: View, draft: Draft):
     );
 }
 
-/** What an engine was before it joined anew: it goes when Docker sees it gone, and a manager is demoted first. */
+/** A former identity is demoted at once, and removed when Docker lists it as down. */
 function dropGone(node: string, engine: EngineNode, view: View, draft: Draft): void {
-  if (engine.state === 'ready') return;
-  if (engine.reachability === null) draft.actions.push({ do: 'drop', dockerId: engine.id });
-  else demoteGone(node, engine, view, draft);
+  if (engine.reachability !== null) {
+    draft.hasFormerMember = true;
+    demoteGone(node, engine, view, draft);
+  } else if (engine.state !== 'ready') draft.actions.push({ do: 'drop', dockerId: engine.id });
 }
 
 /**
@@ -328,7 +320,7 @@ function dropGone(node: string, engine: EngineNode, view: View, draft: Draft): v
  * agree.
  */
 export function decide(view: View): Decision {
-  const draft: Draft = { actions: [], roles: [], warnings: [] };
+  const draft: Draft = { actions: [], roles: [], warnings: [], hasFormerMember: false };
   const byId = new Map(view.docker.map((node) => [node.id, node]));
   const claimed = new Set<string>();
   const listed: ListedNode[] = [];
@@ -343,7 +335,7 @@ export function decide(view: View): Decision {
     const engine = byId.get(node.dockerId);
     if (engine !== undefined) {
       decideNode(node, engine, view, draft);
-      if (node.ready) listed.push({ name: node.name, role: node.role, engine });
+      if (node.ready) listed.push({ name: node.name, role: node.role, engine, facts: node.facts ?? null });
     } else {
       draft.actions.push({ do: 'forget', node: node.id, dockerId: node.dockerId });
       if (view.agreed.has(node.id))
@@ -376,7 +368,8 @@ export function decide(view: View): Decision {
   }
   const moving = view.docker.find((node) => inTransition(node) && !isLeftoverMember(node, view.docker));
   if (moving === undefined) {
-    const [first] = draft.roles.sort((a, b) => a.order - b.order);
+    const due = draft.roles.filter(({ order }) => order !== PROMOTION || !draft.hasFormerMember);
+    const [first] = due.sort((a, b) => a.order - b.order);
     if (first !== undefined) draft.actions.push(first.action);
   }
   return { actions: draft.actions, warnings: [...draft.warnings, ...displacedManagers(listed)] };

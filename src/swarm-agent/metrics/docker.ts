@@ -6,6 +6,7 @@ import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { countServices, type EngineGet, type ServiceCount } from '../engine/service-counts.ts';
 import { ApiNode, filtered } from '../../planning/docker/objects.ts';
 import { scheduleStateOf } from '../../planning/docker/jobs.ts';
+import { quorumMargin, toMember } from '../../planning/engines/members.ts';
 
 const Nodes = v.array(v.pick(ApiNode, ['ID', 'Spec', 'Status', 'ManagerStatus']));
 type Nodes = v.InferOutput<typeof Nodes>;
@@ -36,7 +37,6 @@ export async function dockerMetrics(get: EngineGet, names: ReadonlyMap<string, s
 
 function nodeMetrics(nodes: Nodes, names: ReadonlyMap<string, string>): Metric[] {
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus != null);
-  const reachable = managers.filter(({ ManagerStatus }) => ManagerStatus?.Reachability === 'reachable');
   const labelsOf = ({ ID }: Nodes[number]) => ({ node: names.get(ID) ?? ID });
   const groups = Map.groupBy(nodes, ({ Spec, Status }) => `${Spec.Role} ${Status.State} ${Spec.Availability}`);
   return [
@@ -62,7 +62,7 @@ function nodeMetrics(nodes: Nodes, names: ReadonlyMap<string, string>): Metric[]
     gauge(
       'belt_docker_quorum_margin',
       'Number of managers that Docker can lose without losing quorum.',
-      reachable.length - Math.floor(managers.length / 2) - 1,
+      quorumMargin(managers.map(toMember)),
     ),
   ];
 }

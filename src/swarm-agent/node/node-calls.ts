@@ -50,6 +50,7 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
       const hash = state && caller.role !== 'reader' ? agent.manager?.group.hash() : null;
       return { ...healthOf(agent), state: hash ?? null };
     },
+    'node.engine': async () => ({ facts: await agent.attachment.facts() }),
     'node.logs': ({ lines }) => Promise.resolve({ lines: agent.ports.logTail(lines) }),
     'node.cluster': () => Promise.resolve(lastKnown(agent)),
     ...networkHandlers(agent),

@@ -1,6 +1,8 @@
 /** An agent's report about its engine, and the leader's response. */
 import * as v from 'valibot';
 
+import { EngineFacts } from '../../schemas/engine-facts.ts';
+
 const text = v.pipe(v.string(), v.maxLength(256));
 
 /** The engine's certificate with any intermediates (PEM), and its signature of {@link proofText}. */
@@ -26,6 +28,8 @@ export const EngineReport = v.object({
   expired: v.optional(v.nullable(v.pipe(v.number(), v.integer(), v.minValue(0)))),
   /** The engine joined its swarm independently of this agent. */
   byHand: v.optional(v.boolean()),
+  /** Agents of earlier releases do not send them. */
+  facts: v.optional(EngineFacts),
   /** Proof that the engine is `dockerId`, signed with the nonce from the last response. */
   proof: v.optional(v.nullable(EngineProof), null),
 });

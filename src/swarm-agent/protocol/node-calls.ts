@@ -16,6 +16,7 @@ import {
   RevokedWord,
   Time,
 } from '../../schemas/shapes.ts';
+import { EngineFacts } from '../../schemas/engine-facts.ts';
 
 const Block = v.pipe(v.string(), v.maxLength(64));
 
@@ -60,6 +61,15 @@ export const NODE_CALLS = {
     params: emptyObject,
     result: LastKnown,
     does: "get this node's last known cluster state",
+  },
+  /** Takes up to 10 s if the engine hangs. `facts` is null on a machine without an engine. */
+  'node.engine': {
+    plane: 'node',
+    roles: ['operator'],
+    write: false,
+    params: emptyObject,
+    result: v.object({ facts: v.nullable(EngineFacts) }),
+    does: "get the state of the machine's Docker Engine",
   },
   'node.reload': {
     plane: 'node',

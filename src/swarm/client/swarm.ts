@@ -328,7 +328,7 @@ export class Swarm {
 
     const engines = managers.map((manager) => (one: EngineRequest) => this.#sendToEngine(manager, one, signal));
     // Docker has the same managers as belt, so it cannot elect a leader without belt's quorum.
-    const election = hasQuorum(survey) ? (this.#options.election ?? null) : null;
+    const election = hasQuorum(survey) && !request.isProbe ? (this.#options.election ?? null) : null;
     return askEngines(request, { engines, election, signal });
   }
 

@@ -4,6 +4,7 @@ import * as v from 'valibot';
 import { hostOf } from '../../net/addresses.ts';
 import { quorumOf } from '../../planning/topology/quorum.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
+import { isVoting, toMember } from '../../planning/engines/members.ts';
 
 /** A Docker manager on one of the cluster's machines. */
 export interface DockerManager {
@@ -15,15 +16,18 @@ export interface DockerManager {
   readonly reachable: boolean;
 }
 
-export const ApiManagers = v.array(v.pick(ApiNode, ['ID', 'ManagerStatus']));
+export const ApiManagers = v.array(
+  v.object({ ...v.pick(ApiNode, ['ID', 'ManagerStatus']).entries, Status: v.optional(ApiNode.entries.Status) }),
+);
 
 /** Parses the managers in `GET /nodes`. `machines` maps Docker IDs to names. Throws if the list is invalid. */
 export function dockerManagers(list: unknown, machines: ReadonlyMap<string, string>): DockerManager[] {
-  return v.parse(ApiManagers, list).flatMap(({ ID: nodeId, ManagerStatus: manager }) => {
+  return v.parse(ApiManagers, list).flatMap((node) => {
+    const { ID: nodeId, ManagerStatus: manager } = node;
     const machine = machines.get(nodeId);
     if (machine === undefined || manager == null) return [];
-    const { Addr, Leader: isLeader, Reachability } = manager;
-    return [{ machine, nodeId, address: hostOf(Addr), isLeader, reachable: Reachability === 'reachable' }];
+    const { Addr, Leader: isLeader } = manager;
+    return [{ machine, nodeId, address: hostOf(Addr), isLeader, reachable: isVoting(toMember(node)) }];
   });
 }
 

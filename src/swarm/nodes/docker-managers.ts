@@ -8,10 +8,11 @@ import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiManagers, dockerManagers } from './backup-source.ts';
-import type { DockerMembers } from '../../planning/topology/docker-quorum.ts';
+import type { DockerMembers } from '../../planning/engines/guard.ts';
 import { proveWriteReaches } from './docker-write.ts';
 import { copyImagesTo } from '../images/catalog.ts';
 import { eachOf } from '../../concurrency/fan-out.ts';
+import { toMember } from '../../planning/engines/members.ts';
 
 export interface ManagerWait {
   readonly swarm: Pick<Swarm, 'cluster' | 'connect' | 'engine' | 'forgetSurvey'>;
@@ -102,7 +103,7 @@ export async function readDockerMembers(
     // A filter by role would miss a demoted node that is still a Raft member.
     const deadline = within(MEMBERS_MS + nodes.length * PER_NODE_MS, signal);
     const listed = v.safeParse(ApiManagers, await swarm.engine({ method: 'GET', path: '/nodes' }, deadline));
-    return listed.success ? { nodes: listed.output, names } : null;
+    return listed.success ? { nodes: listed.output.map(toMember), names } : null;
   } catch (error) {
     if (signal.aborted || !isBeltError(error)) throw error;
     return null;

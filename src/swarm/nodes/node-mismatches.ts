@@ -16,8 +16,8 @@ export interface NodeMismatch {
   /** belt's or Docker's node ID. */
   readonly id: string | null;
   readonly next: string;
-  /** The safe automatic fix: remove the node, or remove Docker's entry for an engine that is gone. */
-  readonly repair?: 'forget' | 'drop';
+  /** The safe automatic fix: remove the node. The repair loop fixes what concerns engines. */
+  readonly repair?: 'forget';
 }
 
 export interface Lists {
@@ -51,7 +51,6 @@ export function compareLists({ machines, nodes, docker, lost, unreachable }: Lis
           ready || registering
             ? `belt docker node inspect ${id}`
             : 'belt doctor --fix # the node is down and can be removed from Docker',
-        ...(ready || registering ? {} : { repair: 'drop' }),
       }),
     ),
     ...lost.map(

@@ -21,10 +21,9 @@ import type { RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
 import { rebuildActs } from '../../planning/recovery/steps.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { restoreGossip } from './restore-gossip.ts';
-import { recoverExpiredSwarm } from './swarm-folder.ts';
 import { confirmManagers } from '../nodes/docker-managers.ts';
-import { checkRebuiltEngine } from './rebuilt-engine.ts';
-import { readEngineLogs, startStoppedEngines } from './docker-raft.ts';
+import { prepareSurvivors, repairRebuiltEngines } from './rebuild-engines.ts';
+import { readEngineLogs } from './engine-logs.ts';
 import { newestLog } from '../../planning/recovery/engine-source.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { hasEngines } from '../nodes/scale.ts';
@@ -90,9 +89,7 @@ export class RebuildWork {
     return {
       rebuild: async () => {
         access.grants.require(rebuildActs(this.#plan, [...machines.values()]));
-        const survivors = this.#plan.survivors.map((one) => one.machine);
-        if (!this.#plan.isDockerOnly) await startStoppedEngines(access, survivors, report);
-        if (machine !== undefined) await reviveEngine(access, machine, this.#plan.survivors);
+        await prepareSurvivors(access, this.#plan, report);
         this.#engineSource = await newestEngine(sight, this.#plan);
         // A follower may lack the agents' last writes.
         if (this.#plan.isDockerOnly) await swarm.cluster('nodes.lead', { node: survivor });
@@ -150,8 +147,16 @@ export class RebuildWork {
 
   async #awaitEngines({ access, report }: StepSight): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
     const engines = await enginesFollow(access, report);
-    if (engines.enginesBack) await checkRebuiltEngine(access, this.#engineSource);
-    return engines;
+    if (!engines.enginesBack) return engines;
+
+    const failed = this.#rejoined.flatMap(({ ok, name }) => (ok ? [] : name));
+    const managers = this.#plan.survivors.map(({ machine }) => machine).filter((name) => !failed.includes(name));
+    const { hasQuorum, warnings } = await repairRebuiltEngines(access, {
+      managers,
+      source: this.#engineSource,
+      report,
+    });
+    return { enginesBack: hasQuorum, warnings: [...engines.warnings, ...warnings] };
   }
 
   /** After the last step: new managers get the labels of lost ones, and the engines follow. */
@@ -224,27 +229,6 @@ async function handOverRebuild(sight: StepSight, node: string, address: string):
   swarm.forgetSurvey();
   await swarm.cluster('nodes.lead', { node });
   swarm.forgetSurvey();
-}
-
-/** An engine that has failed says so at once; one without a quorum thinks for many seconds, ms. */
-const ENGINE_MS = 2_000;
-
-/**
- * Where no manager's engine takes up Docker's swarm, since all were off until their certificates ran out, that of the
- * survivor is made to.
- */
-async function reviveEngine(
-  { swarm, connections, signal }: SwarmAccess,
-  machine: Machine,
-  survivors: RebuildPlan['survivors'],
-): Promise<void> {
-  for (const { machine: name } of survivors) {
-    const asked = swarm.engineOn(swarm.endpoint(name), { method: 'GET', path: '/info' });
-    const info = await Promise.race([asked.catch(() => null), sleep(ENGINE_MS, null, { signal, ref: false })]);
-    if ((info as { Swarm?: { LocalNodeState?: string } } | null)?.Swarm?.LocalNodeState !== 'error') return;
-  }
-  await using connection = await connections.connect(machine, signal);
-  await recoverExpiredSwarm(connection, machine, signal);
 }
 
 /** What these managers were, before the swarm forgets them. */

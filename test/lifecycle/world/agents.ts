@@ -7,7 +7,15 @@ import { limitScan } from '../../../src/planning/volumes/model.ts';
 import { clock } from '../runtime/clock.ts';
 import { files } from '../runtime/files.ts';
 import { containerList, volumeList } from './disks.ts';
-import { isRebuilding, noEngineRecords, settleEngines, stepDown } from './engine-agents.ts';
+import {
+  engineFacts,
+  engineHints,
+  moveEngine,
+  isRebuilding,
+  noEngineRecords,
+  settleEngines,
+  stepDown,
+} from './engine-agents.ts';
 import { ENGINE_VERSION, electionLeftMs, initSwarm, leaveSwarm } from './membership.ts';
 import { LAG_MS } from './world.ts';
 import { nodeMetrics } from './load.ts';
@@ -201,7 +209,15 @@ export const AGENT_CALLS = {
     nodeOn(world, machine) && !machine.isDetached
       ? { asOf: null, nodes: rows(world), managers: attached(world, world.managers).map(member) }
       : { asOf: null, nodes: [], managers: [] },
-  'node.network': () => ({ caller: null, interfaces: [], routes: [], engine: null }),
+  'node.engine': (world, _, machine) => ({ facts: engineFacts(world, machine) }),
+  'node.network': (_world, _, { listed }) => ({
+    caller: null,
+    interfaces: [],
+    routes: [],
+    engine: null,
+    wanted: { advertise: listed.privateIpv4 },
+  }),
+  'nodes.move': (world, { node }) => changeNode(world, node, (own) => moveEngine(world, own)),
   'node.backup': (world) => {
     const folder = [...files.keys()]
       .find((file) => file.endsWith('/ca.crt') && !file.includes('/controller/'))
@@ -315,6 +331,7 @@ export const AGENT_CALLS = {
       backup: world.belt.schedule ? scheduleStatus(world.belt.schedule) : null,
       raft: LOG,
       engines: {
+        ...engineHints(world),
         versions: [],
         down: world.docker.nodes.filter(({ Status }) => Status.State !== 'ready').map(({ ID }) => ID),
       },

@@ -4,8 +4,13 @@
  */
 import { BeltError } from '../../../src/errors.ts';
 import { assign } from '../../../src/swarm-agent/engine/assign.ts';
-import { hasExpired, toEngineInfo, toEngineNode } from '../../../src/swarm-agent/engine/docker-responses.ts';
-import { decide, mayDemote } from '../../../src/swarm-agent/engine/reconcile.ts';
+import { toEngineInfo, toEngineNode } from '../../../src/swarm-agent/engine/docker-responses.ts';
+import { decide } from '../../../src/swarm-agent/engine/reconcile.ts';
+import { missingFrom } from '../../../src/swarm-agent/engine/volume-memory.ts';
+import { updateWithheld, withoutWithheld } from '../../../src/swarm-agent/engine/withheld-labels.ts';
+import { diagnoseEngines, mustRejoin } from '../../../src/planning/engines/diagnose.ts';
+import { mayDemote } from '../../../src/planning/engines/members.ts';
+import { ENGINE_ERRORS } from './engine-states.ts';
 import {
   engineInfo,
   entryOf,
@@ -16,6 +21,8 @@ import {
   managesSwarm,
   quorumOf,
   removeNode,
+  SWARM_ID,
+  swarmLeader,
   updateNode,
 } from './membership.ts';
 
@@ -23,19 +30,79 @@ import {
 const PASSES_MAX = 12;
 
 /** The leader's records. `agreed` is by belt's node ID, and `leftBehind` has Docker's IDs. */
-export const noEngineRecords = () => ({ agreed: {}, leftBehind: [], epoch: 0, warnings: [] });
+export const noEngineRecords = () => ({ agreed: {}, leftBehind: [], settings: {}, epoch: 0, warnings: [] });
 
 const listNodes = (world) => world.docker.nodes.map(toEngineNode);
 const runsAgent = (world, machine) => machine?.hasAgent === true && world.state.stoppedAgent !== machine.name;
 
 export const isRebuilding = ({ belt }) => belt.engines.epoch < (belt.epoch ?? 0);
 
-function reportOf(world, machine) {
-  if (machine.engineFault) return { version: null, swarm: 'absent', dockerId: null, isManager: false, tokens: null };
+/** The volumes that the node had under an earlier Docker ID, as `volume-memory.ts` finds them. */
+function missingVolumes(machine, { state, nodeId }) {
+  const volumes = Object.keys(machine.volumes);
+  const known = machine.volumeMemory?.node === machine.nodeId ? machine.volumeMemory : null;
+  const missing = missingFrom(known, nodeId, volumes);
+  if (state === 'active') machine.volumeMemory = { node: machine.nodeId, dockerId: nodeId, volumes, missing };
+  return missing;
+}
 
-  const info = engineInfo(world, machine);
-  const { nodeId: dockerId, ...facts } = toEngineInfo(info);
-  return { ...facts, dockerId, tokens: null, expired: hasExpired(info) ? machine.changedAt : null };
+const UNIT_STATES = { stopped: 'inactive', failed: 'failed', hanging: 'active' };
+
+/** The answer to `node.engine`. */
+export function engineFacts(world, machine) {
+  const { engine, engineFault, dockerId, listed, containers } = machine;
+  const local = {
+    stored: {
+      nodeId: dockerId,
+      swarmId: dockerId && SWARM_ID,
+      hasLog: engine.isManager,
+      isEncrypted: engine.isLocked,
+      advertise: engine.address,
+    },
+    addresses: { wanted: listed.privateIpv4, own: [listed.privateIpv4] },
+  };
+  if (engineFault) {
+    const error = engineFault === 'failed' ? ENGINE_ERRORS.start : null;
+    const unit = { state: UNIT_STATES[engineFault], isEnabled: true, isHeld: false, error };
+    return { ...local, api: engineFault === 'hanging' ? 'timeout' : 'refused', info: null, unit };
+  }
+
+  const ContainersRunning = containers.filter(({ state }) => state === 'running').length;
+  const { facts: info } = toEngineInfo({ ...engineInfo(world, machine), ContainersRunning });
+  return { ...local, api: 'up', info, missingVolumes: missingVolumes(machine, info) };
+}
+
+function reportOf(world, machine) {
+  const facts = engineFacts(world, machine);
+  const { state: swarm = 'absent', nodeId: dockerId = null, isManager = false, fault } = facts.info ?? {};
+  return { swarm, dockerId, isManager, tokens: null, expired: fault === 'expired' ? machine.changedAt : null, facts };
+}
+
+function observe(world) {
+  const nodes = world.belt.nodes.map((node) => {
+    const machine = world.hostOf(node);
+    const isReachable = runsAgent(world, machine);
+    return { ...node, isReachable, facts: isReachable ? engineFacts(world, machine) : null };
+  });
+  return { nodes, listed: listNodes(world), swarmId: SWARM_ID };
+}
+
+/** The leader's hints in `cluster.status`. */
+export function engineHints(world) {
+  if (swarmLeader(world) === undefined) return {};
+  const { findings, tolerance } = diagnoseEngines(observe(world));
+  return { suspects: findings.flatMap(({ node }) => node ?? []), tolerance };
+}
+
+const tablesOf = ({ belt }) => ({ settings: new Map(Object.entries(belt.engines.settings)) });
+
+function noteWithheld(world, node, report) {
+  const { settings } = world.belt.engines;
+  for (const { key, value } of updateWithheld(tablesOf(world), node, report)) {
+    if (value === undefined) delete settings[key];
+    else settings[key] = { value };
+    node.revision = world.next();
+  }
 }
 
 function sendAway({ belt: { engines } }, dockerId) {
@@ -49,7 +116,7 @@ function situationOf(world, node, report, list) {
     founder: null,
     pools: [],
     dockerId: node.dockerId,
-    staleManager: world.belt.engines.leftBehind.includes(report.dockerId),
+    staleManager: world.belt.engines.leftBehind.includes(report.swarm === 'error' ? node.dockerId : report.dockerId),
     awaitsPromotion: node.role === 'manager' && list.find(({ id }) => id === node.dockerId)?.reachability === null,
     managers: reachable.map(({ address }) => address),
   };
@@ -68,7 +135,8 @@ function demoteEngine(world, dockerId) {
 /** One report of a node, and what its agent does with the answer. */
 function follow(world, node, machine, list) {
   const report = reportOf(world, machine);
-  if (report.expired != null) {
+  const isSuspect = report.expired !== null || report.swarm === 'pending';
+  if (isSuspect && mustRejoin(observe(world), node.name, report.facts)) {
     sendAway(world, node.dockerId);
     return leaveSwarm(world, machine);
   }
@@ -78,7 +146,10 @@ function follow(world, node, machine, list) {
   else if (assignment.act === 'leave' && entryOf(world, report.dockerId)?.ManagerStatus)
     demoteEngine(world, report.dockerId);
   else if (assignment.act === 'leave') leaveSwarm(world, machine);
-  else if (!assignment.settled && report.swarm === 'active' && entryOf(world, report.dockerId)) {
+  else if (assignment.settled) noteWithheld(world, node, report);
+  else if (report.swarm === 'active' && entryOf(world, report.dockerId)) {
+    sendAway(world, node.dockerId);
+    noteWithheld(world, node, report);
     node.dockerId = report.dockerId;
     node.revision = world.next();
   }
@@ -94,7 +165,11 @@ function carryOut(world, action) {
     const { role, availability, labels } = { ...toEngineNode(entry), ...action.change };
     updateNode(world, entry, { Role: role, Availability: availability, Labels: { ...labels } });
   }
-  if (kind === 'adopt') Object.assign(node, structuredClone(facts));
+  if (kind === 'adopt') {
+    const { labels: shown } = withoutWithheld(tablesOf(world), node);
+    const withheld = Object.fromEntries(Object.entries(node.labels).filter(([key]) => !(key in shown)));
+    Object.assign(node, structuredClone(facts), facts.labels && { labels: { ...withheld, ...facts.labels } });
+  }
   if (kind === 'agree') agreed[id] = structuredClone(action.agreed);
   if ((kind === 'drop' || kind === 'remove') && entry) removeNode(world, entry, { force: true });
   if (kind === 'remove' || kind === 'forget') {
@@ -106,11 +181,18 @@ function carryOut(world, action) {
 
 function reconcile(world) {
   const { nodes, engines } = world.belt;
+  const tables = tablesOf(world);
   const leaving = nodes.filter(({ dockerId }) => engines.leftBehind.includes(dockerId));
   const { actions, warnings } = decide({
     nodes: nodes.map((node) => {
       const [driver, region = null] = node.datacenter.split(':');
-      return { ...node, driver, region, size: null, ready: runsAgent(world, world.hostOf(node)) };
+      return {
+        ...withoutWithheld(tables, node),
+        driver,
+        region,
+        size: null,
+        ready: runsAgent(world, world.hostOf(node)),
+      };
     }),
     docker: listNodes(world),
     agreed: new Map(Object.entries(engines.agreed)),
@@ -159,8 +241,8 @@ function inputsOf({ belt, docker, machines, state }) {
   let text = `${belt.epoch} ${state.stoppedAgent} ${state.swarmLeader} ${belt.engines.leftBehind.length}`;
   for (const { id, revision } of belt.nodes) text += ` ${id} ${revision}`;
   for (const { Version } of docker.nodes) text += ` ${Version.Index}`;
-  for (const { isOn, hasAgent, nodeId, dockerId, engineFault, engine } of machines)
-    text += ` ${isOn} ${hasAgent} ${nodeId} ${dockerId} ${engineFault} ${engine.error} ${engine.isLocked}`;
+  for (const { isOn, hasAgent, nodeId, dockerId, engineFault, engine, volumes } of machines)
+    text += ` ${isOn} ${hasAgent} ${nodeId} ${dockerId} ${engineFault} ${engine.error} ${engine.isLocked} ${Object.keys(volumes).length}`;
   return text;
 }
 
@@ -190,4 +272,11 @@ export function stepDown(world, node, { force }) {
     throw new BeltError('refused', `Cannot demote ${node.name}: too few of the other Swarm managers are reachable`, {
       machine: node.name,
     });
+}
+
+/** `nodes.move`. */
+export function moveEngine(world, node) {
+  stepDown(world, node, { force: false });
+  sendAway(world, node.dockerId);
+  world.wake();
 }

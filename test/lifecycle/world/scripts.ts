@@ -3,9 +3,9 @@ import { readTemplate } from '../../../src/files/template.ts';
 import { memoize } from '../runtime/memoize.ts';
 import { copySwarm, putSwarm } from './backups.ts';
 import { manageController } from './controller.ts';
-import { startEngine } from './engine-states.ts';
+import { ENGINE_ERRORS, restartEngine, startEngine } from './engine-states.ts';
 import { inspectHost, readAuthority } from './hosts.ts';
-import { leaveSwarm } from './membership.ts';
+import { forceNewCluster, leaveSwarm } from './membership.ts';
 import { ShellExit } from './shell-exit.ts';
 
 const SCRIPTS = {
@@ -23,6 +23,22 @@ const SCRIPTS = {
   'adoption/unlabel.sh': () => '',
   'engine/set-swarm-aside.sh': () => '',
   'engine/log-position.sh': () => 'belt: log running 1 1\n',
+  'engine/control.sh': controlDocker,
+  'engine/leave-swarm.sh': ({ world, machine }) => {
+    leaveSwarm(world, machine);
+    world.wake();
+    return '';
+  },
+  'engine/reinit-swarm.sh': ({ world, machine }) => {
+    forceNewCluster(world, machine);
+    return '';
+  },
+  'engine/revive-swarm.sh': ({ world, machine }) => {
+    if (machine.engine.error !== ENGINE_ERRORS.expired) return '';
+    machine.engine.error = null;
+    forceNewCluster(world, machine);
+    return '';
+  },
   'engine/restore-gossip.sh': () => '',
   /** A detached machine keeps its row in `world.belt.nodes`, so that an adoption finds its labels. */
   'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',
@@ -37,8 +53,9 @@ const SCRIPTS = {
     manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin, world.state.controllerCrash),
 };
 
-function startDocker({ world, machine }) {
-  if (!startEngine(world, machine)) throw new ShellExit('Job for docker.service failed');
+function controlDocker({ world, machine, script }) {
+  const control = /\bverb='?restart/.test(script) ? restartEngine : startEngine;
+  if (!control(world, machine)) throw new ShellExit('Job for docker.service failed');
   return '';
 }
 
@@ -59,7 +76,6 @@ export const decodeScript = (command) =>
 export const findScript = memoize((command) => {
   const script = decodeScript(command);
   const name = Object.keys(SCRIPTS).find((one) => fixedLines(one).every((line) => script.includes(line)));
-  if (/; systemctl start docker\W*$/.test(script)) return { name: 'start docker', script, run: startDocker };
 
   const isLoginTest = /belt: root\ntrue\W*$/.test(script);
   return { name, script, run: isLoginTest ? () => '' : SCRIPTS[name] };

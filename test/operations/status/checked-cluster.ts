@@ -1,5 +1,5 @@
 /** Runs the real checks against records, services and a leader's report that a test supplies. */
-import { readServices } from '../../../src/operations/engines/problems.ts';
+import { readServices } from '../../../src/operations/engines/read-diagnosis.ts';
 import { findProblems } from '../../../src/operations/status/find-problems.ts';
 import { readUnavailableData } from '../../../src/operations/volumes/problems.ts';
 import { checkContext } from '../../../src/workspace/problem-check.ts';

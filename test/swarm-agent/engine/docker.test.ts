@@ -95,8 +95,10 @@ describe('info', () => {
       isManager: false,
       address: null,
       expired: null,
+      facts: expect.objectContaining({ state: 'inactive', error: null }),
     });
     expect(await engine.info(signal())).toEqual({
+      facts: expect.objectContaining({ state: 'active', nodeId: 'n1' }),
       version: '20.10.24',
       swarm: 'active',
       nodeId: 'n1',

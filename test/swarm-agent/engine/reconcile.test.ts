@@ -2,15 +2,10 @@ import fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 
 import type { EngineNode } from '../../../src/swarm-agent/engine/engine.ts';
-import {
-  type EngineAction,
-  type BeltNode,
-  decide,
-  mayDemote,
-  type View,
-} from '../../../src/swarm-agent/engine/reconcile.ts';
+import { type EngineAction, type BeltNode, decide, type View } from '../../../src/swarm-agent/engine/reconcile.ts';
 import type { Agreed } from '../../../src/swarm-agent/store/engine-settings.ts';
 import { placeLabels } from '../../../src/swarm-agent/engine/place-labels.ts';
+import { mayDemote } from '../../../src/planning/engines/members.ts';
 
 const PLACE = { 'belt.driver': 'docker', 'belt.datacenter': 'docker:x', 'belt.region': 'x', 'belt.size': '1gb' };
 
@@ -82,10 +77,19 @@ const withLeftoverMember = (role) =>
     'b-n': agreed('n'),
   });
 
+/** What an engine has on its disk. */
+const holding = (nodeId, advertise, hasLog = false) => ({
+  api: 'timeout',
+  info: null,
+  stored: { nodeId, advertise, hasLog },
+});
+const withFacts = threeBelts.map((node, at) => ({ ...node, facts: holding(node.dockerId, `10.0.0.${at + 1}`, true) }));
+const WITH_LOG = holding('d-n', '10.0.0.9', true);
+
 /** Docker lists m3 as down, and has not finished promoting n. */
-const duringPromotion = (m3, n = {}) =>
+const duringPromotion = (m3, n = {}, facts = holding('d-n', '10.0.0.9')) =>
   view(
-    [...threeBelts, belt('n', { role: 'manager' })],
+    [...withFacts, belt('n', { role: 'manager', facts })],
     [
       ...threeManagers.slice(0, 2),
       manager('m3', { state: 'down', ...m3 }),
@@ -110,31 +114,27 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
   ],
   [
     'reports a manager whose Raft member answers from the new manager',
-    duringPromotion({ address: '10.0.0.9' }),
+    duringPromotion({ address: '10.0.0.9' }, {}, WITH_LOG),
     [],
     [/belt swarm demote m3 && belt swarm promote m3$/],
   ],
   [
     'reports a new manager that connects under the node ID of another',
-    duringPromotion({ state: 'ready', hostname: 'n', connectsFrom: '10.0.0.9' }, { state: 'down' }),
+    duringPromotion({ state: 'ready' }, { state: 'down' }, holding('d-m3', '10.0.0.9')),
     [],
     [/demote m3 && belt swarm replace n n && belt swarm promote m3$/],
   ],
   [
     'reports a new manager that crashes as the Raft member of another',
-    duringPromotion({ address: '10.0.0.9', reachability: 'unreachable' }, { state: 'down' }),
+    duringPromotion({ address: '10.0.0.9', reachability: 'unreachable' }, { state: 'down' }, WITH_LOG),
     [],
     [/^Docker mistakes n for m3/],
   ],
   [
     "reports a demoted node that has a manager's ID",
     view(
-      [...threeBelts, belt('n')],
-      [
-        ...threeManagers.slice(0, 2),
-        manager('m3', { hostname: 'n', connectsFrom: '10.0.0.9' }),
-        engine('n', { address: '10.0.0.9', state: 'down' }),
-      ],
+      [...threeBelts, belt('n', { facts: holding('d-m3', '10.0.0.9') })],
+      [...threeManagers, engine('n', { address: '10.0.0.9', state: 'down' })],
       { ...threeAgreed, 'b-n': agreed('n') },
     ),
     [],
@@ -142,13 +142,13 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
   ],
   [
     'managers behind one NAT are not mistaken for each other',
-    duringPromotion({ state: 'ready', connectsFrom: '10.0.0.9' }, { state: 'down' }),
+    duringPromotion({ state: 'ready', hostname: 'n', address: '10.0.0.9' }, { state: 'down' }),
     [],
     [],
   ],
   [
     'managers with one hostname are not mistaken for each other',
-    duringPromotion({ state: 'ready', hostname: 'n', connectsFrom: '10.0.0.3' }, { state: 'down' }),
+    duringPromotion({ state: 'ready', hostname: 'n' }, { state: 'down' }),
     [],
     [],
   ],
@@ -157,6 +157,15 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     'a dead manager whose address was reused is not displaced',
     duringPromotion({ address: '10.0.0.9', reachability: 'unreachable' }),
     [],
+    [],
+  ],
+  [
+    'a former identity leaves Raft before its successor is promoted',
+    view(threeBelts, [...threeManagers.slice(0, 2), manager('old', { hostname: 'm3' }), engine('m3')], {
+      ...threeAgreed,
+      'b-m3': agreed('old', { role: 'manager' }),
+    }),
+    [{ do: 'engine', node: 'b-m3', dockerId: 'd-old', change: { role: 'worker' } }],
     [],
   ],
   ['one that never came goes', view([], [ghost], {}, ['d-g']), [{ do: 'drop', dockerId: 'd-g' }], []],

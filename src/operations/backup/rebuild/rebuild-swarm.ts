@@ -1,32 +1,19 @@
 /** Rebuilds a swarm that has lost quorum from its best surviving manager, and reconnects all reachable nodes. */
-import { setTimeout as sleep } from 'node:timers/promises';
-
 import { BeltError, cmd } from '../../../errors.ts';
 import { driversInPlay } from '../../../provision/fleet.ts';
-import type { StateStore } from '../../../state/store.ts';
-import type { Machine } from '../../../machines/machine.ts';
 import { outcomeError } from '../../../machines/outcome-error.ts';
-import type { Actions, Step } from '../../../planning/steps/step.ts';
+import type { Actions } from '../../../planning/steps/step.ts';
 import { forget } from '../../../state/machine-records.ts';
 import { compressNames } from '../../../range/compress.ts';
-import {
-  selectSuccessors,
-  readLostManagers,
-  type LostManager,
-  recordedManagers,
-} from '../../../swarm/records/lost-managers.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import { RebuildWork, type Rebuilt } from '../../../swarm/recovery/rebuild.ts';
-import { hasLeader, planRebuild, type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
+import { type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
 import type { IrreversibleAct } from '../../../planning/steps/grants.ts';
-import { type MovingWorkers, rebuildActs, rebuildSteps } from '../../../planning/recovery/steps.ts';
-import { isElecting, nameMembers, noSwarm } from '../../../planning/swarm/survey.ts';
-import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { type MovingWorkers, rebuildActs } from '../../../planning/recovery/steps.ts';
 import { noteFirewalls } from '../../../workspace/deferred-work.ts';
-import { requireMachines } from '../../../workspace/machines.ts';
 import { withSwarmAccess } from '../../../workspace/swarm-session.ts';
 import { withLease } from '../../../workspace/with-lease.ts';
-import type { Workspace, WorkspaceView } from '../../../workspace/workspace.ts';
+import type { LockedCluster, Workspace, WorkspaceView } from '../../../workspace/workspace.ts';
 import type { RegionMove } from '../../machines/relocate-machines.ts';
 import {
   planRecreation,
@@ -45,24 +32,18 @@ import { VALID_MS } from '../probe-machines.ts';
 import { quoted } from '../../../hint.ts';
 import { runPlan } from '../../../workspace/run-plan.ts';
 import { endWithPreview } from '../../preview.ts';
-import { type DockerLossCheck, dockerLossCheck } from './docker-loss.ts';
+import {
+  type DecidedRebuild,
+  decideRebuild,
+  NO_NEW_MANAGERS,
+  type ObservedRebuild,
+  type RebuildChoice,
+} from './decide-rebuild.ts';
+import { observeRebuild } from './observe-rebuild.ts';
 import { isProviderError } from '../../../workspace/provider-outage.ts';
 import { warnAboutFirewall } from '../../../workspace/network/network-plan.ts';
 
-/** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
-const POLL = { everyMs: 500, maxAttempts: 6 } as const;
-/** How long a machine may take to answer, ms. */
-const RESPONSE_TIMEOUT_MS = 2_000;
-
-export interface RebuildRequest {
-  /** The manager to recover from. Default: the one with the newest state. */
-  readonly from?: string | undefined;
-  /** Machines that replace the lost managers. If there are more than needed, the best fitting ones are used. */
-  readonly managers: readonly string[];
-  /** Recreate the lost managers, as they were or with this size. */
-  readonly create: boolean | string;
-  /** Rebuild even if the managers have a quorum. */
-  readonly force: boolean;
+export interface RebuildRequest extends RebuildChoice {
   /** Continue even if a node reports that the swarm is still running. */
   readonly allowSplitBrain?: boolean;
   /** The nodes that `create` recreates in other regions. */
@@ -71,11 +52,17 @@ export interface RebuildRequest {
   readonly isConfirmed?: boolean;
 }
 
-interface PlannedRebuild {
-  readonly plan: RebuildPlan;
-  readonly steps: readonly Step[];
+interface PlannedRebuild extends DecidedRebuild {
+  readonly observed: ObservedRebuild;
+  readonly replacements: Replacements;
   /** Null if the managers have a leader and keep it. */
   readonly verdict: RecoveryVerdict | null;
+}
+
+/** The cluster, while it is locked. */
+interface Session {
+  readonly access: SwarmAccess;
+  readonly open: LockedCluster;
 }
 
 interface RebuildPreview extends Pick<PlannedRebuild, 'steps'>, Pick<Replacements, 'order'> {
@@ -83,14 +70,60 @@ interface RebuildPreview extends Pick<PlannedRebuild, 'steps'>, Pick<Replacement
   readonly acts: readonly IrreversibleAct[];
 }
 
+const isOutdated = ({ at }: ObservedRebuild): boolean => monotonicMs() - at > VALID_MS;
+
+/** Plans from the observation. If the plan replaces the leader, the nodes are asked whether that leader still runs. */
+async function planFrom(
+  ws: WorkspaceView,
+  { swarm }: SwarmAccess,
+  request: RebuildRequest,
+  { observed, replacements }: Pick<PlannedRebuild, 'observed' | 'replacements'>,
+): Promise<PlannedRebuild> {
+  const { managers, move, allowSplitBrain = false } = request;
+  const { names, recreation, fleet } = replacements;
+  const added = { names, recreated: namesIn(recreation), gone: recreation?.gone ?? [], moving: move?.workers };
+  const decided = decideRebuild(observed, request, added);
+  if (!decided.plan.reform) return { ...decided, observed, replacements, verdict: null };
+
+  const { managerIds, answers } = rebuildWitnesses(decided.plan, decided.input);
+  const scope = { managerIds, spares: [...managers, ...names], allowSplitBrain };
+  const verdict = await askWitnesses(ws, swarm, { answers, fleet, relocation: move?.relocation }, scope);
+  return { ...decided, observed, replacements, verdict };
+}
+
+/** Observes the cluster once, plans, and runs `act` with the plan. Only an outdated observation is repeated. */
+async function withRebuildPlan<T>(
+  ws: Workspace,
+  request: RebuildRequest,
+  act: (planned: PlannedRebuild, session: Session) => Promise<T>,
+): Promise<T> {
+  if (request.create !== false && request.managers.length > 0)
+    throw new BeltError('usage', '--managers and --create cannot be combined', {
+      hint: cmd`belt swarm rebuild --create`,
+    });
+
+  // A colleague may have replaced the lost managers already.
+  const { fleet } = await refreshInventory(ws, 'verified');
+  const none = { names: [], recreation: null, order: null, fleet };
+  const observe = (access: SwarmAccess, { store }: LockedCluster, earlier: ObservedRebuild | null = null) =>
+    observeRebuild(ws, { access, state: store.state, choice: request, earlier });
+
+  // The clouds are asked about new machines while the cluster is not locked.
+  const early = request.create === false ? null : await withSwarmAccess(ws, observe);
+  const replacements = (early && (await planReplacements(ws, request, early))) ?? none;
+
+  return withSwarmAccess(ws, async (access, open) => {
+    const observed = early === null || isOutdated(early) ? await observe(access, open, early) : early;
+    return act(await planFrom(ws, access, request, { observed, replacements }), { access, open });
+  });
+}
+
 /** Throws `unknown_machine`, `no_swarm`, `refused`, `no_survivor`. */
-export async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<RebuildPreview> {
-  const replacements = await planReplacements(ws, request);
-  return withSwarmAccess(ws, async (access, { store }) => {
-    const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
+export function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<RebuildPreview> {
+  return withRebuildPlan(ws, request, ({ plan, steps, verdict, replacements }, { open }) => {
     if (request.move === undefined) reportSurvivors(ws, plan);
-    const acts = rebuildActs(plan, Object.values(store.state.machines));
-    return { steps, warnings: verdict?.warnings ?? [], order: replacements.order, acts };
+    const acts = rebuildActs(plan, Object.values(open.store.state.machines));
+    return Promise.resolve({ steps, warnings: verdict?.warnings ?? [], order: replacements.order, acts });
   });
 }
 
@@ -101,65 +134,80 @@ export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Prom
     endWithPreview(ws, { steps, warnings });
   }
 
-  return withLease(ws, (leased) => rebuild(leased, request), { allowWithoutQuorum: true, restoresQuorum: true });
+  const rebuild = (leased: Workspace): Promise<Rebuilt> =>
+    withRebuildPlan(leased, request, async (planned, session) => {
+      await confirmRebuild(leased, request, planned, session);
+      return runSteps(leased, request, planned, session);
+    });
+  return withLease(ws, rebuild, { allowWithoutQuorum: true, restoresQuorum: true });
 }
 
-async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
-  const replacements = await planReplacements(ws, request);
-  const { recreation, order } = replacements;
-  const workers = request.move?.workers.joining ?? [];
-  return withSwarmAccess(ws, async (access, open) => {
-    const { store } = open;
-    const { plan, steps, verdict } = await prepareRebuild(ws, access, store, request, replacements);
-    if (plan.reform || (request.managers.length === 0 && request.move === undefined)) reportSurvivors(ws, plan);
-    const question = questionFor(plan, order);
-    const askedAt = monotonicMs();
-    // The warnings are also reported on their own, because `--yes` prints no prompt.
-    const warnings = question === '' ? [] : (verdict?.warnings ?? []);
-    for (const warning of warnings) ws.tell('recovery_unverified', warning);
-    if (question !== '' && request.isConfirmed !== true) {
-      const message = [`${question}?`, ...warnings].join(' ');
-      await ws.ask(
-        { code: 'rebuild', message, default: false },
-        rebuildActs(plan, Object.values(store.state.machines)),
-      );
-    }
-    if (plan.reform && monotonicMs() - askedAt > VALID_MS) {
-      // The managers may have returned during the prompt. With `from`, the planner refuses if they have a quorum.
-      access.swarm.forgetSurvey();
-      await prepareRebuild(ws, access, store, { ...request, from: plan.survivor.machine }, replacements);
-    }
+async function confirmRebuild(
+  ws: Workspace,
+  request: RebuildRequest,
+  planned: PlannedRebuild,
+  { access, open }: Session,
+): Promise<void> {
+  const { plan, verdict, observed, replacements } = planned;
+  const { state } = open.store;
+  if (plan.reform || (request.managers.length === 0 && request.move === undefined)) reportSurvivors(ws, plan);
 
-    if (recreation !== null)
-      await store.change((state) => {
-        for (const name of recreation.gone) forget(state, name);
-      });
-    const joining = steps.flatMap(({ do: action, on }) => (action === 'rejoin' || action === 'join' ? on : []));
-    return ws.during('rebuild', 'rebuilding the swarm', joining.length || null, async (report) => {
-      await using recovery = startRecovery(ws, { access, open, report, managers: replacements.names }, recreation);
-      const context = { ...recovery.context, takesWorkers: request.allowSplitBrain === true };
-      const job = new RebuildWork(plan);
-      const actions: Actions = {
-        open: ({ on }) => {
-          const roles = { managers: on.filter((name) => !workers.includes(name)), joining: on };
-          // The survivors have their rules, so not even missing credentials may stop their recovery.
-          const isForSurvivors = on.every((name) => plan.survivors.some(({ machine }) => machine === name));
-          return openRecoveryPaths(ws, store, roles, { isUrgent: isForSurvivors }).catch((error: unknown) => {
-            if (!isForSurvivors || !isProviderError(error)) throw error;
-            noteFirewalls(
-              ws,
-              driversInPlay(store.state).map((driver) => ({ driver, region: null })),
-            );
-            warnAboutFirewall(ws, 'of the cluster', error);
-          });
-        },
-        ...job.actions(context),
-      };
-      await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));
-      const unstarted = await recovery.finish(actions);
-      const rebuilt = await job.end(context);
-      return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
+  const question = questionFor(plan, replacements.order);
+  const askedAt = monotonicMs();
+  // The warnings are also reported on their own, because `--yes` prints no prompt.
+  const warnings = question === '' ? [] : (verdict?.warnings ?? []);
+  for (const warning of warnings) ws.tell('recovery_unverified', warning);
+  if (question !== '' && request.isConfirmed !== true) {
+    const message = [`${question}?`, ...warnings].join(' ');
+    await ws.ask({ code: 'rebuild', message, default: false }, rebuildActs(plan, Object.values(state.machines)));
+  }
+  if (!plan.reform || monotonicMs() - askedAt <= VALID_MS) return;
+
+  // The managers may have returned during the prompt. With `from`, the planner refuses if they have a quorum.
+  access.swarm.forgetSurvey();
+  const choice = { ...request, from: plan.survivor.machine };
+  const current = await observeRebuild(ws, { access, state, choice, earlier: observed });
+  await planFrom(ws, access, choice, { observed: current, replacements });
+}
+
+async function runSteps(
+  ws: Workspace,
+  request: RebuildRequest,
+  { plan, steps, replacements }: PlannedRebuild,
+  { access, open }: Session,
+): Promise<Rebuilt> {
+  const { store } = open;
+  const { recreation } = replacements;
+  const workers = request.move?.workers.joining ?? [];
+  if (recreation !== null)
+    await store.change((state) => {
+      for (const name of recreation.gone) forget(state, name);
     });
+  const joining = steps.flatMap(({ do: action, on }) => (action === 'rejoin' || action === 'join' ? on : []));
+  return ws.during('rebuild', 'rebuilding the swarm', joining.length || null, async (report) => {
+    await using recovery = startRecovery(ws, { access, open, report, managers: replacements.names }, recreation);
+    const context = { ...recovery.context, takesWorkers: request.allowSplitBrain === true };
+    const job = new RebuildWork(plan);
+    const actions: Actions = {
+      open: ({ on }) => {
+        const roles = { managers: on.filter((name) => !workers.includes(name)), joining: on };
+        // The survivors have their rules, so not even missing credentials may stop their recovery.
+        const isForSurvivors = on.every((name) => plan.survivors.some(({ machine }) => machine === name));
+        return openRecoveryPaths(ws, store, roles, { isUrgent: isForSurvivors }).catch((error: unknown) => {
+          if (!isForSurvivors || !isProviderError(error)) throw error;
+          noteFirewalls(
+            ws,
+            driversInPlay(store.state).map((driver) => ({ driver, region: null })),
+          );
+          warnAboutFirewall(ws, 'of the cluster', error);
+        });
+      },
+      ...job.actions(context),
+    };
+    await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));
+    const unstarted = await recovery.finish(actions);
+    const rebuilt = await job.end(context);
+    return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
   });
 }
 
@@ -215,87 +263,8 @@ export function rebuildFailure(rebuilt: Pick<Rebuilt, 'rejoined' | 'replaced' | 
   const error = outcomeError([...rebuilt.rejoined, ...rebuilt.replaced], 'recovered');
   if (error !== null || rebuilt.enginesBack) return error;
   return new BeltError('partly', "belt's agents have recovered, but Docker Swarm has not yet", {
-    hint: { commands: [cmd`belt swarm status`], text: 'The agents keep trying automatically.' },
+    hint: { commands: [cmd`belt swarm status`], text: 'Status names the cause. The agents keep trying automatically.' },
   });
-}
-
-async function prepareRebuild(
-  ws: WorkspaceView,
-  access: SwarmAccess,
-  { state }: StateStore,
-  { from, managers, force, allowSplitBrain = false, move }: Omit<RebuildRequest, 'create'>,
-  { names: replaced, recreation, fleet, findDockerLoss }: Replacements,
-): Promise<PlannedRebuild> {
-  const { swarm } = access;
-  const machines = await requireMachines(ws, ws.cluster({ state }), managers);
-  const names = Object.keys(state.machines).filter((name) => recreation?.gone.includes(name) !== true);
-  const { plan, survey, present, answers, source } = await ws.during(
-    'look',
-    'checking the managers',
-    null,
-    async () => {
-      // Read before any agent is asked, so that an answer cannot influence who is trusted.
-      const { managers: remembered, epoch } = swarm.cache;
-      const answers = nameMembers(await swarm.healths(names, RESPONSE_TIMEOUT_MS), remembered);
-      let latestSurvey = await swarm.census();
-      for (let polls = 0; isElecting(latestSurvey) && !force && polls < POLL.maxAttempts; polls += 1) {
-        await sleep(POLL.everyMs, undefined, { signal: ws.signal });
-        swarm.forgetSurvey();
-        latestSurvey = await swarm.census();
-      }
-      const isUntouched = swarm.cache.bootstrapped.length === 0 && Object.keys(state.hostKeys).length === 0;
-      if (latestSurvey.voters.length === 0 && isUntouched) throw noSwarm();
-      const known = new Set(remembered.map(({ id }) => id));
-      const drivers = remembered.map(({ name }) => swarm.driverOf(name) ?? swarm.driver);
-      const isForced = force && from !== undefined;
-      const source = hasLeader(latestSurvey) && !isForced ? await findDockerLoss(access, latestSurvey) : null;
-      const options = {
-        from: source ?? from ?? null,
-        force: force || source !== null,
-        replacements: managers,
-        drivers,
-      };
-      // A machine that was recreated under the same name, or has left, is no longer that manager.
-      const nonMembers = new Set(
-        answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])),
-      );
-      const bootstrapped = new Set(names.filter((name) => !nonMembers.has(name)));
-      return {
-        plan: planRebuild({ answers, survey: latestSurvey, machines: bootstrapped, known, epoch, ...options }),
-        survey: latestSurvey,
-        present: bootstrapped,
-        answers,
-        source,
-      };
-    },
-  );
-
-  const { managerIds, ...heard } = rebuildWitnesses(plan, { answers, survey, from: source ?? from ?? null });
-  const scope = { managerIds, spares: [...managers, ...replaced], allowSplitBrain };
-  const verdict = plan.reform
-    ? await askWitnesses(ws, swarm, { ...heard, fleet, relocation: move?.relocation }, scope)
-    : null;
-
-  const recorded = await recordedManagers(swarm, plan.survivor.machine);
-  // Managers whose machines were destroyed would count as pending forever. A recreated machine without an agent is as
-  // unreachable as a stopped manager, so the node id tells them apart.
-  const gone = recorded
-    .filter(({ id, name }) => !present.has(name) || swarm.cache.isDestroyed(id))
-    .map(({ name }) => name);
-  // An earlier rebuild has removed its unreachable managers from Raft, so only the records name them.
-  const unreachable = recorded.flatMap(({ name }) =>
-    answers.some(({ machine, health }) => machine === name && health === null) ? name : [],
-  );
-  const absent = [...new Set([...plan.absent, ...unreachable])].filter((name) => !gone.includes(name));
-  const fullPlan = { ...plan, isDockerOnly: source !== null, absent, gone: [...new Set([...plan.gone, ...gone])] };
-  const recreated = namesIn(recreation);
-  const chosen = (await chooseSuccessors(swarm, plan, machines, recorded)).map(({ name }) => name);
-  const successors = [...chosen, ...replaced.filter((name) => !recreated.includes(name))];
-  return {
-    plan: fullPlan,
-    verdict,
-    steps: rebuildSteps(fullPlan, { successors, recreated, moving: move?.workers }, survey),
-  };
 }
 
 function reportSurvivors(ws: WorkspaceView, { survivor, survivors, isDockerOnly }: RebuildPlan): void {
@@ -307,24 +276,6 @@ function reportSurvivors(ws: WorkspaceView, { survivor, survivors, isDockerOnly 
     );
 }
 
-/** Chooses as many of the named machines as are needed. */
-async function chooseSuccessors(
-  swarm: Swarm,
-  { survivors }: RebuildPlan,
-  spares: readonly Machine[],
-  managers: readonly LostManager[],
-): Promise<readonly Machine[]> {
-  if (spares.length < 2) return spares;
-  const survivorNames = new Set(survivors.map(({ machine }) => machine));
-  const { lost: storedLost } = await readLostManagers(swarm);
-  const recorded = managers.map(toPlacement);
-  const isSurvivor = ({ name }: { readonly name: string }): boolean => survivorNames.has(name);
-  const lost = [...recorded.filter((one) => !isSurvivor(one)), ...storedLost.map(toPlacement)];
-  return selectSuccessors({ spares, survivors: recorded.filter(isSurvivor), lost });
-}
-
-const toPlacement = ({ name, datacenter }: LostManager) => ({ name, datacenter: datacenter ?? '' });
-
 /** The lost managers that are recreated, and join after the rebuild. */
 interface Replacements {
   readonly names: readonly string[];
@@ -333,29 +284,23 @@ interface Replacements {
   readonly order: string | null;
   /** The clouds' lists, or null if they did not answer. */
   readonly fleet: MachineFleet | null;
-  readonly findDockerLoss: DockerLossCheck;
 }
 
 /** How long a new machine may be missing from a cloud's listing, ms. */
 const LIST_LAG_MS = 120_000;
 
-/** Plans `--create` from the survivor's records of the former managers. */
-async function planReplacements(ws: Workspace, request: RebuildRequest): Promise<Replacements> {
-  // A colleague may have replaced the lost managers already.
-  const { fleet } = await refreshInventory(ws, 'verified');
-  const none = { names: [], recreation: null, order: null, fleet, findDockerLoss: dockerLossCheck(ws, request.from) };
+/** Plans `--create` from the survivor's records of the former managers. Null if an outage of the cloud prevents it. */
+async function planReplacements(
+  ws: Workspace,
+  request: RebuildRequest,
+  observed: ObservedRebuild,
+): Promise<Replacements | null> {
   const { create } = request;
-  if (create === false) return none;
+  if (create === false) return null;
+
+  const { recorded, lost } = observed;
+  const { plan } = decideRebuild(observed, request, NO_NEW_MANAGERS);
   const { machines } = ws.cluster().state;
-  if (request.managers.length > 0)
-    throw new BeltError('usage', '--managers and --create cannot be combined', {
-      hint: cmd`belt swarm rebuild --create`,
-    });
-  const { lost, plan, recorded } = await withSwarmAccess(ws, async (access, { store }) => {
-    const { plan } = await prepareRebuild(ws, access, store, request, none);
-    const { lost: storedLost } = await readLostManagers(access.swarm);
-    return { lost: storedLost, plan, recorded: await recordedManagers(access.swarm, plan.survivor.machine) };
-  });
   const names = new Set(recorded.map(({ name }) => name));
   const nodes = [...recorded, ...lost.filter(({ name }) => !names.has(name))];
   const lags = nodes.some(({ driver }) => driver !== null && ws.listLags(driver));
@@ -368,7 +313,6 @@ async function planReplacements(ws: Workspace, request: RebuildRequest): Promise
     const missing = new Set([...namesIn(recreation), ...plan.gone, ...lost.map(({ name }) => name)]);
     const excluded = new Set([...recreation.skipped, ...(request.move?.workers.joining ?? [])]);
     return {
-      ...none,
       fleet: recreation.fleet,
       names: [...missing].filter((name) => !excluded.has(name)),
       recreation: { ...recreation, gone: recreation.gone.filter((name) => missing.has(name)) },
@@ -378,6 +322,6 @@ async function planReplacements(ws: Workspace, request: RebuildRequest): Promise
     const isOutage = isProviderError(error) && error.code !== 'driver_capacity';
     if (!plan.reform || relocation !== null || !isOutage) throw error;
     ws.tell('driver_silent', `The rebuild continues without new machines: ${error.message}`);
-    return none;
+    return null;
   }
 }

@@ -29,6 +29,10 @@ function questionOf({ plan, source, observed }: Restore): Question {
     items.push(
       `Take back ${compressNames(plan.foreign)} from another cluster. This erases that cluster's identity and Swarm state there.`,
     );
+  if (observed.stateless)
+    items.push(
+      `${observed.stateless.why}. Erase belt's and Docker's state on ${compressNames(plan.stateless)}, and keep a copy of Docker's.`,
+    );
   items.push(`Restore the backup of ${takenAt} on ${plan.target.name}.`);
   items.push('Changes since the backup will be lost, and the join tokens will change.');
   if (plan.strangers.length > 0)
@@ -49,7 +53,7 @@ function questionOf({ plan, source, observed }: Restore): Question {
 /** The existing machines whose Swarm state the restore replaces. A machine that it creates gets its grant then. */
 function erasedMachines({ ws, plan }: Restore): Machine[] {
   const { machines } = ws.cluster().state;
-  return [plan.target.name, ...plan.foreign, ...plan.strangers]
+  return [plan.target.name, ...plan.foreign, ...plan.stateless, ...plan.strangers]
     .filter((name) => !plan.recreated.includes(name) && !plan.servers.includes(name))
     .flatMap((name) => machines[name] ?? []);
 }
@@ -63,6 +67,7 @@ function confirmationOf(restore: Restore): Confirmation & { readonly restore: Re
     plan.recreated,
     plan.servers,
     plan.foreign,
+    plan.stateless,
     plan.verdict.warnings.length,
     observed.recreation?.relocation?.lost.map(machineUid),
   ];

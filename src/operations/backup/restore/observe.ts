@@ -35,6 +35,7 @@ import type { OntoPlan } from './plan-onto.ts';
 import { ANSWER_MS, isStillValid, type Probe, probeMachines } from '../probe-machines.ts';
 import { observeDisks } from '../data/restore-disks.ts';
 import type { RestoreSource } from './source.ts';
+import { findStatelessManagers, withoutManagers } from '../../../swarm/recovery/stateless-managers.ts';
 
 export interface Observation extends ObservedRestore {
   readonly recreation: Recreation | null;
@@ -85,12 +86,13 @@ export async function observeRestore(
       const valid = early !== null && isStillValid(early, records, monotonicMs()) ? early : null;
       return probeWithTakeovers(access, records, valid);
     });
+    const stateless = await findStatelessManagers(access, answers);
     const machines: ObservedMachines = {
       clusterId: cluster.id,
       recorded: Object.keys(records),
       unlisted: fleet?.missing.map(({ name }) => name) ?? [],
       managers,
-      answers,
+      answers: withoutManagers(answers, stateless?.names ?? []),
       survey,
       allowSplitBrain: request.allowSplitBrain === true,
     };
@@ -98,7 +100,7 @@ export async function observeRestore(
     // The plan says whom to ask next, and its refusals spare the wait for the witnesses.
     const { backup, leader, target, scope } = planMachines(saved, machines);
     // Only a leader can confirm which backup it was restored from.
-    if (answers.some(({ health }) => health?.raft != null))
+    if (machines.answers.some(({ health }) => health?.raft != null))
       await needSameRestore(swarm, leader ?? target.name, backup).catch((error) => nameOtherRestore(swarm, error));
 
     const newestBackupAt = full?.catalog.entries[0]?.manifest.takenAt;
@@ -106,14 +108,15 @@ export async function observeRestore(
       ws,
       swarm,
       { answers, fleet: recreation?.fleet ?? fleet, newestBackupAt, relocation },
-      scope,
+      stateless === null ? scope : { ...scope, managerIds: new Set(survey.voters.map(({ id }) => id)) },
     );
 
     // An interrupted restore may have added nodes since the backup.
-    const { nodes } = survey.leader === null ? saved.agents : await swarm.cluster('cluster.nodes', {});
+    const { nodes } =
+      survey.leader === null || stateless !== null ? saved.agents : await swarm.cluster('cluster.nodes', {});
     const nodeIds = new Map(nodes.map(({ name, id }) => [name, id]));
 
-    return { machines, verdict, nodeIds, takenOver, isRerun: readRestoreFile(files) !== null };
+    return { machines, verdict, nodeIds, takenOver, stateless, isRerun: readRestoreFile(files) !== null };
   });
 
   const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;

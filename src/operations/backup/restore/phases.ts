@@ -36,6 +36,7 @@ import { recordServers, recordServersInFile } from './phases/servers.ts';
 import * as start from './phases/start-services.ts';
 import * as swarm from './phases/swarm.ts';
 import { consultSurvivors } from './phases/witnesses.ts';
+import { eraseManagers } from '../../../swarm/recovery/stateless-managers.ts';
 
 type Planned = Pick<Restore, 'plan' | 'request'>;
 
@@ -100,6 +101,13 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
       isNeeded: plan.foreign.length > 0,
       step: { do: 'bootstrap', on: plan.foreign },
       run: swarm.takeBackManagers,
+    },
+    {
+      id: 'erase',
+      title: "erase the managers' state, because Docker's is unusable",
+      isNeeded: plan.stateless.length > 0,
+      step: { do: 'clear', on: plan.stateless },
+      run: ({ session }) => eraseManagers(session.access, plan.stateless),
     },
     machinePhase({ id: 'bootstrap', title: LACK, step: { do: 'bootstrap', on: coming } }),
     {

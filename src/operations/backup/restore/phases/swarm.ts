@@ -16,6 +16,7 @@ import { writeDiskRecord } from '../../data/restore-disks.ts';
 import { openCopy } from '../source.ts';
 import { attempt } from './finish.ts';
 import { commitGeneration, shareGeneration } from './generation.ts';
+import { confirmEngines } from '../../../engines/repair-engines.ts';
 
 export async function runMachineStep(stage: SwarmStage, step: Step | null): Promise<void> {
   const action = step && stage.waitingActions[step.do];
@@ -99,8 +100,10 @@ export async function restoreImagesAndLabels(stage: SwarmStage): Promise<void> {
   await work.restoreSettings(session);
 }
 
-export async function activateManagers({ work, session, findings }: SwarmStage): Promise<void> {
-  findings.nodes = await work.end(session);
+export async function activateManagers({ ws, work, session, findings }: SwarmStage): Promise<void> {
+  const nodes = await work.end(session);
+  const { access, report } = session;
+  findings.nodes = { ...nodes, joined: await confirmEngines(ws, access, nodes.joined, { report, hasManagers: false }) };
 }
 
 export async function endSwarmStage({ ws, plan, session, transfers, findings }: SwarmStage): Promise<void> {

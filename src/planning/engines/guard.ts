@@ -1,25 +1,21 @@
 /** Docker has its own Raft group, which can have members that are not belt's managers. Pure. */
-import { judgeLoss, type LossQuestion, type LossVerdict } from './quorum.ts';
-
-interface ListedNode {
-  readonly ID: string;
-  readonly ManagerStatus?: { readonly Reachability: string } | null | undefined;
-}
+import { judgeLoss, type LossQuestion, type LossVerdict } from '../topology/quorum.ts';
+import { isMember, isVoting, type Member } from './members.ts';
 
 export interface DockerMembers {
-  readonly nodes: readonly ListedNode[];
+  readonly nodes: readonly Member[];
   /** Machine names by Docker ID. */
   readonly names: ReadonlyMap<string, string>;
 }
 
 /** Applies a question about belt's managers to Docker's Raft members. */
 export function judgeDockerLoss(question: LossQuestion, { nodes, names }: DockerMembers): LossVerdict {
-  const members = nodes.filter(({ ManagerStatus }) => ManagerStatus != null);
-  const nameOf = ({ ID }: ListedNode): string => names.get(ID) ?? ID;
+  const members = nodes.filter(isMember);
+  const nameOf = ({ id }: Member): string => names.get(id) ?? id;
   // Docker takes longer than belt to notice that a manager is down.
   const isDown = (name: string): boolean => question.voters.includes(name) && !question.reachable.includes(name);
   const reachable = members
-    .filter(({ ManagerStatus }) => ManagerStatus?.Reachability === 'reachable')
+    .filter(isVoting)
     .map(nameOf)
     .filter((name) => !isDown(name));
 
@@ -27,10 +23,10 @@ export function judgeDockerLoss(question: LossQuestion, { nodes, names }: Docker
   return verdict.allowed ? verdict : { allowed: false, reason: `Docker Swarm: ${verdict.reason}` };
 }
 
-/** The unreachable Raft members that are none of belt's managers. Each raises the quorum that Docker requires. */
+/** The Raft members without a vote that are none of belt's managers. Each raises the quorum that Docker requires. */
 export function leftoverMembers({ nodes, names }: DockerMembers, managers: readonly string[]): string[] {
   return nodes
-    .filter(({ ManagerStatus }) => ManagerStatus != null && ManagerStatus.Reachability !== 'reachable')
-    .map(({ ID }) => names.get(ID) ?? ID)
+    .filter((node) => isMember(node) && !isVoting(node))
+    .map(({ id }) => names.get(id) ?? id)
     .filter((name) => !managers.includes(name));
 }
