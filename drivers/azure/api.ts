@@ -18,6 +18,7 @@ import { limitsOf } from './limits.ts';
 import type { AzureOptions } from './options.ts';
 import { boundRequests, wayThere } from './pipeline.ts';
 import { type ProviderCalls, registerProvider } from './providers.ts';
+import { Outages } from '../../src/provision/outages.ts';
 import { callRegion, type RegionApi } from '../../src/provision/region-calls.ts';
 
 export interface AzurePorts {
@@ -32,6 +33,8 @@ export interface AzurePorts {
   readonly requestTimeoutMs?: number;
   /** See {@link AzureApi.inGroup}. */
   readonly hasGroup?: boolean;
+  /** See {@link AzureApi.withRegions}. */
+  readonly regions?: readonly string[];
 }
 
 export type Lane =
@@ -60,6 +63,8 @@ const DOOR: Readonly<Record<Lane, string>> = {
 /** Calls under way at once. */
 export const CONCURRENCY = 16;
 
+export type PagedList<T> = { byPage(settings?: { continuationToken?: string }): AsyncIterableIterator<T[]> };
+
 interface Clients {
   readonly compute: ComputeManagementClient;
   readonly network: NetworkManagementClient;
@@ -67,7 +72,7 @@ interface Clients {
   readonly subscription: string;
   /** The token of the page after this one. Each SDK stores it in a place of its own. */
   readonly nextPageOf: (page: unknown) => string | undefined;
-  readonly watch: Pick<RegionApi, 'options' | 'login'>;
+  readonly watch: Pick<RegionApi, 'login'> & { readonly options: AzureOptions & { readonly outages: Outages } };
   /** Resource provider registrations that this process has started, by namespace. */
   readonly registrations: Map<string, Promise<void>>;
 }
@@ -98,6 +103,25 @@ export class AzureApi implements Clients {
     this.#limiter = limiter;
   }
 
+  get outages(): Outages {
+    return this.watch.options.outages;
+  }
+
+  /** The regions in which the cluster has or orders machines, and the configured one. */
+  get regions(): string[] {
+    const { region, recorded = [] } = this.watch.options;
+    return [...new Set([region, ...recorded, ...(this.#ports.regions ?? [])])];
+  }
+
+  get isLook(): boolean {
+    return this.#ports.retry === LOOK_RETRY;
+  }
+
+  /** The same subscription for an order in these regions. */
+  withRegions(regions: readonly string[]): AzureApi {
+    return new AzureApi(this, this.#limiter, { ...this.#ports, regions });
+  }
+
   /** The same subscription with less patience when it is down. */
   look(): AzureApi {
     return new AzureApi(this, this.#limiter, { ...this.#ports, retry: LOOK_RETRY });
@@ -111,7 +135,11 @@ export class AzureApi implements Clients {
   ): Promise<T> {
     const once = new AzureApi(this, this.#limiter, { ...this.#ports, retry: { ...LOOK_RETRY, attempts: 1 } });
     const retry = { pace: this.#ports.pace, policy: LOOK_RETRY };
-    return callRegion({ cloud: 'Azure', region, ...this.watch }, (limit) => query(once, limit), signal, retry);
+    const ping = (abortSignal: AbortSignal): Promise<unknown> => {
+      const firstPage = () => this.compute.virtualMachines.listByLocation(region, { abortSignal }).byPage().next();
+      return firstPage().catch((thrown: unknown) => Promise.reject(failureOf(thrown)));
+    };
+    return callRegion({ cloud: 'Azure', region, ping, ...this.watch }, (limit) => query(once, limit), signal, retry);
   }
 
   /** For calls in a group that is there: other regions of Azure's own learn of a new one seconds late. */
@@ -147,7 +175,10 @@ export class AzureApi implements Clients {
       (page as { continuationToken?: string }).continuationToken ??
       network.getContinuationToken(page) ??
       resources.getContinuationToken(page);
-    const watch = { options, login: () => credential.getToken('https://management.azure.com/.default') };
+    const watch = {
+      options: { ...options, outages: options.outages ?? new Outages() },
+      login: () => credential.getToken('https://management.azure.com/.default'),
+    };
     const shared = { ...clients, watch, subscription, nextPageOf, registrations: new Map() };
     return new AzureApi(shared, new RateLimiter(limitsOf(options.limit_scale), ports.pace ?? realPace), ports);
   }
@@ -204,7 +235,7 @@ export class AzureApi implements Clients {
    */
   async all<T, K = T>(
     lane: Lane,
-    list: () => { byPage(settings?: { continuationToken?: string }): AsyncIterableIterator<T[]> },
+    list: () => PagedList<T>,
     signal: AbortSignal,
     keep: (item: T) => K = (item) => item as unknown as K,
   ): Promise<K[]> {

@@ -3,8 +3,8 @@
  * later. Only the provisioning state reports the result.
  */
 import type { Pace } from '../../src/concurrency/clock.ts';
-import type { Outcome } from '../../src/errors.ts';
-import { changeMachines } from '../../src/provision/change.ts';
+import type { BeltError, Outcome } from '../../src/errors.ts';
+import { type CloudView, changeMachines } from '../../src/provision/change.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
 import { type InstanceState, operationError } from './instance-state.ts';
 import { placeOf } from './machine.ts';
@@ -99,7 +99,7 @@ async function reach(
   const isReached = (one: Observed | undefined): boolean => one?.provisioning === 'Succeeded' && goal.isMet(one);
   const cloud = {
     noun: 'machine',
-    fetch: async (those: readonly string[]) => ({ found: await observe(api, those, signal) }),
+    fetch: (those: readonly string[]) => observe(api, those, signal),
     pace,
     concurrency: CONCURRENCY,
     pollMs: POLL_MS,
@@ -132,24 +132,25 @@ async function observe(
   api: AzureApi,
   ids: readonly string[],
   signal: AbortSignal,
-): Promise<Map<string, Observed & { readonly id: string }>> {
+): ReturnType<CloudView<Observed & { readonly id: string }>['fetch']> {
   const wanted = new Set(ids);
   const found = new Map<string, Observed & { readonly id: string }>();
+  const outages: BeltError[] = [];
   for (const group of new Set(ids.map((id) => placeOf(id).group))) {
     // The group's name holds the first half of the cluster's id, which is all that the sweep needs.
-    const { machines } = await sweepCluster(
-      api,
-      { cluster: '', clusterId: group.replace(/^belt-/, '') },
-      signal,
-      'names',
-    );
-    const states = await powerOf(api, signal);
-    for (const vm of machines) {
+    const sweep = await sweepCluster(api, { cluster: '', clusterId: group.replace(/^belt-/, '') }, signal, 'names');
+    const machines = sweep.machines.filter(({ name }) => wanted.has(`${group}/${name}`));
+    const power = await powerOf(api, group, machines, signal);
+    outages.push(...sweep.down.values(), ...power.down.values());
+
+    const states = new Map(power.found);
+    for (const vm of machines.filter(({ location }) => !power.down.has(location))) {
       const id = `${group}/${vm.name}`;
       const state = states.get((vm.id ?? '').toLowerCase()) ?? { power: null, failure: null };
       const size = vm.hardwareProfile?.vmSize ?? '';
-      if (wanted.has(id)) found.set(id, { ...state, id, provisioning: vm.provisioningState ?? '', size });
+      found.set(id, { ...state, id, provisioning: vm.provisioningState ?? '', size });
     }
   }
-  return found;
+  // An ID does not name its region, so any missing machine may be in one that is down.
+  return { found, regionError: (id) => (found.has(id) ? undefined : outages[0]) };
 }

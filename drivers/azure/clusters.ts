@@ -1,6 +1,8 @@
 /** Finds clusters by name, using the tags of their resources. */
 import type { VirtualMachine } from '@azure/arm-compute';
+import type { BeltError } from '../../src/errors.ts';
 import type { ClusterName, ClusterTag, Machine } from '../../src/machines/machine.ts';
+import { ListedInPart } from '../../src/provision/driver.ts';
 import type { AzureApi } from './api.ts';
 import { type Sweep, sweepCluster } from './sweep.ts';
 
@@ -12,29 +14,28 @@ export async function listClusterMachines(
   machineOf: (cluster: ClusterTag, vm: VirtualMachine, name: string, sweep: Sweep) => Machine,
 ): Promise<Machine[]> {
   const found: Machine[] = [];
+  const down = new Map<string, BeltError>();
   for (const cluster of await clustersOf(api, selector, signal)) {
     const sweep = await sweepCluster(api, cluster, signal);
     for (const vm of sweep.machines) {
       const vmName = vm.name as string;
       found.push(machineOf(cluster, vm, sweep.names.get(vmName) ?? vmName, sweep));
     }
+    for (const [region, error] of sweep.down) down.set(region, error);
   }
+  if (down.size > 0) throw new ListedInPart(found, down);
   return found;
 }
 
-/**
- * Returns the cluster, or all clusters with its name that have machines. Scale set members may lack tags for a while.
- */
+/** Returns the cluster, or all clusters with its name. The list of resource groups depends on no region. */
 async function clustersOf(
   api: AzureApi,
   { cluster, clusterId }: ClusterTag | ClusterName,
   signal: AbortSignal,
 ): Promise<ClusterTag[]> {
   if (clusterId !== null) return [{ cluster, clusterId }];
-  const options = { abortSignal: signal };
-  const machines = await api.all('listVm', () => api.compute.virtualMachines.listAll(options), signal);
-  const sets = await api.all('listVm', () => api.compute.virtualMachineScaleSets.listAll(options), signal);
-  const tagged = [...machines, ...sets].filter(({ tags }) => tags?.['belt.cluster'] === cluster);
+  const groups = await api.all('groupRead', () => api.resources.resourceGroups.list({ abortSignal: signal }), signal);
+  const tagged = groups.filter(({ tags }) => tags?.['belt.cluster'] === cluster);
   const ids = new Set(tagged.flatMap(({ tags }) => tags?.['belt.cluster-id'] ?? []));
   return [...ids].map((id) => ({ cluster, clusterId: id }));
 }

@@ -19,7 +19,8 @@ import { placeOf } from './machine.ts';
 import { groupOf, ownTags, unlessNotFound } from './network.ts';
 import type { AzureOptions } from './options.ts';
 import { DISK_PREFIX } from './ownership.ts';
-import { unlessNoGroup } from './sweep.ts';
+import { requireUsed } from './lists.ts';
+import { listDisks, unlessNoGroup } from './sweep.ts';
 
 /** An attached disk cannot grow beyond 4 TiB. */
 const MAX_GB = 4095;
@@ -93,9 +94,8 @@ class ManagedDisks implements DiskCalls<ManagedDisk> {
 
   async list(cluster: ClusterTag, signal: AbortSignal): Promise<ManagedDisk[]> {
     const api = (await this.#api()).look();
-    const list = () => api.compute.disks.listByResourceGroup(groupOf(cluster.clusterId), { abortSignal: signal });
     const keep = (disk: Disk): ManagedDisk[] => (isOwn(disk, cluster) ? [diskOf(disk)] : []);
-    return (await unlessNoGroup(() => api.all('listVm', list, signal, keep), [])).flat();
+    return requireUsed(api, await listDisks(api, groupOf(cluster.clusterId), keep, signal)).flat();
   }
 
   async read(cluster: ClusterTag, { id }: DiskRef, signal: AbortSignal): Promise<ManagedDisk | null> {

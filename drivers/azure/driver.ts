@@ -6,7 +6,7 @@
 import type { VirtualMachine, VirtualMachineScaleSet } from '@azure/arm-compute';
 import { BeltError, failureIn, type Outcome } from '../../src/errors.ts';
 import type { ClusterName, ClusterTag, Machine, MachineType, OrderedMachine } from '../../src/machines/machine.ts';
-import { done } from '../../src/machines/outcome.ts';
+import { done, failed } from '../../src/machines/outcome.ts';
 import { cannotPause } from '../../src/provision/change.ts';
 import {
   type Created,
@@ -35,6 +35,7 @@ import { cleanUpRejected, putMachine } from './put-machine.ts';
 import { closedRegionError, isSizeRefusal, quotaError } from './refusals.ts';
 import { foreignResourcesIn, removeFailed, removeMachines, withBlockingResources } from './remove.ts';
 import {
+  listScaleSets,
   nameMembers,
   namesMadeBy,
   namesOf,
@@ -43,7 +44,6 @@ import {
   sweepBefore,
   sweepCluster,
   type Sweep,
-  unlessNoGroup,
   withNew,
 } from './sweep.ts';
 import { isArmType, listTypes } from './types.ts';
@@ -57,6 +57,15 @@ const NAMES_A_ROUND = 500;
 const POLL_MS = 5_000;
 /** A machine is given this long to be made, and any change of state. */
 const SETTLE_MS = 900_000;
+
+/** How long an order waits for a region that has stopped answering, ms. A rerun resumes the order. */
+const OUTAGE_MS = 60_000;
+
+/** The outage that hides all machines that the order still waits for, if there is one. */
+function outageOf(order: CreateOrder, waiting: ReadonlySet<string>, { down }: Sweep): BeltError | undefined {
+  const outages = order.machines.filter(({ name }) => waiting.has(name)).map(({ region }) => down.get(region));
+  return outages.includes(undefined) ? undefined : outages[0];
+}
 
 /** Makes the driver; the SDKs are loaded when the first method needs them. */
 export function createDriver(options: AzureOptions, ports: AzurePorts = {}): Driver {
@@ -107,13 +116,9 @@ class AzureDriver implements Driver {
   }
 
   async *create(asked: CreateOrder, signal: AbortSignal): AsyncIterable<Created> {
-    const api = await this.#api();
-    const listed = isManagedImage(asked.image)
-      ? await this.types(
-          signal,
-          asked.machines.map(({ region }) => region),
-        )
-      : [];
+    const regions = [...new Set(asked.machines.map(({ region }) => region))];
+    const api = (await this.#api()).withRegions(regions);
+    const listed = isManagedImage(asked.image) ? await this.types(signal, regions) : [];
     const canBoot = (type: string): boolean => !listed.find(({ name }) => name === type)?.rejectsSnapshots;
     if (!canBoot(asked.type)) {
       for (const { name } of asked.machines) yield unmade(name, cannotBoot(asked.type));
@@ -124,6 +129,7 @@ class AzureDriver implements Driver {
     const sets = await this.#setsOf(api, order, signal).catch(nothingOrdered);
     const promised = new Set(sets.flatMap((set) => namesOf(set)));
     const there = await sweepCluster(api, order, signal, 'names').catch(nothingOrdered);
+    for (const region of regions) if (there.down.has(region)) nothingOrdered(there.down.get(region));
     const known = namesMadeBy(order.id, there);
     let before = { known, promised };
     let missing = order.machines.filter((machine) => !known.has(machine.name) && !promised.has(machine.name));
@@ -140,8 +146,8 @@ class AzureDriver implements Driver {
       }
       if (noRoom.size === 0) return;
       missing = order.machines.filter(({ name }) => noRoom.has(name));
-      const failed = missing.map(({ name }) => `${groupOf(order.clusterId)}/${uniqueName(order, name)}`);
-      await removeMachines(api, failed, this.#pace, signal);
+      const unplaced = missing.map(({ name }) => `${groupOf(order.clusterId)}/${uniqueName(order, name)}`);
+      await removeMachines(api, unplaced, this.#pace, signal);
       before = { known: new Set(), promised: new Set() };
     }
   }
@@ -225,8 +231,15 @@ class AzureDriver implements Driver {
 
   async *#watch(api: AzureApi, order: CreateOrder, waiting: Set<string>, signal: AbortSignal): AsyncIterable<Created> {
     let lastMs = this.#pace.now();
+    let answeredMs = lastMs;
     for (let poll = 0; waiting.size > 0; poll += 1) {
       const sweep = await sweepCluster(api, order, signal, 'names');
+      const outage = outageOf(order, waiting, sweep);
+      if (outage === undefined) answeredMs = this.#pace.now();
+      else if (this.#pace.now() - answeredMs > OUTAGE_MS) throw outage;
+      // The next poll asks the order's regions again.
+      for (const { region } of order.machines) api.outages.end(region);
+
       const settled = settledIn(sweep, waiting).filter((vm) => !isPredecessor(vm, order));
       const seen = await withNew(api, order.clusterId, sweep, settled, signal);
       const settle = async (vm: VirtualMachine): Promise<Created> => {
@@ -254,15 +267,7 @@ class AzureDriver implements Driver {
   }
 
   async #setsOf(api: AzureApi, order: CreateOrder, signal: AbortSignal): Promise<VirtualMachineScaleSet[]> {
-    const sets = await unlessNoGroup(
-      () =>
-        api.all(
-          'listVm',
-          () => api.compute.virtualMachineScaleSets.list(groupOf(order.clusterId), { abortSignal: signal }),
-          signal,
-        ),
-      [],
-    );
+    const { found: sets } = await listScaleSets(api, groupOf(order.clusterId), signal);
     return sets.filter((set) => set.tags?.['belt.order'] === order.id);
   }
 
@@ -292,9 +297,12 @@ class AzureDriver implements Driver {
       const clusterId = group.replace(/^belt-/, '');
       const sweep = await sweepBefore(api, members, clusterId, this.#pace, signal);
       const there = new Set(sweep.machines.map((vm) => `${groupOf(clusterId)}/${vm.name}`));
-      for (const id of members) if (!there.has(id)) outcomes.set(id, done(id, 'already gone'));
+      // An ID does not name its region, so any missing machine may be in one that is down.
+      const [outage] = sweep.down.values();
+      for (const id of members.filter((one) => !there.has(one)))
+        outcomes.set(id, outage === undefined ? done(id, 'already gone') : failed(id, outage));
       const going = members.filter((id) => there.has(id));
-      const isEmptied = going.length === there.size && !sweep.isShared;
+      const isEmptied = going.length === there.size && !sweep.isShared && outage === undefined;
       const others = isEmptied ? await foreignResourcesIn(api, group, signal) : [];
       if (isEmptied && others.length === 0) await removeGroup(api, group, this.#pace, signal);
       else {

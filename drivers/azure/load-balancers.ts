@@ -29,7 +29,9 @@ import { placeOf } from './machine.ts';
 import { ensureSubnet, groupOf, networkName, ownTags, putSecurityGroup, unlessNotFound } from './network.ts';
 import type { AzureOptions } from './options.ts';
 import { balancerRules } from './rules.ts';
-import { unlessNoGroup } from './sweep.ts';
+import { listInterfaces } from './addresses.ts';
+import { type GroupList, listInGroup, requireUsed } from './lists.ts';
+import { NOTHING, unlessNoGroup } from './sweep.ts';
 
 /** The list price with up to five ports and one address, in dollars. */
 const LIST_PRICE = 0.03;
@@ -55,7 +57,7 @@ class ClusterBalancers {
   }
 
   async list(region: string | undefined): Promise<Balancer[]> {
-    const own = (await this.#listed()).filter(({ location }) => (region ?? location) === location);
+    const own = await this.#listed(region);
     if (own.length === 0) return [];
     const idOf = await this.#memberIds();
     const found: Balancer[] = [];
@@ -64,7 +66,7 @@ class ClusterBalancers {
   }
 
   async isListed(key: BalancerKey): Promise<boolean> {
-    return (await this.#listed()).some(({ name }) => name === balancerName(key));
+    return (await this.#listed(key.region)).some(({ name }) => name === balancerName(key));
   }
 
   async put(key: BalancerKey, settings: BalancerSettings): Promise<void> {
@@ -122,13 +124,24 @@ class ClusterBalancers {
       await this.#write(() => kind.beginDeleteAndWait(this.#group, balancerName(key), this.#request));
   }
 
-  async #listed(): Promise<LoadBalancer[]> {
+  /** Fails for a region that is down only if it was asked for, or if the cluster uses it. */
+  async #listed(region: string | undefined): Promise<LoadBalancer[]> {
     const { loadBalancers } = this.#api.network;
-    const all = await unlessNoGroup(
-      () => this.#api.all('networkRead', () => loadBalancers.list(this.#group, this.#request), this.#signal),
-      [],
-    );
-    return all.filter((balancer) => balancer.name === balancerName(keyOf(balancer)));
+    const kind: GroupList<LoadBalancer, LoadBalancer> = {
+      type: 'Microsoft.Network/loadBalancers',
+      lane: 'networkRead',
+      list: (request) => loadBalancers.list(this.#group, request),
+      read: (name, request) => loadBalancers.get(this.#group, name, request),
+      keep: (balancer) => balancer,
+    };
+    const listed = await unlessNoGroup(() => listInGroup(this.#api, this.#group, kind, this.#signal), NOTHING);
+    if (region !== undefined && listed.down.has(region)) throw listed.down.get(region);
+
+    const found =
+      region === undefined
+        ? requireUsed(this.#api, listed)
+        : listed.found.filter(({ location }) => location === region);
+    return found.filter((balancer) => balancer.name === balancerName(keyOf(balancer)));
   }
 
   async #describe(balancer: LoadBalancer, idOf: (entry: Entry) => string): Promise<Balancer> {
@@ -150,14 +163,8 @@ class ClusterBalancers {
 
   /** A recreated machine has the ID of its predecessor, but may have another address than the pool lists for it. */
   async #memberIds(): Promise<(entry: Entry) => string> {
-    const addresses = new Map(
-      await this.#api.all(
-        'networkRead',
-        () => this.#api.network.networkInterfaces.list(this.#group, this.#request),
-        this.#signal,
-        ({ name, ipConfigurations }) => [name, ipConfigurations?.[0]?.privateIPAddress] as const,
-      ),
-    );
+    const { found } = await listInterfaces(this.#api, this.#group, this.#signal);
+    const addresses = new Map(found.map(({ name, privateIpv4 }) => [name, privateIpv4]));
     return (entry) => {
       const hasMoved = (addresses.get(`${entry.name}-nic`) ?? entry.ipAddress) !== entry.ipAddress;
       return hasMoved || entry.adminState === 'Down' ? staleMemberId(this.#machineId(entry)) : this.#machineId(entry);

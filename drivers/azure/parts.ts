@@ -14,7 +14,8 @@ import { DISK_PREFIX, isOwn } from './ownership.ts';
 import { compareRules, type RuleDifference } from './rules.ts';
 import { foreignResourcesIn } from './remove.ts';
 import { isBare } from './snapshots.ts';
-import { removeGroup, unlessNoGroup } from './sweep.ts';
+import { listMachines, requireAll } from './lists.ts';
+import { listScaleSets, removeGroup, unlessNoGroup } from './sweep.ts';
 import { isBalancerName } from './load-balancer-body.ts';
 
 export function createParts(options: AzureOptions, ports: AzurePorts = {}): Parts {
@@ -49,14 +50,11 @@ async function findParts(
   signal: AbortSignal,
 ): Promise<CloudPart[]> {
   const group = groupOf(cluster.clusterId);
-  const its = { abortSignal: signal };
-  const { compute } = api;
-  const machines = await unlessNoGroup(
-    () => api.all('listVm', () => compute.virtualMachines.list(group, its), signal),
-    null,
-  );
-  if (machines === null) return [];
-  const sets = await api.all('listVm', () => compute.virtualMachineScaleSets.list(group, its), signal);
+  const listed = await unlessNoGroup(() => listMachines(api.look(), group, (vm) => vm, signal), null);
+  if (listed === null) return [];
+  // What a region that is down uses is unknown, so nothing can be called unused.
+  const machines = requireAll(listed);
+  const sets = requireAll(await listScaleSets(api, group, signal));
   // Members of a set that is being made come up after it.
   const inMaking = sets.some(
     ({ provisioningState }) => provisioningState === 'Creating' || provisioningState === 'Updating',

@@ -7,15 +7,16 @@ import type { Pace } from '../../src/concurrency/clock.ts';
 import type { BeltError, Outcome } from '../../src/errors.ts';
 import type { ClusterTag } from '../../src/machines/machine.ts';
 import { done } from '../../src/machines/outcome.ts';
-import { changeMachines } from '../../src/provision/change.ts';
+import { type CloudView, changeMachines } from '../../src/provision/change.ts';
 import { noteLeft, usedByOthers } from '../../src/provision/parts.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
 import { instanceStateOf, operationError } from './instance-state.ts';
+import { listMachines } from './lists.ts';
 import { placeOf } from './machine.ts';
 import { groupOf } from './network.ts';
 import { isOwn } from './ownership.ts';
 import { readsEverything } from './permissions.ts';
-import { disksIn, resourcesIn, unlessNoGroup } from './sweep.ts';
+import { disksIn, NOTHING, resourcesIn, unlessNoGroup } from './sweep.ts';
 
 const POLL_MS = 5_000;
 const DELETE_TIMEOUT_MS = 900_000;
@@ -56,14 +57,21 @@ export async function removeMachines(
   pace: Pace,
   signal: AbortSignal,
 ): Promise<Outcome[]> {
-  const poll = async (pending: readonly string[]): Promise<{ found: Map<string, VirtualMachine> }> => {
-    const found = new Map<string, VirtualMachine>();
+  const regions = new Map<string, string>();
+  const poll: CloudView<string>['fetch'] = async (pending) => {
+    const found = new Map<string, string>();
+    const down = new Map<string, BeltError>();
     for (const group of new Set(pending.map((id) => placeOf(id).group))) {
-      const list = () => api.compute.virtualMachines.list(group, { abortSignal: signal });
-      for (const vm of await unlessNoGroup(() => api.all('listVm', list, signal), []))
-        found.set(`${group}/${vm.name}`, vm);
+      const keep = ({ name, location }: VirtualMachine) => [`${group}/${name}`, location] as const;
+      const listed = await unlessNoGroup(() => listMachines(api, group, keep, signal), NOTHING);
+      for (const [id, region] of listed.found) found.set(id, region);
+      for (const [region, error] of listed.down) down.set(region, error);
     }
-    return { found };
+    for (const [id, region] of found) regions.set(id, region);
+
+    // An ID does not name its region, so a machine that was never listed may be in any that is down.
+    const [anyOutage] = down.values();
+    return { found, regionError: (id) => (regions.has(id) ? down.get(regions.get(id) ?? '') : anyOutage) };
   };
   const view = {
     noun: 'machine',
@@ -78,7 +86,7 @@ export async function removeMachines(
     skipNote: () => null,
     whenMissing: (id: string) => done(id, 'already gone'),
     send: ([id = '']: readonly string[]) => deleteMachine(api, id, signal),
-    isReached: (vm: VirtualMachine | undefined) => vm === undefined,
+    isReached: (region: string | undefined) => region === undefined,
   };
   return (await changeMachines(view, ids, change, signal)).outcomes;
 }

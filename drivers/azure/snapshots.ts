@@ -10,13 +10,15 @@ import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import { realPace } from '../../src/concurrency/clock.ts';
 import { runAll } from '../../src/concurrency/run-all.ts';
 import { type Snapshot, snapshotName, type Snapshots, takeSnapshots } from '../../src/provision/snapshots.ts';
+import type { Answers } from '../../src/concurrency/fan-out.ts';
 import { AzureApi, type AzurePorts, CONCURRENCY } from './api.ts';
 import { resourceOf } from './image.ts';
 import { placeOf } from './machine.ts';
 import { ensureGroup, groupOf, ownTags, snapshotGroupOf } from './network.ts';
 import type { AzureOptions } from './options.ts';
 import { readsEverything } from './permissions.ts';
-import { disksIn, removeGroup, resourcesIn, unlessNoGroup } from './sweep.ts';
+import { type GroupList, listInGroup, listMachines, requireUsed } from './lists.ts';
+import { disksIn, NOTHING, removeGroup, resourcesIn, unlessNoGroup } from './sweep.ts';
 
 /** The tag that says which snapshot of belt's it is. */
 const WHICH = 'belt.snapshot';
@@ -59,11 +61,8 @@ async function prepare(
   options: AzureOptions,
   signal: AbortSignal,
 ): Promise<Map<string, string>> {
-  const its = { abortSignal: signal };
-  const machines = await unlessNoGroup(
-    () => api.all('listVm', () => api.compute.virtualMachines.list(groupOf(cluster.clusterId), its), signal),
-    [],
-  );
+  const list = () => listMachines(api, groupOf(cluster.clusterId), (vm) => vm, signal);
+  const { found: machines } = await unlessNoGroup(list, NOTHING);
   await ensureGroup(api, snapshotGroupOf(cluster.clusterId), cluster, options, signal);
   return new Map(
     machines.flatMap(({ name, storageProfile }) =>
@@ -114,7 +113,8 @@ function nameOf(machine: string, label: string): string {
  * what runs on that disk would go with the group.
  */
 export async function isBare(api: AzureApi, group: string, signal: AbortSignal): Promise<boolean> {
-  if ((await snapshotsIn(api, group, signal))?.length !== 0) return false;
+  const snapshots = await snapshotsIn(api, group, signal);
+  if (snapshots === null || snapshots.found.length + snapshots.down.size > 0) return false;
   if ((await disksIn(api, group, signal)).length > 0) return false;
   if (!(await readsEverything(api, group, signal))) return false;
   // Images are made of the snapshots; the list may have these for a while after they are gone.
@@ -124,15 +124,20 @@ export async function isBare(api: AzureApi, group: string, signal: AbortSignal):
 }
 
 /** All snapshots of the group; null where there is no group. */
-function snapshotsIn(api: AzureApi, group: string, signal: AbortSignal): Promise<DiskSnapshot[] | null> {
-  return unlessNoGroup<DiskSnapshot[] | null>(
-    () => api.all('listVm', () => api.compute.snapshots.listByResourceGroup(group, { abortSignal: signal }), signal),
-    null,
-  );
+function snapshotsIn(api: AzureApi, group: string, signal: AbortSignal): Promise<Answers<DiskSnapshot> | null> {
+  const { snapshots } = api.compute;
+  const kind: GroupList<DiskSnapshot, DiskSnapshot> = {
+    type: 'Microsoft.Compute/snapshots',
+    lane: 'listVm',
+    list: (request) => snapshots.listByResourceGroup(group, request),
+    read: (name, request) => snapshots.get(group, name, request),
+    keep: (snapshot) => snapshot,
+  };
+  return unlessNoGroup<Answers<DiskSnapshot> | null>(() => listInGroup(api, group, kind, signal), null);
 }
 
 async function listAll(api: AzureApi, cluster: ClusterTag, signal: AbortSignal): Promise<Snapshot[]> {
-  const found = (await snapshotsIn(api, snapshotGroupOf(cluster.clusterId), signal)) ?? [];
+  const found = requireUsed(api, (await snapshotsIn(api, snapshotGroupOf(cluster.clusterId), signal)) ?? NOTHING);
   return found.flatMap(({ id, tags, location, provisioningState, diskSizeGB, timeCreated }): Snapshot[] => {
     const name = tags?.[WHICH];
     if (name === undefined || id === undefined) return [];

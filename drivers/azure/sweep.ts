@@ -3,13 +3,14 @@ import type { Disk, VirtualMachine, VirtualMachineScaleSet } from '@azure/arm-co
 import type { GenericResourceExpanded } from '@azure/arm-resources';
 import { BeltError, isBeltError, cmd } from '../../src/errors.ts';
 import type { ClusterTag } from '../../src/machines/machine.ts';
-import { fanOut } from '../../src/concurrency/fan-out.ts';
+import { type Answers, fanOut } from '../../src/concurrency/fan-out.ts';
 import { decodeNames } from '../../src/machines/name-runs.ts';
 import { pollUntil } from '../../src/concurrency/poll.ts';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { type Addresses, addressesOf } from './addresses.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
 import { type InstanceState, instanceStateOf } from './instance-state.ts';
+import { type GroupList, listInGroup, listInSubscription, listMachines, requireAll } from './lists.ts';
 import { groupOf, isOwnGroup } from './network.ts';
 import { isOwn } from './ownership.ts';
 
@@ -23,6 +24,8 @@ export interface Sweep extends Addresses {
   readonly power: ReadonlyMap<string, InstanceState>;
   /** Machines that belt did not make stand in the group too. */
   readonly isShared: boolean;
+  /** The regions that did not answer. Their machines are missing. */
+  readonly down: Answers<unknown>['down'];
 }
 
 /** Members of a scale set may lack its tags for a while. */
@@ -39,14 +42,50 @@ export async function unlessNoGroup<T>(act: () => Promise<T>, otherwise: T): Pro
   }
 }
 
+/** The answer for a group that does not exist. */
+export const NOTHING: Answers<never> = { found: [], down: new Map() };
+
 type DiskSummary = Pick<Disk, 'name' | 'tags' | 'osType'>;
 type ResourceSummary = Pick<GenericResourceExpanded, 'name' | 'tags' | 'type'>;
 
 /** The group's disks; none where there is no such group. */
-export function disksIn(api: AzureApi, group: string, signal: AbortSignal): Promise<DiskSummary[]> {
-  const list = () => api.compute.disks.listByResourceGroup(group, { abortSignal: signal });
+export function listDisks<K>(
+  api: AzureApi,
+  group: string,
+  keep: (disk: Disk) => K,
+  signal: AbortSignal,
+): Promise<Answers<K>> {
+  const { disks } = api.compute;
+  const kind: GroupList<Disk, K> = {
+    type: 'Microsoft.Compute/disks',
+    lane: 'listVm',
+    list: (request) => disks.listByResourceGroup(group, request),
+    read: (name, request) => disks.get(group, name, request),
+    keep,
+  };
+  return unlessNoGroup(() => listInGroup(api, group, kind, signal), NOTHING);
+}
+
+/** Throws unless every region answers. */
+export async function disksIn(api: AzureApi, group: string, signal: AbortSignal): Promise<readonly DiskSummary[]> {
   const keep = ({ name, tags, osType }: Disk) => ({ name, tags, osType }) as DiskSummary;
-  return unlessNoGroup(() => api.all('listVm', list, signal, keep), []);
+  return requireAll(await listDisks(api, group, keep, signal));
+}
+
+export function listScaleSets(
+  api: AzureApi,
+  group: string,
+  signal: AbortSignal,
+): Promise<Answers<VirtualMachineScaleSet>> {
+  const { virtualMachineScaleSets: sets } = api.compute;
+  const kind: GroupList<VirtualMachineScaleSet, VirtualMachineScaleSet> = {
+    type: 'Microsoft.Compute/virtualMachineScaleSets',
+    lane: 'listVm',
+    list: (request) => sets.list(group, request),
+    read: (name, request) => sets.get(group, name, request),
+    keep: (set) => set,
+  };
+  return unlessNoGroup(() => listInGroup(api, group, kind, signal), NOTHING);
 }
 
 /** All that the group holds, by name and type; nothing where there is no such group. */
@@ -86,29 +125,34 @@ export async function sweepCluster(
   depth: 'names' | 'all' = 'all',
 ): Promise<Sweep> {
   const group = groupOf(cluster.clusterId);
-  const options = { abortSignal: signal };
-  const list = () => api.compute.virtualMachines.list(group, options);
-  const all = await unlessNoGroup(() => api.all('listVm', list, signal, summaryOf), []);
-  const staying = all.filter((vm) => vm.provisioningState !== 'Deleting');
+  const listed = await unlessNoGroup(() => listMachines(api, group, summaryOf, signal), NOTHING);
+  const staying = listed.found.filter((vm) => vm.provisioningState !== 'Deleting');
   const machines = staying.filter(isOurs);
-  const isShared = machines.length < staying.length;
-  const none = {
-    names: new Map(),
-    untagged: [],
+  const untagged = machines.filter((vm) => vm.tags?.['belt.name'] === undefined);
+  const sets = untagged.length === 0 ? NOTHING : await listScaleSets(api, group, signal);
+
+  const named: Sweep = {
+    machines,
+    isShared: machines.length < staying.length,
+    names: giveNames(machines, sets.found),
+    untagged,
     power: new Map(),
     addresses: new Map(),
-    unaddressed: new Set<string>(),
+    unaddressed: new Set(),
+    down: new Map([...sets.down, ...listed.down]),
   };
-  if (machines.length === 0) return { ...none, machines, isShared };
-  const untagged = machines.filter((vm) => vm.tags?.['belt.name'] === undefined);
-  const sets =
-    untagged.length === 0
-      ? []
-      : await api.all('listVm', () => api.compute.virtualMachineScaleSets.list(group, options), signal);
-  const named = { ...none, machines, isShared, names: giveNames(machines, sets), untagged };
-  if (depth === 'names') return named;
-  const power = await powerOf(api, signal);
-  return { ...named, power, ...(await addressesOf(api, group, machines, signal)) };
+  if (depth === 'names' || machines.length === 0) return withoutDown(named);
+
+  const power = await powerOf(api, group, machines, signal);
+  const addresses = await addressesOf(api, group, machines, signal);
+  const down = new Map([...addresses.down, ...power.down, ...named.down]);
+  return withoutDown({ ...named, ...addresses, power: new Map(power.found), down });
+}
+
+/** A region can fail between two lists of a sweep, which leaves its machines incomplete. */
+function withoutDown(sweep: Sweep): Sweep {
+  const isKnown = ({ location }: VirtualMachine): boolean => !sweep.down.has(location);
+  return { ...sweep, machines: sweep.machines.filter(isKnown), untagged: sweep.untagged.filter(isKnown) };
 }
 
 /** Between two looks that must agree, ms. */
@@ -131,14 +175,30 @@ export async function sweepBefore(
   if (ids.every((id) => names.has(id)) && names.size > ids.length) return first;
   await pace.sleep(AGAIN_MS, signal);
   const second = await look();
-  return second.machines.length < first.machines.length ? first : second;
+  const fuller = second.machines.length < first.machines.length ? first : second;
+  return { ...fuller, down: new Map([...first.down, ...second.down]) };
 }
 
-/** Of all machines of the subscription: a group's own list does not tell it. */
-export async function powerOf(api: AzureApi, signal: AbortSignal): Promise<Sweep['power']> {
-  const list = () => api.compute.virtualMachines.listAll({ statusOnly: 'true', abortSignal: signal });
-  const read = (vm: VirtualMachine): [string, InstanceState] => [(vm.id ?? '').toLowerCase(), instanceStateOf(vm)];
-  return new Map(await api.all('listVm', list, signal, read));
+/** The states of the machines, by lowercase ID. Only the list of the whole subscription has them. */
+export function powerOf(
+  api: AzureApi,
+  group: string,
+  machines: readonly VirtualMachine[],
+  signal: AbortSignal,
+): Promise<Answers<[string, InstanceState]>> {
+  const { virtualMachines } = api.compute;
+  return listInSubscription<VirtualMachine, [string, InstanceState]>(
+    api,
+    {
+      type: 'Microsoft.Compute/virtualMachines',
+      lane: 'listVm',
+      list: (request) => virtualMachines.listAll({ ...request, statusOnly: 'true' }),
+      read: (name, request) => virtualMachines.get(group, name, { ...request, expand: 'instanceView' }),
+      keep: (vm) => [(vm.id ?? '').toLowerCase(), instanceStateOf(vm)],
+      wanted: machines.map(({ name = '', location }) => ({ name, region: location })),
+    },
+    signal,
+  );
 }
 
 /** The names a scale set was made for. */
@@ -238,8 +298,9 @@ export async function withNew(
   const made = settled.filter((vm) => vm.provisioningState === 'Succeeded');
   return {
     ...sweep,
-    power: new Map(made.map((vm) => [(vm.id ?? '').toLowerCase(), { power: 'running', failure: null }])),
     ...(made.length === 0 ? {} : await addressesOf(api, groupOf(clusterId), made, signal)),
+    power: new Map(made.map((vm) => [(vm.id ?? '').toLowerCase(), { power: 'running', failure: null }])),
+    down: sweep.down,
   };
 }
 

@@ -133,6 +133,7 @@ export function failureOf(thrown: unknown, region?: string): Failure {
     return nothing(code, new BeltError(known[0], text, { reason: code, hint: known[1] ?? undefined }));
   // EC2 has a code for it; a proxy before it has this status.
   if (status === 429) return nothing('', new BeltError('driver_throttled', 'EC2: status 429'));
+  if (status === 401) return nothing(code, new BeltError('driver_auth', text, { reason: code }));
   if (status !== undefined && status >= 400 && status < 500)
     return nothing(code, new BeltError('driver', text, { reason: code }));
   return noAnswer(failure.code ?? code, status, region);

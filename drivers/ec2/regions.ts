@@ -3,11 +3,11 @@
  * takes no other with it.
  */
 import type * as Sdk from '@aws-sdk/client-ec2';
-import { BeltError } from '../../src/errors.ts';
+import { type BeltError, isBeltError } from '../../src/errors.ts';
 import { type Answers, askEach } from '../../src/concurrency/fan-out.ts';
 import type { RegionList } from '../../src/provision/searched-regions.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
-import { failureMatters } from '../../src/provision/outages.ts';
+import { failureMatters, firstAnswer, judgeRegions } from '../../src/provision/outages.ts';
 import { Ec2Region, OURS, type Ec2Ports } from './api.ts';
 import type { Ec2Options } from './options.ts';
 import { DENIED_BY_ORGANIZATION } from './errors.ts';
@@ -60,7 +60,9 @@ export class Regions {
       if (reason === DENIED_BY_ORGANIZATION) return used.has(name) || down.size === searched.length;
       return reason !== 'UnauthorizedOperation' || name === home || used.has(name);
     };
-    return { found, down: new Map([...down].filter(isOpen)) };
+    const open = new Map([...down].filter(isOpen));
+    const asked = searched.filter((name) => open.has(name) || !down.has(name));
+    return judgeRegions(this.#options, asked, { found, down: open });
   }
 
   matters(region: string, error: BeltError): boolean {
@@ -78,7 +80,7 @@ export class Regions {
     if (watched === undefined) return this.askAll(find, signal);
 
     for (const name of watched) this.#options.outages?.end(name);
-    return this.ask(watched, (region) => find(region.look()));
+    return judgeRegions(this.#options, watched, await this.ask(watched, (region) => find(region.look())));
   }
 
   /** All of belt's instances in the regions of these ids, by id. */
@@ -107,29 +109,23 @@ export class Regions {
   /** The regions that the account has enabled. */
   async enabled(signal: AbortSignal): Promise<readonly string[]> {
     if (this.#enabled !== undefined) return this.#enabled;
-    let down: unknown;
     const { region: home, recorded = [] } = this.#options;
     // China and the US government have regions and accounts of their own.
     const others = /^(cn|us-gov)-/.test(home) ? [] : ENABLED_EVERYWHERE;
-    const candidates = new Set([home, ...recorded, ...others]);
-    for (const name of candidates) {
+    const listIn = async (name: string): Promise<string[]> => {
       const region = (await this.open(name)).look();
-      try {
-        const reply = await region.describe<Sdk.DescribeRegionsCommandOutput>(
-          new region.sdk.DescribeRegionsCommand({}),
-          signal,
-        );
-        return (this.#enabled = (reply.Regions ?? []).flatMap(({ RegionName }) => RegionName ?? []));
-      } catch (error) {
-        // Any region knows them all: one that is down hides no other.
-        if (!(error instanceof BeltError)) throw error;
-        const isDenied = error.reason === DENIED_BY_ORGANIZATION;
-        if (!isDenied && error.code !== 'driver_unavailable') throw error;
-        if (isDenied && others.length > 0) for (const one of OF_NEW_ACCOUNTS) candidates.add(one);
-        down ??= error;
-      }
-    }
-    throw down;
+      const command = new region.sdk.DescribeRegionsCommand({});
+      const { Regions = [] } = await region.describe<Sdk.DescribeRegionsCommandOutput>(command, signal);
+      return Regions.flatMap(({ RegionName }) => RegionName ?? []);
+    };
+
+    // Any region knows them all: one that is down hides no other.
+    const enabled = await firstAnswer([home, ...recorded, ...others], listIn).catch((error: unknown) => {
+      if (!isBeltError(error) || error.reason !== DENIED_BY_ORGANIZATION || others.length === 0) throw error;
+      return firstAnswer(OF_NEW_ACCOUNTS, listIn).catch(() => Promise.reject(error));
+    });
+    this.#enabled = enabled;
+    return enabled;
   }
 }
 

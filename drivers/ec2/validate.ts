@@ -1,4 +1,5 @@
 /** Validates the options, locally and against EC2. */
+import { isRegionFailure } from '../../src/provision/outages.ts';
 import type { BeltError } from '../../src/errors.ts';
 import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
@@ -52,10 +53,9 @@ export async function cloudProblems(
 
   const asksDefault = found.length === 0 && !requested.includes(defaultRegion);
   const error = (asksDefault ? (await regions.ask([defaultRegion], check)).down : down).get(defaultRegion);
-  if (error !== undefined && !(error.code === 'driver_unavailable' && found.length > 0)) {
-    const disabled = error.reason === 'AuthFailure' ? await disabledRegion(regions, defaultRegion, signal) : null;
-    return [disabled === null ? problemOf(error, keyOf) : problemOf(disabled, () => 'region')];
-  }
+  const disabled = error?.reason === 'AuthFailure' ? await disabledRegion(regions, defaultRegion, signal) : null;
+  if (disabled !== null) return [problemOf(disabled, () => 'region')];
+  if (error !== undefined && !(found.length > 0 && isRegionFailure(error))) return [problemOf(error, keyOf)];
 
   // An unavailable region fails its own machines later. An unknown region is reported with the valid ones.
   return [...down]

@@ -8,6 +8,7 @@ import { type Pace, realPace } from '../../src/concurrency/clock.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { CLOUD_RETRY, LOOK_RETRY } from '../../src/concurrency/retry.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
+import { judgeRegions } from '../../src/provision/outages.ts';
 import { type Server, Server as ServerSchema } from './responses.ts';
 import { OpenStackRegion, regionsOf } from './api.ts';
 import { type Access, readAccess } from './credentials.ts';
@@ -99,20 +100,32 @@ export class Cloud {
     return existing.length === 0 ? [this.access.region] : existing;
   }
 
-  /** Queries each region. Throws only on interruption or a rejected login, which is not specific to a region. */
-  queryRegions<T>(
+  /** Queries each region. Throws only on interruption, or if every region rejects the credentials. */
+  async queryRegions<T>(
     names: Iterable<string>,
     queryFn: (region: OpenStackRegion) => Promise<readonly T[]>,
   ): Promise<Answers<T>> {
-    const queryRegion = async (name: string): Promise<readonly T[]> => queryFn(this.region(name));
-    return askEach(names, REGION_CONCURRENCY, queryRegion, ({ code }) => code === 'driver_auth');
+    const asked = new Set(names);
+    const answers = await askEach(asked, REGION_CONCURRENCY, (name) => queryFn(this.region(name)));
+
+    const rejections = [...answers.down.values()].filter(({ code }) => code === 'driver_auth');
+    if (rejections[0] !== undefined && answers.down.size === asked.size) throw rejections[0];
+    return answers;
+  }
+
+  /** Lists something in each region. A region that fails while another one answers is unavailable. */
+  async listIn<T>(
+    names: readonly string[],
+    list: (region: OpenStackRegion) => Promise<readonly T[]>,
+  ): Promise<Answers<T>> {
+    return judgeRegions(this.options, names, await this.queryRegions(names, (region) => list(region.failFast())));
   }
 
   /** Lists the tagged servers in all searched regions, or in those that a poll watches. A region that is down fails quickly. */
   async listTagged(tag: string, signal: AbortSignal, watched?: readonly string[]): Promise<Answers<RegionServer>> {
     for (const name of watched ?? []) this.options.outages?.end(name);
-    return this.queryRegions(watched ?? (await this.regionNames(signal)), async (region) =>
-      (await serversIn(region.failFast(), tag, signal)).map((server) => ({ region, server })),
+    return this.listIn(watched ?? (await this.regionNames(signal)), async (region) =>
+      (await serversIn(region, tag, signal)).map((server) => ({ region, server })),
     );
   }
 

@@ -116,7 +116,7 @@ class CinderVolumes implements DiskCalls {
 
   async list(cluster: ClusterTag, signal: AbortSignal): Promise<SeenDisk[]> {
     const names = await this.#cloud.regionNames(signal);
-    const { found, down } = await this.#cloud.queryRegions(names, (one) => disksIn(one.failFast(), cluster, signal));
+    const { found, down } = await this.#cloud.listIn(names, (one) => disksIn(one, cluster, signal));
     for (const [region, error] of down) if (failureMatters(this.#cloud.options, region, error)) throw error;
     return [...found];
   }

@@ -31,7 +31,8 @@ import { powerChange, removal, resizeChange } from './power.ts';
 import { removeCluster } from './remove.ts';
 import { RULE_LIMITS } from './rules.ts';
 import { clusterTag, MANAGED_TAG, orderTag } from './tags.ts';
-import { firstAnswer, regionalTypes } from '../../src/provision/regional-types.ts';
+import { firstAnswer } from '../../src/provision/outages.ts';
+import { regionalTypes } from '../../src/provision/regional-types.ts';
 
 /** How long the last servers requested by a crashed run may remain unlisted. */
 const LAG_MS = 3_000;

@@ -197,11 +197,11 @@ export function createLoadBalancers(options: OpenStackOptions, ports: OpenStackP
       return (await providerIn(region, signal)) === OVN ? unsupportedByOvn(settings) : [];
     },
     async list(cluster, signal, only) {
-      const { found, down } = await cloud.queryRegions(
+      const { found, down } = await cloud.listIn(
         only === undefined ? await cloud.regionNames(signal) : [only],
         async (region) => {
           const own: Balancer[] = [];
-          for (const [name, all] of await ownBalancers(region.failFast(), cluster.clusterId, signal))
+          for (const [name, all] of await ownBalancers(region, cluster.clusterId, signal))
             own.push(await on(cluster, { name, region: region.name }, signal).describe(all));
           return own;
         },

@@ -40,7 +40,7 @@ export function createSnapshots(options: OpenStackOptions, ports: OpenStackPorts
       return takeSnapshots(machines, label, snapshotApi, signal);
     },
     async list(cluster, signal): Promise<Snapshot[]> {
-      const { found, down } = await cloud.queryRegions(await cloud.regionNames(signal), (region) =>
+      const { found, down } = await cloud.listIn(await cloud.regionNames(signal), (region) =>
         listIn(region.failFast(), cluster, signal),
       );
       const unreachable = [...down].find(([region, error]) => failureMatters(options, region, error));

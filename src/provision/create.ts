@@ -17,7 +17,7 @@ import type { ClusterTag, Machine } from '../machines/machine.ts';
 import { nameProblem } from '../range/names.ts';
 import type { Created, Driver } from './driver.ts';
 import { type Lister, sweep } from './fleet.ts';
-import { type Down, isDown, type Sweep } from '../planning/machines/fleet.ts';
+import { type Outage, isDown, type Sweep } from '../planning/machines/fleet.ts';
 import { forget, record } from '../state/machine-records.ts';
 import { NothingOrdered } from './nothing-ordered.ts';
 
@@ -31,7 +31,7 @@ export interface CreateDeps {
   /** Puts what the user wants of new machines into belt's user data; as it is where left out. */
   readonly withOwn?: ((userData: string) => string) | undefined;
   /** Told of other clouds and regions that do not answer: what is remembered of them is taken to be there. */
-  readonly onDown?: (down: Down) => void;
+  readonly onDown?: (down: Outage) => void;
   /** Is called before the listed machines are recorded, which may replace this folder's. It may throw. */
   readonly onListed?: () => void;
   readonly newId: () => string;
@@ -98,7 +98,7 @@ async function lookAtAll(ask: CreateAsk, { driver, otherDrivers, tag, store, sig
  * there, it is not known which names are taken: better nothing than twice. All else that is down holds up no create:
  * what it had is remembered.
  */
-function refuseUnanswered(ask: CreateAsk, state: Readonly<ClusterState>, down: readonly Down[]): void {
+function refuseUnanswered(ask: CreateAsk, state: Readonly<ClusterState>, down: readonly Outage[]): void {
   const names = new Set(ask.machines.map(({ name }) => name));
   const ordered = Object.values(state.orders).flatMap(({ driver, machines }) =>
     machines.map(({ name, region }) => ({ driver, region, name })),

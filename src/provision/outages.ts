@@ -1,9 +1,30 @@
-/** Remembers which providers and regions are unavailable, so that a command waits for each of them once. */
+/**
+ * Decides whether a region is unavailable, and remembers it so that a command waits for each outage once.
+ *
+ * A failing region returns any error: 401, 429, 502, or nothing. The error's code therefore decides only when no region
+ * answers. Otherwise a region that cannot answer what another one can is unavailable.
+ */
 import { monotonicMs } from '../concurrency/clock.ts';
-import type { BeltError } from '../errors.ts';
+import { type Answers, askEach } from '../concurrency/fan-out.ts';
+import { BeltError, isBeltError } from '../errors.ts';
+
+/** How long a region's outage is remembered, ms. */
+export const REMEMBER_MS = 120_000;
+/** How long an answer shows that its region works, ms. */
+const ANSWER_MS = 30_000;
+/** How long the first of several regions may take before the next one is asked too, ms. */
+const HEDGE_MS = 3_000;
+const REGIONS_AT_ONCE = 8;
+
+interface Failure {
+  readonly error: BeltError;
+  readonly until: number;
+}
 
 export class Outages {
-  readonly #failures = new Map<string | null, { readonly error: BeltError; readonly until: number }>();
+  readonly #failures = new Map<string | null, Failure>();
+  readonly #failedChanges = new Map<string, Failure>();
+  readonly #answeredAt = new Map<string, number>();
 
   /** The recent failure of a region of the provider, or with null of the whole provider. */
   of(region: string | null): BeltError | undefined {
@@ -17,6 +38,33 @@ export class Outages {
 
   end(region: string | null): void {
     this.#failures.delete(region);
+  }
+
+  /** A cloud with one API lists the machines of a region that is down, so an answer does not end this failure. */
+  addFailedChange(region: string, error: BeltError, forMs: number): void {
+    this.#failedChanges.set(region, { error, until: monotonicMs() + forMs });
+  }
+
+  failedChanges(): (readonly [region: string, error: BeltError])[] {
+    return [...this.#failedChanges].flatMap(([region, { error, until }]) =>
+      monotonicMs() < until ? [[region, error] as const] : [],
+    );
+  }
+
+  noteAnswer(region: string): void {
+    this.end(region);
+    this.#answeredAt.set(region, monotonicMs());
+  }
+
+  hasAnsweredSince(region: string, sinceMs: number): boolean {
+    return (this.#answeredAt.get(region) ?? Number.NEGATIVE_INFINITY) >= sinceMs;
+  }
+
+  /** Whether another region has answered recently, and this one has not. The cause is then not the account's. */
+  isSingledOut(region: string): boolean {
+    const now = monotonicMs();
+    if (this.hasAnsweredSince(region, now - ANSWER_MS)) return false;
+    return [...this.#answeredAt].some(([other, at]) => other !== region && at >= now - REMEMBER_MS);
   }
 }
 
@@ -40,3 +88,63 @@ export type RegionFacts = {
 /** Whether a region's failure makes a list unreliable. The outage of a region without machines does not. */
 export const failureMatters = ({ recorded = [] }: RegionFacts, region: string, { code }: BeltError): boolean =>
   code !== 'driver_unavailable' || recorded.length === 0 || recorded.includes(region);
+
+/** Whether the error says nothing about the request itself, so that another region may answer the same request. */
+export const isRegionFailure = (error: unknown): error is BeltError =>
+  isBeltError(error) && ['driver_unavailable', 'driver_throttled', 'driver_auth'].includes(error.code);
+
+const isCloudFailure = (error: unknown): boolean => isRegionFailure(error) || isBeltError(error, 'driver');
+
+/** The error as its region's outage. It keeps the cloud's message and reason. */
+export function asOutage(error: BeltError): BeltError {
+  if (error.code === 'driver_unavailable') return error;
+  const { message, reason, hint } = error;
+  return new BeltError('driver_unavailable', message, { reason, hint, cause: error });
+}
+
+/** Treats every failure of a list as an outage if any of the `asked` regions has answered it. */
+export function judgeRegions<T>(facts: RegionFacts, asked: readonly string[], answers: Answers<T>): Answers<T> {
+  if (asked.every((region) => answers.down.has(region))) return answers;
+
+  const down = new Map<string, BeltError>();
+  for (const [region, error] of answers.down) {
+    down.set(region, asOutage(error));
+    // A role can lack the right to one kind of list in a region that works.
+    if (facts.outages?.isSingledOut(region) && facts.outages.of(region) === undefined)
+      facts.outages.add(region, asOutage(error), REMEMBER_MS);
+  }
+  return { found: answers.found, down };
+}
+
+/** Lists something in each region. Throws only when interrupted. */
+export async function listRegions<T>(
+  facts: RegionFacts,
+  regions: readonly string[],
+  list: (region: string) => Promise<readonly T[]>,
+): Promise<Answers<T>> {
+  return judgeRegions(facts, regions, await askEach(regions, REGIONS_AT_ONCE, list));
+}
+
+/**
+ * Returns the answer of the first region that has one. Throws the first failure if none has. While a region is slow,
+ * the next one is asked too, because its answer shows whether the whole account is throttled.
+ */
+export async function firstAnswer<T>(regions: readonly string[], ask: (region: string) => Promise<T>): Promise<T> {
+  const [region = '', ...others] = new Set(regions);
+  if (others.length === 0) return ask(region);
+
+  let next: Promise<T> | undefined;
+  const askNext = (): Promise<T> => {
+    next ??= firstAnswer(others, ask);
+    return next;
+  };
+  const hedge = setTimeout(() => askNext().catch(() => undefined), HEDGE_MS);
+  try {
+    return await ask(region);
+  } catch (error) {
+    if (!isCloudFailure(error)) throw error;
+    return await askNext().catch((later: unknown) => Promise.reject(isCloudFailure(later) ? error : later));
+  } finally {
+    clearTimeout(hedge);
+  }
+}

@@ -1,19 +1,18 @@
 /**
  * Calls to one region of a cloud.
  *
- * A query with `LOOK_RETRY` gives up when the region has been silent for some seconds. A page of a long list may take
- * longer, so a small second request decides whether the region is silent or only slow. After such a failure, calls to a
+ * A query with `LOOK_RETRY` gives up when the region has given no usable answer for some seconds. One reply may take
+ * longer, so a small second request decides whether the region is down or only slow. After such a failure, calls to a
  * silent region fail at once, and calls to a region that returned errors are not retried.
  */
 import { allowManyListeners } from '../concurrency/shared-signal.ts';
-import { realPace, untilAborted } from '../concurrency/clock.ts';
+import { monotonicMs, realPace, untilAborted } from '../concurrency/clock.ts';
 import { CLOUD_RETRY, LOOK_RETRY, type RetryPorts, withRetry } from '../concurrency/retry.ts';
 import { BeltError, isBeltError } from '../errors.ts';
-import type { RegionFacts } from './outages.ts';
+import { asOutage, isRegionFailure, type RegionFacts, REMEMBER_MS } from './outages.ts';
 
 /** A region that the cluster does not use returns empty lists, so it gets less time, ms. */
-const SILENCE_MS = { used: 10_000, unused: 4_000 } as const;
-const REMEMBER_MS = 120_000;
+const DEADLINE_MS = { used: 10_000, unused: 4_000 } as const;
 const TICK_MS = 250;
 /** The `reason` of a timeout. */
 const SILENT = 'RegionSilent';
@@ -26,10 +25,18 @@ export interface RegionApi {
   /** Waits for the credentials, which may require a prompt. That time is not the region's. */
   readonly login?: (signal: AbortSignal) => Promise<unknown>;
   /** Sends a small request. */
-  readonly ping?: (signal: AbortSignal) => Promise<unknown>;
+  readonly ping: (signal: AbortSignal) => Promise<unknown>;
 }
 
 type Call<T> = (signal: AbortSignal) => Promise<T>;
+
+/** What has happened since a query began. */
+interface Progress {
+  readonly beganMs: number;
+  lastError?: BeltError;
+  /** Whether the region has answered another request. */
+  isAlive: boolean;
+}
 
 /** Runs a call that is safe to repeat. */
 export async function callRegion<T>(api: RegionApi, call: Call<T>, signal: AbortSignal, retry: RetryPorts): Promise<T> {
@@ -39,56 +46,73 @@ export async function callRegion<T>(api: RegionApi, call: Call<T>, signal: Abort
 
   const { policy = CLOUD_RETRY } = retry;
   const isLook = policy === LOOK_RETRY;
-  const attempt = (): Promise<T> => (isLook ? unlessSilent(api, call, signal) : call(signal));
+  const ports = { ...retry, policy: known ? { ...policy, attempts: 1 } : policy };
   try {
-    const result = await withRetry(attempt, signal, { ...retry, policy: known ? { ...policy, downMs: 0 } : policy });
-    outages?.end(api.region);
+    const result = await (isLook ? look(api, call, signal, ports) : withRetry(() => call(signal), signal, ports));
+    outages?.noteAnswer(api.region);
     return result;
   } catch (error) {
-    if (isLook && isBeltError(error, 'driver_unavailable')) outages?.add(api.region, error, REMEMBER_MS);
-    throw error;
+    if (!isRegionFailure(error)) throw error;
+    const isRegional = known !== undefined || (isLook && outages?.isSingledOut(api.region) === true);
+    const judged = isRegional ? asOutage(error) : error;
+    if (isLook && judged.code === 'driver_unavailable') outages?.add(api.region, judged, REMEMBER_MS);
+    throw judged;
   }
 }
 
-async function unlessSilent<T>(api: RegionApi, call: Call<T>, signal: AbortSignal): Promise<T> {
+async function look<T>(api: RegionApi, call: Call<T>, signal: AbortSignal, retry: RetryPorts): Promise<T> {
+  const progress: Progress = { beganMs: monotonicMs(), isAlive: false };
   const ended = new AbortController();
-  const silence = new AbortController();
-  awaitSilence(api, ended.signal).then(
-    (error) => error && silence.abort(error),
+  const down = new AbortController();
+  awaitOutage(api, progress, ended.signal).then(
+    (error) => error && down.abort(error),
     // The call has ended, or reports the failed login itself.
     () => undefined,
   );
 
+  const limit = allowManyListeners(AbortSignal.any([signal, down.signal]));
+  const onRetry = (error: BeltError): void => {
+    progress.lastError = error;
+  };
+  const run = (): Promise<T> => withRetry(() => call(limit), limit, { ...retry, onRetry });
+  // A request that times out in a working region has used up the time for retries.
+  const runAgain = (error: unknown): Promise<T> =>
+    progress.isAlive && isBeltError(error, 'driver_unavailable') ? run() : Promise.reject(error);
   try {
-    return await untilAborted(call(allowManyListeners(AbortSignal.any([signal, silence.signal]))), silence.signal);
+    return await untilAborted(run().catch(runAgain), down.signal);
   } catch (error) {
-    throw silence.signal.aborted ? silence.signal.reason : error;
+    throw down.signal.aborted ? down.signal.reason : error;
   } finally {
     ended.abort();
   }
 }
 
-/** Resolves with the error when the time limit has passed, or with null if the region has answered a ping. */
-async function awaitSilence(
-  { cloud, region, options, login, ping }: RegionApi,
-  signal: AbortSignal,
-): Promise<BeltError | null> {
-  await idle(SILENCE_MS.unused / 2, signal);
+/** Resolves with the outage when the deadline has passed, or with null if the region has answered anything. */
+async function awaitOutage(api: RegionApi, progress: Progress, signal: AbortSignal): Promise<BeltError | null> {
+  const { cloud, region, options, login, ping } = api;
+  await idle(DEADLINE_MS.unused / 2, signal);
   await login?.(signal);
 
-  const { recorded = [] } = options;
+  const { recorded = [], outages } = options;
   const isUsed = recorded.length === 0 || region === options.region || recorded.includes(region);
-  const limitMs = isUsed ? SILENCE_MS.used : SILENCE_MS.unused;
-  await idle((limitMs - SILENCE_MS.unused) / 2, signal);
+  const limitMs = isUsed ? DEADLINE_MS.used : DEADLINE_MS.unused;
+  await idle((limitMs - DEADLINE_MS.unused) / 2, signal);
 
-  let hasAnswered = false;
+  // A role may lack the right to the ping, but a refusal also shows that the region is not silent.
   const note = (error?: unknown): void => {
-    hasAnswered = !isBeltError(error, 'driver_unavailable');
+    progress.isAlive = !(isBeltError(error) && error.retryable);
   };
-  if (isUsed) ping?.(signal).then(() => note(), note);
+  if (progress.lastError === undefined) ping(signal).then(() => note(), note);
   await idle(limitMs / 2, signal);
 
-  if (hasAnswered) return null;
+  for (;;) {
+    if (progress.isAlive || outages?.hasAnsweredSince(region, progress.beganMs)) return null;
+    const { lastError } = progress;
+    if (lastError === undefined) break;
+    // A throttled account is waited for as the cloud says.
+    if (lastError.code !== 'driver_throttled' || outages?.isSingledOut(region)) return asOutage(lastError);
+    await idle(TICK_MS, signal);
+  }
   return new BeltError('driver_unavailable', `${cloud} in ${region} did not respond within ${limitMs / 1000}s`, {
     reason: SILENT,
     retryAfterMs: REMEMBER_MS,

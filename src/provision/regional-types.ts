@@ -1,25 +1,11 @@
 /** Lists the machine types of a cloud whose regions each have their own list. */
 import { askEach } from '../concurrency/fan-out.ts';
 import type { MachineType } from '../machines/machine.ts';
-import { isBeltError } from '../errors.ts';
+import { firstAnswer } from './outages.ts';
 
 const REGIONS_AT_ONCE = 8;
 
 type TypeList<T> = (region: string) => Promise<readonly T[]>;
-
-/** Returns the first answer. Only an unavailable region passes the question on. Throws the first failure. */
-export async function firstAnswer<T>(regions: readonly string[], ask: (region: string) => Promise<T>): Promise<T> {
-  let failure: unknown;
-  for (const region of new Set(regions)) {
-    try {
-      return await ask(region);
-    } catch (error) {
-      if (!isBeltError(error, 'driver_unavailable')) throw error;
-      failure ??= error;
-    }
-  }
-  throw failure;
-}
 
 /** Returns a driver's `types`, which asks each region once. `usual` are asked if no requested region lists a type. */
 export function regionalTypes<T extends MachineType>(

@@ -20,11 +20,16 @@ export function withRecordedRegions(
   const machines = Object.values(state.machines).filter((machine) => machine.driver === driver);
   // No cloud lists existing hosts, so the recorded machines serve as the list.
   if (driver === 'generic') return { ...options, recorded: machines };
-  const ordered = Object.values(state.orders).flatMap((order) => (order.driver === driver ? order.machines : []));
-  const former = lost.map(({ machine }) => machine).filter((machine) => machine.driver === driver);
-  const recorded = [...machines, ...ordered, ...former].map(({ region }) => region);
+  const recorded = recordedRegions(driver, state, lost);
   if (!Array.isArray(regions)) return { ...options, recorded };
   return { ...options, regions: [...new Set([...(regions as string[]), ...recorded])] };
+}
+
+/** The regions of the driver's recorded, ordered and lost machines. */
+export function recordedRegions(driver: string, state: Readonly<ClusterState>, lost: readonly LostMachine[]): string[] {
+  const ordered = Object.values(state.orders).flatMap((order) => (order.driver === driver ? order.machines : []));
+  const machines = [...Object.values(state.machines), ...lost.map(({ machine }) => machine)];
+  return [...new Set([...machines.filter((one) => one.driver === driver), ...ordered].map(({ region }) => region))];
 }
 
 /** Returns a problem if the driver's options exclude any of the machines' regions from the search. */

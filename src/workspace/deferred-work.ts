@@ -11,7 +11,7 @@ import {
   mergeDeferred,
   pendingFirewalls,
 } from '../planning/machines/deferred.ts';
-import type { Down } from '../planning/machines/fleet.ts';
+import type { Outage } from '../planning/machines/fleet.ts';
 import { clusterFiles } from '../state/cluster.ts';
 import type { DeferredEntry, FirewallUpdate, LostMachine } from '../state/deferred-entry.ts';
 import { readDeferredFile, writeDeferredFile } from '../state/deferred-file.ts';
@@ -59,7 +59,7 @@ export async function shareDeferred(ws: WorkspaceView, client: RecordClient): Pr
 }
 
 /** Records the result of an update of all firewalls. Those that have not failed are up to date, or no longer in use. */
-export function noteFirewalls(ws: WorkspaceView, failures: readonly Pick<Down, 'driver' | 'region'>[]): void {
+export function noteFirewalls(ws: WorkspaceView, failures: readonly Pick<Outage, 'driver' | 'region'>[]): void {
   const known = readDeferred(ws).filter((entry) => entry.kind === 'firewall');
   // Another computer's clock may be ahead.
   const changedAt = Math.max(ws.ports.now(), ...known.map((one) => one.changedAt + 1));

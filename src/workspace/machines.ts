@@ -2,7 +2,7 @@
 import { BeltError, type BeltErrorDetails, cmd } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { machineKey } from '../machines/machine.ts';
-import { type Down, type MachineFleet, mergeFleet } from '../planning/machines/fleet.ts';
+import { type Outage, type MachineFleet, mergeFleet } from '../planning/machines/fleet.ts';
 import { readRanges } from './ranges.ts';
 import { unknownMachines } from './unknown-machines.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
@@ -15,7 +15,7 @@ export interface Selection {
   readonly machines: readonly MachineRecord[];
   readonly absent: readonly string[];
   /** An unreachable cloud, in which the absent machines may exist. */
-  readonly outage?: Down | undefined;
+  readonly outage?: Outage | undefined;
 }
 
 /** Returns the recorded machines with these names. An unrecorded name is looked up in the clouds. */

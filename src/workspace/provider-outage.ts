@@ -1,6 +1,7 @@
-/** Keeps a provider that fails or hangs from stopping work on the other providers of a cluster. */
+/** Keeps a provider or region that fails or hangs from stopping work on the rest of a cluster. */
 import { untilAborted, within } from '../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../errors.ts';
+import type { Machine } from '../machines/machine.ts';
 import { ListedInPart } from '../provision/driver.ts';
 import { driversInPlay, type Lister } from '../provision/fleet.ts';
 import { clusterExists } from '../state/cluster.ts';
@@ -26,9 +27,17 @@ export function spansProviders(ws: WorkspaceView): boolean {
   return clusterExists(ws.home, ws.clusterName) && driversInPlay(ws.cluster().state).some((one) => one !== drivers[0]);
 }
 
-/** Makes {@link queryProvider} reject with `error` for `forMs`, without calling the provider. */
-export function skipProvider(ws: WorkspaceView, driver: string, error: BeltError, forMs: number): void {
-  ws.outages(driver).add(null, error, forMs);
+/**
+ * Whether an operation on groups does what it can despite this failure. It tolerates any outage. If there are other
+ * providers, it also tolerates one that rejects its credentials or settings.
+ */
+export const isTolerated = (ws: WorkspaceView, error: unknown): error is BeltError =>
+  !ws.signal.aborted && (isBeltError(error, 'driver_unavailable') || (isProviderError(error) && spansProviders(ws)));
+
+/** Makes rounds treat the place of a failed change as unavailable for `forMs`, although it may still answer lists. */
+export function skipPlace(ws: WorkspaceView, { driver, region }: Machine, error: BeltError, forMs: number): void {
+  if (error.code === 'driver_unavailable') ws.outages(driver).addFailedChange(region, error, forMs);
+  else ws.outages(driver).add(null, error, forMs);
 }
 
 interface QueryOptions {

@@ -1,15 +1,16 @@
-/** Commands in the healthy regions of a cloud, while the API of its first configured region is down. */
+/** Commands in the healthy regions of a cloud, while the API of another region fails. */
 import { expect, test } from 'vitest';
 
+import { FAILURES, failRegion } from '../fakes/region-outage.ts';
 import { commandLine } from './command-line.ts';
 import { EVERY_CLOUD } from './every-cloud.ts';
 
-const OUTAGES = { refuses: { kind: 'answer', status: 503 }, hangs: { kind: 'hang' } };
-const CASES = ['ec2', 'azure', 'openstack'].flatMap((cloud) => Object.keys(OUTAGES).map((outage) => [cloud, outage]));
+/** The clouds with an API in each region. */
+const REGIONAL = ['ec2', 'azure', 'openstack'];
+const LIMIT = { timeout: 600_000 };
+const FOREVER = Number.POSITIVE_INFINITY;
 
-/** EC2's fake has one address, so only a request's signature names the region. */
-const concerns = (region) => (call) => `${call.path} ${call.headers.authorization}`.includes(region);
-
+/** node1 is in the cloud's first region, and node2 in the other. */
 async function clusterOn(name, onTestFinished, env = {}) {
   const cloud = await EVERY_CLOUD[name](100);
   const block = cloud.block.length === 0 ? '' : `${name}: { ${cloud.block} }`;
@@ -25,39 +26,83 @@ async function clusterOn(name, onTestFinished, env = {}) {
     expect(ran.exit, `belt ${command}\n${ran.stderr}`).toBe(exit);
     return ran;
   };
+  const statuses = async () => JSON.parse((await belt('ls --json')).stdout).map(({ status }) => status);
   await belt('create 1gb node[1:2]');
-  return { cloud, belt };
+  return { cloud, belt, statuses };
 }
 
-test.concurrent.for(CASES)(
-  '%s creates machines and updates firewalls while a region %s',
-  { timeout: 600_000 },
-  async ([name, outage], { onTestFinished }) => {
-    const { cloud, belt } = await clusterOn(name, onTestFinished);
-    cloud.fake.faults.add({ ...OUTAGES[outage], on: concerns(cloud.region), times: Number.POSITIVE_INFINITY });
+test.concurrent.for(REGIONAL)('%s works in one region, however another fails', LIMIT, async (name, context) => {
+  const { cloud, belt, statuses } = await clusterOn(name, context.onTestFinished);
 
-    await belt(`create 1gb node3 --region ${cloud.otherRegion}`);
-    expect(cloud.machines()).toBe(3);
-    await belt('cluster update open=8080');
-    expect((await belt('network apply', 1)).stderr).toContain(`firewall on ${name} in ${cloud.region}`);
+  for (const [at, failure] of FAILURES.entries()) {
+    const end = failRegion(name, cloud.fake, cloud.region, failure);
+    await belt(`create 1gb extra${at} --region ${cloud.otherRegion}`);
+    expect(cloud.machines(), failure).toBe(3 + at);
+    end();
+  }
 
-    cloud.fake.faults.clear();
-    const { rules } = JSON.parse((await belt('network apply --json')).stdout);
-    expect(rules.filter(({ added }) => added.length > 0).map(({ region }) => region)).toEqual([cloud.region]);
-  },
-);
+  const end = failRegion(name, cloud.fake, cloud.region, 'rejects the credentials');
+  await belt('stop extra0');
+  await belt('rm extra[1:4] --yes --allow-data-loss');
+  expect(await statuses()).toEqual(['off', 'unknown', 'active']);
+  await belt('rm node1 --yes --allow-data-loss', 1);
+  await belt('cluster rm default --yes', 5);
+  await belt('cluster update open=8080');
+  expect((await belt('network apply', 1)).stderr).toContain(`firewall on ${name} in ${cloud.region}`);
 
-test('asks a hanging unused region once, and leaves the configured region to the configured cloud', async ({
-  onTestFinished,
-}) => {
+  end();
+  const { rules } = JSON.parse((await belt('network apply --json')).stdout);
+  expect(rules.filter(({ added }) => added.length > 0).map(({ region }) => region)).toEqual([cloud.region]);
+  expect(await statuses()).toEqual(['off', 'active', 'active']);
+});
+
+test.concurrent.for(REGIONAL)('%s tells an outage from failures of the account', LIMIT, async (name, context) => {
+  const { cloud, belt, statuses } = await clusterOn(name, context.onTestFinished);
+  const isRegional = (call) => !/token/i.test(`${call.name} ${call.path}`);
+
+  cloud.fake.faults.add({ kind: 'answer', status: 429, on: isRegional, times: 6 });
+  expect(await statuses(), 'throttling that ends').toEqual(['active', 'active']);
+
+  const isList = ({ name: action, path }) => action === 'DescribeInstances' || /\/(usages|servers\/detail)$/.test(path);
+  cloud.fake.faults.add({ kind: 'slow', delayMs: 12_000, on: isList });
+  const { stderr } = await belt(`create 1gb node3 --region ${cloud.region}`);
+  expect(stderr, 'one slow reply').not.toContain('unreachable');
+
+  cloud.fake.faults.add({ kind: 'answer', status: 401, on: isRegional, times: FOREVER });
+  expect((await belt('create 1gb node4', 2)).stderr, 'credentials that every region rejects').toContain('401');
+});
+
+test.concurrent("azure ignores the outage of a region with other people's machines", LIMIT, async (context) => {
+  const { cloud, belt } = await clusterOn('azure', context.onTestFinished);
+  await belt('cluster new other');
+  await belt('create --cluster other 1gb far1 --region northeurope');
+
+  for (const failure of ['has a bad gateway', 'hangs']) {
+    const end = failRegion('azure', cloud.fake, 'northeurope', failure);
+    expect(JSON.parse((await belt('ls --cluster default --json')).stdout), failure).toMatchObject([
+      { status: 'active' },
+      { status: 'active' },
+    ]);
+    end();
+  }
+});
+
+test.concurrent('ec2 waits for an unused region once, and removes the cluster without it', LIMIT, async (context) => {
   const other = await EVERY_CLOUD.digitalocean();
-  onTestFinished(() => other.close());
-  const { cloud, belt } = await clusterOn('ec2', onTestFinished, other.env);
+  context.onTestFinished(() => other.close());
+  const { cloud, belt } = await clusterOn('ec2', context.onTestFinished, other.env);
   await belt('create --driver digitalocean 1gb node3 --region sgp1');
 
-  let requests = 0;
-  const on = (call) => concerns('ap-southeast-1')(call) && ++requests > 0;
-  cloud.fake.faults.add({ kind: 'hang', on, times: Number.POSITIVE_INFINITY });
+  const requests = [];
+  const on = (call) => call.headers.authorization.includes('/ap-southeast-1/') && requests.push(call.name) > 0;
+  cloud.fake.faults.add({ kind: 'hang', on, times: FOREVER });
   await belt('create 1gb node4');
-  expect([requests, cloud.machines(), other.machines()]).toEqual([1, 3, 1]);
+  expect(requests, 'the list, and the request that tells slow from silent').toEqual([
+    'DescribeInstances',
+    'DescribeRegions',
+  ]);
+  expect([cloud.machines(), other.machines()], 'the configured region is that of the configured cloud').toEqual([3, 1]);
+
+  await belt('cluster rm default --yes');
+  expect([cloud.machines(), other.machines()]).toEqual([0, 0]);
 });

@@ -1,25 +1,43 @@
 /** Takes one region of a fake cloud down. Its machines keep their last status wherever the API still lists them. */
 
-const FAULTS = { refuses: { kind: 'answer', status: 503 }, hangs: { kind: 'hang' } };
+const answer = (status) => ({ kind: 'answer', status });
+const FAULTS = {
+  refuses: answer(503),
+  hangs: { kind: 'hang' },
+  'rejects the credentials': answer(401),
+  throttles: answer(429),
+  'has a bad gateway': answer(502),
+};
+
+/** The ways in which an API fails. */
+export const FAILURES = Object.keys(FAULTS);
 
 /** `lists dead machines` leaves every query working, while no action on the region's machines ends. */
-export const OUTAGES = [...Object.keys(FAULTS), 'lists dead machines'];
+export const OUTAGES = [...FAILURES, 'lists dead machines'];
 
 const mentions = ({ path, body }, words) => words.some((word) => `${path}/ ${body}`.includes(word));
 const isQuery = ({ method, name }) => method === 'GET' || name.startsWith('Describe');
 
-/** Which calls require the region. DigitalOcean, Hetzner and Azure answer lists centrally. */
+/** The paths of Azure's lists that include a resource. */
+function listsOf({ id }) {
+  const inGroup = id.toLowerCase().replace(/[^/]+$/, '');
+  return [inGroup, inGroup.replace(/\/resourcegroups\/[^/]+/, '')];
+}
+
+/** Which calls require the region. DigitalOcean and Hetzner answer lists centrally. */
 const CONCERNS = {
   // The fake has one address, so only a request's signature names the region.
   ec2: (_fake, region, call) => call.headers.authorization.includes(`/${region}/`),
   openstack: (_fake, region, call) => call.path.includes(region),
   // Resource Manager serves a resource group from a backup region, so only the region's own resources fail.
+  // It sends the list of a type to every region that has such a resource in the list's subscription or group.
   azure: ({ subscription }, region, call) => {
     const own = [...subscription.resources.values()].filter(({ body }) => body.location === region);
     const path = `${call.path.toLowerCase()}/`;
     return (
       mentions(call, [`/locations/${region}/`, `"location":"${region}"`]) ||
-      own.some(({ id }) => path.startsWith(`${id.toLowerCase()}/`))
+      own.some(({ id }) => path.startsWith(`${id.toLowerCase()}/`)) ||
+      own.some((resource) => listsOf(resource).includes(path))
     );
   },
   digitalocean: ({ account }, region, call) => {

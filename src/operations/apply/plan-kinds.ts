@@ -1,4 +1,5 @@
 /** Plans the resource kinds of a cluster file. */
+import { scopeOf } from '../../planning/groups/outages.ts';
 import path from 'node:path';
 
 import { KINDS } from '../resources/kinds.ts';
@@ -24,7 +25,7 @@ export async function planKinds(
     groups: declared.groups,
     appliedGroups: groupState.current.groups,
     orders: [...offers].flatMap(([group, own]) => orderable(own).map(({ asked }) => ({ ...asked, group }))),
-    unavailable: outages.map(({ scope }) => scope),
+    unavailable: outages.map(scopeOf),
   };
   const planned: PlannedKind[] = [];
   for (const kind of KINDS) planned.push({ kind, input, changes: [], ...(await kind.plan?.(input)) });

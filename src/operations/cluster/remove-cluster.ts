@@ -14,7 +14,8 @@ import { outcomeError } from '../../machines/outcome-error.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { LIST_LAG_MS, unseenMachines } from '../../provision/create-plan.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
-import { type MachineFleet, isDown, nameOfDown } from '../../planning/machines/fleet.ts';
+import { recordedRegions } from '../../provision/searched-regions.ts';
+import { type MachineFleet, isDown, nameOfDown, type Outage } from '../../planning/machines/fleet.ts';
 import type { Snapshot } from '../../provision/snapshots.ts';
 import { compressNames } from '../../range/compress.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
@@ -235,14 +236,22 @@ export function reportMissingCluster(ws: WorkspaceView, name: string): null {
   return null;
 }
 
+/** Whether an outage may hide machines of the cluster. A cloud has many regions that the cluster never used. */
+function mayHideMachines(ws: Workspace, { driver, region, error }: Outage): boolean {
+  if (region === null || error.code !== 'driver_unavailable') return true;
+  const lost = lostMachines(readDeferred(ws)).filter(mayBeBilled);
+  return recordedRegions(driver, ws.cluster().state, lost).includes(region);
+}
+
 async function findResources(ws: Workspace, options: RemoveClusterOptions): Promise<ClusterResources> {
   const { force, snapshots, ignoreUnreachable, ignorePending } = options;
   const cluster = ws.cluster();
   const fleet = await currentFleet(ws, cluster);
-  if (fleet.down.length > 0 && !force && !ignoreUnreachable)
+  const blocking = fleet.down.filter((outage) => mayHideMachines(ws, outage));
+  if (blocking.length > 0 && !force && !ignoreUnreachable)
     throw new BeltError(
       'refused',
-      `Cannot reach ${fleet.down.map(nameOfDown).join(', ')}, so its machines would be orphaned`,
+      `Cannot reach ${blocking.map(nameOfDown).join(', ')}, so its machines would be orphaned`,
       {
         hint: 'Retry later. To leave them running and billed, and delete the keys to them, pass --ignore-unreachable.',
       },
@@ -256,7 +265,7 @@ async function findResources(ws: Workspace, options: RemoveClusterOptions): Prom
     ...machines.map(({ driver }) => driver),
     (await ws.settings()).driver,
   ]);
-  const mayFail = (driver: string): boolean => force || isPartlyDown(fleet.down, driver);
+  const mayFail = (driver: string): boolean => force || isPartlyDown(blocking, driver);
 
   const existingSnapshots: Snapshot[] = [];
   for (const driver of drivers)

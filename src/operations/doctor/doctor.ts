@@ -9,7 +9,7 @@ import { forget, record } from '../../state/machine-records.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
 import { type Machine, machineKey } from '../../machines/machine.ts';
 import { sweep } from '../../provision/fleet.ts';
-import { type Down, type MachineFleet, mergeFleet } from '../../planning/machines/fleet.ts';
+import { type Outage, type MachineFleet, mergeFleet } from '../../planning/machines/fleet.ts';
 import type { CloudPart, PartsFound } from '../../provision/parts.ts';
 import { nameProblem } from '../../range/names.ts';
 import { runAll } from '../../concurrency/run-all.ts';
@@ -99,7 +99,7 @@ async function orphanFindings(
   ctx: WorkspaceView,
   cluster: ClusterView,
   drivers: readonly string[],
-  down: readonly Down[],
+  down: readonly Outage[],
 ): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const driver of drivers.filter((name) => !down.some((one) => one.driver === name))) {
@@ -138,12 +138,12 @@ async function partsOf(
   ctx: WorkspaceView,
   cluster: ClusterView,
   drivers: readonly string[],
-): Promise<{ findings: Finding[]; down: Down[] }> {
+): Promise<{ findings: Finding[]; down: Outage[] }> {
   const ask = async (driver: string): Promise<PartsFound> =>
     (await ctx.beside(driver, 'parts'))?.find(cluster.tag, ctx.signal) ?? { parts: [], down: [] };
   const found = await runAll(drivers, ask, { limit: CLOUDS_AT_ONCE, signal: ctx.signal, nameOf: (driver) => driver });
   ctx.signal.throwIfAborted();
-  const down = found.flatMap((one): Down[] =>
+  const down = found.flatMap((one): Outage[] =>
     one.ok
       ? one.value.down.map((place) => ({ driver: one.name, ...place }))
       : [{ driver: one.name, region: null, error: one.error }],
@@ -169,7 +169,7 @@ export async function removeUnusedParts(
   return act(ctx, cluster, findings, true);
 }
 
-function downFinding({ driver, region, error }: Down): Finding {
+function downFinding({ driver, region, error }: Outage): Finding {
   return {
     about: 'cloud',
     document: {

@@ -17,7 +17,6 @@ import { warnOfWithdrawn, toleranceOf } from './withdrawn.ts';
 import type { FileClaim } from '../../config/consent.ts';
 import { setupClaims, withInlineSetup, sectionClaims } from './setup-files.ts';
 import { groupDrivers, sizesOn } from '../../planning/groups/providers.ts';
-import { spansProviders } from '../../workspace/provider-outage.ts';
 import {
   meshedDrivers,
   refuseContradictions,
@@ -152,8 +151,8 @@ async function buildContext(
           ? { withdrawn: sizesOn(entry, driver), outage: true }
           : toleranceOf(groupState.current, name, { written, entry }, driver);
       const supply = await errors.collectAsync(() =>
-        readSupply(ws, [name, entry], driver, { withdrawn, outage: outage && spansProviders(ws) }).catch(
-          (error: unknown) => throwWithPosition(error, ws, name, file),
+        readSupply(ws, [name, entry], driver, { withdrawn, outage }).catch((error: unknown) =>
+          throwWithPosition(error, ws, name, file),
         ),
       );
       if (supply !== undefined) supplies.push(supply);

@@ -33,6 +33,11 @@ import { stepOn } from '../../workspace/propose.ts';
 const STALE_ROUNDS_MAX = 5;
 /** How long an agent may take to reconnect after a round changed its role, ms. */
 const SETTLE_MS = 30_000;
+/** How long a command waits for a cloud that fails while the command runs, ms. An earlier outage gets no time. */
+const NEW_OUTAGE_MS = 60_000;
+
+const awaitingOutages = (waits: readonly Wait[]): Wait[] =>
+  waits.map((wait) => (wait.isOutage ? { ...wait, forMs: 5_000 } : wait));
 
 /** Runs rounds until the cluster is as declared, or `isEnough`. Throws if only an operator can continue. */
 export async function converge(
@@ -46,6 +51,7 @@ export async function converge(
   const { force, replaces, grows, pipeline } = options;
   await using progress = new WaitProgress(ws);
   let settledAt = 0;
+  let cloudsAnsweredAt = Number.NEGATIVE_INFINITY;
   for (let staleRounds = 0; ; ) {
     ws.signal.throwIfAborted();
     const settlingMs = Math.max(0, settledAt - performance.now());
@@ -65,9 +71,12 @@ export async function converge(
       if (isEnough()) return;
       if (waits === null) settledAt = performance.now() + SETTLE_MS;
       if (waits === null) continue;
+
+      if (!waits.some(({ isOutage }) => isOutage)) cloudsAnsweredAt = performance.now();
+      const isOutageNew = performance.now() - cloudsAnsweredAt < NEW_OUTAGE_MS;
       if (pipeline?.isBusy === true) await pipeline.wait(nextPollMs(ctx, waits), progress);
       else if (waits.every(({ isNotice }) => isNotice === true && replaces !== undefined)) return;
-      else await sleepUntilDue(ctx, waits, deadline, progress);
+      else await sleepUntilDue(ctx, isOutageNew ? awaitingOutages(waits) : waits, deadline, progress);
     } catch (error) {
       // The cluster changed after the round was planned, so observe it again.
       staleRounds += 1;

@@ -1,18 +1,12 @@
 /** Reads the observed state of a cluster from its clouds, its agents and Docker. */
 import { type Group, ownersOf } from '../../planning/groups/group.ts';
 import { engineDownMs, pendingOrders } from '../../planning/groups/history.ts';
-import type {
-  History,
-  ObservedMember,
-  ObservedNode,
-  ObservedState,
-  Outage,
-} from '../../planning/groups/observed-state.ts';
+import type { History, ObservedMember, ObservedNode, ObservedState } from '../../planning/groups/observed-state.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { type Machine, SPEC_TAG } from '../../machines/machine.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
-import type { MachineFleet } from '../../planning/machines/fleet.ts';
+import type { MachineFleet, Outage } from '../../planning/machines/fleet.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { isOlderThan } from '../../swarm/upgrade/engine-version.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
@@ -25,7 +19,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { findDuplicates } from './duplicates.ts';
 import type { GroupContext } from './context.ts';
 import { isPlain, plainDataRisk, SETUP_FAILED, setupLookup } from '../../planning/groups/setup-state.ts';
-import { trackOutages, unreportedOutages, withOutage } from '../../planning/groups/outages.ts';
+import { isWithin, scopeOf, trackOutages, unreportedOutages, withOutage } from '../../planning/groups/outages.ts';
 import { driverIn, HOSTS_DRIVER, withoutDriver } from '../../planning/groups/providers.ts';
 import { regionOf } from '../../planning/groups/regions.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
@@ -114,7 +108,7 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   for (const observedMember of others)
     if (isAbsent(members.get(observedMember.name))) members.set(observedMember.name, observedMember);
   addSetups(members, owners, history, offersFor);
-  const outages = spansProviders(ws) ? await markOutages(ctx, fleet, members, view !== null) : undefined;
+  const outages = await markOutages(ctx, fleet, members, view !== null);
   // Neither a machine nor a node has these names any more.
   for (const observedMember of members.values()) if (isAbsent(observedMember)) members.delete(observedMember.name);
   const isProtected = await protectionTest(ws);
@@ -163,14 +157,15 @@ async function protectionTest(ws: Workspace): Promise<(machine: Machine) => bool
   return (machine) => isSet && ws.grants.isProtectable(destroyMachine(machine));
 }
 
+const isDown = ({ machine, node }: ObservedMember): boolean =>
+  machine === 'off' || (node !== null && !canTakeWork(node));
+
 /** A healthy cluster has no stopped machine, and saves the round trip. */
 async function stopTest(
   ws: Workspace,
   members: ReadonlyMap<string, ObservedMember>,
   { isFormed }: { readonly isFormed: boolean },
 ): Promise<(machine: Machine) => boolean> {
-  const isDown = ({ machine, node }: ObservedMember): boolean =>
-    machine === 'off' || (node !== null && !canTakeWork(node));
   if (![...members.values()].some(isDown)) return () => false;
 
   const stops = isFormed ? withSwarm(ws, ws.cluster(), (swarm) => readStops(ws, swarm)) : readStops(ws, null);
@@ -185,24 +180,57 @@ async function withoutDataHolders(ws: Workspace, duplicates: Machine[]): Promise
   return duplicates.filter((machine) => recordedDataOn(machine, record).length === 0);
 }
 
-/** Marks the members of providers that are down or have just returned, and returns the current outages. */
-async function markOutages(
-  { ws, desired, groupState, lost }: ObserveContext,
+/** The providers and regions that are down, as far as the groups or their members are there. */
+async function findOutages(
+  { ws, desired, lost }: ObserveContext,
   { machines, missing, down }: MachineFleet,
-  members: Map<string, ObservedMember>,
-  isFormed: boolean,
+  members: ReadonlyMap<string, ObservedMember>,
 ): Promise<Outage[]> {
-  const [owners, now] = [ownersOf(desired.groups), groupState.now(ws.ports)];
+  const { state } = ws.cluster();
+  const drivers =
+    ws.choice.drivers === undefined
+      ? [(await ws.settings()).driver]
+      : [...new Set([...ws.choice.drivers, ...driversInPlay(state)])];
+  const failedChanges = drivers.flatMap((driver) =>
+    ws
+      .outages(driver)
+      .failedChanges()
+      .map(([region, error]) => ({ driver, region, error })),
+  );
+  const places = [
+    ...desired.groups.flatMap(({ regions }) => regions),
+    ...[...members.values()].map(({ place }) => place),
+    ...Object.values(state.orders).flatMap((order) => order.machines.map(({ region }) => `${order.driver}:${region}`)),
+  ];
+  const isUsed = (outage: Outage): boolean =>
+    outage.region === null || places.some((place) => isWithin(place, scopeOf(outage)));
+  const reported = [...down, ...failedChanges].filter((outage) => drivers.includes(outage.driver) && isUsed(outage));
+  // An only provider that lists no machines has lost them.
+  if (!spansProviders(ws)) return reported;
+
   const absent = new Set(missing.map(({ name }) => name));
   const listing = new Set(machines.flatMap(({ name, driver }) => (absent.has(name) ? [] : driver)));
   const recorded = machines.flatMap(({ name }) => (name === lost ? [] : (members.get(name) ?? [])));
-  const unreported = unreportedOutages(recorded, listing, owners);
-  for (const { scope, why } of unreported) ws.tell('driver_silent', `${scope} is unavailable: ${why}`);
-  const reported = down.map(({ driver, region, error }) => ({
-    scope: region === null ? driver : `${driver}:${region}`,
-    why: error.message,
-  }));
-  const outages = [...reported, ...unreported];
+  const unreported = unreportedOutages(recorded, listing, ownersOf(desired.groups));
+  for (const { driver, error } of unreported) ws.tell('driver_silent', `${driver} is unavailable: ${error.message}`);
+  return [...reported, ...unreported];
+}
+
+/** Marks the members of providers and regions that are down or have just returned, and returns the current outages. */
+async function markOutages(
+  ctx: ObserveContext,
+  fleet: MachineFleet,
+  members: Map<string, ObservedMember>,
+  isFormed: boolean,
+): Promise<Outage[]> {
+  const { ws, desired, groupState, lost } = ctx;
+  const outages = await findOutages(ctx, fleet, members);
+  // A healthy cluster saves the round trip, unless it has to store the prices of several providers.
+  const isImpaired = outages.length > 0 || [...members.values()].some(isDown);
+  if (!isImpaired && !spansProviders(ws)) return outages;
+
+  const owners = ownersOf(desired.groups);
+  const now = groupState.now(ws.ports);
   const ends = isFormed ? await recordOutages(ws, desired.groups, outages, now) : trackOutages({}, outages, now);
   for (const observedMember of members.values()) {
     const marked = withOutage(observedMember, owners.get(observedMember.name), ends, now);
@@ -308,15 +336,15 @@ function observeNode(
 ): ObservedNode {
   const { name, dockerId, status, silentMs = null, joinedAt, labels, availability } = row;
   const engine = dockerId === null ? undefined : workload?.nodes.find(({ id }) => id === dockerId);
-  const isDown = dockerId !== null && engine?.ready !== true;
+  const isEngineDown = dockerId !== null && engine?.ready !== true;
   return {
     status,
     silentMs,
     memberMs: now - Date.parse(joinedAt),
-    engine: dockerId === null ? 'none' : isDown ? 'down' : 'ready',
+    engine: dockerId === null ? 'none' : isEngineDown ? 'down' : 'ready',
     targetEngine:
       engineVersion !== null && isOlderThan(engine?.engineVersion ?? '', engineVersion) ? engineVersion : undefined,
-    engineDownMs: isDown ? engineDownMs(history, name, engine?.changedAt ?? null, now) : 0,
+    engineDownMs: isEngineDown ? engineDownMs(history, name, engine?.changedAt ?? null, now) : 0,
     labels,
     drained: availability === 'drain',
     // Assessed in `protect-data.ts`, and only for nodes that a round would destroy.

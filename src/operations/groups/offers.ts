@@ -4,8 +4,8 @@
  * A machine is tagged with its offer's hash, and `observe.ts` maps every current hash to the group's,
  * so the planner sees one specification. If any group selects a
  * driver, `choice.drivers` is set and all places are written `driver:region`. `workspace/provider-outage.ts` then
- * limits the time of each query, and `planning/groups/outages.ts` marks the members of a provider that is down, which
- * no stage may destroy.
+ * limits the time of each query. `planning/groups/outages.ts` marks the members of a provider or region that is down,
+ * which no stage may destroy.
  */
 import { createHash } from 'node:crypto';
 
@@ -26,7 +26,7 @@ import { setupIdentity, setupOf } from '../../planning/groups/setup-specificatio
 import { PLAIN_MARK } from '../../planning/groups/setup-state.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
-import { isProviderError, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
+import { isTolerated, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { pricesOf } from '../machines/create-cost.ts';
 import { type ResolvedRequest, resolveCreateRequests } from '../machines/create-request.ts';
@@ -98,13 +98,14 @@ export async function readSupply(
   };
   if (!tolerance.outage) return read(ws);
   try {
+    if (!spansProviders(ws)) return await read(ws);
     // A prompt for consent must not count against the time limit.
     await ws.driver(driver);
     return await queryProvider(ws, driver, (signal) =>
       read(new Workspace({ ...ws.ports, signal }, ws.listener, ws.choice, ws.command, ws.consents)),
     );
   } catch (error) {
-    if (!isProviderError(error) || ws.signal.aborted) throw error;
+    if (!isTolerated(ws, error)) throw error;
     return { driver, offers: offersOf([]), perHour: await lastKnownPrice(ws, name, driver), outage: error.message };
   }
 }

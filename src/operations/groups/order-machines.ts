@@ -2,7 +2,7 @@
 import { type OrderedMachine, SPEC_TAG } from '../../machines/machine.ts';
 import { driverIn, HOSTS_DRIVER } from '../../planning/groups/providers.ts';
 import { compressNames } from '../../range/compress.ts';
-import { isProviderError, spansProviders } from '../../workspace/provider-outage.ts';
+import { isTolerated } from '../../workspace/provider-outage.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type CreateResult, createMachines } from '../machines/create-machines.ts';
 import { type Offer, orderable, orderedAt } from './offers.ts';
@@ -13,7 +13,7 @@ import { withDiskZones } from '../../planning/machines/disk-zones.ts';
 
 type Refused = CreateResult['refused'][number];
 
-/** Returns the machines that were not created. In a cluster with one provider, rejects if that one is unreachable. */
+/** Returns the machines that were not created. */
 export async function orderMachines(
   ws: Workspace,
   offers: readonly Offer[],
@@ -56,7 +56,7 @@ async function trySizes(
     const driver = offer.driver === HOSTS_DRIVER ? await ws.driver(HOSTS_DRIVER) : asked.driver;
     result = await createMachines(ws, { ...asked, driver, names, ask: request }, { wait: false, rollback: false });
   } catch (error) {
-    if (!isProviderError(error) || !spansProviders(ws) || ws.signal.aborted) throw error;
+    if (!isTolerated(ws, error)) throw error;
     return names.map((name) => ({ name, error }));
   }
   ws.signal.throwIfAborted();

@@ -26,9 +26,13 @@ export async function sleepUntilDue(
   const soonest = Math.min(...timed);
   if (timed.length === 0 || soonest > left) throw pendingError(waits, timed.length > 0);
   const report = await progress.show('look', 'waiting');
-  report({ note: waits.map(formatWait).join('; ') });
+  report({ note: `${waits.map(formatWait).join('; ')}${describeDeadline(left)}` });
   await pausePoll(nextPollMs(ctx, waits), ws.signal);
 }
+
+/** Whole minutes, so that a log does not get a line for each poll. */
+const describeDeadline = (leftMs: number): string =>
+  Number.isFinite(leftMs) ? ` (times out in ${Math.ceil(leftMs / 60_000)}m)` : '';
 
 /** Formats a wait as `group: reason`. */
 export function formatWait({ group, why }: Wait): string {

@@ -1,16 +1,16 @@
-/** What a cluster on several providers remembers about them: outages, last known prices, and firewall updates. */
+/** What a cluster remembers about its providers: outages, last known prices, and firewall updates. */
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 
 import type { Group } from '../../planning/groups/group.ts';
-import type { ObservedState, Outage, Wait } from '../../planning/groups/observed-state.ts';
+import type { ObservedState, Wait } from '../../planning/groups/observed-state.ts';
 import { type OutageEnds, trackOutages } from '../../planning/groups/outages.ts';
 import { ClusterRecord } from '../../swarm/records/cluster-record.ts';
 import { applyAvailableRules, planCluster } from '../../workspace/network/network-plan.ts';
 import { spansProviders } from '../../workspace/provider-outage.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { nameOfDown } from '../../planning/machines/fleet.ts';
+import { nameOfDown, type Outage } from '../../planning/machines/fleet.ts';
 
 const Stored = v.object({
   outages: v.record(v.string(), v.nullable(v.number())),

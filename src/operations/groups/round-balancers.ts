@@ -8,7 +8,8 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { MemberWaits } from '../load-balancers/balancer-set.ts';
 import { awaitReplacements, maintainBalancers } from '../load-balancers/reconcile.ts';
 import type { GroupContext } from './context.ts';
-import { spansProviders } from '../../workspace/provider-outage.ts';
+import { isTolerated } from '../../workspace/provider-outage.ts';
+import { scopeOf } from '../../planning/groups/outages.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
 
 interface BalancerOptions {
@@ -42,16 +43,11 @@ export async function followGroups(
   if (observed.voters.length === 0 || isGrowing) return [];
   try {
     await withSwarm(ws, ws.cluster(), (swarm) =>
-      maintainBalancers(
-        ws,
-        swarm,
-        waitsOf(ctx, options),
-        observed.outages?.map(({ scope }) => scope),
-      ),
+      maintainBalancers(ws, swarm, waitsOf(ctx, options), observed.outages?.map(scopeOf)),
     );
     return [];
   } catch (error) {
-    if (options.action === 'apply' && steps.length === 0 && !spansProviders(ws)) throw error;
+    if (options.action === 'apply' && steps.length === 0 && !isTolerated(ws, error)) throw error;
     const why = `Failed to update the load balancers: ${failureIn(error).message}`;
     return [{ group: null, why, forMs: null, next: 'belt lb ls' }];
   }

@@ -33,7 +33,8 @@ import { movingAmong } from './protect-data.ts';
 import type { GroupContext } from './context.ts';
 import { replacementFailure } from './round-balancers.ts';
 import { orderMachines } from './order-machines.ts';
-import { skipProvider, spansProviders } from '../../workspace/provider-outage.ts';
+import { isRegionFailure } from '../../provision/outages.ts';
+import { isTolerated, skipPlace } from '../../workspace/provider-outage.ts';
 import { clearHosts, clearExistingHosts, describeRelease } from '../hosts/uninstall-hosts.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { destroyMachine } from '../../planning/steps/grants.ts';
@@ -274,12 +275,10 @@ async function destroy(ws: Workspace, store: StateStore, names: readonly string[
   const named = await machinesNamed(ws, ws.cluster(store), names);
   const machines = named.filter((one) => ws.grants.sourceOf(destroyMachine(one)) !== null);
   const outcomes = await destroyMachines(store, machines, ws);
-  const isIsolated = spansProviders(ws);
   const others = outcomes.filter((outcome) => {
-    if (outcome.ok || !isIsolated || !['driver_auth', 'driver_unavailable'].includes(outcome.error.code)) return true;
-    // Otherwise every round would begin with this step, and none would reach the other providers.
-    for (const { name, driver } of machines)
-      if (name === outcome.name) skipProvider(ws, driver, outcome.error, SKIP_MS);
+    if (outcome.ok || !isRegionFailure(outcome.error) || !isTolerated(ws, outcome.error)) return true;
+    // Otherwise every round would begin with this step, and none would reach the other regions.
+    for (const machine of machines) if (machine.name === outcome.name) skipPlace(ws, machine, outcome.error, SKIP_MS);
     return false;
   });
   throwFirst(others, 'destroyed');

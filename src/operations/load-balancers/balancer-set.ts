@@ -5,7 +5,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { awaitedBeforeLeaving, notServing } from '../../planning/load-balancers/maintenance.ts';
 import { type Balancer, type BalancerKey, isSameBalancer } from '../../planning/load-balancers/model.ts';
 import { type Candidate, eligibleNodes, memberChanges } from '../../planning/load-balancers/plan.ts';
-import type { Down } from '../../planning/machines/fleet.ts';
+import type { Outage } from '../../planning/machines/fleet.ts';
 import type { LoadBalancers } from '../../provision/load-balancers.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -43,7 +43,7 @@ export class BalancerSet {
   readonly ws: WorkspaceView;
   readonly stored: StoredBalancers;
   /** The declared regions whose balancers are missing from the lists. */
-  readonly down: Down[] = [];
+  readonly down: Outage[] = [];
   /** The drivers whose lists were incomplete. */
   readonly partial = new Set<string>();
   readonly #ports: BalancerPorts;

@@ -19,7 +19,7 @@ import { checkTargets, type RegionMove, relocatedMachines } from './relocate-mac
 import { imageOf } from './snapshots.ts';
 import { ACTIVE_MS, RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
-import { type Down, isDown, type MachineFleet, mergeFleet, nameOfDown } from '../../planning/machines/fleet.ts';
+import { type Outage, isDown, type MachineFleet, mergeFleet, nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Amounts, addAmounts, formatAmounts } from '../../planning/groups/prices.ts';
 import { currencyOf } from '../../../drivers/registry.ts';
 import type { StateStore } from '../../state/store.ts';
@@ -48,7 +48,7 @@ export interface Recreation {
 }
 
 /** The nodes on unavailable providers or in unavailable regions. Warns if there are any. */
-function skippedNodes(ws: Workspace, { agents: { nodes } }: FormerMachines, down: readonly Down[]): string[] {
+function skippedNodes(ws: Workspace, { agents: { nodes } }: FormerMachines, down: readonly Outage[]): string[] {
   const skipped = nodes.filter(({ driver, region }) => isDown(down, { driver: driver ?? '', region: region ?? '' }));
   // If the only provider fails, the cause may be the credentials. The attempt to create a machine reports it.
   const isRegional = down.every(({ region, error }) => region !== null && error.code === 'driver_unavailable');

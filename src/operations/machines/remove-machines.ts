@@ -35,7 +35,7 @@ import { type Inspection, inspectMachines, mayHoldData } from '../volumes/inspec
 import { releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
-import { type Down, nameOfDown } from '../../planning/machines/fleet.ts';
+import { type Outage, nameOfDown } from '../../planning/machines/fleet.ts';
 import { endWithPreview } from '../preview.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
@@ -140,7 +140,7 @@ export async function removeMachines(
   return names.map((name) => outcomes.get(name) ?? absentOutcome(name, outage));
 }
 
-function absentOutcome(name: string, outage: Down | undefined): Outcome {
+function absentOutcome(name: string, outage: Outage | undefined): Outcome {
   if (outage === undefined) return done(name, 'already gone');
   const message = `Cannot confirm that the machine is gone, because ${nameOfDown(outage)} is unreachable`;
   return failed(name, new BeltError('driver_unavailable', message, { machine: name, hint: cmd`belt ls` }));
@@ -151,7 +151,7 @@ async function checkRemoval(
   ws: Workspace,
   names: readonly string[],
   options: EvacuationOptions,
-): Promise<Confirmation & { readonly present: string[]; readonly outage: Down | undefined }> {
+): Promise<Confirmation & { readonly present: string[]; readonly outage: Outage | undefined }> {
   const cluster = ws.cluster();
   if (!cluster.exists) {
     refuseShadowedCluster(ws.home, cluster);

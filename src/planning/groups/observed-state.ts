@@ -1,6 +1,7 @@
 /**
  * The inputs of group planning: desired state, observed machines and nodes, and the history of earlier rounds. Pure.
  */
+import type { Outage } from '../../machines/outage.ts';
 import type { Roll } from '../steps/roll.ts';
 import type { Group } from './group.ts';
 import { isAgentReady, isAgentUnknown, isEngineDown, showsLife } from '../nodes/liveness.ts';
@@ -58,13 +59,6 @@ export interface ObservedNode {
   readonly drained: boolean;
   /** Whether the node's volumes hold the only copy of a service's or a standalone container's data. */
   readonly keepsData: boolean;
-}
-
-/** A provider, or one of its regions, whose machines cannot be observed. */
-export interface Outage {
-  /** `driver` or `driver:region`. */
-  readonly scope: string;
-  readonly why: string;
 }
 
 export interface ObservedState {
@@ -184,6 +178,8 @@ export interface Wait {
   readonly isBootstrap?: true;
   /** The wait ends when a machine has started, and all later steps depend on noticing that. */
   readonly isBoot?: true;
+  /** A provider or region is unavailable. */
+  readonly isOutage?: true;
 }
 
 /** Bounds of the poll interval, and its growth per machine, in ms. */

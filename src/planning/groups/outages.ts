@@ -1,8 +1,10 @@
-/** Decides which providers of a cluster are down, and what that means for their machines. Pure. */
+/** Decides which providers and regions of a cluster are down, and what that means for their machines. Pure. */
 import { compressNames } from '../../range/compress.ts';
 import { quorumOf } from '../topology/quorum.ts';
 import type { Group } from './group.ts';
-import type { ObservedMember, Outage } from './observed-state.ts';
+import type { ObservedMember } from './observed-state.ts';
+import { BeltError } from '../../errors.ts';
+import type { Outage } from '../../machines/outage.ts';
 import { driverIn, HOSTS_DRIVER } from './providers.ts';
 import { canTakeWork, showsLife } from '../nodes/liveness.ts';
 
@@ -12,14 +14,26 @@ export type OutageEnds = Readonly<Record<string, number | null>>;
 /** How long the end of an outage is remembered, ms. */
 const RETENTION_MS = 86_400_000;
 
-/** Whether `DRIVER:REGION[/ZONE]` is within `DRIVER` or `DRIVER:REGION`. */
-export const isWithin = (place: string, scope: string): boolean =>
-  place === scope || place.startsWith(`${scope}:`) || place.startsWith(`${scope}/`);
+/** `DRIVER` or `DRIVER:REGION`. */
+export const scopeOf = ({ driver, region }: Outage): string => (region === null ? driver : `${driver}:${region}`);
+
+/** Whether `[DRIVER:]REGION[/ZONE]` is within the scope. Places have no driver in a cluster with one provider. */
+export function isWithin(place: string, scope: string): boolean {
+  const full = driverIn(place) === undefined ? `${driverIn(scope) ?? scope}:${place}` : place;
+  return full === scope || full.startsWith(`${scope}:`) || full.startsWith(`${scope}/`);
+}
+
+/** Why a round leaves the machines of a provider or region alone, and how to give up a region. */
+export function describeOutage(outage: Outage): string {
+  const text = `${scopeOf(outage)} is unavailable, so its machines are left as they are: ${outage.error.message}`;
+  if (outage.region === null) return text;
+  return `${text.replace(/\.$/, '')}. If the region is lost, belt swarm replace --relocate ${outage.region}=REGION moves them`;
+}
 
 /** Why the provider of one of the group's regions cannot create machines now. Undefined if it can. */
 export function whyUnavailable(group: Group, region: string, outages: readonly Outage[] = []): string | undefined {
-  const outage = outages.find(({ scope }) => isWithin(region, scope));
-  return outage === undefined ? group.unavailable?.[region] : `${outage.scope} is unavailable`;
+  const outage = outages.find((one) => isWithin(region, scopeOf(one)));
+  return outage === undefined ? group.unavailable?.[region] : `${scopeOf(outage)} is unavailable`;
 }
 
 const isRunning = ({ node }: ObservedMember): boolean => showsLife(node);
@@ -46,12 +60,8 @@ export function unreportedOutages(
     const advice = members.some(isRunning)
       ? 'Their nodes are running, so check the account of the credentials'
       : `If they are lost for good, run belt rm --allow-data-loss '${names}'`;
-    return [
-      {
-        scope,
-        why: `${isHosts ? 'none of its hosts responds' : 'it lists none of its machines'} (${names}). ${advice}`,
-      },
-    ];
+    const why = `${isHosts ? 'none of its hosts responds' : 'it lists none of its machines'} (${names}). ${advice}`;
+    return [{ driver: scope, region: null, error: new BeltError('driver_unavailable', why) }];
   });
 }
 
@@ -60,7 +70,7 @@ export function trackOutages(before: OutageEnds, outages: readonly Outage[], now
   const ended = Object.entries(before).map(([scope, at]) => [scope, at ?? now] as const);
   return {
     ...Object.fromEntries(ended.filter(([, at]) => now - at < RETENTION_MS)),
-    ...Object.fromEntries(outages.map(({ scope }) => [scope, null])),
+    ...Object.fromEntries(outages.map((outage) => [scopeOf(outage), null])),
   };
 }
 

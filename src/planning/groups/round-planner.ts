@@ -1,4 +1,5 @@
 /** Builds one round of reconciliation: the groups, their members, and the steps planned so far. Pure. */
+import { describeOutage } from './outages.ts';
 import { ManagerPlanner, type Fleet } from '../steps/fleet.ts';
 import { type Step, StepList } from '../steps/step.ts';
 import { expandRanges } from '../../range/expand.ts';
@@ -105,8 +106,8 @@ export class RoundPlanner {
       for (const observedMember of this.of(group))
         if (retained.has(observedMember.name) && isUnhealthy(observedMember) && this.#mustStay(observedMember))
           this.retain(group, observedMember);
-    for (const { scope, why } of observed.outages ?? [])
-      this.wait(null, `${scope} is unavailable, so its machines are left as they are: ${why}`, null, 'belt doctor');
+    for (const outage of observed.outages ?? [])
+      this.waits.push({ group: null, why: describeOutage(outage), forMs: null, next: 'belt doctor', isOutage: true });
     for (const { name } of desired.groups) {
       const pause = history.paused[name];
       if (pause !== undefined) this.#reportPause(name, pause.why);

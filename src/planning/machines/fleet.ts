@@ -1,23 +1,17 @@
 /** Compares the clouds' lists with the recorded machines. Pure. */
-import type { BeltError } from '../../errors.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compareNames } from '../../range/compare-names.ts';
 import type { ClusterState } from '../../state/state.ts';
+import type { Outage } from '../../machines/outage.ts';
 
-/** A driver, or one region of it, that did not answer. */
-export interface Down {
-  readonly driver: string;
-  /** Null: none of its regions did. */
-  readonly region: string | null;
-  readonly error: BeltError;
-}
+export type { Outage };
 
 /** A driver's answer. */
 export interface Sweep {
   readonly driver: string;
   readonly machines: readonly Machine[];
-  readonly down: readonly Down[];
+  readonly down: readonly Outage[];
 }
 
 export interface MachineFleet {
@@ -26,7 +20,7 @@ export interface MachineFleet {
    * `unknown`.
    */
   readonly machines: readonly Machine[];
-  readonly down: readonly Down[];
+  readonly down: readonly Outage[];
   /** Listed by a cloud and on no record. */
   readonly strangers: readonly Machine[];
   /** Remembered and not listed by its cloud. */
@@ -37,14 +31,14 @@ export interface MachineFleet {
 
 /** Whether nothing is known now of what stands there. */
 export function isDown(
-  down: readonly Pick<Down, 'driver' | 'region'>[],
+  down: readonly Pick<Outage, 'driver' | 'region'>[],
   place: { readonly driver: string; readonly region: string },
 ): boolean {
   return down.some(({ driver, region }) => driver === place.driver && (region === null || region === place.region));
 }
 
 /** `ec2`, or `ec2 in eu-west-1`. */
-export function nameOfDown({ driver, region }: Pick<Down, 'driver' | 'region'>): string {
+export function nameOfDown({ driver, region }: Pick<Outage, 'driver' | 'region'>): string {
   return region === null ? driver : `${driver} in ${region}`;
 }
 

@@ -4,7 +4,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { nameProblem } from '../../range/names.ts';
 import type { ClusterState, HostKeyRecord } from '../../state/state.ts';
 import { operatorAddress } from '../network/reach.ts';
-import { type Down, isDown, type Sweep } from './fleet.ts';
+import { type Outage, isDown, type Sweep } from './fleet.ts';
 import { overlap, type SharedMachine, supersedes } from './shared-entries.ts';
 
 export interface FolderSource extends Pick<ClusterState, 'machines' | 'hostKeys' | 'orders'> {
@@ -65,7 +65,7 @@ interface Clouds {
   /** Whether the machine would be in the lists if it existed. */
   readonly wouldList: (machine: Machine) => boolean;
   readonly adopts: boolean;
-  readonly down: readonly Down[];
+  readonly down: readonly Outage[];
 }
 
 const ATTRIBUTES = [

@@ -24,7 +24,7 @@ import { requireConfiguredPort } from './data-path-port.ts';
 import { isProviderError, queryProvider, spansProviders } from '../provider-outage.ts';
 import { openSources, SOURCES_FACT } from '../../planning/invitations/invitation.ts';
 import { readFactsCache } from '../facts/cache.ts';
-import { type Down, isDown, nameOfDown } from '../../planning/machines/fleet.ts';
+import { type Outage, isDown, nameOfDown } from '../../planning/machines/fleet.ts';
 
 /** The roles that the cluster will have after the operation. */
 export interface PlannedRoles {
@@ -184,7 +184,7 @@ interface RuleOptions {
   readonly isUrgent?: boolean;
 }
 
-type Scope = Pick<Down, 'driver' | 'region'>;
+type Scope = Pick<Outage, 'driver' | 'region'>;
 
 /** Whether the operation continues if this provider or region is unavailable. */
 const isOptional = ({ involved }: ClusterPlan, scope: Scope, { isRecovery = false }: RuleOptions): boolean =>
@@ -211,7 +211,7 @@ export async function applyRules(
   return changes;
 }
 
-function firewallError(failure: Down): BeltError {
+function firewallError(failure: Outage): BeltError {
   const { error } = failure;
   if (error.code !== 'driver_unavailable') return error;
   const message = `Failed to update the firewall on ${nameOfDown(failure)}: ${error.message}`;
@@ -231,9 +231,9 @@ export async function applyAvailableRules(
   store: StateStore,
   planned: ClusterPlan,
   options: RuleOptions = {},
-): Promise<{ readonly changes: RuleChange[]; readonly failures: readonly Down[] }> {
+): Promise<{ readonly changes: RuleChange[]; readonly failures: readonly Outage[] }> {
   const changes: RuleChange[] = [];
-  const failures: Down[] = [];
+  const failures: Outage[] = [];
   if (planned.firewalls.size === 0) {
     noteFirewalls(ctx, []);
     return { changes, failures };

@@ -249,6 +249,8 @@ class AzureService implements FakeService {
     const [, located] = /Microsoft\.Network\/locations\/([^/]+)\/usages$/i.exec(request.path) ?? [];
     if (located !== undefined) return this.#pageOfValues(request, networkUsages(this.sub, located));
     if (/\/locations\/[^/]+\/usages$/i.test(request.path)) return this.#pageOfValues(request, usages(this.sub));
+    const [, region] = /\/locations\/([^/]+)\/virtualMachines$/i.exec(request.path) ?? [];
+    if (region !== undefined) return this.#list(request, null, VM, region);
     if (route.name === null) return this.#list(request, route.group, route.type);
     const group = this.sub.groups.get((route.group as string).toLowerCase());
     if (group === undefined) throw noGroup(route.group as string);
@@ -350,11 +352,15 @@ class AzureService implements FakeService {
     if (group === undefined) throw noGroup(name);
     if (/\/resources$/.test(request.path)) {
       const inside = [...this.sub.resources.values()].filter((one) => one.group.toLowerCase() === key);
-      const readable = inside.filter(({ type }) => grants(this.settings.role, `${type}/read`));
+      const only = /resourceType eq '([^']+)'/.exec(request.query.get('$filter') ?? '')?.[1];
+      const readable = inside.filter(
+        ({ type }) => (only ?? type) === type && grants(this.settings.role, `${type}/read`),
+      );
       return this.#page(request, this.#listed(readable), ({ id, name: called, type, body }) => ({
         id,
         name: called,
         type,
+        location: body['location'],
         tags: body['tags'],
       }));
     }
@@ -392,12 +398,13 @@ class AzureService implements FakeService {
     return this.#pageOfValues(request, value);
   }
 
-  #list(request: FakeRequest, group: string | null, type: string): FakeReply {
+  #list(request: FakeRequest, group: string | null, type: string, region?: string): FakeReply {
     this.sub.spend(type.startsWith('Microsoft.Network') ? 'networkRead' : 'listVm');
     if (group !== null && !this.sub.groups.has(group.toLowerCase())) throw noGroup(group);
     const ofSet = /^'virtualMachineScaleSet\/id' eq '([^']+)'$/.exec(request.query.get('$filter') ?? '')?.[1];
     const all = this.sub
       .list(group, type)
+      .filter(({ body }) => region === undefined || body['location'] === region)
       .filter((resource) => ofSet === undefined || belongsTo(resource, { id: ofSet }));
     const expand =
       /instanceView/i.test(request.query.get('$expand') ?? '') || request.query.get('statusOnly') === 'true';

@@ -32,7 +32,7 @@ test.each([
 test('a node gets heal.after to return once the outage of its region has ended', () => {
   const [, group] = desiredWith().groups;
   const seen = { ...web1, machine: 'off', node: down };
-  const during = trackOutages({}, [{ scope: 'ec2:a', why: '' }], 0);
+  const during = trackOutages({}, [{ driver: 'ec2', region: 'a', error: new Error('down') }], 0);
   const after = trackOutages(during, [], 1e7);
   expect(withOutage(seen, group, during, 1e7).machine).toBe('unknown');
   expect(withOutage({ ...seen, place: 'ec2:ab' }, group, during, 1e7).machine).toBe('off');
@@ -46,7 +46,7 @@ test.each([
   [{ count: 1 }, []],
 ])('during an outage, %j plans %j', (web, expected) => {
   const members = new Map(running.members).set('web1', { ...web1, machine: 'unknown', node: down, outage: 'ongoing' });
-  const observed = { ...running, members, outages: [{ scope: 'ec2', why: 'down' }] };
+  const observed = { ...running, members, outages: [{ driver: 'ec2', region: null, error: new Error('down') }] };
   const { steps, places } = nextRound(desiredWith(web), observed, NO_HISTORY, { ...RULES, force: true });
   expect(steps.map((step) => `${step.do} ${step.on}`)).toEqual(expected);
   expect(Object.values(places)).not.toContain('ec2:a');
