@@ -4,7 +4,7 @@
  */
 import type { ClusterState } from '../src/state/state.ts';
 import type { DriverBlock } from '../src/config/top-level-keys.ts';
-import type { QuotaReader } from '../src/provision/quota.ts';
+import type { Activation, QuotaReader } from '../src/provision/quota.ts';
 import type { Driver, OptionContext, HostAccess } from '../src/provision/driver.ts';
 import type { OrderedMachine } from '../src/machines/machine.ts';
 import type { Firewalls } from '../src/provision/firewall.ts';
@@ -43,6 +43,8 @@ interface Registered {
   readonly networkOfRegion?: (region: string) => string;
   /** What the account may have there; left out where the cloud has no limit, or its API does not tell. */
   readonly allowances?: (options: never) => Promise<QuotaReader>;
+  /** Left out where a new account reports its quotas without any preparation. */
+  readonly activation?: (options: never) => Promise<Activation>;
   /** What a cluster has there besides machines; left out where that is nothing. */
   readonly parts?: (options: never) => Promise<Parts>;
   /** What turns planned rules into the cloud's; left out where there is no firewall of belt's. */
@@ -178,6 +180,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     create: async (options) => (await import('./azure/driver.ts')).createDriver(options),
     estimate: async (options, machines) => (await import('./azure/estimate.ts')).estimateCreate(options, machines),
     allowances: async (options) => (await import('./azure/quota.ts')).createQuotaReader(options),
+    activation: async (options) => (await import('./azure/activate.ts')).createActivation(options),
     parts: async (options) => (await import('./azure/parts.ts')).createParts(options),
     firewalls: async (options) => (await import('./azure/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./azure/load-balancers.ts')).createLoadBalancers(options),

@@ -17,7 +17,7 @@ import { failureOf, noteFailure, UnregisteredProvider } from './errors.ts';
 import { limitsOf } from './limits.ts';
 import type { AzureOptions } from './options.ts';
 import { boundRequests, wayThere } from './pipeline.ts';
-import { type ProviderCalls, registerProvider } from './providers.ts';
+import { onceRegistered, registrationError } from './providers.ts';
 import { Outages } from '../../src/provision/outages.ts';
 import { callRegion, type RegionApi } from '../../src/provision/region-calls.ts';
 
@@ -74,7 +74,7 @@ interface Clients {
   readonly nextPageOf: (page: unknown) => string | undefined;
   readonly watch: Pick<RegionApi, 'login'> & { readonly options: AzureOptions & { readonly outages: Outages } };
   /** Resource provider registrations that this process has started, by namespace. */
-  readonly registrations: Map<string, Promise<void>>;
+  readonly registrations: Map<string, Promise<unknown>>;
 }
 
 export class AzureApi implements Clients {
@@ -189,21 +189,21 @@ export class AzureApi implements Clients {
       return await this.#retried(lane, act, signal);
     } catch (error) {
       if (!(error instanceof UnregisteredProvider) || DOOR[lane] !== 'armWrite') throw error;
-      const { namespace } = error;
-      if (!this.registrations.has(namespace)) this.registrations.set(namespace, this.#register(namespace, signal));
-      await this.registrations.get(namespace);
-      return this.#retried(lane, act, signal);
+      await this.register(error.namespace, signal);
+      return onceRegistered(() => this.#retried(lane, act, signal), this.#ports.pace ?? realPace, signal);
     }
   }
 
-  #register(namespace: string, signal: AbortSignal): Promise<void> {
-    const { providers } = this.resources;
-    const options = { abortSignal: signal };
-    const calls: ProviderCalls = {
-      register: () => this.#retried('group', () => providers.register(namespace, options), signal),
-      read: () => this.#retried('groupRead', () => providers.get(namespace, options), signal),
-    };
-    return registerProvider(calls, namespace, this.#ports.pace ?? realPace, signal);
+  /** Starts the registration of a resource provider, once. Throws `driver_auth` if the role may not. */
+  register(namespace: string, signal: AbortSignal): Promise<unknown> {
+    const request = () => this.resources.providers.register(namespace, { abortSignal: signal });
+    const started =
+      this.registrations.get(namespace) ??
+      this.#retried('group', request, signal).catch((thrown: unknown) =>
+        Promise.reject(registrationError(thrown, namespace)),
+      );
+    this.registrations.set(namespace, started);
+    return started;
   }
 
   async #retried<T>(lane: Lane, act: () => Promise<T>, signal: AbortSignal): Promise<T> {

@@ -2,10 +2,12 @@
  * Azure's failures in belt's words, by HTTP status first: a throttled call and an exhausted quota can carry the same
  * code.
  */
+import * as v from 'valibot';
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../src/errors.ts';
 import { otherProxy } from '../../src/http/proxy.ts';
 import { askFor } from '../../src/provision/secret-prompt.ts';
 import { noteFailedRequest } from '../../src/provision/failed-requests.ts';
+import { errorBodyOf } from './pipeline.ts';
 
 export const REGISTER_PROVIDERS: HintInput = {
   commands: [
@@ -157,6 +159,32 @@ function detailedRefusal(code: string, text: string): BeltError | null {
   return new QuotaRefusal(text, { name, used: Number(used), required: Number(required) });
 }
 
+const Detail = v.object({ message: v.string() });
+const Refusal = v.object({ ...Detail.entries, details: v.fallback(v.array(Detail), []) });
+/** Resource Manager wraps an error in `error`. Some providers do not. */
+const ErrorBody = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.union([
+    v.pipe(
+      v.object({ error: Refusal }),
+      v.transform(({ error }) => error),
+    ),
+    Refusal,
+  ]),
+);
+
+/** Azure's own message. Where that only refers to the details, the first of them has the cause. */
+function messageOf({ request, message }: Failure): string {
+  const body = v.safeParse(ErrorBody, errorBodyOf(request));
+  if (!body.success) return firstLine(message);
+  const [detail] = body.output.details;
+  const own = firstLine(body.output.message);
+  // The details of a throttled request are JSON.
+  const isUseful = detail !== undefined && !detail.message.startsWith('{') && !own.includes(detail.message);
+  return isUseful ? `${own} ${firstLine(detail.message)}` : own;
+}
+
 /** What Azure said, or that it said nothing. */
 function answerOf(failure: Failure): BeltError {
   const status = failure.statusCode;
@@ -165,7 +193,7 @@ function answerOf(failure: Failure): BeltError {
     typeof failure.code === 'string' && status !== undefined
       ? failure.code
       : (/has failed\. ([A-Za-z]+)\. /.exec(failure.message ?? '')?.[1] ?? '');
-  const text = `Azure: ${code === '' ? '' : `${code}: `}${firstLine(failure.message) || `HTTP status ${status}`}`;
+  const text = `Azure: ${code === '' ? '' : `${code}: `}${messageOf(failure) || `HTTP status ${status}`}`;
   if (status === 429) return new BeltError('driver_throttled', text, { retryAfterMs: retryAfterOf(failure) });
   if (status === 401)
     return new BeltError('driver_auth', text, {
@@ -194,4 +222,5 @@ function retryAfterOf(failure: {
   return Number.isFinite(seconds) && seconds > 0 ? seconds * 1000 : undefined;
 }
 
-const firstLine = (text: string | undefined): string => (text ?? 'no message').split('\n')[0]?.slice(0, 400) ?? '';
+const firstLine = (text: string | undefined): string =>
+  (text ?? 'no message').trim().split('\n')[0]?.slice(0, 400) ?? '';

@@ -1,7 +1,7 @@
 /** HTTP policies for the Azure SDKs: proxies, timeouts and response checks. */
 import type { ComputeManagementClient } from '@azure/arm-compute';
 import type { ResourceManagementClient } from '@azure/arm-resources';
-import { proxyAgents } from '../../src/http/proxy.ts';
+import { type Agents, httpAgents } from '../../src/http/proxy.ts';
 
 /** The timeout of one request. The SDKs have none of their own. */
 const REQUEST_TIMEOUT_MS = 60_000;
@@ -13,6 +13,17 @@ const onlyJson: Policy['sendRequest'] = async (request, next) => {
   const response = await next(request);
   const isPage = response.status < 300 && /html/.test(response.headers.get('content-type') ?? '');
   if (isPage) throw Object.assign(new Error('received an HTML page, probably from a proxy'), { name: 'ProxyPage' });
+  return response;
+};
+
+/** The body of each request's last error. For a list, the SDK's error has a message of its own instead. */
+const ERROR_BODIES = new WeakMap<object, string>();
+
+export const errorBodyOf = (request: object | undefined): string | undefined => request && ERROR_BODIES.get(request);
+
+const keepErrorBody: Policy['sendRequest'] = async (request, next) => {
+  const response = await next(request);
+  if (response.status >= 400 && response.bodyAsText) ERROR_BODIES.set(response.request, response.bodyAsText);
   return response;
 };
 
@@ -43,17 +54,13 @@ function timeoutPolicy(ms: number): Policy['sendRequest'] {
  * NO_PROXY, nor `ca`. `proxyOptions` disables it, and the policy selects the proxy as for other clouds.
  */
 export function wayThere(ca: string | undefined) {
-  const agents = new Map<string, ReturnType<typeof proxyAgents>>();
+  const agents = new Map<string, Agents>();
+  const settings = { keepAlive: true, ...(ca === undefined ? {} : { ca: [ca] }) };
   const sendRequest: Policy['sendRequest'] = (request, next) => {
     const { origin, protocol } = new URL(request.url);
-    if (!agents.has(origin))
-      agents.set(
-        origin,
-        proxyAgents(origin, process.env, { keepAlive: true, ...(ca === undefined ? {} : { ca: [ca] }) }),
-      );
-    const agent = agents.get(origin) ?? null;
-    delete request.agent;
-    if (agent !== null) request.agent = protocol === 'http:' ? agent.http : agent.https;
+    const own = agents.get(origin) ?? httpAgents(origin, process.env, settings);
+    agents.set(origin, own);
+    request.agent = protocol === 'http:' ? own.http : own.https;
     return next(request);
   };
   return {
@@ -70,5 +77,6 @@ export function boundRequests(
 ): void {
   pipeline.addPolicy({ name: 'requestTimeout', sendRequest: timeoutPolicy(requestTimeoutMs) });
   pipeline.addPolicy({ name: 'onlyJson', sendRequest: onlyJson }, { afterPhase: 'Deserialize' });
+  pipeline.addPolicy({ name: 'keepErrorBody', sendRequest: keepErrorBody }, { afterPhase: 'Sign' });
   pipeline.addPolicy({ name: 'unconditionalPolls', sendRequest: unconditionalPolls });
 }

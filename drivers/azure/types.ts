@@ -66,6 +66,9 @@ export async function listTypes(api: AzureApi, location: string, signal: AbortSi
     )
       continue;
     const closedZones = closedZonesOf(sku, location);
+    // The default image, like most current ones, only boots on generation 2.
+    const isClosed =
+      closed.has(sku.family?.toLowerCase() ?? '') || !/V2/i.test(capability('HyperVGenerations') ?? 'V2');
     table.push({
       name: sku.name,
       memoryMb: Math.round(Number(capability('MemoryGB')) * 1024),
@@ -78,7 +81,7 @@ export async function listTypes(api: AzureApi, location: string, signal: AbortSi
       // A managed image cannot declare that it supports NVMe.
       ...(/scsi/i.test(capability('DiskControllerTypes') ?? 'SCSI') ? {} : { rejectsSnapshots: true }),
       ...(closedZones.length > 0 ? { closedZones } : {}),
-      ...(closed.has(sku.family?.toLowerCase() ?? '') ? { isClosed: true } : {}),
+      ...(isClosed ? { isClosed } : {}),
     });
   }
   return bySize(table, 'Standard_B');

@@ -8,7 +8,7 @@ import { BeltError, failureIn } from '../../src/errors.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace, untilAborted } from '../../src/concurrency/clock.ts';
 import { LOOK_RETRY, withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
-import { proxyAgents } from '../../src/http/proxy.ts';
+import { httpAgents } from '../../src/http/proxy.ts';
 import { askFor } from '../../src/provision/secret-prompt.ts';
 import {
   Account,
@@ -46,6 +46,9 @@ export interface ApiPorts {
   readonly pace?: Pace;
   readonly retry?: RetryPolicy;
 }
+
+/** How long an unused connection stays open, ms. */
+const IDLE_MS = 5_000;
 
 export class DigitalOceanApi {
   readonly #helper: Helper;
@@ -89,11 +92,12 @@ export class DigitalOceanApi {
         this.#limiter.learn('hour', Number(remaining));
       return response;
     };
+    const agents = httpAgents(options.api_url, process.env, { keepAlive: true }, IDLE_MS);
     this.#helper.requestBuilder = (request) => ({
       ...build(request),
       timeout: TIMEOUT,
       followRedirect: false,
-      agent: proxyAgents(options.api_url, process.env) ?? undefined,
+      agent: agents,
       hooks: { afterResponse: [note] },
     });
   }

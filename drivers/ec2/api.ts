@@ -7,7 +7,7 @@ import { BeltError } from '../../src/errors.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
 import { LOOK_RETRY, type RetryPolicy } from '../../src/concurrency/retry.ts';
-import { proxyAgents } from '../../src/http/proxy.ts';
+import { httpAgents } from '../../src/http/proxy.ts';
 import { failureOf, type Failure } from './errors.ts';
 import { limitsOf } from './limits.ts';
 import type { Ec2Options } from './options.ts';
@@ -46,7 +46,7 @@ const awsUrl = (service: string, region: string): string =>
 /** The configuration of a client that calls `url`. Without an endpoint in the options, the SDK chooses its own. */
 function clientConfig(region: string, url: string, options: Ec2Options) {
   const { access_key_id: accessKeyId, secret_access_key: secretAccessKey, session_token: sessionToken } = options;
-  const proxied = proxyAgents(url, process.env, { maxSockets: 16 });
+  const agents = httpAgents(url, process.env, { keepAlive: true, maxSockets: 16 });
   return {
     region,
     maxAttempts: 1,
@@ -59,9 +59,8 @@ function clientConfig(region: string, url: string, options: Ec2Options) {
       connectionTimeout: 5_000,
       requestTimeout: 60_000,
       throwOnRequestTimeout: true,
-      ...(proxied === null
-        ? { httpsAgent: { maxSockets: 16 } }
-        : { httpAgent: proxied.http, httpsAgent: proxied.https }),
+      httpAgent: agents.http,
+      httpsAgent: agents.https,
     },
   };
 }

@@ -32,7 +32,7 @@ import { regionOfId, withinRegion } from '../../src/machines/regional-id.ts';
 import type { Ec2Ports, Ec2Region } from './api.ts';
 import { batchesBegun, batchesOf, BATCH, type Batch, type Missing, type Place, whoseTag } from './launch.ts';
 import { launchBatch, type Launcher } from './launch-batch.ts';
-import { ensureGroup, ensureKeyPair, findImage, findSubnets, removeNetwork } from './network.ts';
+import { ensureGroup, ensureKeyPair, findImage, findSubnets, findZones, removeNetwork } from './network.ts';
 import { failedStart, machineOf, statusOf, tagsOf } from './machine.ts';
 import { Naming } from './naming.ts';
 import type { Ec2Options } from './options.ts';
@@ -173,7 +173,8 @@ class Ec2Driver implements Driver {
     const groups = this.#options.firewall ? [await ensureGroup(region, order.clusterId, this.#options, signal)] : [];
     const choose = order.machines.some((one) => one.region === region.name && one.privateIpv4 !== undefined);
     const subnets = choose ? await findSubnets(region, this.#options.subnet, signal) : [];
-    return { image, keyName, groups: [...groups, ...this.#options.security_groups], subnets };
+    const fallbackZones = this.#options.fallback_zones ? await findZones(region, this.#options.subnet, signal) : [];
+    return { fallbackZones, image, keyName, groups: [...groups, ...this.#options.security_groups], subnets };
   }
 
   async list(cluster: ClusterTag | ClusterName, signal: AbortSignal, regions?: readonly string[]): Promise<Machine[]> {

@@ -36,7 +36,7 @@ export async function launchBatch(
   const out: Created[] = [];
   let rest = batch;
   let batchSize = batch.names.length;
-  const elsewhere = alternatives(batch.type ?? order.type, batch, options);
+  const elsewhere = alternatives(batch.type ?? order.type, batch, options, place.fallbackZones);
   let choice = elsewhere.next().value as { type: string; zone: string | null };
   while (rest.names.length > 0) {
     try {

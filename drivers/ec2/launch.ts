@@ -81,6 +81,8 @@ export function batchesBegun(order: string, region: string, instances: readonly 
 }
 
 export interface Place {
+  /** The zones to try if one has no capacity. */
+  readonly fallbackZones: readonly string[];
   readonly image: Image;
   readonly keyName: string | undefined;
   readonly groups: readonly string[];
@@ -254,12 +256,11 @@ async function startAsBegun(
 export function* alternatives(
   type: string,
   batch: Batch,
-  options: Pick<Ec2Options, 'fallback_zones' | 'fallback_types'>,
+  options: Pick<Ec2Options, 'fallback_types'>,
+  fallbackZones: readonly string[] = [],
 ): Generator<{ type: string; zone: string | null }> {
   yield { type, zone: batch.zone };
-  const zones = options.fallback_zones
-    ? ['a', 'b', 'c'].map((letter) => batch.region + letter).filter((zone) => zone !== batch.zone)
-    : [];
+  const zones = fallbackZones.filter((zone) => zone !== batch.zone);
   for (const zone of zones) yield { type, zone };
   for (const other of options.fallback_types.filter((one) => isArmType(one) === isArmType(type)))
     for (const zone of [batch.zone, ...zones]) yield { type: other, zone };

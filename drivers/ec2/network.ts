@@ -145,6 +145,7 @@ export async function findVpc(region: Ec2Region, subnet: string | undefined, sig
 export interface Subnet {
   readonly id: string;
   readonly block: string;
+  readonly zone: string;
 }
 
 /** The subnets of the network that machines are made in. */
@@ -156,7 +157,16 @@ export async function findSubnets(
   const Filters = [{ Name: 'vpc-id', Values: [await findVpc(region, subnet, signal)] }];
   const command = new region.sdk.DescribeSubnetsCommand({ Filters });
   const reply = await region.describe<Sdk.DescribeSubnetsCommandOutput>(command, signal);
-  return (reply.Subnets ?? []).map(({ SubnetId: id = '', CidrBlock: block = '' }) => ({ id, block }));
+  return (reply.Subnets ?? []).map(({ SubnetId: id = '', CidrBlock: block = '', AvailabilityZone: zone = '' }) => ({
+    id,
+    block,
+    zone,
+  }));
+}
+
+/** The zones in which that network has a subnet. Their letters differ between regions and accounts. */
+export async function findZones(region: Ec2Region, subnet: string | undefined, signal: AbortSignal): Promise<string[]> {
+  return [...new Set((await findSubnets(region, subnet, signal)).map(({ zone }) => zone))].sort();
 }
 
 /** How the names of the security groups of the cluster's load balancers begin. */

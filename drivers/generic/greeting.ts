@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, isBeltError, cmd } from '../../src/errors.ts';
 import type { Dial } from '../../src/provision/driver.ts';
+import { PATIENT_CONNECT } from '../../src/net/address-families.ts';
 
 /**
  * A busy sshd drops connections at random (MaxStartups): a connection that ends without a greeting is tried again so
@@ -79,7 +80,7 @@ function greetOnce({ address, port, through }: Listener, timeoutMs: number, sign
       // A bastion may open it when the host's time is up.
       if (isOver) opened.destroy();
     };
-    if (through === null) listen(connect({ host: address, port }));
+    if (through === null) listen(connect({ host: address, port, ...PATIENT_CONNECT }));
     else
       through(address, port).then(listen, (error: unknown) =>
         isBeltError(error, 'unreachable') ? end({ isUp: false, why: `is unreachable: ${error.message}` }) : fail(error),

@@ -72,28 +72,35 @@ function evaluateStopped(host: HostFacts, spec: EngineSpec, asRoot: Command): En
 function install(host: HostFacts, spec: EngineSpec, asRoot: Command): EngineVerdict {
   if (spec.installUrl !== '')
     return { do: 'install', recipe: { installer: 'script', packages: [], client: null, repository: null }, only: null };
-  const isDockerCe = spec.source === 'docker-ce';
-  // Docker's packages conflict with the distribution's. Installing one set would remove the other.
-  const conflicting = (
-    isDockerCe ? ['docker.io', 'docker-cli', 'containerd', 'runc'] : ['containerd.io', 'docker-ce-cli']
-  ).filter((name) => host.packages.has(name));
-  if (conflicting.length > 0)
-    return {
-      do: 'refuse',
-      reason: `installing ${isDockerCe ? 'docker-ce' : "the distribution's Docker Engine"} would remove the installed ${conflicting.join(' and ')}`,
-      hint: isDockerCe ? USE_DISTRO_ENGINE : USE_DOCKER_CE,
-    };
+  const hasPackages = (fromDocker: boolean): boolean => typeof recipeOf(host, fromDocker) !== 'string';
+  // Rocky Linux and AlmaLinux have no engine of their own.
+  const isDockerCe = spec.source === 'docker-ce' || (!hasPackages(false) && hasPackages(true));
+  const isOtherUsable = hasPackages(!isDockerCe) && conflictsOf(host, !isDockerCe).length === 0;
+  const useOther = isDockerCe ? USE_DISTRO_ENGINE : USE_DOCKER_CE;
+
   const recipe = recipeOf(host, isDockerCe);
   if (typeof recipe === 'string') {
-    const hasAlternative = typeof recipeOf(host, !isDockerCe) !== 'string';
     const manualCommand = host.packager === 'pacman' ? cmd`pacman -Sy --noconfirm docker` : cmd`cat /etc/os-release`;
     return {
       do: 'refuse',
       reason: recipe,
-      hint: hasAlternative ? (isDockerCe ? USE_DISTRO_ENGINE : USE_DOCKER_CE) : cmd`${asRoot} ${manualCommand}`,
+      hint: hasPackages(!isDockerCe) ? useOther : cmd`${asRoot} ${manualCommand}`,
     };
   }
-  return { do: 'install', recipe, only: null };
+
+  const conflicting = conflictsOf(host, isDockerCe);
+  if (conflicting.length === 0) return { do: 'install', recipe, only: null };
+  return {
+    do: 'refuse',
+    reason: `installing ${isDockerCe ? 'docker-ce' : "the distribution's Docker Engine"} would remove the installed ${conflicting.join(' and ')}`,
+    hint: isOtherUsable ? useOther : cmd`${asRoot} ${removeCommand(host, conflicting)}`,
+  };
+}
+
+/** Docker's packages conflict with the distribution's. Installing one set would remove the other. */
+function conflictsOf({ packages }: HostFacts, isDockerCe: boolean): string[] {
+  const others = isDockerCe ? ['docker.io', 'docker-cli', 'containerd', 'runc'] : ['containerd.io', 'docker-ce-cli'];
+  return others.filter((name) => packages.has(name));
 }
 
 /** Returns the engine packages for this system, or the reason why there are none. */
@@ -160,8 +167,8 @@ function isPodman({ engine, packages }: HostFacts): boolean {
   return packages.has('podman-docker') || (engine.socket?.includes('podman') ?? false);
 }
 
-const removeCommand = ({ packager }: HostFacts, name: string): Command =>
-  cmd`${packager ?? 'apt-get'} remove -y ${name}`;
+const removeCommand = ({ packager }: HostFacts, names: string | readonly string[]): Command =>
+  cmd`${packager ?? 'apt-get'} remove -y ${names}`;
 const installCommand = ({ packager }: HostFacts, name: string): Command =>
   cmd`${packager ?? 'apt-get'} install -y ${name}`;
 

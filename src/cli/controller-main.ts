@@ -2,6 +2,7 @@
  * `belt --controller run|check INSTALLED WORK`: the controller's process on a manager. `templates/keeper/control.sh`
  * starts it with the encryption key on stdin. It skips the argument parser to keep a standby small.
  */
+import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 
@@ -14,6 +15,7 @@ import { printable } from './output/printable.ts';
 import { redact } from '../input/secrets.ts';
 import { hiddenValues } from '../operations/controller/controller-secret.ts';
 import { withKinds } from '../operations/run/with-kinds.ts';
+import { ADDRESS_ATTEMPT_MS } from '../net/address-families.ts';
 
 /** Tells `control.sh` to remove the controller from this machine. */
 const UNINSTALLED = 75;
@@ -70,6 +72,7 @@ async function run(signal: AbortSignal): Promise<number> {
 
 export async function main(): Promise<void> {
   setMaxListeners(0);
+  setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS);
   const stop = new AbortController();
   process.on('SIGTERM', () => stop.abort(new BeltError('interrupted', 'Interrupted')));
   const code = await run(stop.signal).catch((error: unknown) => {

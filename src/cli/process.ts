@@ -1,4 +1,5 @@
 /** Real time, real terminal, signals; everything else is in `run.ts`. */
+import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,6 +11,7 @@ import { createUi, type Ui } from './output/ui.ts';
 import { splitLine } from './args/split.ts';
 import { ALL_COMMANDS } from './commands.ts';
 import { run } from './run.ts';
+import { ADDRESS_ATTEMPT_MS } from '../net/address-families.ts';
 
 /** How long what is left over may take to end by itself, ms. */
 const LINGER_MS = 1_000;
@@ -18,6 +20,7 @@ const LINGER_MS = 1_000;
 export async function main(): Promise<void> {
   // Every machine of a bulk listens to the same signal, and Node.js 20 warns from the eleventh on.
   setMaxListeners(0);
+  setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS);
   const stop = new AbortController();
   let interrupts = 0;
   // nohup leaves a line no terminal whose end could matter to it, and Node.js undoes what else nohup does.

@@ -8,6 +8,7 @@ import { HttpsProxyAgent } from 'https-proxy-agent';
 import { BeltError } from '../errors.ts';
 import { hostOf } from '../net/addresses.ts';
 import { contains, parseCidr } from '../net/cidr.ts';
+import { PATIENT_CONNECT } from '../net/address-families.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -66,15 +67,28 @@ function hasProxySupport(version: string): boolean {
   return major > 24 || (major === 24 && minor >= 5);
 }
 
+interface AgentSettings {
+  readonly maxSockets?: number;
+  readonly keepAlive?: boolean;
+  readonly ca?: string[];
+}
+
+/** The agents for `url`, with or without a proxy. `idleMs` limits how long a direct connection stays open unused. */
+export function httpAgents(url: string, env: Environment, options: AgentSettings = {}, idleMs?: number): Agents {
+  const direct = { ...options, ...PATIENT_CONNECT, timeout: idleMs };
+  return proxyAgents(url, env, options) ?? { http: new HttpAgent(direct), https: new HttpsAgent(direct) };
+}
+
 /** The agents that send requests for `url` through its proxy, or null if it has none. */
 export function proxyAgents(
   url: string,
   env: Environment,
-  options: { readonly maxSockets?: number; readonly keepAlive?: boolean; readonly ca?: string[] } = {},
+  given: AgentSettings = {},
   nodeVersion: string = process.versions.node,
 ): Agents | null {
   const proxy = proxyFor(url, env)?.href;
   if (proxy === undefined) return null;
+  const options = { ...given, ...PATIENT_CONNECT };
   if (hasProxySupport(nodeVersion)) {
     const settings = { ...options, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
     return { http: new HttpAgent(settings), https: new HttpsAgent(settings) };

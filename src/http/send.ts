@@ -1,11 +1,11 @@
 /** The HTTP sender of belt's own clients. It uses the environment's proxy, bounds every wait, and follows no redirects. */
-import { Agent as HttpAgent, type IncomingHttpHeaders, type IncomingMessage, request as plainRequest } from 'node:http';
-import { Agent as HttpsAgent, request as tlsRequest } from 'node:https';
+import { type IncomingHttpHeaders, type IncomingMessage, request as plainRequest } from 'node:http';
+import { request as tlsRequest } from 'node:https';
 
 import { type Pace, realPace } from '../concurrency/clock.ts';
 import { Attempts, CLOUD_RETRY } from '../concurrency/retry.ts';
 import { BeltError } from '../errors.ts';
-import { type Agents, proxyAgents, proxyFor } from './proxy.ts';
+import { type Agents, httpAgents, proxyFor } from './proxy.ts';
 
 export interface HttpRequest {
   readonly method: string;
@@ -67,12 +67,7 @@ function agentsFor({ origin }: URL, { ca, sockets = Number.POSITIVE_INFINITY }: 
   const known = pools.get(key);
   if (known !== undefined) return known;
   const trusted = ca === undefined ? {} : { ca: [...systemCertificates(), ca] };
-  const settings = { keepAlive: true, maxSockets: sockets, ...trusted };
-  const direct = { ...settings, timeout: KEEP_ALIVE_MS };
-  const agents = proxyAgents(origin, process.env, settings) ?? {
-    http: new HttpAgent(direct),
-    https: new HttpsAgent(direct),
-  };
+  const agents = httpAgents(origin, process.env, { keepAlive: true, maxSockets: sockets, ...trusted }, KEEP_ALIVE_MS);
   pools.set(key, agents);
   return agents;
 }

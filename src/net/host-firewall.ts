@@ -3,6 +3,26 @@
 /** The host's firewall manager, or `null` for plain iptables or nftables rules. */
 export type HostFirewall = 'ufw' | 'firewalld' | null;
 
+/** The files below /etc from which Debian and Enterprise Linux restore the rules at boot. */
+const SAVED_RULES = {
+  iptables: 'iptables/rules.v4\\|sysconfig/iptables',
+  ip6tables: 'iptables/rules.v6\\|sysconfig/ip6tables',
+} as const;
+
+/**
+ * Commands that put rules first in the INPUT chain, now and in the saved rules if there are any. Saving all current
+ * rules instead would include Docker's, which are wrong after a reboot.
+ */
+function insertRules(program: keyof typeof SAVED_RULES, rules: readonly string[]): string[] {
+  const lines = rules.map((rule) => `-I INPUT ${rule}`);
+  if (lines.length === 0) return [];
+  const edit = `/^.filter/,/^COMMIT/s|^COMMIT|${lines.join('\\n')}\\nCOMMIT|`;
+  return [
+    ...lines.map((line) => `${program} ${line}`),
+    `find /etc -maxdepth 2 -regex '/etc/\\(${SAVED_RULES[program]}\\)' -exec sed -i '${edit}' {} +`,
+  ];
+}
+
 /** Each of `ports` has the form `51820/udp` or `esp`. `trustedInterface` is an interface on which all traffic is allowed. */
 export function openPortsCommand(firewall: HostFirewall, ports: readonly string[], trustedInterface?: string): string {
   const parts: string[] = [];
@@ -18,14 +38,11 @@ export function openPortsCommand(firewall: HostFirewall, ports: readonly string[
       parts.push(`firewall-cmd --permanent --zone=trusted --add-interface=${trustedInterface}`);
     parts.push('firewall-cmd --reload');
   } else {
-    const portSpecs = ports.map((port) => port.split('/'));
-    parts.push(
-      ...portSpecs.map(
-        ([port, protocol]) =>
-          `iptables -I INPUT -p ${protocol === undefined ? port : `${protocol} --dport ${port}`} -j ACCEPT`,
-      ),
-    );
-    if (trustedInterface !== undefined) parts.push(`iptables -I INPUT -i ${trustedInterface} -j ACCEPT`);
+    const rules = ports
+      .map((one) => one.split('/'))
+      .map(([port, protocol]) => `-p ${protocol === undefined ? port : `${protocol} --dport ${port}`} -j ACCEPT`);
+    if (trustedInterface !== undefined) rules.push(`-i ${trustedInterface} -j ACCEPT`);
+    parts.push(...insertRules('iptables', rules));
   }
   return parts.join(' && ');
 }
@@ -35,6 +52,8 @@ const PROTOCOLS = ['tcp', 'udp'] as const;
 /** The numbers of those `ports` (such as `7946/udp`) that have this protocol, separated by commas. */
 const numbersOf = (ports: readonly string[], protocol: string): string =>
   ports.flatMap((one) => (one.endsWith(`/${protocol}`) ? one.split('/', 1) : [])).join(',');
+
+const protocolsOf = (ports: readonly string[]): string[] => PROTOCOLS.filter((one) => numbersOf(ports, one) !== '');
 
 /** Commands for root that admit one address to `ports`, ahead of the existing rules. */
 export function admitCommands(firewall: HostFirewall, source: string, ports: readonly string[]): string[] {
@@ -47,11 +66,14 @@ export function admitCommands(firewall: HostFirewall, source: string, ports: rea
     return [`firewall-cmd --permanent ${rules.join(' ')}`, 'firewall-cmd --reload'];
   }
 
-  return PROTOCOLS.filter((protocol) => numbersOf(ports, protocol) !== '').map((protocol) =>
-    firewall === 'ufw'
-      ? `ufw prepend allow from ${source} to any port ${numbersOf(ports, protocol)} proto ${protocol}`
-      : `ip${isIpv6 ? 6 : ''}tables -I INPUT -s ${source} -p ${protocol} -m multiport --dports ${numbersOf(ports, protocol)} -j ACCEPT`,
+  if (firewall === 'ufw')
+    return protocolsOf(ports).map(
+      (one) => `ufw prepend allow from ${source} to any port ${numbersOf(ports, one)} proto ${one}`,
+    );
+  const rules = protocolsOf(ports).map(
+    (one) => `-s ${source} -p ${one} -m multiport --dports ${numbersOf(ports, one)} -j ACCEPT`,
   );
+  return insertRules(isIpv6 ? 'ip6tables' : 'iptables', rules);
 }
 
 /** Commands for root that close `ports` to every other host but `sources`. */
@@ -78,12 +100,10 @@ function closeCommands(firewall: HostFirewall, ports: readonly string[]): string
     ];
   }
 
-  return ['iptables', 'ip6tables'].flatMap((program) =>
-    PROTOCOLS.filter((protocol) => numbersOf(ports, protocol) !== '').map(
-      (protocol) =>
-        `${program} -I INPUT ! -i lo -p ${protocol} -m multiport --dports ${numbersOf(ports, protocol)} -j DROP`,
-    ),
+  const rules = protocolsOf(ports).map(
+    (one) => `! -i lo -p ${one} -m multiport --dports ${numbersOf(ports, one)} -j DROP`,
   );
+  return [...insertRules('iptables', rules), ...insertRules('ip6tables', rules)];
 }
 
 /** Joins commands for root into one for `user`. */

@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import { BeltError, cmd } from '../errors.ts';
 import { hostOf } from '../net/addresses.ts';
 import { otherProxy, proxyFor } from '../http/proxy.ts';
+import { PATIENT_CONNECT } from '../net/address-families.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -22,7 +23,7 @@ export async function requireApiReachable(
   const { hostname, port, protocol } = proxy ?? new URL(url);
   const host = hostOf(hostname);
   const timeout = AbortSignal.timeout(CONNECT_MS);
-  const socket = connect({ host, port: Number(port) || (protocol === 'http:' ? 80 : 443) });
+  const socket = connect({ host, port: Number(port) || (protocol === 'http:' ? 80 : 443), ...PATIENT_CONNECT });
   try {
     await once(socket, 'connect', { signal: AbortSignal.any([signal, timeout]) });
   } catch (error) {

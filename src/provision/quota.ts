@@ -16,6 +16,9 @@ export interface Quota {
 /** Fetches the account limits for these regions. `spot` selects the limits for interruptible machines. */
 export type QuotaReader = (regions: readonly string[], signal: AbortSignal, spot: boolean) => Promise<readonly Quota[]>;
 
+/** Makes a new account report its quotas in these regions. It is free, and does nothing for any other account. */
+export type Activation = (regions: readonly string[], signal: AbortSignal) => Promise<void>;
+
 /** Returns a message for each limit that the machines would exceed. `vcpus` is per machine, or null if unknown. */
 export function exceededQuotas(
   quotas: readonly Quota[],

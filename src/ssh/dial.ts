@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '../concurrency/clock.ts';
 import { requireOwnFolder } from '../files/own-folder.ts';
 import { joinHostPort } from '../net/addresses.ts';
+import { PATIENT_CONNECT } from '../net/address-families.ts';
 
 /** The server's kernel accepts a connection even under load, so this can be much shorter than a login. */
 const CONNECT_MS = 5_000;
@@ -85,7 +86,7 @@ export async function dialSsh(host: string, port: number, { signal, onWait }: Di
 }
 
 async function connectOnce(host: string, port: number, signal: AbortSignal | undefined): Promise<Socket> {
-  const socket = connect({ host, port, noDelay: true });
+  const socket = connect({ host, port, noDelay: true, ...PATIENT_CONNECT });
   const limit = signal === undefined ? AbortSignal.timeout(CONNECT_MS) : within(CONNECT_MS, signal);
   try {
     await once(socket, 'connect', { signal: limit });

@@ -8,6 +8,7 @@
  */
 import './node/small-start.ts';
 
+import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { readFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { arch, cpus, hostname, platform, release, totalmem } from 'node:os';
@@ -31,6 +32,7 @@ import { tuneForManager, collectAfterStartup } from './node/release-memory.ts';
 import type { AgentPorts } from './recovery/agent-handle.ts';
 import { systemClock } from '../concurrency/clock.ts';
 import { DATA_PATH_PORT } from '../net/ports.ts';
+import { ADDRESS_ATTEMPT_MS } from '../net/address-families.ts';
 
 declare const BELT_VERSION: string | undefined;
 
@@ -163,6 +165,7 @@ async function run(files: AgentFiles, root: string): Promise<void> {
 }
 
 async function main(): Promise<void> {
+  setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS);
   const { values, positionals } = parseArgs({
     options: { root: { type: 'string', default: '/' } },
     allowPositionals: true,

@@ -27,7 +27,7 @@ import { StateStore } from '../state/store.ts';
 import type { DriverBlock } from '../config/top-level-keys.ts';
 import { type ClusterState, emptyState } from '../state/state.ts';
 import type { ClusterTag } from '../machines/machine.ts';
-import type { QuotaReader } from '../provision/quota.ts';
+import type { Activation, QuotaReader } from '../provision/quota.ts';
 import type { Driver, HostAccess } from '../provision/driver.ts';
 import { checkedDriver } from '../provision/validate-machine.ts';
 import type { Disks } from '../provision/disks.ts';
@@ -93,6 +93,7 @@ type Surroundings = Partial<Pick<Ports, 'signal' | 'env' | 'cwd'>> & { readonly 
 /** What may stand beside a driver. */
 interface Beside {
   readonly allowances: QuotaReader;
+  readonly activation: Activation;
   readonly parts: Parts;
   readonly firewalls: Firewalls;
   readonly loadBalancers: LoadBalancers;

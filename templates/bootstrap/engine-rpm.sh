@@ -2,10 +2,17 @@
 if command -v zypper >/dev/null 2>&1; then
   packages() (umask 022 && ZYPP_LOCK_TIMEOUT=600 zypper --non-interactive --quiet "$@" >"$log" 2>&1 </dev/null)
   offered() { zypper --non-interactive search --match-exact "$1" >/dev/null 2>&1; }
+  named() { :; }
 else
   dnf=$(command -v dnf || command -v yum)
   packages() (umask 022 && "$dnf" --assumeyes --quiet "$@" >"$log" 2>&1 </dev/null)
   offered() { "$dnf" --quiet list --available "$1" >/dev/null 2>&1; }
+  # named PACKAGE: prints the newest available version that starts with $version (28.5). dnf requires a whole one.
+  named() {
+    "$dnf" --assumeyes --quiet list --available --showduplicates "$1" 2>/dev/null </dev/null | tr -s ' \n' '\n\n' |
+      awk -v want="$version" '{ plain = $0; sub(/^[0-9]+:/, "", plain); rest = substr(plain, length(want) + 1)
+        if (index(plain, want) == 1 && rest !~ /^[0-9]/) print }' | sort -V | tail -n 1
+  }
 fi
 added=
 if [ -n "$repository" ] && ! offered docker-ce; then
@@ -23,7 +30,10 @@ END
 fi
 set --
 for package in $wanted; do
-  case $package in docker* | moby*) set -- "$@" "$package${version:+-$version}" ;; *) set -- "$@" "$package" ;; esac
+  case $package in
+  docker* | moby*) exact=${version:+$(named "$package")} && set -- "$@" "$package${version:+-${exact:-$version}}" ;;
+  *) set -- "$@" "$package" ;;
+  esac
 done
 if [ -n "$client" ] && offered "$client"; then set -- "$@" "$client"; fi
 # Remove the repository again if it has no packages for this system. Otherwise every later update would fail.

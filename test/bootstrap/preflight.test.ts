@@ -146,7 +146,7 @@ describe('engines from any source', () => {
     [
       'Rocky',
       ['manager dnf', ...os('rocky', 'Rocky Linux 9.5', 'rhel centos fedora')],
-      'refuse: Rocky Linux 9.5 has no Docker Engine package → belt cluster update engine=docker-ce',
+      'install docker-ce containerd.io by dnf from centos',
       'install docker-ce containerd.io by dnf from centos',
     ],
     [

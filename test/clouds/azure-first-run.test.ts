@@ -39,6 +39,31 @@ test('a new subscription gets machines with the defaults, and a command for a cl
   );
 }, 90_000);
 
+test('the first create on a new subscription picks a size that has quota and boots the default image', async () => {
+  const familyQuota = new Map(['standardBSFamily', 'standardBasv2Family'].map((family) => [family, 0]));
+  const { fake, belt, placed } = await start({ ...newSubscription(), familyQuota });
+  fake.subscription.sizes = fake.subscription.sizes.concat(
+    { name: 'Standard_A1_v2', memoryMb: 2048, vcpus: 1, family: 'standardAv2Family', isGeneration1: true },
+    { name: 'Standard_B2als_v7', memoryMb: 2048, vcpus: 2, family: 'standardBasv7Family' },
+  );
+  await belt('create 512mb web1 --dry-run');
+  expect(fake.subscription.registrations.size, 'registrations by a dry run').toBe(0);
+
+  expect(await belt('create 512mb web1')).toMatchObject({ exit: 0 });
+  expect(placed()).toEqual(['web1 swedencentral Standard_B2als_v7']);
+}, 90_000);
+
+test("an error has Azure's own message, also for a list and from its details", async () => {
+  const { fake, belt } = await start();
+  const error = { code: 'Denied', message: 'See the details.', details: [{ message: 'A policy forbids it.' }] };
+  const headers = { 'content-type': 'application/json' };
+  for (const on of ['LIST skus', 'PUT resourceGroups', 'PUT virtualMachines']) {
+    fake.faults.add({ kind: 'answer', status: 400, headers, body: JSON.stringify({ error }), on, times: 9 });
+    expect((await belt('create 1gb web1')).stderr, on).toContain('Denied: See the details. A policy forbids it.');
+    fake.faults.clear();
+  }
+}, 90_000);
+
 test('the printed command moves a cluster out of a closed region', async () => {
   const { belt, placed } = await start(newSubscription(), '  region: westeurope\n');
   const [, fix] = /belt (cluster update \S+)/.exec((await belt('create 1gb web1')).stderr) ?? [];

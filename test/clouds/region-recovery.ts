@@ -112,10 +112,42 @@ load_balancers:
   expect(cloud.machines()).toBe(0);
 }
 
+async function applyDuringOutage(name) {
+  const { folder, cloud, belt, fail, close } = await openCloud(name, 'rejects the credentials');
+  onTestFinished(close);
+  const [lost, b, c, spare] = REGIONS[name];
+  const declare = (workers) =>
+    writeFileSync(
+      `${folder}/belt.cluster.yml`,
+      `cluster: default
+groups:
+  managers: { role: manager, topology: 3/3, regions: [${lost}, ${b}, ${c}], size: 2gb, names: 'mg[0:9]' }
+  web: { count: ${workers}, regions: [${lost}, ${b}], spread: prefer, size: 2gb, names: 'node[1:9]' }
+`,
+    );
+  declare(1);
+  await belt('apply --yes');
+
+  await fail(lost);
+  declare(3);
+  const refusal = await belt('apply --yes', 5);
+  expect(refusal).toContain(`${lost} is unavailable`);
+  expect(refusal).toContain(`--relocate ${lost}=`);
+  const placed = JSON.parse(await belt('ls --json')).map(({ region }) => region);
+  expect(placed, 'both new workers are in the region that answers').toEqual([lost, b, c, lost, b, b]);
+  expect(cloud.machines()).toBe(6);
+
+  await belt(`swarm replace --relocate ${lost}=${spare} --yes`);
+  await belt('apply --yes');
+}
+
 /** Each cloud has its own file, because these tests mostly wait, and only one can run in a process. */
 export function testLostRegions(name) {
   const options = { timeout: 1_800_000 };
   test.for(OUTAGES)(`${name} recovers from a region that %s`, options, (outage) => recoverThreeTimes(name, outage));
+  // The others list a dead region's machines, so `apply` waits for `heal.after` there.
+  if (['ec2', 'azure', 'openstack'].includes(name))
+    test(`${name} applies what it can while a region is down`, options, () => applyDuringOutage(name));
   // Only moto has EC2's load balancers, and its regions cannot fail.
   if (name !== 'ec2') test(`${name} moves a lost region's load balancer`, options, () => moveBalancer(name));
 }

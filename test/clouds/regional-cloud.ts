@@ -35,13 +35,13 @@ export async function openCloud(name, outage) {
     site.remove();
   }
 
-  async function belt(command) {
+  async function belt(command, exit = 0) {
     const { code, stdout, stderr } = await site.quick(command, cloud.env);
-    assert.equal(code, 0, `belt ${command}\n${stdout}${stderr}`);
+    assert.equal(code, exit, `belt ${command}\n${stdout}${stderr}`);
     // The operator follows the advice about a variable that names a lost region.
     const [, variable, value] = /Run: export (\w+)=(\S+)/.exec(stderr) ?? [];
     if (variable !== undefined) cloud.env[variable] = value;
-    return stdout;
+    return exit === 0 ? stdout : stderr;
   }
 
   async function fail(...regions) {

@@ -37,11 +37,7 @@ test('EC2 falls back only to types of the same architecture', () => {
   const arm = ['a1.large', 'c6gn.large', 'im4gn.large', 'g5g.xlarge', 'c7g.metal'];
   const x86 = ['g4dn.xlarge', 'gr6.4xlarge', 'm7i-flex.large', 't3a.large'];
   expect([...arm, ...x86].filter(isArmType)).toEqual(arm);
-  const candidates = alternatives(
-    't4g.small',
-    { zone: null },
-    { fallback_zones: false, fallback_types: [...x86, ...arm] },
-  );
+  const candidates = alternatives('t4g.small', { zone: null }, { fallback_types: [...x86, ...arm] });
   expect([...candidates].map(({ type }) => type)).toEqual(['t4g.small', ...arm]);
 });
 

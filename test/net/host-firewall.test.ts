@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { expect, onTestFinished, test } from 'vitest';
 
 import { openPortsCommand } from '../../src/net/host-firewall.ts';
 
@@ -8,7 +11,21 @@ test.each([
     'firewalld',
     'firewall-cmd --permanent --add-port=51820/udp && firewall-cmd --permanent --zone=trusted --add-interface=belt0 && firewall-cmd --reload',
   ],
-  [null, 'iptables -I INPUT -p udp --dport 51820 -j ACCEPT && iptables -I INPUT -i belt0 -j ACCEPT'],
 ] as const)('%s: the command that allows mesh traffic', (firewall, command) => {
   expect(openPortsCommand(firewall, ['51820/udp'], 'belt0')).toBe(command);
+});
+
+test('plain iptables: the command changes the current rules, and the saved ones if there are any', () => {
+  const etc = mkdtempSync(`${tmpdir()}/belt-etc-`);
+  onTestFinished(() => rmSync(etc, { recursive: true }));
+  const command = openPortsCommand(null, ['51820/udp'], 'belt0').replaceAll('/etc', etc);
+  const run = () => execFileSync('sh', ['-c', `iptables() { echo "$*"; }; ${command}`], { encoding: 'utf8' });
+  const rules = '-I INPUT -p udp --dport 51820 -j ACCEPT\n-I INPUT -i belt0 -j ACCEPT\n';
+  expect(run()).toBe(rules);
+
+  const saved = (added) => `*nat\nCOMMIT\n*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -j REJECT\n${added}COMMIT\n`;
+  mkdirSync(`${etc}/iptables`);
+  writeFileSync(`${etc}/iptables/rules.v4`, saved(''));
+  run();
+  expect(readFileSync(`${etc}/iptables/rules.v4`, 'utf8')).toBe(saved(rules));
 });

@@ -8,7 +8,7 @@ import path from 'node:path';
 import { interruption, within } from '../../concurrency/clock.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { StoreKey } from '../../files/object-store.ts';
-import { proxyAgents } from '../../http/proxy.ts';
+import { httpAgents } from '../../http/proxy.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { silenceAwsWarning } from '../../http/aws-warning.ts';
 
@@ -45,11 +45,11 @@ export async function readAwsProfile(ws: WorkspaceView): Promise<AwsProfile | un
 
   silenceAwsWarning();
   const { fromIni } = await import('@aws-sdk/credential-provider-ini');
-  const proxied = proxyAgents('https://sts.amazonaws.com', ws.ports.env);
+  const agents = httpAgents('https://sts.amazonaws.com', ws.ports.env);
   const requestHandler = {
     requestTimeout: 30_000,
     throwOnRequestTimeout: true,
-    ...(proxied && { httpsAgent: proxied.https }),
+    httpsAgent: agents.https,
   };
   const provider = fromIni({ ...files, ignoreCache: true, profile: name, clientConfig: { requestHandler } });
   const usesSso = 'sso_session' in settings || 'sso_start_url' in settings;

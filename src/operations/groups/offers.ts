@@ -85,6 +85,7 @@ export async function readSupply(
       image: imageOn(entry, driver),
       region: regions.join(),
       timeout: '10m',
+      willOrder: ws.command === 'apply',
       ranges: [`m[1:${regions.length}]`],
     };
     const asks = await resolveCreateRequests(on, words, sizes, tolerance.withdrawn);

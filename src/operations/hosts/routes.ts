@@ -15,6 +15,7 @@ import type { InspectedHost } from '../../swarm/adoption/inspect-host.ts';
 import type { OwnLogin } from './host-shells.ts';
 import { loginText } from '../../net/addresses.ts';
 import { dialOptions } from '../../workspace/access/routes.ts';
+import { PATIENT_CONNECT } from '../../net/address-families.ts';
 
 const PORT_MS = 3_000;
 
@@ -25,7 +26,7 @@ export function probePort(
 ): Promise<'open' | 'closed' | 'filtered'> {
   if (ports.ssh !== undefined) return ports.ssh.probe(host, port);
 
-  const socket = connect({ host, port, timeout: PORT_MS });
+  const socket = connect({ host, port, timeout: PORT_MS, ...PATIENT_CONNECT });
   return new Promise<'open' | 'closed' | 'filtered'>((resolve) => {
     socket.on('connect', () => resolve('open')).on('timeout', () => resolve('filtered'));
     socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'ECONNREFUSED' ? 'closed' : 'filtered'));

@@ -61,7 +61,12 @@ export interface ResolvedRequest {
 
 /** Throws `usage` or `config` with all problems, or `driver_*` if the cloud is unreachable or has no match. */
 export async function resolveCreateRequest(ctx: WorkspaceView, args: CreateArgs): Promise<ResolvedRequest> {
-  const [requested] = await resolveCreateRequests(ctx, { ...args, driver: undefined }, [args.size], []);
+  const [requested] = await resolveCreateRequests(
+    ctx,
+    { ...args, driver: undefined, willOrder: true },
+    [args.size],
+    [],
+  );
   return requested as ResolvedRequest;
 }
 
@@ -71,7 +76,7 @@ export async function resolveCreateRequest(ctx: WorkspaceView, args: CreateArgs)
  */
 export async function resolveCreateRequests(
   ctx: WorkspaceView,
-  args: Omit<CreateArgs, 'size'> & { readonly driver: string | undefined },
+  args: Omit<CreateArgs, 'size'> & { readonly driver: string | undefined; readonly willOrder?: boolean },
   sizes: readonly string[],
   applied: readonly string[],
 ): Promise<ResolvedRequest[]> {
@@ -117,6 +122,7 @@ export async function resolveCreateRequests(
   const image = args.image ?? defaultImage;
   const withdrawn: string[] = [];
   const types = await ctx.during('look', `querying ${name}`, null, async () => {
+    if (args.willOrder && !ctx.choice.dryRun) await (await ctx.beside(name, 'activation'))?.(regions, ctx.signal);
     const found = await cloudProblems(ctx, driver, image, regions);
     const problems = image === defaultImage ? found : found.map(forExplicitImage);
     const tolerated = problems.filter(({ key }) => allowWithdrawn && key === 'image');

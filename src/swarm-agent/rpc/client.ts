@@ -23,6 +23,7 @@ import {
   encodeRequest,
   encodeStream,
 } from '../protocol/wire.ts';
+import { PATIENT_CONNECT } from '../../net/address-families.ts';
 
 export { DialContext };
 
@@ -76,6 +77,7 @@ export async function dial(options: CallDialOptions): Promise<CallClient> {
   const socket = connect({
     host,
     port,
+    ...PATIENT_CONNECT,
     ALPNProtocols: options.isPatient === true ? [options.protocol, PATIENT] : [options.protocol],
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,

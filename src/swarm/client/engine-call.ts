@@ -18,6 +18,7 @@ import { ENGINE_PORT } from '../../net/ports.ts';
 import type { AgentRelay } from './agent-relay.ts';
 import { RELAY_MS, RESPONSE_BYTES_MAX } from './relay-client.ts';
 import { quoteMachine } from './agent-errors.ts';
+import { PATIENT_CONNECT } from '../../net/address-families.ts';
 
 export interface EngineRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
@@ -128,6 +129,7 @@ export async function openAgentPort(
   const socket = connect({
     host,
     port,
+    ...PATIENT_CONNECT,
     secureContext: context.of({ identity: { key, cert }, roots }),
     rejectUnauthorized: false,
     ALPNProtocols: protocol === undefined ? [] : [protocol],

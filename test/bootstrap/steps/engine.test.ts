@@ -268,6 +268,13 @@ test('removes Docker’s repository again if dnf finds no packages in it for thi
   expect([errors, existsSync(list)]).toEqual(['Error: Failed to download metadata for repo docker-ce-stable', false]);
 });
 
+test('dnf gets the newest whole version that starts with engine_version', async () => {
+  const versions = ['28.5.1', '28.5.10', '28.50.0', '29.0.0'].map((one) => `docker-ce.x86_64 3:${one}-1.el9 stable`);
+  const dnf = `case "$*" in *showduplicates*) printf '%s\\n' ${versions.map((one) => `'${one}'`).join(' ')} ;; esac`;
+  const { calls } = await install({ dnf }, ['manager dnf', 'os ID=rocky'], { version: '28.5' });
+  expect(calls).toContain('install docker-ce-3:28.5.10-1.el9 containerd.io');
+});
+
 describe('Enterprise Linux 10', () => {
   const KERNEL = { uname: 'echo 6.12.0-124.el10_1.x86_64', rpm: 'exit 1', modprobe: 'exit 1' };
   const MODULES = 'install kernel-modules-extra-6.12.0-124.el10_1.x86_64\n';
@@ -283,6 +290,14 @@ describe('Enterprise Linux 10', () => {
   ])('%j gets the modules of the running kernel: %s', async (lines, expected) => {
     const { messages, calls } = await install({ ...KERNEL, dnf: '' }, lines, { source: 'docker-ce' });
     expect([calls.split('systemctl start')[0].includes(MODULES), messages.slice(-2)]).toEqual([expected, DONE]);
+  });
+
+  test("Oracle's kernel gets its own packages", async () => {
+    const release = '6.12.0-107.el10uek.x86_64';
+    const { calls } = await install({ ...KERNEL, uname: `echo ${release}`, dnf: '' }, host('ol', '10.1'));
+    expect(calls).toContain(
+      `install kernel-uek-modules-extra-${release} kernel-uek-modules-extra-netfilter-${release}\n`,
+    );
   });
 
   test('requires a newer kernel only if the modules are neither available nor present', async () => {

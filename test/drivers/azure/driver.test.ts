@@ -101,7 +101,9 @@ test('deletes the interface of a rejected machine after its three-minute reserva
 
 test('deletes the address of a rejected machine even if polling the others fails', async () => {
   await start({ coreQuota: 1 });
-  const forbid = () => fake.faults.add({ kind: 'answer', status: 403, body: '{}', on: 'LIST virtualMachines' });
+  const on = ({ path }) => path.endsWith('/virtualMachines');
+  const forbid = () =>
+    fake.faults.add({ kind: 'answer', status: 403, body: '{}', on, times: Number.POSITIVE_INFINITY });
   await expect(create(['node1', 'node2'], {}, scaledPace(100), forbid)).rejects.toThrow('Azure');
   expect(count('Network/publicIPAddresses')).toBe(1);
 });

@@ -240,6 +240,14 @@ describe('the ec2 driver on the fake', () => {
     ]);
   });
 
+  test('falls back to the zones that the region has', async () => {
+    const capacity = new Map(['a', 'c'].map((letter) => [`t3.nano/eu-west-1${letter}`, 0]));
+    const driver = await start({ capacity, zoneLetters: 'acd', options: { fallback_zones: true } });
+    const asked = order(1);
+    const { made } = await create(driver, { ...asked, machines: [{ ...asked.machines[0], zone: 'eu-west-1a' }] });
+    expect(made.map(({ datacenter }) => datacenter)).toEqual(['ec2:eu-west-1/eu-west-1d']);
+  });
+
   test('goes to another zone and type only where it may', async () => {
     const capacity = (): Map<string, number> =>
       new Map([

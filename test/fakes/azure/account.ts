@@ -19,13 +19,20 @@ export function registrationState(sub: Subscription, namespace: string): string 
   if (!sub.options.unregistered.includes(namespace)) return 'Registered';
   const doneMs = sub.registrations.get(namespace);
   if (doneMs === undefined) return 'NotRegistered';
-  return sub.now() < doneMs ? 'Registering' : 'Registered';
+  return sub.now() < doneMs + ALL_REGIONS_MS ? 'Registering' : 'Registered';
 }
+
+/** A provider works in a region long before it is registered in all of them. */
+const ALL_REGIONS_MS = 900_000;
+
+const isUsable = (sub: Subscription, namespace: string): boolean =>
+  !sub.options.unregistered.includes(namespace) ||
+  sub.now() >= (sub.registrations.get(namespace) ?? Number.POSITIVE_INFINITY);
 
 /** Throws unless the subscription may create a resource of this type in this location. */
 export function checkAccess(sub: Subscription, type: string, name: string, location: unknown): void {
   const [namespace = ''] = type.split('/');
-  if (registrationState(sub, namespace) !== 'Registered')
+  if (!isUsable(sub, namespace))
     throw new ArmError(
       409,
       'MissingSubscriptionRegistration',
@@ -41,7 +48,7 @@ export function checkAccess(sub: Subscription, type: string, name: string, locat
 
 /** The vCPU usages. The list is empty until Microsoft.Compute is registered. */
 export function usages(sub: Subscription): Body[] {
-  if (registrationState(sub, 'Microsoft.Compute') !== 'Registered') return [];
+  if (!isUsable(sub, 'Microsoft.Compute')) return [];
   const families = [...new Set(sub.sizes.map(({ family }) => family))];
   return [undefined, ...families].map((family) => ({
     unit: 'Count',

@@ -392,6 +392,7 @@ class AzureService implements FakeService {
         { name: 'vCPUs', value: String(s.vcpus) },
         { name: 'CpuArchitectureType', value: s.family === 'standardBpsv2Family' ? 'Arm64' : 'x64' },
         ...(s.isNvmeOnly ? [{ name: 'DiskControllerTypes', value: 'NVMe' }] : []),
+        { name: 'HyperVGenerations', value: s.isGeneration1 ? 'V1' : 'V1,V2' },
         { name: 'LowPriorityCapable', value: s.family === 'standardBSFamily' ? 'False' : 'True' },
       ],
     }));

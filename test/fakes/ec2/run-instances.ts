@@ -28,6 +28,7 @@ export function runInstances(region: Region, p: Params, images: ReadonlySet<stri
   region.spend('runInstances', max);
   const placement = p['Placement'];
   const zone = textOf(placement, 'AvailabilityZone') ?? (region.zones[region.instances.size % 3] as string);
+  if (!region.zones.includes(zone)) throw new Ec2Error('InvalidParameterValue', `Invalid availability zone: [${zone}]`);
   const type = textOf(p, 'InstanceType') as string;
   const given = region.takeCapacity(type, zone, max);
   if (given < min) {

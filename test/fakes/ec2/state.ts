@@ -29,6 +29,7 @@ export interface RegionOptions {
   deniesKey?: boolean;
   /** A new attachment stays in the state `attaching` until it is canceled. */
   hangsAttachments?: boolean;
+  readonly zoneLetters?: string;
   /** Instances left of a type in a zone; a type that is not named has no end. */
   readonly capacity: Map<string, number>;
   /** Instances the account may have, in all regions. */
@@ -201,7 +202,8 @@ export class Region {
   }
 
   get zones(): string[] {
-    return ['a', 'b', 'c'].map((z) => this.name + z);
+    // Not every region has the first three letters.
+    return [...(this.options.zoneLetters ?? 'abc')].map((z) => this.name + z);
   }
 
   now(): number {

@@ -19,17 +19,16 @@ const DEPENDENT_ACTIONS = {
   'elasticloadbalancing:RegisterTargets': ['ec2:DescribeInstances', 'ec2:DescribeInternetGateways'],
 };
 
-test('the EC2 policy matches the driver’s calls, except for snapshots and deleting a load balancer or a disk', () => {
+test('the EC2 policy matches the driver’s calls, except for deleting a load balancer', () => {
   const calls = globSync('drivers/ec2/*.ts')
-    .filter((file) => !file.endsWith('snapshots.ts'))
     .flatMap((file) => {
       const service = file.endsWith('/nlb.ts') ? 'elasticloadbalancing' : 'ec2';
       return [...readFileSync(file, 'utf8').matchAll(/sdk\.(\w+)Command\(/gi)].map(([, name]) => `${service}:${name}`);
     })
-    .filter((call) => call !== 'elasticloadbalancing:DeleteLoadBalancer' && call !== 'ec2:DeleteVolume');
+    .filter((call) => call !== 'elasticloadbalancing:DeleteLoadBalancer');
   const { Statement } = JSON.parse(controllerPolicy('ec2') ?? '') as { Statement: { Action: string | string[] }[] };
   const allowed = new Set(Statement.flatMap(({ Action }) => Action));
-  expect([...allowed].filter((action) => action !== 'ec2:DescribeSnapshots').toSorted()).toEqual(
+  expect([...allowed].toSorted()).toEqual(
     [...new Set(calls.flatMap((call) => [call, ...(DEPENDENT_ACTIONS[call] ?? [])]))].toSorted(),
   );
 });

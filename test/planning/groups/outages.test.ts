@@ -26,7 +26,7 @@ test.each([
   ['only SSH to a host is blocked', { place: 'generic:a', machine: 'off' }, ['generic'], {}, []],
 ])('outages when %s', (_case, change, listing, web, scopes) => {
   const found = unreportedOutages([{ ...web1, ...change }], new Set(listing), ownersOf(desiredWith(web).groups));
-  expect(found.map(({ scope }) => scope)).toEqual(scopes);
+  expect(found.map(({ driver }) => driver)).toEqual(scopes);
 });
 
 test('a node gets heal.after to return once the outage of its region has ended', () => {

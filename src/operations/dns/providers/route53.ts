@@ -23,7 +23,7 @@ import {
 } from './zone.ts';
 import type { RecordSet } from '../../../planning/domains/dns-records.ts';
 import { pollUntil } from '../../../concurrency/poll.ts';
-import { proxyAgents } from '../../../http/proxy.ts';
+import { httpAgents } from '../../../http/proxy.ts';
 import { quoteMachine } from '../../../swarm/client/agent-errors.ts';
 import { silenceAwsWarning } from '../../../http/aws-warning.ts';
 
@@ -35,7 +35,7 @@ function connect({ env }: ZoneOptions): Route53Client {
     BELT_DNS_SESSION_TOKEN: sessionToken,
   } = env;
   const secretAccessKey = env['BELT_DNS_SECRET_ACCESS_KEY'] ?? '';
-  const proxied = proxyAgents(endpoint ?? 'https://route53.amazonaws.com', process.env);
+  const agents = httpAgents(endpoint ?? 'https://route53.amazonaws.com', process.env);
   silenceAwsWarning();
   return new Route53Client({
     region: 'us-east-1',
@@ -45,7 +45,7 @@ function connect({ env }: ZoneOptions): Route53Client {
     requestHandler: {
       requestTimeout: 20_000,
       throwOnRequestTimeout: true,
-      httpsAgent: proxied?.https ?? { keepAlive: false },
+      httpsAgent: agents.https,
       httpAgent: { keepAlive: false },
     },
     ...(endpoint && { endpoint }),
