@@ -10,14 +10,15 @@ export const SWARM_COMMANDS = commandGroup('Swarm', {
   'bootstrap RANGE…  Install Docker, the agent and certificates on machines': () => import('./commands/bootstrap.ts'),
   'swarm adopt MANAGER  Manage an existing swarm or server with your SSH login': () =>
     import('./commands/swarm-adopt.ts'),
-  'swarm init NAME  Create a swarm with one manager': form('init'),
+  'swarm init NAME  Create a swarm with one manager (superseded by swarm form)': form('init'),
   'swarm form TOPOLOGY RANGE…  Create a swarm with several managers, such as 5/3': form('command'),
   'swarm add HOST…  Join existing servers using your SSH login, and update the cluster file': () =>
     import('./commands/swarm-add.ts'),
   'swarm invite  Print a command that joins any machine as a worker': () => import('./commands/swarm-invite.ts'),
   'swarm invitations  List invitations and their machines': () => import('./commands/swarm-invitations.ts'),
   'swarm join MANAGER RANGE…  Join machines to the swarm': () => import('./commands/swarm-join.ts'),
-  'swarm leave RANGE…  Make nodes leave the swarm': () => import('./commands/swarm-leave.ts'),
+  'swarm leave RANGE…  Make nodes leave the swarm (superseded by swarm remove)': () =>
+    import('./commands/swarm-leave.ts'),
   'swarm nodes  List nodes': () => import('./commands/swarm-nodes.ts'),
   'swarm status  Show the leader, quorum, service health and backups': () => import('./commands/swarm-status.ts'),
   'swarm promote RANGE…  Promote workers to managers': roles('promote'),

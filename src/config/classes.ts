@@ -82,7 +82,7 @@ export const CLASSES: ClassTable = {
     },
     generic: {
       ...all('fact', ['hosts', 'network', 'ssh_user']),
-      ...all('preference', ['home', 'timeout', 'concurrency']),
+      ...all('preference', ['home', 'timeout', 'concurrency', 'identity_file']),
     },
   },
   files: {

@@ -54,10 +54,17 @@ export function clusterNamedIn(content: string): string | undefined {
   return name === undefined || name === null ? /^cluster: *['"]?([a-z0-9-]+)/m.exec(content)?.[1] : String(name);
 }
 
+/** An INI section, the group of all hosts, or one of Ansible's variables. */
+const INVENTORY = /^(\[[\w-]+(:\w+)?\]|"?all"?:)\s*$|\bansible_(host|user|port)\b/m;
+
 /** Parses a cluster file. Throws `config` with all problems, each with its line and column. */
 export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]): Declaration {
   const unfilled = unfilledValues(file);
   if (unfilled.length > 0) throw configError(unfilled);
+  if (INVENTORY.test(file.content) && !hasGroupsKey(file))
+    throw new BeltError('config', `${file.name} is an Ansible inventory, not a cluster file`, {
+      hint: cmd`belt init --inventory ${file.name}`,
+    });
 
   const withColumns = { ...file, columns: true, withDefaults: hostSizeDefaults(file) };
   const keys = { ...TOP_LEVEL, ...CLUSTER_KEYS, ...sectionSchemas(file) };

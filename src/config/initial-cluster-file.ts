@@ -18,6 +18,8 @@ export interface InitialFileOptions {
   readonly lacksHosts?: boolean;
 }
 
+export const HEADING = "# Run 'belt plan' to preview the changes in this file, and 'belt apply' to apply them.";
+
 /** The range has spare names, because an update creates new machines before it removes the old ones. */
 function workerNames(workers: number): string {
   const last = [99, 999].find((limit) => workers * 1.1 <= limit) ?? 10_000;
@@ -54,7 +56,7 @@ export function renderInitialFile(options: InitialFileOptions): string {
   if (options.lacksImage) from += IMAGE_LINES;
   if (options.lacksHosts) from += HOSTS_LINES;
 
-  return `# Run 'belt plan' to preview the changes in this file, and 'belt apply' to apply them.
+  return `${HEADING}
 cluster: ${cluster}
 
 # Any key of .belt.yml is allowed here, except secrets. Set those in the environment.

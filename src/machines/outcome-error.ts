@@ -41,6 +41,9 @@ export function messageWithHint(message: string, hint: HintInput | undefined): s
   return `${safe} (next: ${formatHint({ ...toHint(hint), commands })})`;
 }
 
+/** An error as text that keeps its remedy. */
+export const failureText = ({ message, hint }: BeltError): string => messageWithHint(message, hint);
+
 function withName(name: string, message: string): string {
   return message.startsWith(`${name}:`) || message.startsWith(`${name} `) ? message : `${name}: ${message}`;
 }

@@ -48,6 +48,15 @@ export function parseHostKey(line: string): HostKey {
 export const isPinned = (lines: readonly string[], seen: HostKey): boolean =>
   lines.some((line) => line.trim().split(/\s+/, 2).join(' ') === seen.openssh);
 
+export class HostKeyChanged extends BeltError {
+  readonly seen: HostKey;
+
+  constructor(seen: HostKey, message: string, details: ConstructorParameters<typeof BeltError>[2]) {
+    super('host_key_changed', message, details);
+    this.seen = seen;
+  }
+}
+
 /**
  * Throws `host_key_changed` when `seen` is none of the pinned keys. Says what was pinned, what was seen, and the way
  * out.
@@ -57,8 +66,8 @@ export function checkHostKey(policy: HostKeyPolicy, seen: HostKey, machine: stri
   const pinned = policy.pinned.map(parseHostKey);
   if (pinned.some((key) => key.openssh === seen.openssh)) return;
   const known = pinned.map((key) => `${key.type} ${key.fingerprint}`).join(' or ') || 'none';
-  throw new BeltError(
-    'host_key_changed',
+  throw new HostKeyChanged(
+    seen,
     `The host key of ${machine} has changed: got ${seen.type} ${seen.fingerprint}, expected ${known}. ` +
       `This could be a man-in-the-middle attack. If ${machine} was rebuilt, accept the new key.`,
     { machine, hint: cmd`belt bootstrap --accept-new-host-key ${machine}` },

@@ -206,6 +206,7 @@ function waysTo(
     keepsInjectedKey: ctx.choice.dryRun === true,
     findSuccessors: async () => (await import('./inventory/store.ts')).recordSuccessors(ctx, { files, store }),
     logIn: routes.logIn,
+    authorize: ctx.choice.authorize,
     onFirstSight: (machine, hostKey) => {
       // Those of `local` are files on this computer.
       if (machine.driver !== 'local' && !ctx.choice.dryRun)

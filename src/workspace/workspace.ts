@@ -54,6 +54,7 @@ import { PREFIXED, UPPER_CASE, withCloudNames } from '../provision/cloud-names.t
 import { fenceBeside, fenceDriver, refuseEarly } from './generation/fence.ts';
 import { type Outages, outagesIn } from '../provision/outages.ts';
 import { guardDisks, guardDriver, guardSnapshots } from './require-grants.ts';
+import type { Machine } from '../machines/machine.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports extends RemotePorts {
@@ -151,6 +152,10 @@ export interface Choice {
   readonly link?: AgentClientOptions['link'];
   /** Keeps one SSH login for each machine. Only for a command that neither restarts machines nor changes their keys. */
   readonly sharesLogins?: boolean | undefined;
+  /** Authorizes the cluster's key on a host, and returns true, if the confirmed plan says so. */
+  readonly authorize?: ((machine: Machine) => Promise<boolean>) | undefined;
+  /** The UIDs of the machines whose hosts a confirmed plan has named as recreated. */
+  readonly recreated?: ReadonlySet<string> | undefined;
   /** Shares the changes so far with other operators. Set while the lease is held. */
   readonly share?: ((only?: 'machines') => Promise<void>) | undefined;
   /** The words after `belt` as they were typed, for messages that put one right; none in a program. */

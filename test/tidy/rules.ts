@@ -20,6 +20,7 @@ const LOW = [
   'src/files/',
   'src/http/',
   'src/planning/adoption/',
+  'src/planning/ansible/',
   'src/planning/autoscaling/',
   'src/planning/docker/',
   'src/planning/domains/',
@@ -178,6 +179,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     [
       'src/errors.ts',
       'src/input/duration.ts',
+      'src/machines/outage.ts',
       'src/planning/nodes/',
       'src/planning/steps/',
       'src/range/',
@@ -224,6 +226,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ['src/planning/facts/', ['src/planning/images/']],
   ['src/planning/nodes/', ['src/net/']],
   ['src/planning/autoscaling/', ['src/input/duration.ts', 'src/range/', 'src/planning/']],
+  ['src/planning/ansible/', ['src/range/', 'src/planning/adoption/']],
   ['src/planning/adoption/', ['src/errors.ts', 'src/net/ports.ts', 'src/range/', 'src/planning/']],
   ['src/planning/domains/', ['src/net/addresses.ts', 'src/planning/docker/']],
   [

@@ -13,12 +13,14 @@ export const command = defineCommand({
     size: text('Size of the managers (default: 2gb)'),
     workers: text('Number of workers (default: 3)'),
     'worker-size': text('Size of the workers (default: 1gb)'),
+    inventory: text('Import the hosts of this Ansible inventory (INI or YAML)'),
     'from-cluster': flag('Describe the existing cluster instead'),
     force: flag('Overwrite an existing file'),
   },
   examples: [
     'belt init shop',
     'belt init shop -d digitalocean --topology 5/3 --workers 40',
+    'belt init shop --inventory hosts.ini',
     'belt init --from-cluster',
   ],
   async run(ctx, args) {

@@ -4,6 +4,8 @@ import { type GroupsPlan, hasChanges } from '../../operations/apply/plan-groups.
 import { compressNames } from '../../range/compress.ts';
 import type { Context } from '../command-context.ts';
 import { formatAmounts } from '../../planning/groups/prices.ts';
+import type { GroupSpec } from '../../operations/apply/plan-specs.ts';
+import { HOSTS_DRIVER } from '../../planning/groups/providers.ts';
 
 /** The hosts that are added to `generic.hosts`, changed or removed. */
 function hostChanges(was: unknown, becomes: unknown): string {
@@ -36,13 +38,31 @@ function quorumLine({ providers }: GroupsPlan): string {
     : `The quorum survives the loss of ${safe}, but not of ${fatal}`;
 }
 
-/** A single provider's price is shown without a currency, which is that of the account. */
 function priceParts({ price, prices, providers }: GroupsPlan): string[] {
   if (providers.length === 0 && price === null && prices.length < 2) return [];
-  return prices.map(({ currency, before, after }) => {
-    const unit = providers.length === 0 && price !== null ? '' : ` ${currency}`.trimEnd();
-    return `${before.toFixed(3)} → ${after.toFixed(3)}${unit} per hour`;
-  });
+  return prices.map(
+    ({ currency, before, after }) => `${before.toFixed(3)} → ${`${after.toFixed(3)} ${currency}`.trimEnd()} per hour`,
+  );
+}
+
+function valueText(value: unknown): string {
+  if (value === null) return 'not set';
+  if (Array.isArray(value)) return value.join(', ');
+  return typeof value === 'object' ? JSON.stringify(value) : String(value);
+}
+
+function offerText({ driver, type, memoryMb, image }: GroupSpec['offers'][number]): string {
+  if (driver === HOSTS_DRIVER) return 'existing hosts';
+  const memory = memoryMb === null ? '' : ` (${memoryMb} MB)`;
+  return `${type}${memory} on ${driver}${image === null ? '' : `, image ${image}`}`;
+}
+
+function groupLines({ name, offers, changes }: GroupSpec): string[] {
+  const lines = changes.map(({ key, was, becomes }) =>
+    was === undefined ? `${key} changes` : `${key}: ${valueText(was)} → ${valueText(becomes)}`,
+  );
+  if (offers.length > 0) lines.push(`new machines: ${offers.map(offerText).join(', or ')}`);
+  return lines.map((line) => `Group ${name}: ${line}`);
 }
 
 function priceNotes({ prices, unpriced }: GroupsPlan): string[] {
@@ -58,6 +78,8 @@ function priceNotes({ prices, unpriced }: GroupsPlan): string[] {
 export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
   const { cluster, steps, waits, configuration, others, machines, leastMs } = plan;
   ctx.ui.report(plan, (ui) => {
+    if (hasChanges(plan)) ui.text(`Plan for cluster ${cluster}`);
+    for (const line of plan.groups.flatMap(groupLines)) ui.text(line);
     for (const change of configuration) ui.text(changeLine(change));
     if (steps.length > 0)
       ui.table(steps, {

@@ -213,12 +213,7 @@ export async function addHosts(
 
   const extend = (plan: GroupsPlan): GroupsPlan => {
     refuseOtherChanges(plan, names);
-    const setup = stepOn(
-      'setup',
-      unlisted.map(({ name }) => name),
-      "authorize the cluster's SSH key",
-    );
-    return { ...plan, steps: [...setup, ...plan.steps, ...migration] };
+    return { ...plan, steps: [...plan.steps, ...migration] };
   };
   const prepare = (): Promise<void> => {
     // The first proposal names the command in the journal. Later ones concern the existing nodes.

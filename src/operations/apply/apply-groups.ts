@@ -22,7 +22,7 @@ import { warnOfBilledMachines } from './billed-machines.ts';
 import { converge } from '../groups/converge.ts';
 import { everDeclared, type StoredGroups } from '../declaration/group-state.ts';
 import type { Edit } from '../declaration/declared.ts';
-import { observe, type Observation } from '../groups/observe.ts';
+import type { Observation } from '../groups/observe.ts';
 import { configContent, type GroupsPlan, hasChanges, planObserved } from './plan-groups.ts';
 import { resumed } from '../groups/manage-groups.ts';
 import type { GroupContext } from '../groups/context.ts';
@@ -40,6 +40,10 @@ import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts'
 import { termsOfSteps } from '../../planning/steps/irreversible.ts';
 import type { IrreversibleAct } from '../../planning/steps/grants.ts';
 import { actsOfRounds, refuseProtectedMachines } from '../groups/round-consent.ts';
+import { hostsToAuthorize, observeWithHosts } from './plan-hosts.ts';
+import { authorizeHost } from '../hosts/declared-hosts.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { machineUid } from '../../machines/identity.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
@@ -89,16 +93,16 @@ async function planApply(
   request: ApplyOptions,
   show: (plan: GroupsPlan, terms: string) => void,
 ): Promise<PlannedApply> {
-  const ctx = await openContext(ws, request.file, request.edit);
-  resumeGroups(ctx, request);
-  const observation = await observe(ctx);
+  const declared = await openContext(ws, request.file, request.edit);
+  resumeGroups(declared, request);
+  const { ctx, observation } = await observeWithHosts(declared);
   if (observation.observed.voters.length === 0) await refuseNewSwarm(ctx.ws);
   else await withSwarm(ctx.ws, ctx.ws.cluster(), (swarm) => refuseDuringRestore(ctx.ws, swarm));
 
   const kinds = await planKinds(ctx, observation.observed);
   const own = await planObserved(ctx, observation, request.force, kinds);
   const plan = request.extend?.(own) ?? own;
-  const terms = termsOf(plan);
+  const terms = termsOf(plan, ctx);
   show(plan, terms);
   if (ws.choice.dryRun) return { ctx, plan, runs: [], question: null, acts: [] };
 
@@ -123,8 +127,14 @@ async function planApply(
   return { ctx, plan, runs, acts, terms, question: { code: 'apply', message, default: false } };
 }
 
-const termsOf = ({ cluster, steps, configuration, resources }: GroupsPlan): string =>
-  JSON.stringify([cluster, termsOfSteps(steps), configuration, resources]);
+const termsOf = ({ cluster, steps, configuration, resources }: GroupsPlan, { recreated = [] }: GroupContext): string =>
+  JSON.stringify([
+    cluster,
+    termsOfSteps(steps),
+    configuration,
+    resources,
+    recreated.map(({ hostKey }) => hostKey.openssh),
+  ]);
 
 /** The last step of a plan destroys the duplicates. It has their names, but spares the machines that keep those. */
 function actsOfPlan({ steps }: GroupsPlan, observation: Observation): IrreversibleAct[] {
@@ -174,12 +184,24 @@ export async function applyGroups(
       former: everDeclared(stored),
     });
   };
-  await reconcile(ctx, request, runs, storeDeclaration);
+  await reconcile(withOwnLogins(ctx, plan), request, runs, storeDeclaration);
 
   for (const { finish, input } of runs) await finish?.(input);
   await warnWithoutAutoscaler(ctx);
   await awaitDockerManagers(ctx.ws, null);
   return plan;
+}
+
+/** Lets belt use the operator's own login on the hosts that the plan named for that. */
+function withOwnLogins(ctx: GroupContext, { steps }: GroupsPlan): GroupContext {
+  const hosts = hostsToAuthorize(steps);
+  const authorize = async (machine: Machine): Promise<boolean> => {
+    if (machine.driver !== 'generic' || !hosts.has(machine.name)) return false;
+    await authorizeHost(ctx.ws, machine, ctx.recreated ?? []);
+    return true;
+  };
+  const recreated = new Set(ctx.recreated?.map(({ machine }) => machineUid(machine)));
+  return hosts.size + recreated.size === 0 ? ctx : { ...ctx, ws: ctx.ws.with({ authorize, recreated }) };
 }
 
 /** The callback updates the declaration in the group state. */

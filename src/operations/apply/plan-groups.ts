@@ -12,7 +12,7 @@ import { followUpCommand } from '../declaration/config-follow-up.ts';
 import { estimateOf } from '../machines/create-cost.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { duplicateReason } from '../groups/duplicates.ts';
-import { type Observation, observe } from '../groups/observe.ts';
+import type { Observation } from '../groups/observe.ts';
 import type { GroupContext } from '../groups/context.ts';
 import { openContext } from './open-context.ts';
 import { withDataProtection } from '../groups/protect-data.ts';
@@ -30,9 +30,14 @@ import type { KindPlan } from '../declaration/resource-kind.ts';
 import type { ResourceChange } from '../declaration/resource-kind.ts';
 import { refuseRunningCluster } from '../hosts/running-cluster.ts';
 import { describeRelease } from '../hosts/uninstall-hosts.ts';
+import { hostSteps, observeWithHosts } from './plan-hosts.ts';
+import { type GroupSpec, groupSpecs } from './plan-specs.ts';
+import { explainPlacement } from '../../planning/topology/explain.ts';
+import { listClusters } from '../../state/find-home.ts';
 
 export interface GroupsPlan extends PlanPrices {
   readonly cluster: string;
+  readonly groups: readonly GroupSpec[];
   readonly steps: readonly Step[];
   /** What remains after the steps: paused groups, limits, and unhealthy machines that are not replaced yet. */
   readonly waits: readonly Wait[];
@@ -55,9 +60,9 @@ export const hasChanges = ({ steps, configuration, resources }: GroupsPlan): boo
 
 /** Throws `config` with all errors of the file, `no_quorum`, and driver errors. */
 export async function planGroups(ws: Workspace, file?: string, force = false): Promise<GroupsPlan> {
-  const ctx = await openContext(ws, file);
-  ctx.groupState.resumeRestored();
-  const observation = await observe(ctx);
+  const declared = await openContext(ws, file);
+  declared.groupState.resumeRestored();
+  const { ctx, observation } = await observeWithHosts(declared);
   return planObserved(ctx, observation, force, await planKinds(ctx, observation.observed));
 }
 
@@ -85,6 +90,8 @@ export async function planObserved(
   );
   checkHooks(ws, hookedSteps(steps));
   await warnAboutRisks(ctx);
+  warnAboutPlacement(ctx, steps);
+  warnAboutOtherClusters(ws);
   const dropped = new StepList(after.voters, after.reachable);
   dropped.add('destroy', [...new Set(duplicates)], duplicateReason(surplus));
   const changes = await clusterChanges(ctx, declaredConfig(configContent(ctx), ctx.config).changes);
@@ -99,7 +106,8 @@ export async function planObserved(
   };
   return {
     cluster: ws.clusterName,
-    steps: [...steps.map((step) => describeRelease(ws, step)), ...dropped.steps],
+    groups: groupSpecs(ctx, steps),
+    steps: [...hostSteps(ctx, steps, after), ...steps.map((step) => describeRelease(ws, step)), ...dropped.steps],
     waits,
     configuration: [
       ...changes.map((change) => ({
@@ -120,6 +128,27 @@ export async function planObserved(
 
 const usesOwnServers = ({ offers }: GroupContext): boolean =>
   [...offers.values()].flat().some(({ driver }) => driver === 'generic');
+
+/** The warnings of `belt swarm form`, for a plan that changes the managers. */
+function warnAboutPlacement({ ws, desired }: GroupContext, steps: readonly Step[]): void {
+  if (!steps.some((step) => ['init', 'promote', 'demote'].includes(step.do))) return;
+  const placement = desired.groups.flatMap(({ regions, layout }) =>
+    (layout ?? []).map((managers, at) => ({ datacenter: regions[at] ?? '', managers })),
+  );
+  if (placement.length > 0)
+    for (const warning of explainPlacement(placement).warnings) ws.tell('weak_placement', warning);
+}
+
+/** An edit of `cluster:` renames nothing, and plans a second set of machines. */
+function warnAboutOtherClusters(ws: Workspace): void {
+  if (clusterExists(ws.home, ws.clusterName)) return;
+  const others = listClusters(ws.home);
+  if (others.length > 0)
+    ws.tell(
+      'other_cluster',
+      `${ws.clusterName} is a new cluster. The machines of ${others.join(', ')} stay as they are, and remain billed.`,
+    );
+}
 
 async function warnAboutRisks({ ws, declared, groupState }: GroupContext): Promise<void> {
   for (const [name, { role, spot }] of Object.entries(declared.groups))

@@ -14,6 +14,7 @@ import { agentCache, requiresMeshSoFar, withSwarmAccess } from '../../workspace/
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { GroupContext } from './context.ts';
 import type { WaitProgress } from './wait-progress.ts';
+import { failureText } from '../../machines/outcome-error.ts';
 
 /** How long bootstrapped machines wait for another one to finish, so that they can join in the same round, ms. */
 const BATCH_MS = 3_000;
@@ -123,7 +124,9 @@ export class ApplyPipeline implements AsyncDisposable {
     // The pipeline's own connection may predate the swarm.
     await withSwarmAccess(ws, (access) => recordBootstrapped(access, outcomes, { mayHaveSwarm: hasSwarm }));
     if (!hasSwarm) throwBootstrapFailures(outcomes.filter(({ name }) => this.#managers.has(name)));
-    const joinFailures = Object.fromEntries(outcomes.flatMap((one) => (one.ok ? [] : [[one.name, one.error.message]])));
+    const joinFailures = Object.fromEntries(
+      outcomes.flatMap((one) => (one.ok ? [] : [[one.name, failureText(one.error)]])),
+    );
     const results = { refused: {}, hadCapacity: [], notCreated: [], joinFailures };
     groupState.update({ history: recordRoundEnd(groupState.current.history, results, now) });
   }

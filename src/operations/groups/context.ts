@@ -32,6 +32,7 @@ import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { currentDeclaration } from '../declaration/declared-facts.ts';
 import { learnFacts } from '../../workspace/facts/learn.ts';
 import type { Sections } from '../../config/sections.ts';
+import type { RecreatedHost } from '../hosts/declared-hosts.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -40,6 +41,8 @@ export interface GroupContext {
   readonly offers: ReadonlyMap<string, readonly Offer[]>;
   /** A machine that the operator has declared lost, so that its absence from a list is no sign of an outage. */
   readonly lost?: string;
+  /** Hosts whose recorded machines count as gone. Only an operator's plan has any. */
+  readonly recreated?: readonly RecreatedHost[];
   readonly groupState: GroupState;
   /** The minimum engine version, or null for any. */
   readonly engineVersion: string | null;

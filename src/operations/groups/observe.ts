@@ -32,6 +32,7 @@ import { readStops } from '../../workspace/planned-stops.ts';
 import { destroyMachine } from '../../planning/steps/grants.ts';
 import { canTakeWork } from '../../planning/nodes/liveness.ts';
 import { stoppedTest } from '../../planning/machines/stops.ts';
+import { machineUid } from '../../machines/identity.ts';
 
 export interface Observation {
   readonly observed: ObservedState;
@@ -45,7 +46,10 @@ export interface Observation {
   readonly view?: FleetView | null;
 }
 
-type ObserveContext = Pick<GroupContext, 'ws' | 'offers' | 'desired' | 'groupState' | 'engineVersion' | 'lost'>;
+type ObserveContext = Pick<
+  GroupContext,
+  'ws' | 'offers' | 'desired' | 'groupState' | 'engineVersion' | 'lost' | 'recreated'
+>;
 
 /** Rejects with `no_quorum` if the managers have none. */
 export async function observe(ctx: ObserveContext): Promise<Observation> {
@@ -73,6 +77,7 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   const offersFor = (name: string): readonly Offer[] => offers.get(owners.get(name)?.name ?? '') ?? [];
   const now = groupState.now(ws.ports);
   const nodes = new Map(view?.rows.map((row) => [row.name, observeNode(row, view, { history, now, engineVersion })]));
+  const replaced = new Set(ctx.recreated?.map(({ machine }) => machineUid(machine)));
   const members = new Map<string, ObservedMember>();
   for (const machine of fleet.machines) {
     const { name, tags } = machine;
@@ -84,7 +89,7 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
     members.set(name, {
       name,
       place: placeOf(ws, machine.datacenter, owners.get(name)),
-      machine: stateOf(ws, machine, fleet, now),
+      machine: replaced.has(machineUid(machine)) ? 'gone' : stateOf(ws, machine, fleet, now),
       ageMs,
       createdAt: ageMs === null ? undefined : now - ageMs,
       mark:

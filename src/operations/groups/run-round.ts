@@ -38,6 +38,7 @@ import { isTolerated, skipPlace } from '../../workspace/provider-outage.ts';
 import { clearHosts, clearExistingHosts, describeRelease } from '../hosts/uninstall-hosts.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { destroyMachine } from '../../planning/steps/grants.ts';
+import { failureText } from '../../machines/outcome-error.ts';
 
 /** Nodes that are labeled in parallel. */
 const NODE_CONCURRENCY = 50;
@@ -245,7 +246,7 @@ async function join(
 ): Promise<void> {
   const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why, joiningManagers });
   ws.signal.throwIfAborted();
-  for (const outcome of outcomes) if (!outcome.ok) results.joinFailures[outcome.name] = outcome.error.message;
+  for (const outcome of outcomes) if (!outcome.ok) results.joinFailures[outcome.name] = failureText(outcome.error);
 }
 
 function throwFirst(outcomes: readonly Outcome<unknown>[], operation: string): void {

@@ -17,6 +17,7 @@ import { warnOfSkippedConfig } from '../../workspace/skipped-engine-config.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import type { GroupContext } from './context.ts';
+import { failureText } from '../../machines/outcome-error.ts';
 
 const TIMEOUT = '15m';
 
@@ -114,7 +115,7 @@ export async function setUpMachines(
   );
   for (const outcome of await bootstrapFirst(ctx, joining)) {
     if (!outcome.ok && observed.voters.length === 0) throw outcome.error;
-    if (!outcome.ok) results.joinFailures[outcome.name] = outcome.error.message;
+    if (!outcome.ok) results.joinFailures[outcome.name] = failureText(outcome.error);
   }
   const ready = names.filter((name) => results.joinFailures[name] === undefined);
   const machines = await requireMachines(ws, ws.cluster(), ready);

@@ -16,7 +16,7 @@ import {
 } from '../../swarm/adoption/inspect-host.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type OwnLogin, onHosts, ownLogin } from './host-shells.ts';
-import { entryFor, hopsToHost, isHidden } from './routes.ts';
+import { entryFor, isHidden, ownRoute } from './routes.ts';
 
 export interface NewHost {
   /** As the user wrote it. */
@@ -71,10 +71,9 @@ export async function inspectTargets(
   targets: readonly string[],
   question: HostQuestion = {},
 ): Promise<NewHost[]> {
-  const logins = [...new Set(targets.flatMap(expandTarget))].map((name) => ({
-    name,
-    login: ownLogin(ws, hopsToHost(ws, name)),
-  }));
+  const logins: Pick<NewHost, 'name' | 'login'>[] = [];
+  for (const name of new Set(targets.flatMap(expandTarget)))
+    logins.push({ name, login: ownLogin(ws, await ownRoute(ws, name)) });
   const inspect = async ({ name, login }: Pick<NewHost, 'name' | 'login'>): Promise<NewHost> => {
     const [facts, hidden] = await Promise.all([inspectHost(login.shell, question), isHidden(ws, login)]);
     return { name, login, facts, entry: await entryFor(login, facts), isHidden: hidden };

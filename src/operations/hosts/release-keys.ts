@@ -9,6 +9,7 @@ import { listedHosts } from './host-list.ts';
 import { machineShell, onHosts } from './host-shells.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { SSH_PORT } from '../../net/ports.ts';
+import { isRecreated } from './declared-hosts.ts';
 
 const HOST_MS = 10_000;
 
@@ -22,7 +23,9 @@ export async function releaseKeys(
   { keepListed = false } = {},
 ): Promise<void> {
   const { files, state } = ws.cluster();
-  const hosts = names.flatMap((name) => state.machines[name] ?? []).filter(({ driver }) => driver === 'generic');
+  const hosts = names
+    .flatMap((name) => state.machines[name] ?? [])
+    .filter((one) => one.driver === 'generic' && !isRecreated(ws, one));
   if (hosts.length === 0) return;
 
   const listed = keepListed ? await listedHosts(ws) : [];

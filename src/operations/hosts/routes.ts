@@ -1,6 +1,8 @@
 /** How this computer reaches a host that is not a machine yet. */
+import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import { homedir } from 'node:os';
+import path from 'node:path';
 
 import { BeltError } from '../../errors.ts';
 import { lookUpIpv4 } from '../../ssh/lookup.ts';
@@ -49,6 +51,22 @@ export function hopsToHost(ws: WorkspaceView, target: string): Hop[] {
       hint: 'Use ProxyJump, or an address that this computer reaches.',
     },
   );
+}
+
+/** As {@link hopsToHost}. The host is offered the key of `generic.identity_file` first. */
+export async function ownRoute(ws: WorkspaceView, target: string): Promise<Hop[]> {
+  const hops = hopsToHost(ws, target);
+  const given = (await ws.driverOptions('generic', await ws.settings()))['identity_file'];
+  if (typeof given !== 'string') return hops;
+
+  const home = ws.ports.env['HOME'] || homedir();
+  const file = path.resolve(path.dirname(ws.home.folder), given.replace(/^~(?=\/)/, home));
+  if (!existsSync(file))
+    throw new BeltError('config', `generic.identity_file: ${file} does not exist`, {
+      hint: 'Correct the path, or remove the key to use your SSH agent and your default keys.',
+    });
+  const last = hops.at(-1) as Hop;
+  return hops.with(-1, { ...last, identityFiles: [file, ...last.identityFiles] });
 }
 
 /** Whether a bastion or a firewall hides the host's agent from this computer. */

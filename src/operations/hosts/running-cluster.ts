@@ -15,7 +15,7 @@ import { agentCache } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { listedHosts } from './host-list.ts';
 import { machineShell, onHosts, ownLogin } from './host-shells.ts';
-import { hopsToHost, probePort } from './routes.ts';
+import { ownRoute, probePort } from './routes.ts';
 
 /** A plan must not wait long for hosts that are off. The bootstrap checks every host again before it changes one. */
 const LOOK = { hosts: 50, ms: 10_000 } as const;
@@ -95,7 +95,7 @@ async function lookAt(
 /** Tries the user's own login, and then the cluster's key if the host is one of its machines. */
 async function inspectWithAnyLogin(base: WorkspaceView, target: string, id: string): Promise<InspectedHost | null> {
   const ws = base.with({}, { signal: within(LOOK.ms, base.signal) });
-  const facts = await inspectHost(ownLogin(ws, hopsToHost(ws, target)).shell).catch(() => null);
+  const facts = await inspectHost(ownLogin(ws, await ownRoute(ws, target)).shell).catch(() => null);
   if (facts !== null || !clusterExists(ws.home, ws.clusterName)) return facts;
 
   const machine = Object.values(ws.cluster().state.machines).find((one) => one.driver === 'generic' && one.id === id);

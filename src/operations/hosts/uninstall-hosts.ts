@@ -5,6 +5,7 @@ import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { Step } from '../../planning/steps/step.ts';
+import { isRecreated } from './declared-hosts.ts';
 
 /** Returns the hosts among `names` that have an agent and were not created by belt. */
 export async function hostsToClear(ws: WorkspaceView, names: readonly string[]): Promise<string[]> {
@@ -31,7 +32,7 @@ export async function clearHosts(
   const known = names.filter((name) => store.state.machines[name] !== undefined);
   const machines = await requireMachines(ws, ws.cluster(store), known);
   const hostDrivers = await nonDestroyingDrivers(ws, machines);
-  const hosts = machines.filter(({ driver }) => hostDrivers.has(driver));
+  const hosts = machines.filter((one) => hostDrivers.has(one.driver) && !isRecreated(ws, one));
   if (hosts.length === 0) return;
   const outcomes = await ws.during('leave', 'uninstalling the agent', hosts.length, () => clearAll(access, hosts));
   for (const outcome of outcomes) {

@@ -69,7 +69,7 @@ export interface Step {
   readonly on: readonly string[];
   /** The reason, as a phrase for display. */
   readonly why: string;
-  /** What a copy brings to the nodes, if a plan has several. */
+  /** What a copy or a setup brings to the nodes, if a plan has several. */
   readonly subject?: string;
   /** The role that the step gives the nodes, if any. */
   readonly as?: 'manager' | 'worker';

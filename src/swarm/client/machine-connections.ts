@@ -26,6 +26,8 @@ export interface ConnectionsOptions {
   readonly inventory: () => Pick<Readonly<ClusterState>, 'machines' | 'hostKeys'>;
   /** Updates the inventory from the clouds. The managers have no record of a machine that was replaced without them. */
   readonly findSuccessors?: () => Promise<void>;
+  /** Authorizes the cluster's key on a host that has rejected it. Returns false if that is not allowed there. */
+  readonly authorize?: ((machine: Machine) => Promise<boolean>) | undefined;
   /** Keeps the key of a machine that was met for the first time; resolves when it is on disk. */
   readonly pin: (machine: string, key: HostKeyRecord) => Promise<void>;
   readonly now: () => number;
@@ -171,7 +173,7 @@ export class MachineConnections {
     this.#newerAt ??= newerAtAddress(Object.values(machines));
 
     const known = hostKeys[machine.name] ?? null;
-    const connection = await openMachine(machine, {
+    const login: MachineLogin = {
       logIn,
       key: this.#key,
       keyFile,
@@ -181,7 +183,11 @@ export class MachineConnections {
       budgetMs,
       nowMs: now(),
       onRetry: (error) => onRetry?.(error, budgetMs),
-    }).catch(async (error: unknown) => {
+    };
+    const connection = await openMachine(machine, login).catch(async (error: unknown) => {
+      if (isBeltError(error, 'ssh_auth') && (await this.#options.authorize?.(machine)))
+        return openMachine(machine, login);
+
       const mayBeReplaced = isBeltError(error, 'host_key_changed') || isBeltError(error, 'unreachable');
       if (!mayBeReplaced || machine.driver === 'generic') throw error;
 

@@ -14,6 +14,7 @@ import { readRecordedIdentities } from './machine-status.ts';
 import type { Swarm } from './swarm.ts';
 import type { SwarmAccess } from './access.ts';
 import { recordBootstrapped } from './record-bootstrap.ts';
+import { failureLines } from '../../machines/outcome-error.ts';
 
 export type BootstrapChoice = Pick<BootstrapOrder, 'dryRun' | 'renew' | 'only' | 'anew' | 'restartEngine'>;
 
@@ -134,7 +135,7 @@ export async function requireBootstrappable(
 export function throwBootstrapFailures(outcomes: readonly Outcome<Bootstrapped>[]): void {
   const failed = outcomes.filter((outcome) => !outcome.ok);
   if (failed[0] !== undefined) {
-    const names = failed.map(({ name, error }) => `  ${name}: ${error.message}`).join('\n');
+    const names = failureLines(failed).join('\n');
     const refusals = failed.map(({ error }) => error).filter(({ code }) => code === 'refused');
     throw failed.length === 1
       ? failed[0].error
