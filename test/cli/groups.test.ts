@@ -22,6 +22,9 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
   const { exit, stdout, stderr } = await cli.belt('plan');
   expect([exit, stderr]).toEqual([0, '']);
   expect(stdout.split('\n').map((command) => command.trim().replace(/ {2,}/g, ' | '))).toEqual([
+    'Plan for cluster shop',
+    expect.stringMatching(/^Group \w+: new machines: .+ MB\) on local/),
+    expect.stringMatching(/^Group \w+: new machines: .+ MB\) on local/),
     'Configuration: region not set → "a,b,c"',
     '# | DO | ON | WHY',
     '1 | create | mg[0:2] | 0 of 3 exist; create in a, b, c',
@@ -37,6 +40,7 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
   const document = JSON.parse((await cli.belt('plan', '--json')).stdout) as Record<string, unknown>;
   expect(Object.keys(document)).toEqual([
     'cluster',
+    'groups',
     'steps',
     'waits',
     'configuration',

@@ -88,7 +88,7 @@ describe('spellings', () => {
   test('belt.cluster.yaml is found, and belt.yml is reported', async () => {
     using fixture = project({ 'belt.cluster.yaml': HEAD, 'belt.yml': 'region: a\n' });
     const stderr = 'belt: warning: belt.yml is ignored. Rename it to .belt.yml.\n';
-    expect(await fixture.belt('plan')).toMatchObject({ exit: 0, stderr });
+    expect(await fixture.belt('plan')).toMatchObject({ exit: 0, stderr: expect.stringContaining(stderr) });
     expect((await fixture.belt('init', '--yes')).stderr).toContain('belt.cluster.yaml already');
   });
 

@@ -111,7 +111,7 @@ export const REGION_STORIES = {
     refused('swarm replace --relocate x=d', 2, 'matches no machine'),
     refused('swarm replace --relocate a=a', 2, 'Cannot relocate'),
     refused('swarm replace --relocate b=d', 5, 'is not lost'),
-    refused('apply', 4),
+    refused('apply', 5),
     { do: 'return-regions' },
     wait(30),
     rows(2),

@@ -26,7 +26,9 @@ export async function sleepUntilDue(
   const soonest = Math.min(...timed);
   if (timed.length === 0 || soonest > left) throw pendingError(waits, timed.length > 0);
   const report = await progress.show('look', 'waiting');
-  report({ note: `${waits.map(formatWait).join('; ')}${describeDeadline(left)}` });
+  // A machine that boots has a limit of its own.
+  const limit = waits.every(({ isBoot }) => isBoot) ? '' : describeDeadline(left);
+  report({ note: waits.map(formatWait).join('; ') + limit });
   await pausePoll(nextPollMs(ctx, waits), ws.signal);
 }
 

@@ -97,7 +97,7 @@ describe('growth', () => {
     ['even', ['a', 'b'], 2],
   ])('with spread %s, an outage of %j and a displaced task, the size settles at %i', (spread, scopes, size) => {
     const cluster = new Cluster(2, {}, { regions: ['a', 'b'], spread }).run([0, 2], { reservesGb: 3 });
-    cluster.observed.outages = scopes.map((scope) => ({ scope, why: 'down' }));
+    cluster.observed.outages = scopes.map((region) => ({ driver: 'ec2', region, error: new Error('down') }));
     Object.assign(cluster.observed.members.get('w1'), { machine: 'unknown', outage: 'ongoing' });
     cluster.observed.members.get('w2').place = 'b';
     cluster.workload.nodes[0].ready = false;
