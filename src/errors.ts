@@ -109,6 +109,9 @@ export type Outcome<T = void> =
 /** The `reason` of an error about a cluster whose agents have not formed a swarm. */
 export const NO_SWARM = 'no swarm';
 
+/** The `reason` of a refused recovery whose machines or swarm are not lost. */
+export const STILL_RUNNING = 'still running';
+
 /** The `reason` of an error about a bastion that did not accept the TCP connection in time, and may be off. */
 export const SILENT_BASTION = 'silent bastion';
 

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Replaces the nodes of a lost datacenter while the managers still have quorum: sh datacenter-lost.sh REGION [LOST]
-# REGION gets the new machines. LOST is the region, or REGION/ZONE, that you declare lost.
+# REGION gets the new machines. LOST is the region, or REGION/ZONE, that you declare lost. With LOST, both may be
+# lists: a,b. If your own address has changed, set ALLOW_FROM=me.
 # Without quorum, use managers-lost.sh.
 set -eu
 region=$1 lost=${2-}
@@ -25,7 +26,7 @@ replace_nodes() {
 
 if [ -n "$lost" ]; then
   # Recreates its managers and workers with their names and labels, and restores their volumes from the latest backup.
-  belt swarm replace --relocate "$lost=$region" --yes
+  belt swarm replace --relocate "$lost=$region" --yes ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 else
   # The managers take some seconds to notice a failure.
   sleep 20

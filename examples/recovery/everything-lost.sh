@@ -2,7 +2,7 @@
 # Restores a cluster after all machines, and possibly .belt/, were lost:
 #   sh everything-lost.sh BACKUP KEY [REGION LOST]
 # BACKUP is a directory, s3://BUCKET/PREFIX or a file. KEY is a copy of .belt/CLUSTER/backup.key.
-# LOST is a region or a cloud that you declare lost. Its nodes are recreated in REGION.
+# LOST is the regions or the cloud that you declare lost. Their nodes are recreated in REGION. Both may be lists: a,b.
 # If your own address has changed, set ALLOW_FROM=me.
 # Set the cloud credentials in the environment. belt backup script prints this script for your cluster.
 set -eu
@@ -17,10 +17,7 @@ else
 fi
 set -- "$@" ${relocate:+--relocate "$relocate"} ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
-# Names the latest backup, checks that it can be decrypted, and shows the steps.
-belt "$@" --identity "$key" --create --dry-run
-
-# Recreates the machines with their names and addresses, and restores the backup.
+# Checks the backup and the clouds first. Then recreates the machines with their names, and restores the backup.
 belt "$@" --identity "$key" --create --yes
 
 belt swarm status

@@ -1,9 +1,10 @@
 #!/bin/sh
 # Recovers a cluster that has lost its quorum of managers for good: sh managers-lost.sh [REGION LOST]
-# LOST is a region or a cloud that you declare lost. Its nodes are recreated in REGION.
-# If your own address has changed and no manager survived, set ALLOW_FROM=me.
+# LOST is the regions or the cloud that you declare lost. Their nodes are recreated in REGION. Both may be lists: a,b.
+# If your own address has changed, set ALLOW_FROM=me.
 set -eu
 [ $# -eq 0 ] || set -- --relocate "${2:?specify the lost region after the new one}=$1"
+set -- "$@" ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
 # Rebuilds from the most up-to-date surviving manager, and recreates the lost ones.
 code=0
@@ -12,7 +13,7 @@ belt swarm rebuild --create --yes "$@" || code=$?
 # If none survived, rebuild changes nothing and exits with 1. A restore is refused while a manager answers.
 case $code in
   0) ;;
-  1) belt backup restore latest --create --yes "$@" ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"} ;;
+  1) belt backup restore latest --create --yes "$@" ;;
   *) exit "$code" ;;
 esac
 

@@ -129,11 +129,15 @@ export const CLUSTER_FILE_OPTIONS = {
 
 export const RELOCATE = {
   relocate: {
-    ...text('Declare a region or cloud lost, and recreate its nodes elsewhere, as LOST=REGION[,REGION] (repeatable)'),
+    ...text('Declare a region or cloud lost, and recreate its nodes elsewhere, as LOST[,LOST]=REGION[,REGION]'),
     array: true,
   },
 } as const;
 
+export const WITHOUT_BACKUPS = {
+  'without-backups': flag('With --relocate: continue even if the backups cannot be opened'),
+} as const;
+
 export const ALLOW_FROM = {
-  'allow-from': text('Add me, an address or a CIDR range to allow_from before any machine is created'),
+  'allow-from': text('Add me, an address or a CIDR range to allow_from and the firewalls first'),
 } as const;

@@ -64,6 +64,10 @@ export interface RebuildRequest {
   readonly create?: boolean | string;
   /** With `create`: declares regions lost and replaces them, each as `LOST=REGION[,REGION...]`. */
   readonly relocate?: readonly string[];
+  /** With `relocate`: continue even if the backups cannot be opened. */
+  readonly withoutBackups?: boolean;
+  /** Adds `me`, addresses or CIDR ranges, separated by commas, to `allow_from` and the firewalls first. */
+  readonly allowFrom?: string;
   /** Rebuild even though the managers have a quorum. */
   readonly force?: boolean;
   /** Continue even if a node reports that the swarm is still running. */
@@ -99,6 +103,8 @@ const RESTORE = {
 const REBUILD = {
   ...MACHINES,
   relocate: v.optional(v.array(TEXT)),
+  withoutBackups: FLAG,
+  allowFrom: v.optional(TEXT),
   from: v.optional(TEXT),
   force: FLAG,
   allowSplitBrain: FLAG,

@@ -106,7 +106,7 @@ export async function withHooks<T>(
   const pending = pendingHooks(ws, targets);
   const hooks = await approvedHooks(ws, pending);
   if (hooks.size === 0) return action();
-  const limit = String((await ws.settings()).top.hook_timeout?.value ?? DEFAULT_TIMEOUT);
+  const limit = await hookTimeout(ws);
   const run = async (when: 'pre' | 'post', event: HookEvent, result?: string): Promise<void> => {
     const hook = hooks.get(`${when}-${event}`);
     if (hook !== undefined) await runHook(ws, hook, targets[event] ?? [], limit, result);
@@ -129,6 +129,19 @@ export async function withHooks<T>(
       await run('post', event, result).catch((error: unknown) => ws.tell('hook_failed', (error as Error).message));
   }
 }
+
+/** Lets the pre hooks stop an action that a later {@link withHooks} completes. They run again then. */
+export async function runPreHooks(ws: WorkspaceView, targets: HookTargets): Promise<void> {
+  const pending = pendingHooks(ws, targets);
+  const hooks = await approvedHooks(ws, pending);
+  for (const event of pending) {
+    const hook = hooks.get(`pre-${event}`);
+    if (hook !== undefined) await runHook(ws, hook, targets[event] ?? [], await hookTimeout(ws), undefined);
+  }
+}
+
+const hookTimeout = async (ws: WorkspaceView): Promise<string> =>
+  String((await ws.settings()).top.hook_timeout?.value ?? DEFAULT_TIMEOUT);
 
 function pendingHooks(ws: WorkspaceView, targets: HookTargets): HookEvent[] {
   // A belt command inside a hook runs no hooks, which prevents endless recursion.

@@ -1,6 +1,6 @@
 /** What an operation runs with: where it stands, the cluster, its drivers, who listens, and the moment to stop. */
 import { allowManyListeners } from '../concurrency/shared-signal.ts';
-import { lostMachines } from '../planning/machines/deferred.ts';
+import { lostMachines, withoutPresumed } from '../planning/machines/deferred.ts';
 import { hideLost } from '../provision/hide-lost.ts';
 import type { LostMachine } from '../state/deferred-entry.ts';
 import { readDeferredFile } from '../state/deferred-file.ts';
@@ -122,6 +122,8 @@ export interface Choice {
   readonly drivers?: readonly string[] | undefined;
   /** The drivers also list the machines that were declared lost. */
   readonly listsLost?: boolean | undefined;
+  /** Machines that count as lost although they are still recorded, while their replacements are ordered. */
+  readonly presumedLost?: readonly LostMachine[] | undefined;
   /** What the groups imply for settings that the configuration leaves open. */
   readonly implied?: ImpliedSettings | undefined;
   /** A project to use instead of the one that the working directory is in. */
@@ -260,9 +262,10 @@ export class Workspace {
     const name = this.clusterName;
     const files = clusterFiles(this.home, name);
     const exists = clusterExists(this.home, name) || name !== DEFAULT_CLUSTER;
-    const state =
+    const stored =
       store?.state ??
       (exists ? this.unsaved.over(files.folder, viewCluster(this.home, name)) : emptyState(name, '', ''));
+    const state = withoutPresumed(stored, this.choice.presumedLost);
     return { name, files, exists, state, tag: { cluster: name, clusterId: state.cluster.id } };
   }
 
@@ -357,7 +360,8 @@ export class Workspace {
   }
 
   #lost(): LostMachine[] {
-    return lostMachines(readDeferredFile(clusterFiles(this.home, this.clusterName).folder));
+    const declared = lostMachines(readDeferredFile(clusterFiles(this.home, this.clusterName).folder));
+    return [...declared, ...(this.choice.presumedLost ?? [])];
   }
 
   async #makeDriver(name: string, settings: Settings): Promise<Driver> {

@@ -1,6 +1,6 @@
 /** PostgreSQL's region fails together with its API, a recovery script runs, and the region returns. */
 import assert from 'node:assert/strict';
-import { mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { continueAfterRecovery } from '../after-recovery.ts';
@@ -34,6 +34,9 @@ function database(session) {
   writeFileSync(path.join(session.folder, 'compose.yaml'), COMPOSE);
 
   return {
+    /** The number of rows that the database must have. */
+    rows: ROWS,
+    address,
     deploy: () => session.belt('deploy --yes', { RELEASE: String(++release), DOCKER_HOST: process.env.DOCKER_HOST }),
     async insert(first, last) {
       const host = await address();
@@ -41,7 +44,9 @@ function database(session) {
       assert.ok(await query(host, `insert into rows select generate_series(${first}, ${last})`));
     },
     async checkRows() {
-      assert.equal(await query(await address(), 'select count(*) from rows'), `${ROWS}\n`);
+      const host = await address();
+      await until('PostgreSQL answers', 120_000, async () => (await query(host, 'select 1')) !== null);
+      assert.equal(await query(host, 'select count(*) from rows'), `${this.rows}\n`);
     },
   };
 }
@@ -85,8 +90,72 @@ export async function failRegions(session, regions, program = BELT) {
   return { names, end };
 }
 
+async function expectExit(session, command, code, pattern) {
+  const output = await session.shell(`"${BELT}" ${command}`, {}, 1_200_000);
+  session.comment(`belt ${command}: exit ${output.code}\n${output.stdout}${output.stderr}`);
+  assert.equal(output.code, code);
+  assert.match(output.stdout + output.stderr, pattern);
+}
+
+/** A restore and a relocation fail while the swarm has a quorum. Neither may leave a trace. */
+async function failWithoutTrace(session, application, { lost, script, relocate }) {
+  const { lab, setup } = session;
+  const machines = lab.hosts().length;
+  const outage = await failRegions(session, lost);
+  await lab.fabric.moveOperator(NEW_OPERATOR);
+
+  // managers-lost.sh of 0.7 runs this after a rebuild that the firewall has kept from the managers.
+  await expectExit(session, `backup restore latest --create --yes ${relocate} --allow-from me`, 5, /still managers/);
+  const endShortage = setup.sellOut();
+  const { code, stderr } = await runScript(session, script);
+  assert.equal(code, 1);
+  assert.match(stderr, /Nothing was declared lost/);
+  assert.equal(lab.hosts().length, machines);
+
+  endShortage();
+  await outage.end();
+  await until(
+    'the firewall is updated',
+    240_000,
+    async () => (await session.shell(`"${BELT}" network apply`)).code === 0,
+  );
+  assert.equal((await runScript(session, script)).code, 5);
+  application.rows = ROWS + 10;
+  await application.checkRows();
+  await until(
+    'a backup is complete',
+    120_000,
+    async () => (await session.belt('backup create --to backups --yes')) !== null,
+  );
+}
+
+/** The backups are unavailable with the region. The relocation then takes the rows from the returned machine. */
+async function relocateWithoutBackups(session, application, { lost, script, relocate }) {
+  const backups = path.join(session.folder, 'backups');
+  await application.insert(ROWS + 11, ROWS + 30);
+  application.rows = ROWS + 30;
+  const outage = await failRegions(session, lost);
+  renameSync(backups, `${backups}.away`);
+
+  assert.equal((await runScript(session, script)).code, 5);
+  await expectExit(session, `swarm replace ${relocate} --without-backups --yes`, 3, /shop_data/);
+  await outage.end();
+  renameSync(`${backups}.away`, backups);
+  await session.belt('network apply');
+
+  const { code, stderr } = await runScript(session, script);
+  assert.equal(code, 0);
+  assert.match(stderr, /Copied volume shop_data from node1-lost/);
+  await application.checkRows();
+  await session.belt('backup create --to backups --yes');
+  await application.insert(ROWS + 31, ROWS + 32);
+  await session.belt('backup restore latest --volume shop_data --overwrite --yes');
+  await application.checkRows();
+  return outage;
+}
+
 /** `create` has the commands that build the cluster. node1 must be in one of the `lost` regions. */
-export async function loseRegion(session, { create, lost, script, groups, hasMoved = false }) {
+export async function loseRegion(session, { create, lost, script, groups, hasMoved = false, isDisturbed = false }) {
   const { lab } = session;
   const deferred = async () =>
     JSON.parse(await session.belt('swarm status --json')).problems.flatMap(({ id }) =>
@@ -103,14 +172,21 @@ export async function loseRegion(session, { create, lost, script, groups, hasMov
     await session.belt('backup create --to backups --yes');
     await application.insert(ROWS + 1, ROWS + 10);
 
-    const outage = await failRegions(session, lost);
-    assert.equal((await (hasMoved ? recoverElsewhere : runScript)(session, script)).code, 0);
-    await application.checkRows();
-    assert.deepEqual(await deferred(), ['deferred/power']);
-    if (groups) assert.deepEqual(JSON.parse(await session.belt('plan --json')).steps, []);
-    await continueAfterRecovery((command) => session.belt(command), { application });
+    const story = { lost, script, relocate: `--relocate ${lost}=${script.split(' ')[1]}` };
+    let outage;
+    if (isDisturbed) {
+      await failWithoutTrace(session, application, story);
+      outage = await relocateWithoutBackups(session, application, story);
+    } else {
+      outage = await failRegions(session, lost);
+      assert.equal((await (hasMoved ? recoverElsewhere : runScript)(session, script)).code, 0);
+      await application.checkRows();
+      assert.deepEqual(await deferred(), ['deferred/power']);
+      if (groups) assert.deepEqual(JSON.parse(await session.belt('plan --json')).steps, []);
+      await continueAfterRecovery((command) => session.belt(command), { application });
+      await outage.end();
+    }
 
-    await outage.end();
     await session.belt('network apply');
     const returned = lab.hosts().filter(({ name }) => outage.names.includes(name));
     assert.deepEqual(
@@ -119,6 +195,14 @@ export async function loseRegion(session, { create, lost, script, groups, hasMov
     );
     assert.deepEqual(await deferred(), ['deferred/disks']);
     await application.checkRows();
+
+    // The former cloud's firewall does not admit an operator who has moved since.
+    if (!hasMoved) {
+      await application.insert(1_000, 1_000);
+      await session.belt('backup restore --from-machine node1-lost --volume shop_data --overwrite --yes');
+      application.rows = isDisturbed ? ROWS + 30 : ROWS + 10;
+      await application.checkRows();
+    }
 
     await session.belt('cluster rm default --yes');
     assert.deepEqual(lab.hosts(), []);

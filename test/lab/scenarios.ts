@@ -107,10 +107,15 @@ export const SCENARIOS = {
     open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
   },
   'region-ec2': regionScenario(
-    'EC2 as 5/3 loses its first region with the database',
+    'EC2 as 3/3 loses the region of its database, which returns during two failed relocations',
     openAllOfEc2,
     `driver: ec2\nregion: ${REGIONS}`,
-    { create: formed('5/3'), lost: ['eu-west-1'], script: 'datacenter-lost.sh eu-central-1 eu-west-1' },
+    {
+      create: formed('3/3'),
+      lost: ['eu-west-1'],
+      script: 'datacenter-lost.sh eu-central-1 eu-west-1',
+      isDisturbed: true,
+    },
   ),
   'region-azure': regionScenario(
     "Azure as 3/3 loses its resource group's region",
@@ -472,6 +477,12 @@ async function openEc2(
     },
     enforce: (policy) => void (cloud.fake.settings.policy = JSON.parse(policy)),
     failRegion: (region) => failRegion('ec2', cloud.fake, region),
+    sellOut: () => {
+      const { capacity } = cloud.fake.region('eu-west-1').options;
+      for (const { type } of regions.flatMap((region) => [...cloud.fake.region(region).instances.values()]))
+        capacity.set(type, 0);
+      return () => capacity.clear();
+    },
     closePort: (port) => cloud.closePort(port),
     setState: (to, only) => cloud.setState(to, only),
     close: () => cloud.fake.close(),

@@ -31,6 +31,8 @@ export interface CloudSetup {
   readonly destroy?: (name: string) => void;
   /** Makes a region's API hang. Returns the function that ends the outage. */
   readonly failRegion?: (region: string) => () => void;
+  /** Sells out the types of the existing machines. Returns the function that ends the shortage. */
+  readonly sellOut?: () => () => void;
   /** From now on the cloud allows only what this output of `belt keep --policy` grants. */
   readonly enforce?: (policy: string) => void;
   /** Stops the cloud's API server. */

@@ -27,6 +27,7 @@ function restoredVolume(
   { backups, world, datasets },
 ) {
   const wasUsed = datasets.values().some(({ source }) => line.includes(source));
+  if (line.includes('--from-machine')) return false;
   if (restored === undefined) return wasUsed && !hasRestoredEmpty && 'nothing was restored';
   const { machine, dataset, readAt, isBeside } = restored;
   const node = /--node (\S+)/.exec(line)?.[1] ?? machine.name;

@@ -2,6 +2,7 @@
  * The rule `ungranted`. It does not read belt's grants. It judges by what the operator has seen and agreed to
  * (prompts.ts) when the world loses something.
  */
+import { isUnusedReplacement } from './machine-rules.ts';
 
 /** These prompts are about everything that the cluster has. */
 export const WHOLE_CLUSTER = /^(cluster (rm|detach)|(backup|swarm) (restore|rebuild)|swarm replace --relocate)/;
@@ -12,6 +13,7 @@ const fail = ({ observer }, { line }, what) => observer.fail('ungranted', `belt 
 /** Call this before a machine is destroyed, or its Swarm state is erased. */
 export function checkMachineLoss(world, process, machine, what) {
   if (machine.createdBy === process.pid || process.condemned?.has(machine.uid) || machine.wasGivenUp) return;
+  if (isUnusedReplacement(world, machine)) return;
   // belt builds images on machines of its own.
   if ('belt.builder' in machine.listed.tags) return;
 

@@ -1,12 +1,16 @@
 /** Regions fail together with their API, while their machines keep running. db's data is in region a. */
+import { clock } from './runtime/clock.ts';
 import * as story from './stories/steps.ts';
+import { storageOf } from './world/disks.ts';
 import { PIPELINE } from './tokens.ts';
 
 const { CREATE, DEPLOY, WRITE, byBob, edit, ok, refused, run, setUp, start, wait } = story;
 
 export const THREE_REGIONS = { managers: 3, regions: ['a', 'b', 'c'] };
 /** More than any of the recoveries makes. */
-const CHANGES = 73;
+const CHANGES = 78;
+/** belt remembers for ten seconds that a machine is unreachable, and then stops the services, ms. */
+const UNNOTICED_MS = 20_000;
 
 export const REGION_EVENTS = {
   'lose-regions': ({ world }, { regions }) => {
@@ -15,11 +19,55 @@ export const REGION_EVENTS = {
       machine.wasInLostRegion = true;
       world.isolate(machine);
     }
-    if (world.managers.every((node) => !world.hostOf(node))) world.forgetSwarm();
+    if (world.managers.length === 0 || world.managers.some((node) => world.hostOf(node))) return;
+
+    world.state.formerSwarm ??= structuredClone({ belt: world.belt, docker: world.docker });
+    world.forgetSwarm();
   },
-  'return-regions': ({ world }) => {
-    world.state.downRegions = [];
-    for (const machine of world.machines.filter(({ isIsolated }) => isIsolated)) world.setPower(machine, true);
+  'return-regions': ({ world }, { regions = world.state.downRegions }) => {
+    world.state.downRegions = world.state.downRegions.filter((region) => !regions.includes(region));
+    world.state.returnedAt ??= clock.now;
+    // The world has one swarm, so the former one only returns if no restore has begun to replace it.
+    const { formerSwarm } = world.state;
+    if (
+      formerSwarm &&
+      world.machines.every(({ wasInLostRegion, clusterId }) => wasInLostRegion || clusterId === undefined)
+    )
+      for (const part of ['belt', 'docker']) Object.assign(world[part], formerSwarm[part]);
+    world.state.formerSwarm = undefined;
+    for (const machine of world.machines.filter(
+      ({ isIsolated, listed }) => isIsolated && regions.includes(listed.region),
+    ))
+      world.setPower(machine, true);
+  },
+  /** db has one writer. It has both rows, unless the backup was in place before belt could notice the old machine. */
+  'expect-newest': ({ world, ledger }) => {
+    const writers = world.machines.flatMap((machine) =>
+      machine.containers.flatMap(({ state, mounts: [mount] }) =>
+        state === 'running' && mount ? storageOf(machine, mount) : [],
+      ),
+    );
+    const { returnedAt = Number.POSITIVE_INFINITY, backupActivatedAt = Number.POSITIVE_INFINITY } = world.state;
+    const accepted = backupActivatedAt < returnedAt + UNNOTICED_MS ? [1, 2] : [2];
+    const found = writers.map(({ data }) => data.rows.length);
+    if (found.length !== 1 || !accepted.includes(found[0]))
+      ledger.fail('wrong-rows', `Expected one writer with ${accepted.join(' or ')} rows, but found [${found}]`);
+  },
+  /** Region d has died during a recovery. The operator specifies another target, and follows belt's refusals. */
+  'leave-target': async (simulation, { command }) => {
+    const first = await simulation.step({ belt: command });
+    const removal = /next: belt (rm .*)/.exec(first.output)?.[1].replaceAll("'", '');
+    if (removal !== undefined) {
+      await simulation.step(ok(removal));
+      await simulation.step(ok(command));
+    } else if (first.exit !== 0 || simulation.world.named('node1').listed.region === 'd') {
+      const lost = /--relocate (\S+)=REGION\./.exec(first.output)?.[1] ?? 'd';
+      await simulation.step(ok(`swarm rebuild --create --relocate ${lost}=g`));
+    }
+  },
+  'power-off-lost': ({ world }) => {
+    for (const machine of world.machines.filter(({ wasInLostRegion }) => wasInLostRegion))
+      world.setPower(machine, false);
   },
   /** Each lost machine is off, and has exactly one running successor. */
   'expect-relocated': ({ world, ledger }) => {
@@ -40,11 +88,20 @@ const TOKEN_CERTIFICATE = { role: 'operator', name: 'token.ci', serial: '01', no
 const restoreTo = (regions) => `backup restore latest --from @bucket --create --relocate all=${regions}`;
 
 const RECOVERIES = {
-  'a lost region is replaced': { lost: ['a'], command: REPLACE },
-  'a lost majority is relocated': { lost: ['a', 'b'], command: 'swarm rebuild --create --relocate a=d --relocate b=e' },
+  'a lost region is replaced': {
+    lost: ['a'],
+    command: REPLACE,
+    elsewhere: 'swarm rebuild --create --relocate a=g',
+  },
+  'a lost majority is relocated': {
+    lost: ['a', 'b'],
+    command: 'swarm rebuild --create --relocate a=d --relocate b=e',
+    elsewhere: 'swarm rebuild --create --relocate a=g --relocate b=e',
+  },
   'every region is relocated': {
     lost: ['a', 'b', 'c'],
     command: 'backup restore latest --create --relocate all=d,e,f',
+    elsewhere: 'backup restore latest --create --relocate all=g,e,f',
   },
 };
 
@@ -130,8 +187,62 @@ export const REGION_STORIES = {
     run(REPLACE, 3, 'No backup has', 'do not remove them'),
     rows(undefined),
     ok('swarm status', 'has not finished'),
-    setUp({ do: 'return-regions' }, 'network apply'),
-    ok('swarm status', 'only copy of shop_data', '!belt rm'),
+    setUp({ do: 'return-regions' }),
+    run('doctor --strict', 1, 'node1-lost has returned, and runs shop_db'),
+    ok('network apply', '!Powered off.*node1'),
+    ok('swarm status', 'only copy of shop_data', '!belt rm.*node1'),
+    ok(REPLACE, 'Copied volume shop_data from node1-lost'),
+    rows(1),
+  ],
+  'a target without quota leaves the cluster as it was': [
+    BACKED_UP,
+    loseRegions('a'),
+    story.assume({ fullRegion: 'd' }),
+    refused(REPLACE, 1, 'No quota in d', 'Nothing was declared lost'),
+    { do: 'return-regions' },
+    story.assume({ fullRegion: null }),
+    wait(30),
+    ok('swarm status', '!has not finished'),
+    refused(REPLACE, 5, 'is not lost'),
+    rows(2),
+  ],
+  'a relocation requires the backups, or takes the data from the returned machine': [
+    BACKED_UP,
+    loseRegions('a'),
+    story.assume({ storeFault: 'down' }),
+    refused(REPLACE, 5, 'nothing was declared lost', '--without-backups'),
+    setUp(run(`${REPLACE} --without-backups`, 3), { do: 'return-regions' }, story.assume({ storeFault: null })),
+    setUp('network apply', { do: 'power-off-lost' }),
+    ok(REPLACE, 'Starting node1-lost', 'Copied volume shop_data'),
+    rows(2),
+    setUp(CREATE, { do: 'destroy', node: 'node1' }, wait(30), 'apply', 'backup restore latest --volume shop_data'),
+    rows(2),
+  ],
+  'a returned database is critical, and its rows can be fetched': [
+    BACKED_UP,
+    loseRegions('a'),
+    setUp(REPLACE, { do: 'return-regions' }),
+    run('doctor --strict', 1, 'node1-lost has returned, and runs shop_db', 'belt network apply'),
+    setUp('network apply', 'doctor --strict'),
+    refused('backup restore --from-machine node2-lost --volume shop_data', 1, 'not found'),
+    ok('backup restore --from-machine node1-lost --volume shop_data --as copy', 'from node1-lost'),
+    setUp({ do: 'expect-relocated' }),
+    rows(1),
+  ],
+  'a returned region is a target again, and is not lost': [
+    BACKED_UP,
+    loseRegions('a'),
+    setUp(REPLACE, { do: 'return-regions' }, 'network apply', CREATE),
+    loseRegions('d'),
+    setUp('swarm replace --relocate d=a'),
+    refused('swarm replace --relocate a=e', 5, 'is not lost'),
+    rows(1),
+  ],
+  'one option relocates several regions': [
+    BACKED_UP,
+    loseRegions('a', 'b'),
+    setUp(ok('swarm rebuild --create --relocate a,b=d,e', 'topology becomes 3/3')),
+    rows(1),
   ],
   'a relocation refuses a target that is down too': [
     BACKED_UP,
@@ -259,11 +370,41 @@ export const REGION_STORIES = {
   ],
 };
 
-export function* killedRelocations(stride) {
-  for (const [name, { lost, command }] of Object.entries(RECOVERIES))
-    for (let change = stride; change <= CHANGES; change += stride) {
-      const killed = { belt: command, during: { change, step: { do: 'kill' } } };
-      const steps = [...BACKED_UP, ...loseRegions(...lost), killed, wait(100), ok(command), ...AFTERWARDS];
-      yield [`${name}, change ${change}`, { ...THREE_REGIONS, steps }];
+const RETURN = { do: 'return-regions' };
+const NEWEST = [wait(30), ...setUp('network apply'), wait(10), { do: 'expect-newest' }, ...setUp(WRITE, CREATE)];
+
+/** What can happen before any change of a recovery, and what the operator does afterwards. A rerun may be refused. */
+const DISTURBANCES = {
+  killed: ({ command }) => ({ during: [{ do: 'kill' }], after: [ok(command), ...AFTERWARDS] }),
+  'the region returns': ({ command }) => ({ during: [RETURN], after: [RETURN, { belt: command }, ...NEWEST] }),
+  'killed, and the region returns': ({ command }) => ({
+    during: [{ do: 'kill' }],
+    after: [RETURN, wait(30), { belt: command }, ...NEWEST],
+  }),
+  'the target dies': ({ lost, elsewhere }) => ({
+    during: [{ do: 'lose-regions', regions: [...lost, 'd'] }],
+    after: [...loseRegions(...lost, 'd'), { do: 'leave-target', command: elsewhere }, ...rows(1), RETURN, ...NEWEST],
+  }),
+  'the target has no quota': ({ elsewhere }) => ({
+    during: [story.assume({ fullRegion: 'd' })],
+    after: [{ belt: elsewhere }, ...rows(1), RETURN, ...NEWEST],
+  }),
+  'the store is down, and the region returns': ({ command }) => ({
+    during: [story.assume({ storeFault: 'down' })],
+    after: [RETURN, story.assume({ storeFault: null }), wait(30), { belt: command }, ...NEWEST],
+  }),
+};
+
+/** Each disturbance at every `stride`th change. The disturbances take turns, so a sample meets different changes. */
+export function* disturbedRelocations(stride) {
+  for (const [name, recovery] of Object.entries(RECOVERIES))
+    for (const [index, [what, disturb]] of Object.entries(DISTURBANCES).entries()) {
+      const first = 1 + Math.floor((index * stride) / Object.keys(DISTURBANCES).length);
+      const { during, after } = disturb(recovery);
+      for (let change = first; change <= CHANGES; change += stride) {
+        const disturbed = { belt: recovery.command, during: during.map((step) => ({ change, step })) };
+        const steps = [...BACKED_UP, ...loseRegions(...recovery.lost), disturbed, wait(100), ...after];
+        yield [`${name}: ${what}, change ${change}`, { ...THREE_REGIONS, steps }];
+      }
     }
 }

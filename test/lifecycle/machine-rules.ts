@@ -36,12 +36,26 @@ export function checkPinChange(world, { pid, isRunning }, { node, set }) {
 
 /** Call this when an SSH login that was meant for `name` succeeds. */
 export function checkLogin(world, name, machine) {
-  if (machine.wasInLostRegion && name === `${machine.name}-lost`) return;
+  if (machine.wasInLostRegion && name.startsWith(`${machine.name}-lost`)) return;
   if (machine.name !== name) world.observer.fail('wrong-machine', `A login to ${name} reached ${machine.name}`);
 }
 
+/** A relocation has ordered it beside a namesake, and belt has never logged in. */
+export const isUnusedReplacement = ({ machines }, machine) =>
+  machine.clusterId === undefined &&
+  machines.some((other) => other !== machine && other.name === machine.name && other.wasInLostRegion);
+
 /** Call this before the cloud starts, stops or destroys a machine. */
-export function checkCloudAction(world, process, { name }) {
+export function checkCloudAction(world, process, machine) {
+  const { name } = machine;
+  if (
+    isUnusedReplacement(world, machine) ||
+    (machine.wasInLostRegion &&
+      !world.belt.nodes.some(({ id }) => id === machine.nodeId) &&
+      /--relocate|--from-machine/.test(process.line))
+  )
+    return;
+
   const [verb, target] = process.words;
   if (isRecovery(process) || (/^(rm|stop)$/.test(verb) && /^\w+$/.test(target) && !process.words.includes(name)))
     world.observer.fail('wrong-machine', `belt ${process.line} changed ${name} in the cloud`);

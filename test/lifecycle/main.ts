@@ -22,7 +22,7 @@ import { strandedMoves } from './stranded-moves.ts';
 import { returningSurvivors } from './returning-survivors.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
 import { VERDICTS } from './verdicts/tables.ts';
-import { killedRelocations } from './lost-regions.ts';
+import { disturbedRelocations } from './lost-regions.ts';
 import { withHesitantOperator } from './hesitant-operator.ts';
 
 const { values: options } = parseArgs({
@@ -85,7 +85,7 @@ function* histories() {
   if (options['disk-stories']) return yield* diskStories(count('disk-stories')).filter(isSelected);
   if (options.takeovers) return yield* takeoverHistories(count('takeovers'));
   if (options['stranded-moves']) return yield* strandedMoves().filter(isSelected);
-  if (options.relocations) return yield* killedRelocations(count('relocations')).filter(isSelected);
+  if (options.relocations) return yield* disturbedRelocations(count('relocations')).filter(isSelected);
   if (options.survivors) return yield* returningSurvivors(count('survivors')).filter(isSelected);
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();

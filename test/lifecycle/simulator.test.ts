@@ -53,8 +53,8 @@ describe('the lifecycle simulator', () => {
     expect(reportsOf(await launch('--survivors', '10'))).toBe('');
   });
 
-  test('a relocation that is killed resumes with its data', async () => {
-    expect(reportsOf(await launch('--relocations', '17'))).toBe('');
+  test('a disturbed relocation ends with one writer and the newest reachable data', async () => {
+    expect(reportsOf(await launch('--relocations', '53'))).toBe('');
   });
 
   test('every drill has its known outcome', async () => {

@@ -7,6 +7,7 @@ import {
   restoreFolderFromBackup,
   restoreFromBackup,
 } from '../../operations/backup/restore/restore-cluster.ts';
+import { fetchLostData } from '../../operations/backup/data/fetch-lost.ts';
 import { restoreSavedData } from '../../operations/backup/data/restore-volume.ts';
 import { describeSchedule } from '../../planning/backups/specification.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -51,6 +52,7 @@ export const restore = defineCommand({
     'without-services': flag("Restore everything but Docker's Swarm state, on any machines"),
     'folder-only': flag('Only recreate a lost cluster folder, without touching any machine'),
     volume: text('Restore only this volume or bind mount, into the running cluster'),
+    'from-machine': text('With --volume: copy the data from this lost machine instead of a backup'),
     as: text('With --volume: restore under this name, and leave the original alone'),
     node: text("With --volume: node to restore on (default: the volume's node)"),
     overwrite: flag('With --volume: replace existing data, and keep it under another name'),
@@ -70,12 +72,14 @@ export const restore = defineCommand({
     'belt backup restore latest --volume shop_data --node node2',
     'belt backup restore 20300102-030405 --volume shop_data --overwrite',
     'belt backup restore before-upgrade --volume shop_data --as shop_copy',
+    'belt backup restore --from-machine node1-lost --volume shop_data --as shop_lost',
   ],
   async run(ctx, args) {
     const { id, onto } = readTargets(args);
     const { volume, force, overwrite, workers } = args;
     for (const [name, required] of [
       ['as', 'volume'],
+      ['from-machine', 'volume'],
       ['node', 'volume'],
       ['overwrite', 'volume'],
       ['size', 'create'],
@@ -84,6 +88,9 @@ export const restore = defineCommand({
       ['allow-from', 'create'],
     ] as const)
       if (args[name] && !args[required]) throw new BeltError('usage', `--${name} requires --${required}`);
+    const machine = args['from-machine'];
+    if (machine !== undefined && (args.id !== undefined || args.from !== undefined))
+      throw new BeltError('usage', 'Specify either a backup or --from-machine');
     if (args['allow-data-loss'] && volume !== undefined)
       throw new BeltError('usage', '--allow-data-loss cannot be used with --volume');
     const [one, other] = (['volume', 'create', 'managers', 'onto', 'folder-only'] as const).filter(
@@ -107,9 +114,13 @@ export const restore = defineCommand({
     keepHeapSmall();
     if (volume !== undefined) {
       const node = args.node === undefined ? undefined : readName(ctx, args.node, 'specify one node');
-      const restored = await restoreSavedData(ctx, { ...choice, volume, as: args.as, node, overwrite });
+      const data = { ...choice, volume, as: args.as, node, overwrite };
+      const restored = await (machine === undefined
+        ? restoreSavedData(ctx, data)
+        : fetchLostData(ctx, { ...data, machine }));
       return ctx.ui.report(restored, (ui) => {
-        ui.line(`${restored.volume}: restored on ${restored.node} from the backup of ${restored.savedAt}`);
+        const origin = machine ?? `the backup of ${restored.savedAt}`;
+        ui.line(`${restored.volume}: restored on ${restored.node} from ${origin}`);
         if (restored.replaced !== null) ui.note(`The previous data is kept in ${restored.replaced}.`);
       });
     }

@@ -15,7 +15,7 @@ import type { Context } from '../command-context.ts';
 import { outcomeDocument } from '../views/outcomes.ts';
 import { showServicesAfterChange } from '../views/services.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
-import { ALLOW_SPLIT_BRAIN, DRY_RUN, flag, RELOCATE, text } from '../options.ts';
+import { ALLOW_FROM, ALLOW_SPLIT_BRAIN, DRY_RUN, flag, RELOCATE, text, WITHOUT_BACKUPS } from '../options.ts';
 import { parseRebuild } from '../requests/recovery.ts';
 
 export const command = defineCommand({
@@ -29,6 +29,8 @@ export const command = defineCommand({
       describe: 'Recreate the lost managers. The value is optional, and changes their size',
     },
     ...RELOCATE,
+    ...WITHOUT_BACKUPS,
+    ...ALLOW_FROM,
     ...ALLOW_SPLIT_BRAIN,
     force: flag('Rebuild even with quorum, and discard the changes that the --from manager lacks'),
   },
@@ -38,7 +40,13 @@ export const command = defineCommand({
     "belt swarm rebuild --managers 'mg[5:7]'",
     'belt swarm rebuild --from mg3',
   ],
-  run: (ctx, args) => runRebuild(ctx, { ...parseRebuild(ctx, args), relocate: args.relocate }),
+  run: (ctx, args) =>
+    runRebuild(ctx, {
+      ...parseRebuild(ctx, args),
+      relocate: args.relocate,
+      allowFrom: args['allow-from'],
+      withoutBackups: args['without-backups'],
+    }),
 });
 
 export async function runRebuild(ctx: Context, request: RelocatingRequest): Promise<void> {

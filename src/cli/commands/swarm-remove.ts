@@ -5,6 +5,7 @@ import { removeNodes } from '../../operations/nodes/remove-nodes.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
 import {
+  ALLOW_FROM,
   DATA_FORCE,
   DRAINING,
   DRY_RUN,
@@ -14,6 +15,7 @@ import {
   readChangeOptions,
   RELOCATE,
   text,
+  WITHOUT_BACKUPS,
 } from '../options.ts';
 import { showChanged } from '../views/steps.ts';
 import { replaceOrRecreate } from '../../operations/groups/replace-manager.ts';
@@ -41,7 +43,7 @@ export const command = defineCommand({
 /** Replaces a running or failed node. */
 export const replace = defineCommand({
   positionals: { old: 'optional', new: 'optional' },
-  options: { ...DRY_RUN, ...DRAINING, ...MOVE_VOLUMES, ...RELOCATE, ...DATA_FORCE },
+  options: { ...DRY_RUN, ...DRAINING, ...MOVE_VOLUMES, ...RELOCATE, ...WITHOUT_BACKUPS, ...ALLOW_FROM, ...DATA_FORCE },
   examples: [
     'belt swarm replace mg1 mg3',
     'belt swarm replace mg1 mg1',
@@ -54,10 +56,13 @@ export const replace = defineCommand({
       throw new BeltError('usage', 'Missing argument OLD. Specify a node, or --relocate', { hint });
     if (relocate !== undefined && args.old !== undefined)
       throw new BeltError('usage', 'Specify either the node OLD or --relocate', { hint });
+    for (const name of ['allow-from', 'without-backups'] as const)
+      if (args[name] && relocate === undefined) throw new BeltError('usage', `--${name} requires --relocate`, { hint });
 
     if (args.old === undefined) {
       const { runRebuild } = await import('./swarm-rebuild.ts');
-      return runRebuild(ctx, { relocate, create: true, managers: [], force: false, requiresQuorum: true });
+      const options = { relocate, allowFrom: args['allow-from'], withoutBackups: args['without-backups'] };
+      return runRebuild(ctx, { ...options, create: true, managers: [], force: false, requiresQuorum: true });
     }
 
     const singleName = (text: string): string => readName(ctx, text, 'only one node can be replaced at a time');

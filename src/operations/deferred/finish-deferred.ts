@@ -17,6 +17,10 @@ import { isDown, type Sweep } from '../../planning/machines/fleet.ts';
 import { sweep } from '../../provision/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { FirewallUpdate, LostMachine } from '../../state/deferred-entry.ts';
+import { NO_RESTORES } from '../../planning/recovery/unfinished.ts';
+import type { Restores } from '../../schemas/restores.ts';
+import { readRestoreFile } from '../../state/restore-file.ts';
+import { readRestores } from '../../swarm/records/restores.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { learnDeferred, noteDeferred, readDeferred, shareDeferred } from '../../workspace/deferred-work.ts';
 import { applyAvailableRules, planCluster } from '../../workspace/network/network-plan.ts';
@@ -53,8 +57,19 @@ function advance(ws: Workspace, entries: readonly LostMachine[], state: LostMach
     ws.tell('deferred_done', describe(compressNames([...new Set(entries.map(lostName))])));
 }
 
+/** Stops the selected lost machines that answer, without their cloud. Returns their number. */
+export async function stopReturned(
+  ws: Workspace,
+  select: (entry: LostMachine) => boolean = () => true,
+): Promise<number> {
+  const lost = lostMachines(readDeferred(ws)).filter((one) => one.state === 'lost' && select(one));
+  const stopped = await stopLostNodes(ws, lost, LIMITS.brief.connectMs);
+  advance(ws, stopped, 'stopped');
+  return stopped.length;
+}
+
 /** Also records the machines of a lost datacenter that the backup did not know. */
-async function listWithLost(ws: Workspace, driver: string, limitMs: number): Promise<Sweep | undefined> {
+export async function listWithLost(ws: Workspace, driver: string, limitMs: number): Promise<Sweep | undefined> {
   if (ws.ports.env['BELT_NO_CLOUD']) return undefined;
   const { tag, state } = ws.cluster();
   const listers = await isolatedListers(ws, [driver]);
@@ -91,10 +106,11 @@ async function inCloud(
   return entries.filter(({ machine }) => confirmed.has(machine.id));
 }
 
-async function finishMachines(ws: Workspace, name: string, patience: Patience): Promise<void> {
+async function finishMachines(ws: Workspace, name: string, patience: Patience, restores: Restores): Promise<void> {
   const listed = await listWithLost(ws, name, LIMITS[patience].listMs);
   const own = lostMachines(readDeferred(ws)).filter((one) => one.machine.driver === name && awaitsCloud(one));
-  const plan = planLostMachines(own, listed);
+  const isRestoring = restores.cluster?.hasEnded === false || readRestoreFile(ws.cluster().files) !== null;
+  const plan = planLostMachines(own, listed, (node) => isRestoring || restores.data.some((one) => one.node === node));
   advance(ws, plan.unlisted, 'unlisted');
   advance(ws, plan.dormant, 'dormant');
   advance(ws, plan.removed, 'removed');
@@ -147,11 +163,14 @@ export async function finishDeferred(origin: Workspace, patience: Patience): Pro
     if (agentCache(cluster.files).managers.length > 0)
       await withSwarm(origin, cluster, (swarm) => act(origin, swarm)).catch(failureIn);
   };
-  await withManagers(learnDeferred);
+  let restores = NO_RESTORES;
+  await withManagers(async (ws, swarm) => {
+    if (lostMachines(await learnDeferred(ws, swarm)).some(awaitsCloud)) restores = await readRestores(swarm);
+  });
 
   const waiting = lostMachines(readDeferred(origin)).filter(awaitsCloud);
   for (const driver of new Set(waiting.map(({ machine }) => machine.driver)))
-    await finishMachines(origin.with({ listsLost: true }), driver, patience);
+    await finishMachines(origin.with({ listsLost: true }), driver, patience, restores);
   if (readDeferred(origin).length > 0) await withManagers(shareDeferred);
 
   await finishFirewalls(origin.with({}));

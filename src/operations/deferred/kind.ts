@@ -1,12 +1,16 @@
 /** The work that waits for an unavailable region, as a resource kind. */
+import { runAll } from '../../concurrency/run-all.ts';
+import type { LostMachine } from '../../state/deferred-entry.ts';
 import { machineKey } from '../../machines/machine.ts';
-import { hasPendingWork, lostMachines, lostName, mayBeBilled } from '../../planning/machines/deferred.ts';
+import { deferredKey, hasPendingWork, lostMachines, lostName, mayBeBilled } from '../../planning/machines/deferred.ts';
 import { deferredRecord } from '../../swarm/records/deferred.ts';
 import { learnDeferred } from '../../workspace/deferred-work.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
-import { deferredProblems } from './problems.ts';
+import { deferredProblems, type RunningServices } from './problems.ts';
+
+const PROBE = { connectMs: 3_000, concurrency: 200 } as const;
 
 async function runDuty(ws: Workspace): Promise<null> {
   const entries = await withSwarm(ws, ws.cluster(), (swarm) => learnDeferred(ws, swarm));
@@ -14,6 +18,17 @@ async function runDuty(ws: Workspace): Promise<null> {
 
   await (await import('./finish-deferred.ts')).finishDeferred(ws, 'patient');
   return null;
+}
+
+/** Asks the machines that belt has not stopped yet. */
+async function findRunningServices(ws: WorkspaceView, lost: readonly LostMachine[]): Promise<RunningServices> {
+  const suspects = lost.filter(({ state }) => ['lost', 'unlisted', 'dormant', 'removing'].includes(state));
+  if (suspects.length === 0) return new Map();
+
+  const { readRunningServices } = await import('./reach-lost.ts');
+  const read = (entry: LostMachine): Promise<string[]> => readRunningServices(ws, entry, PROBE.connectMs);
+  const outcomes = await runAll(suspects, read, { limit: PROBE.concurrency, signal: ws.signal, nameOf: deferredKey });
+  return new Map(outcomes.flatMap((outcome) => (outcome.ok ? [[outcome.name, outcome.value]] : [])));
 }
 
 export const deferredWork: ResourceKind = {
@@ -38,7 +53,10 @@ export const deferredWork: ResourceKind = {
   problems: [
     {
       scopes: ['deferred'],
-      run: async ({ ws, swarm }) => ({ problems: deferredProblems(await learnDeferred(ws, swarm)) }),
+      run: async ({ ws, swarm }) => {
+        const entries = await learnDeferred(ws, swarm);
+        return { problems: deferredProblems(entries, await findRunningServices(ws, lostMachines(entries))) };
+      },
     },
   ],
 };

@@ -1,6 +1,12 @@
 /** Describes the work that waits for an unavailable region. Pure. */
 import { cmd, type Command } from '../../hint.ts';
-import { lostMachines, lostNaming, pendingFirewalls } from '../../planning/machines/deferred.ts';
+import {
+  deferredKey,
+  hasUnrestoredData,
+  lostMachines,
+  lostNaming,
+  pendingFirewalls,
+} from '../../planning/machines/deferred.ts';
 import { nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import { relocateFlags } from '../../planning/recovery/relocate-regions.ts';
@@ -10,9 +16,22 @@ import type { DeferredEntry, LostMachine } from '../../state/deferred-entry.ts';
 
 const FINISH = cmd`belt network apply`;
 
-const hasUnrestoredData = ({ replacement }: LostMachine): boolean => (replacement?.volumes.length ?? 0) > 0;
+/** The services that lost machines are running now, by `deferredKey()`. */
+export type RunningServices = ReadonlyMap<string, readonly string[]>;
 
-export function deferredProblems(entries: readonly DeferredEntry[]): Problem[] {
+const resumeCommand = (some: readonly LostMachine[]): Command =>
+  cmd`belt swarm replace ${relocateFlags([...new Set(some.flatMap(({ replacement }) => replacement?.rules ?? []))])}`;
+
+/** Until its data is restored, the relocation takes it from this machine. Afterwards there are two writers. */
+function returnedProblem(entry: LostMachine, name: string, services: readonly string[]): Problem {
+  const fact = `Lost machine ${name} has returned, and runs ${listSome([...services])} outside the swarm`;
+  const problem = hasUnrestoredData(entry)
+    ? { message: `${fact}. The relocation stops it, and copies its data`, commands: [resumeCommand([entry])] }
+    : { message: `${fact}. What clients write there does not reach the cluster`, commands: [FINISH] };
+  return { ...problem, id: `deferred/returned/${name}`, severity: 'critical', subject: { kind: 'machine', name } };
+}
+
+export function deferredProblems(entries: readonly DeferredEntry[], services: RunningServices = new Map()): Problem[] {
   const lost = lostMachines(entries);
   const inState = (...states: readonly LostMachine['state'][]): LostMachine[] =>
     lost.filter(({ state }) => states.includes(state));
@@ -23,14 +42,18 @@ export function deferredProblems(entries: readonly DeferredEntry[]): Problem[] {
     cmd`belt rm ${compressNames(some.map(nameOf))} --allow-data-loss`;
   const problems: Problem[] = [];
 
-  const unfinished = lost.filter(({ replacement }) => replacement?.isDone === false);
-  if (unfinished.length > 0) {
-    const rules = [...new Set(unfinished.flatMap(({ replacement }) => replacement?.rules ?? []))];
-    const message = `The relocation of ${compressNames(unfinished.map(({ machine }) => machine.name))} has not finished`;
-    problems.push(warning('deferred/relocation', message, cmd`belt swarm replace ${relocateFlags(rules)}`));
+  for (const entry of lost) {
+    const own = services.get(deferredKey(entry)) ?? [];
+    if (own.length > 0) problems.push(returnedProblem(entry, nameOf(entry), own));
   }
 
-  const running = inState('lost', 'stopped');
+  const unfinished = lost.filter(({ replacement }) => replacement?.isDone === false);
+  if (unfinished.length > 0) {
+    const message = `The relocation of ${compressNames([...new Set(unfinished.map(({ machine }) => machine.name))])} has not finished`;
+    problems.push(warning('deferred/relocation', message, resumeCommand(unfinished)));
+  }
+
+  const running = inState('lost', 'stopped').filter((one) => one.state === 'lost' || !hasUnrestoredData(one));
   if (running.length > 0) {
     const risk = inState('lost').length > 0 ? ', so their tasks may be running' : '';
     const message = `Lost machines are not powered off yet${risk}: ${describe(running)}`;
@@ -47,13 +70,13 @@ export function deferredProblems(entries: readonly DeferredEntry[]): Problem[] {
     problems.push(warning('deferred/firewall', `The firewall on ${firewalls.join(', ')} has missed an update`, FINISH));
 
   const kept = inState('dormant', 'off');
-  const unrestored = kept.filter(hasUnrestoredData);
+  const unrestored = inState('dormant', 'stopped', 'off').filter(hasUnrestoredData);
   if (unrestored.length > 0) {
     const volumes = listSome(unrestored.flatMap(({ replacement }) => replacement?.volumes ?? []));
-    const message = `Lost machines are off, and may have the only copy of ${volumes}. Start them in your cloud's console to copy the files: ${describe(unrestored)}`;
-    problems.push(warning('deferred/disks', message, cmd`belt volume ls --all`));
+    const message = `Lost machines may have the newest or only copy of ${volumes}: ${describe(unrestored)}. The relocation copies it from there`;
+    problems.push(warning('deferred/disks', message, resumeCommand(unrestored)));
   } else if (kept.length > 0) {
-    const message = `Lost machines are off and still billed. Their disks have the cluster's keys, and may have newer data than the backup: ${describe(kept)}`;
+    const message = `Lost machines are off and still billed. Their disks have the cluster's keys, and may have newer data than the backup, which belt backup restore --from-machine copies: ${describe(kept)}`;
     problems.push({ ...warning('deferred/disks', message, removeCommand(kept)), severity: 'notice' });
   }
   return problems;

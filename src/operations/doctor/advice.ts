@@ -25,6 +25,7 @@ const STRICT_FINDINGS: readonly (readonly [scope: string, finding: string, name?
   ['hold', 'held service'],
   ['data', 'unavailable data'],
   ['operation', 'unfinished operation'],
+  ['deferred/returned', 'returned machine'],
   ['exposed-key', 'exposed key'],
   ['outdated-key', 'outdated key'],
   ['disk', 'low disk space'],

@@ -103,11 +103,8 @@ export async function planRecreation(
   const addressDrivers = new Set(
     (await ws.drivers(drivers)).filter(({ abilities }) => abilities.givesAddress !== null).map(({ name }) => name),
   );
-  const withManagerIdentity: string[] = [];
-  for (const driver of drivers)
-    if (hasManagerIdentity(await ws.driverOptions(driver, await ws.settings()))) withManagerIdentity.push(driver);
   const batches = planRecreate({
-    withManagerIdentity,
+    withManagerIdentity: await driversWithManagerIdentity(ws, drivers),
     backup,
     existing: new Set([...existing.map(({ name }) => name), ...skipped]),
     taken: new Set(existing.flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
@@ -116,6 +113,28 @@ export async function planRecreation(
     givesAddress: (driver) => addressDrivers.has(driver),
   });
   return { batches, existing, gone, skipped, fleet, relocation };
+}
+
+async function driversWithManagerIdentity(ws: Workspace, drivers: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (const driver of drivers)
+    if (hasManagerIdentity(await ws.driverOptions(driver, await ws.settings()))) found.push(driver);
+  return found;
+}
+
+/** The batches that {@link planRecreation} has for the moved nodes. */
+export async function batchesOfMoves(ws: Workspace, relocation: RegionMove): Promise<Batch[]> {
+  const backup = relocatedMachines({ agents: { nodes: [], takenAt: '' }, machines: [] }, relocation);
+  const drivers = [...new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []))];
+  return planRecreate({
+    withManagerIdentity: await driversWithManagerIdentity(ws, drivers),
+    backup,
+    existing: new Set(),
+    taken: new Set(),
+    managers: null,
+    workers: null,
+    givesAddress: () => false,
+  });
 }
 
 /** Opens the firewalls. An unavailable provider or region only causes a warning, because it may be the disaster. */

@@ -1,6 +1,6 @@
 /** Plans `--relocate`: which machines an operator declares lost, and what replaces them. */
 import { DRIVERS } from '../../../drivers/registry.ts';
-import { BeltError } from '../../errors.ts';
+import { BeltError, isBeltError, STILL_RUNNING } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { isCreatedAfter } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -19,10 +19,16 @@ import {
   ruleFor,
   ruleProblems,
 } from '../../planning/recovery/relocate-regions.ts';
+import {
+  misplaced,
+  placeAfterAttempt,
+  type Reservation,
+  reservationsIn,
+} from '../../planning/recovery/relocate-orders.ts';
 import { offered } from '../../provision/sizes.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { PendingReplacement } from '../../state/deferred-entry.ts';
-import type { MachineRecord } from '../../state/state.ts';
+import type { LostMachine, PendingReplacement } from '../../state/deferred-entry.ts';
+import type { ClusterState, MachineRecord } from '../../state/state.ts';
 import { readDeferred, setMachinesAside } from '../../workspace/deferred-work.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { plannedPlaces } from '../../workspace/network/planned-network.ts';
@@ -39,8 +45,14 @@ interface MachineMove extends NodeMove {
 
 export interface RegionMove extends MovedNodes {
   readonly moves: readonly MachineMove[];
-  /** The machines of the lost regions that are still in the inventory. */
+  /** The machines of the lost regions that are still in the inventory, and the superseded ones. */
   readonly lost: readonly MachineRecord[];
+  /** The replacements of an earlier attempt with another target, which never joined. */
+  readonly superseded: readonly MachineRecord[];
+  /** What such an attempt had only ordered. */
+  readonly misplaced: readonly Reservation[];
+  /** The replacements of an earlier attempt that stay, and do not answer. */
+  readonly silent: readonly string[];
   /** The machines there that show life. They may have newer data than any backup, so they stay. */
   readonly running: readonly MachineRecord[];
 }
@@ -53,6 +65,8 @@ export interface RelocationInput {
   /** Sizes that the operator has specified. */
   readonly sizes: { readonly manager?: string | undefined; readonly worker?: string | undefined };
   readonly isMesh: boolean;
+  /** Whether the replacement of an earlier attempt may have been a node. */
+  readonly hasJoined: (machine: MachineRecord) => boolean;
   readonly findRunning: (names: readonly string[]) => Promise<readonly string[]>;
 }
 
@@ -67,46 +81,91 @@ function placeParts(place: string): { driver: string; region: string; zone: stri
 /** Throws `usage` or `config` for a target that cannot take the machines, and `refused` if a region is not lost. */
 export async function planRelocation(ws: Workspace, input: RelocationInput): Promise<RegionMove> {
   const rules = parseRelocations(input.rules);
-  const { machines: current } = ws.cluster().state;
-  const earlier = lostMachines(readDeferred(ws)).map(({ machine }) => machine);
-  const records = [...input.machines, ...earlier, ...Object.values(current)];
+  const { machines: current, orders } = ws.cluster().state;
+  const reservations = reservationsIn(orders);
+  const earlier = lostMachines(readDeferred(ws));
+  const records = [...input.machines, ...earlier.map(({ machine }) => machine), ...Object.values(current)];
   const placed = input.nodes.map((node) => ({ ...node, datacenter: datacenterOfNode(node) }));
-  const problems = ruleProblems(
-    rules,
-    [...placed, ...records].map(({ datacenter }) => datacenter),
-  );
+  const known = [...placed, ...records].map(({ datacenter }) => datacenter);
+  const problems = ruleProblems(rules, [...known, ...reservations.map(({ place }) => place)]);
   if (problems.length > 0) throw new BeltError('usage', problems.join('\n'), { hint: cmd`belt ls` });
 
-  const named = Object.values(current).filter(({ datacenter }) => ruleFor(rules, datacenter));
-  const alive = new Set(await input.findRunning(named.map(({ name }) => name)));
-  const lost = named.filter(({ name }) => !alive.has(name));
-  const running = named.filter(({ name }) => alive.has(name));
+  const inLostPlace = Object.values(current).filter(({ datacenter }) => ruleFor(rules, datacenter));
+  const elsewhere = placed.flatMap(({ name, datacenter }) => {
+    const machine = current[name];
+    return machine && machine.datacenter !== datacenter && ruleFor(rules, datacenter) ? machine : [];
+  });
+  const answering = await input.findRunning([...new Set([...inLostPlace, ...elsewhere].map(({ name }) => name))]);
+  // `all` also matches the place of an earlier attempt.
+  const successors = elsewhere.filter((one) => !inLostPlace.includes(one) || answering.includes(one.name));
+  const named = inLostPlace.filter((one) => !successors.includes(one));
+  const running = named.filter(({ name }) => answering.includes(name));
+  const lost = named.filter((one) => !running.includes(one));
+  const alive = new Set(running.map(({ name }) => name));
   const moving = placed.filter(({ name, datacenter }) => ruleFor(rules, datacenter) && !alive.has(name));
-  refuseHealthy(rules, running, [...moving, ...earlier]);
+  refuseHealthy(rules, running, [...moving, ...stillCounting(earlier, running)]);
 
   const places = planPlaces(rules, moving);
   const former = new Map(records.filter(({ datacenter }) => ruleFor(rules, datacenter)).map((one) => [one.name, one]));
   const offers = new Map<string, Offer>();
   const moves: MachineMove[] = [];
+  const superseded: MachineRecord[] = [];
   for (const { name, role, datacenter, size } of moving) {
     const { memoryMb = null, image = null, spot = false } = former.get(name) ?? {};
-    const planned = places.get(name) as string;
-    // An interrupted run with another target may have created the machine.
-    const existing = named.some((one) => one.name === name) ? undefined : current[name];
-    const to = existing === undefined || isWithinPlace(existing.datacenter, planned) ? planned : existing.datacenter;
+    const existing = successors.find((one) => one.name === name);
+    const hasJoined = existing !== undefined && input.hasJoined(existing);
+    const { to, superseded: unused } = placeAfterAttempt(existing, places.get(name) as string, { hasJoined });
+    if (unused !== undefined) superseded.push(unused);
 
     const wanted = { to, from: datacenter, chosen: input.sizes[role], size, memoryMb, image, spot };
     const key = JSON.stringify(wanted);
-    const offer = offers.get(key) ?? (await findOffer(ws, wanted));
+    const offer = offers.get(key) ?? (await findOffer(ws, wanted).catch((error) => nameTarget(ws, to, error)));
     offers.set(key, offer);
     places.set(name, to);
     moves.push({ name, role, datacenter, to, ...offer });
   }
 
   const nodes = placed.map((node) => ({ ...node, datacenter: places.get(node.name) ?? node.datacenter }));
-  const relocation = { rules, moves, nodes, lost, running };
+  const silent = successors.filter((one) => !answering.includes(one.name) && !superseded.includes(one));
+  const relocation = {
+    rules,
+    moves,
+    nodes,
+    lost: [...lost, ...superseded],
+    running,
+    superseded,
+    misplaced: misplaced(reservations, places),
+    silent: silent.map(({ name }) => name),
+  };
   await requireNetwork(ws, relocation, { ...input, machines: records });
   return relocation;
+}
+
+/** A rerun after a partial loss finds only the machines that stayed. A datacenter that is in use again is not lost. */
+function stillCounting(earlier: readonly LostMachine[], running: readonly Machine[]): Machine[] {
+  const isInUseAgain = ({ machine, datacenterLostAt }: LostMachine): boolean =>
+    datacenterLostAt !== null && running.some(({ datacenter }) => datacenter === machine.datacenter);
+  return earlier
+    .filter((one) => one.state !== 'removed' && one.state !== 'removing' && !isInUseAgain(one))
+    .map(({ machine }) => machine);
+}
+
+/** A driver's validation may fail in the lost region first, although only the target matters. */
+function nameTarget(ws: Workspace, to: string, error: unknown): never {
+  const { driver, region } = placeParts(to);
+  const outage = isBeltError(error, 'driver_unavailable') ? ws.outages(driver).of(region) : undefined;
+  throw outage === undefined ? error : unavailableTarget(`${driver} in ${region}`, outage);
+}
+
+function unavailableTarget(
+  target: string,
+  cause: BeltError,
+  advice = 'Specify another target, or retry later.',
+): BeltError {
+  return new BeltError(cause.code, `Cannot relocate to ${target}: ${cause.message}`, {
+    cause,
+    hint: cause.code === 'driver_unavailable' ? advice : cause.hint,
+  });
 }
 
 /** A typo must not replace a healthy region with its backups. */
@@ -119,6 +178,7 @@ function refuseHealthy(
     if (lost.some(({ datacenter }) => ruleFor(rules, datacenter) === rule)) continue;
     const names = compressNames(machines.map(({ name }) => name));
     throw new BeltError('refused', `${rule?.from} is not lost, because all its nodes are running: ${names}`, {
+      reason: STILL_RUNNING,
       hint: {
         commands: [cmd`belt swarm nodes`],
         text: 'To move a running node with its data, use belt swarm replace OLD NEW --move-volumes.',
@@ -215,8 +275,10 @@ async function requireNetwork(
 }
 
 /** The unrecorded machines that have the name of a lost one, and are newer. */
-export function successorsOf({ lost }: RegionMove, { strangers }: MachineFleet): Machine[] {
-  return strangers.filter((one) => lost.some((former) => former.name === one.name && isCreatedAfter(one, former)));
+export function successorsOf({ lost, misplaced: unused }: RegionMove, { strangers }: MachineFleet): Machine[] {
+  return strangers
+    .filter((one) => lost.some((former) => former.name === one.name && isCreatedAfter(one, former)))
+    .filter((one) => !unused.some(({ order }) => order === one.tags['belt.order']));
 }
 
 export function alreadyRecreated(successors: readonly Machine[]): BeltError {
@@ -232,7 +294,7 @@ export function alreadyRecreated(successors: readonly Machine[]): BeltError {
 
 /** Compares the plan with the clouds' lists. Throws `refused`, or the error of a target that is unavailable. */
 export function checkTargets(relocation: RegionMove, fleet: MachineFleet): void {
-  const { moves } = relocation;
+  const { moves, silent, rules } = relocation;
   const { machines, down } = fleet;
   const isResultOf = (machine: Machine, { name, to }: MachineMove): boolean =>
     machine.name === name && isWithinPlace(machine.datacenter, to);
@@ -243,13 +305,14 @@ export function checkTargets(relocation: RegionMove, fleet: MachineFleet): void 
   if (successors.length > 0) throw alreadyRecreated(successors);
 
   // A driver may validate a region without calling its API, so only the list shows that a target is down too.
-  const pending = moves.filter((move) => !machines.some((one) => isResultOf(one, move)));
+  const pending = moves.filter((move) => silent.includes(move.name) || !machines.some((one) => isResultOf(one, move)));
   const outage = down.find((one) => pending.some(({ to }) => isDown([one], placeParts(to))));
-  if (outage !== undefined)
-    throw new BeltError(outage.error.code, `Cannot relocate to ${nameOfDown(outage)}: ${outage.error.message}`, {
-      cause: outage.error,
-      hint: outage.error.code === 'driver_unavailable' ? 'Specify another target, or retry later.' : outage.error.hint,
-    });
+  if (outage === undefined) return;
+
+  const stranded = pending.filter(({ name, to }) => silent.includes(name) && isDown([outage], placeParts(to)));
+  const lost = new Set([...rules.map(({ from }) => from), ...stranded.map(({ to }) => to)]);
+  const advice = `The replacements there are unreachable. If they are lost too, pass --relocate ${[...lost].join()}=REGION.`;
+  throw unavailableTarget(nameOfDown(outage), outage.error, stranded.length > 0 ? advice : undefined);
 }
 
 /** The former machines as if they had been at their new places. */
@@ -264,7 +327,7 @@ export function relocatedMachines({ agents, machines }: FormerMachines, { moves 
 }
 
 /** The plan's sentences about machines. */
-export function describeRelocation({ moves, nodes, lost, running }: RegionMove): string[] {
+export function describeRelocation({ moves, nodes, lost, running, superseded }: RegionMove): string[] {
   const namesOf = (some: readonly { readonly name: string }[]): string => compressNames(some.map(({ name }) => name));
   const lines = [...Map.groupBy(moves, (one) => `from ${one.datacenter} to ${one.to} (${one.role}, ${one.size})`)].map(
     ([what, same]) => `Move ${namesOf(same)} ${what}.`,
@@ -278,6 +341,9 @@ export function describeRelocation({ moves, nodes, lost, running }: RegionMove):
       `Declare ${namesOf(lost)} lost. Old tasks may run there until belt reaches these machines or their cloud again. It then stops them, powers them off and keeps their disks.`,
     );
 
+  if (superseded.length > 0)
+    lines.push(`These replacements of an earlier attempt never joined, and count as lost: ${namesOf(superseded)}.`);
+
   const plain = lost.filter(({ name }) => !moves.some((move) => move.name === name));
   if (plain.length > 0) lines.push(`Machines that are not nodes are not recreated: ${namesOf(plain)}.`);
   if (running.length > 0) lines.push(`These machines are running, so they stay where they are: ${namesOf(running)}.`);
@@ -287,22 +353,25 @@ export function describeRelocation({ moves, nodes, lost, running }: RegionMove):
 /** Records the operator's declaration, and frees the machines' names. Safe to rerun. */
 export function declareLost(
   ws: Workspace,
-  { rules, lost, running }: RegionMove,
+  { rules, lost, running, superseded }: RegionMove,
   replacementOf: (name: string) => PendingReplacement | null = () => null,
 ): Promise<void> {
   return ws.change(async ({ store }) => {
     const now = ws.ports.now();
-    const entries = lost.map((machine) => ({
-      ...newLostMachine(machine, store.state.hostKeys[machine.name], now),
-      datacenterLostAt: running.some(({ datacenter }) => datacenter === machine.datacenter) ? null : now,
-      replacement: replacementOf(machine.name),
-    }));
-    await setMachinesAside(ws, store, entries);
+    const entries = lost.map((machine) => {
+      const entry = newLostMachine(machine, store.state.hostKeys[machine.name], now);
+      if (superseded.includes(machine)) return entry;
 
-    // An earlier attempt in the lost region would otherwise be resumed there.
-    await store.change(({ orders }) => {
-      for (const order of Object.values(orders))
-        order.machines = order.machines.filter(({ region }) => !ruleFor(rules, `${order.driver}:${region}`));
+      const datacenterLostAt = running.some(({ datacenter }) => datacenter === machine.datacenter) ? null : now;
+      return { ...entry, datacenterLostAt, replacement: replacementOf(machine.name) };
     });
+    await setMachinesAside(ws, store, entries);
+    await store.change((state) => dropLostOrders(state, rules));
   });
+}
+
+/** An earlier attempt in a lost region would otherwise be resumed there. */
+export function dropLostOrders({ orders }: ClusterState, rules: readonly RelocationRule[]): void {
+  for (const order of Object.values(orders))
+    order.machines = order.machines.filter(({ region }) => !ruleFor(rules, `${order.driver}:${region}`));
 }

@@ -68,6 +68,10 @@ async function noticeRestore(ws: Workspace): Promise<UnfinishedRestore | undefin
   return restore;
 }
 
+/** A refused command changes nothing, not even on lost machines. */
+const isFailure = (error: unknown): boolean =>
+  ['partly', 'failed', 'timeout'].some((code) => isBeltError(error) && error.code === code);
+
 /** A failure here does not change the command's result. */
 async function catchUp(ws: Workspace): Promise<void> {
   const { catchesUp } = definitionOf(ws.command);
@@ -107,7 +111,8 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
       });
     if (hasNoSwarm) throw await (await noticeSwarm()).pointToAdoption(ws, error);
     // Lost machines must also be stopped while another node or region is down.
-    if (catchesUp === 'patient' && !ws.signal.aborted && !isBeltError(error, 'usage')) await catchUp(ws);
+    const hasRun = catchesUp === 'patient' ? !isBeltError(error, 'usage') : isFailure(error);
+    if (hasRun && !ws.signal.aborted) await catchUp(ws);
     if (!isBeltError(error, 'no_quorum')) throw error;
     throw tunnelFailure(ws) ?? (await noticeSwarm()).pointToDetach(ws, error);
   });

@@ -17,6 +17,7 @@ import {
   type PendingReplacement,
 } from '../../state/deferred-entry.ts';
 import type { ClusterState, HostKeyRecord } from '../../state/state.ts';
+import { type DataEntry, homeOf } from '../volumes/copies.ts';
 import { isDown, type Sweep } from './fleet.ts';
 
 /** How long finished work is remembered, so that an outdated copy does not bring it back, ms. */
@@ -33,6 +34,8 @@ export const pendingFirewalls = (entries: readonly DeferredEntry[]): FirewallUpd
 
 export const awaitsCloud = ({ state }: LostMachine): boolean => state !== 'off' && state !== 'removed';
 export const mayBeBilled = ({ state }: LostMachine): boolean => state !== 'unlisted' && state !== 'removed';
+
+export const hasUnrestoredData = ({ replacement }: LostMachine): boolean => (replacement?.volumes.length ?? 0) > 0;
 
 export const hasPendingWork = (entries: readonly DeferredEntry[]): boolean =>
   lostMachines(entries).some(awaitsCloud) || pendingFirewalls(entries).length > 0;
@@ -65,6 +68,29 @@ export function newLostMachine(machine: Machine, hostKey: HostKeyRecord | undefi
     replacement: null,
     changedAt: now,
   };
+}
+
+/** Whether the data record has this machine's copy, and no other has replaced it. */
+export function holdsCurrentCopy({ machine }: LostMachine, data: DataEntry | undefined): boolean {
+  const copies = data?.perNode ? data.copies.filter(({ state }) => state !== 'superseded') : [homeOf(data)];
+  return copies.some((copy) => copy?.machine === machineKey(machine));
+}
+
+/** The lost machine with the newest copy of a volume that a relocation has yet to bring to `node`. */
+export function holderOf(
+  lost: readonly LostMachine[],
+  { volume, node }: { readonly volume: string; readonly node: string },
+  data: DataEntry | undefined,
+): LostMachine | undefined {
+  const former = lost.filter(
+    ({ machine, state, replacement }) =>
+      machine.name === node && replacement?.volumes.includes(volume) && state !== 'removing' && state !== 'removed',
+  );
+  const current = former.findLast((one) => holdsCurrentCopy(one, data));
+  if (current !== undefined || former.length !== 1) return current;
+
+  // The record may lack the copy on a cloud disk, or have given its place to an interrupted restore.
+  return former[0];
 }
 
 function mergeReplacements(a: PendingReplacement | null, b: PendingReplacement | null): PendingReplacement | null {
@@ -107,6 +133,14 @@ export function lostTest(lost: readonly LostMachine[], recorded: ClusterState['m
   };
 }
 
+export function withoutPresumed(state: ClusterState, lost: readonly LostMachine[] | undefined): ClusterState {
+  if (lost === undefined) return state;
+  const staying = Object.values(state.machines).filter(
+    (one) => !lost.some(({ machine }) => isSameMachine(machine, one)),
+  );
+  return { ...state, machines: Object.fromEntries(staying.map((one) => [one.name, one])) };
+}
+
 /** Whether an operator has declared the datacenter lost, and the cluster has not returned there. */
 export function isLostDatacenter(
   datacenter: string,
@@ -124,15 +158,21 @@ type LostPlan = Record<
 
 /**
  * Sorts one driver's lost machines by what its list shows. Some clouds reuse IDs, so only a machine that is in the list
- * is powered off or destroyed. `listed` is missing if this process has no cloud credentials.
+ * is powered off or destroyed. `listed` is missing if this process has no cloud credentials. A machine stays on while
+ * its data is not restored, because it has the newest copy. `awaited` names the nodes that a restore has yet to fill.
  */
-export function planLostMachines(lost: readonly LostMachine[], listed: Sweep | undefined): LostPlan {
+export function planLostMachines(
+  lost: readonly LostMachine[],
+  listed: Sweep | undefined,
+  awaited: (node: string) => boolean = () => false,
+): LostPlan {
   const plan: LostPlan = { unlisted: [], dormant: [], removed: [], off: [], toStop: [], toPowerOff: [], toDestroy: [] };
   const byId = new Map(listed?.machines.map((machine) => [machine.id, machine]));
 
   for (const entry of lost) {
     const { machine, state } = entry;
     const current = byId.get(machine.id);
+    const isSource = hasUnrestoredData(entry) || awaited(machine.name);
     if (listed === undefined || isDown(listed.down, machine)) {
       if (state === 'lost' || state === 'removing') plan.toStop.push(entry);
     } else if (current === undefined || !isSameMachine(current, machine)) {
@@ -143,9 +183,9 @@ export function planLostMachines(lost: readonly LostMachine[], listed: Sweep | u
       plan.toDestroy.push(entry);
     } else if (current.status !== 'off') {
       if (state !== 'stopped') plan.toStop.push({ ...entry, machine: { ...machine, publicIpv4: current.publicIpv4 } });
-      plan.toPowerOff.push(entry);
+      if (!isSource) plan.toPowerOff.push(entry);
     } else if (state === 'stopped') {
-      plan.off.push(entry);
+      if (!isSource) plan.off.push(entry);
     } else {
       plan.dormant.push(entry);
     }

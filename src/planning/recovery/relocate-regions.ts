@@ -25,25 +25,37 @@ export interface PlacedNode {
 
 export const relocateFlags = (rules: readonly string[]): string[] => rules.flatMap((rule) => ['--relocate', rule]);
 
-/** Throws `usage`. */
+/** A driver also applies to the regions that follow it. */
+function withDrivers(places: readonly string[]): string[] {
+  const qualified = places.map((place, at) => {
+    const driver = places
+      .slice(0, at + 1)
+      .flatMap((one) => driverIn(one) ?? [])
+      .at(-1);
+    return driver === undefined ? place : `${driver}:${withoutDriver(place)}`;
+  });
+  return [...new Set(qualified)];
+}
+
+/** Returns a rule for each lost place. Those of one list get different targets as far as there are any. Throws `usage`. */
 export function parseRelocations(texts: readonly string[]): RelocationRule[] {
-  return texts.map((text) => {
-    const [from = '', targets = '', ...extra] = text.split('=');
-    const places = targets.split(',').map((one) => one.trim());
-    if (extra.length > 0 || ![from, ...places].every((one) => PLACE.test(one)))
-      throw new BeltError('usage', `Invalid --relocate '${text}': expected LOST=REGION[,REGION...]`, {
+  return texts.flatMap((text) => {
+    const [sources = [], places = [''], ...extra] = text
+      .split('=')
+      .map((side) => side.split(',').map((one) => one.trim()));
+    const mixesAll = sources.length > 1 && sources.includes(ALL);
+    if (extra.length > 0 || mixesAll || ![...sources, ...places].every((one) => PLACE.test(one)))
+      throw new BeltError('usage', `Invalid --relocate '${text}': expected LOST[,LOST...]=REGION[,REGION...]`, {
         hint: 'For example: us-east-1=eu-north-1, or ec2=digitalocean:fra1,ams3.',
       });
 
-    // A driver also applies to the regions that follow it.
-    const to = places.map((place, at) => {
-      const driver = places
-        .slice(0, at + 1)
-        .flatMap((one) => driverIn(one) ?? [])
-        .at(-1);
-      return driver === undefined ? place : `${driver}:${withoutDriver(place)}`;
+    const lost = withDrivers(sources);
+    const targets = withDrivers(places);
+    const shares = Math.min(lost.length, targets.length);
+    return lost.map((from, index) => {
+      const to = targets.filter((_place, at) => at % shares === index % shares);
+      return { text: lost.length === 1 ? text : `${from}=${to.join()}`, from, to };
     });
-    return { text, from, to: [...new Set(to)] };
   });
 }
 

@@ -50,6 +50,8 @@ export interface MachinePlan<B extends SavedSwarm> extends NodePlan {
   readonly backup: B;
   readonly recreated: readonly string[];
   readonly isRelocated: boolean;
+  /** The machines that still exist and have not answered. A firewall may be the reason. */
+  readonly unanswered: readonly string[];
   /** The workers whose machines are new. */
   readonly bare: readonly string[];
   /** Which machines belong to this restore, and so are no sign that the former swarm still runs. */
@@ -93,7 +95,9 @@ export function planMachines<B extends SavedSwarm>(saved: B, observed: ObservedM
     allowSplitBrain,
   };
   const bare = bareWorkers(backup, nodes, recreation, recreated);
-  return { ...nodes, backup, recreated, bare, scope, isReaddressed, isRelocated: moved !== undefined };
+  const absent = new Set([...recreated, ...(recreation?.skipped ?? [])]);
+  const unanswered = answers.flatMap(({ machine, health }) => (health === null && !absent.has(machine) ? machine : []));
+  return { ...nodes, backup, recreated, bare, unanswered, scope, isReaddressed, isRelocated: moved !== undefined };
 }
 
 /** The backup's managers. */

@@ -1,5 +1,5 @@
 /** The nodes of a restore: which machine starts from the backup, and which nodes join it. Pure. */
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, STILL_RUNNING } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Backup } from '../../schemas/backup-state.ts';
@@ -60,7 +60,10 @@ export function planNodes(input: RestoreInput): NodePlan {
   const leader = answers.find(({ health }) => health?.raft?.state === 'leader')?.machine;
   const hasManager = answers.some(({ health }) => health?.raft != null);
   if (problems.length > 0)
-    throw new BeltError('refused', problems.join('\n'), { hint: hasManager ? SURVIVOR_HINT : cmd`belt swarm nodes` });
+    throw new BeltError('refused', problems.join('\n'), {
+      reason: hasManager ? STILL_RUNNING : undefined,
+      hint: hasManager ? SURVIVOR_HINT : cmd`belt swarm nodes`,
+    });
 
   const [target, ...others] = managers;
   return {
@@ -76,7 +79,8 @@ export function planNodes(input: RestoreInput): NodePlan {
 /** Throws `refused` if a manager of the lost swarm has returned since a restore to `epoch` was planned. */
 export function refuseReturnedManagers(answers: readonly Answer[], epoch: number): void {
   const returned = answers.flatMap(({ machine, health }) => (health?.raft && health.raft.epoch < epoch ? machine : []));
-  if (returned.length > 0) throw new BeltError('refused', describeSurvivors(returned), { hint: cmd`belt swarm nodes` });
+  if (returned.length > 0)
+    throw new BeltError('refused', describeSurvivors(returned), { reason: STILL_RUNNING, hint: cmd`belt swarm nodes` });
 }
 
 function describeSurvivors(names: readonly string[]): string {

@@ -13,7 +13,7 @@
  *
  * Pure.
  */
-import { BeltError, cmd, MANAGER_OF_OTHER_CA } from '../../errors.ts';
+import { BeltError, cmd, MANAGER_OF_OTHER_CA, STILL_RUNNING } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { spanOf } from '../../range/counted.ts';
 import { type MachineFleet, nameOfDown } from '../machines/fleet.ts';
@@ -102,6 +102,7 @@ function refusalOf(answers: readonly Answer[], { managerIds }: RecoveryScope): B
 
   const reasons = objections.map(({ reason }) => reason).join('; ');
   return new BeltError('refused', `The swarm may still be running: ${reasons}`, {
+    reason: STILL_RUNNING,
     hint: {
       commands: objections.flatMap(({ commands }) => commands),
       text: `${objections.map(({ advice }) => advice).join(' ')} Pass --allow-split-brain to continue anyway.`,

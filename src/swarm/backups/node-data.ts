@@ -52,7 +52,7 @@ export async function probeData(node: NodeVolumes, name: string): Promise<Probed
   if (!/^\/[^\n]{1,4000}$/.test(name)) requireVolumeName(name);
   const parsed = v.safeParse(
     v.pipe(v.string(), v.parseJson(), Probe),
-    await node.run(`inspect ${name}`, ['probe', name], script()),
+    await node.run(`inspect ${name}`, [node.isStopped ? 'probe_stopped' : 'probe', name], script()),
   );
   if (!parsed.success) throw new BeltError('engine', `${node.name} returned an invalid description of ${name}`);
   const { definition, mounts, ...content } = parsed.output;

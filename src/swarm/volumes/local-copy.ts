@@ -30,7 +30,8 @@ export async function withLocalCopy<T>(
 }
 
 export async function* packedCopy(node: NodeVolumes, volume: string): AsyncGenerator<Uint8Array> {
-  const { stream, ready, done } = await node.start(`archive volume ${volume}`, ['pack', volume], script());
+  const words = [node.isStopped ? 'pack_stopped' : 'pack', volume];
+  const { stream, ready, done } = await node.start(`archive volume ${volume}`, words, script());
   try {
     await ready;
     yield* stream.stdout.iterator({ destroyOnReturn: false });

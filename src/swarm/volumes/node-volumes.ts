@@ -78,6 +78,8 @@ export interface SessionOptions {
   readonly signal: AbortSignal;
   readonly grants: Grants;
   readonly resticSource: () => Promise<ResticSource>;
+  /** belt has stopped Docker on this machine. Only the functions of stopped.sh work. */
+  readonly isStopped?: boolean;
 }
 
 export class NodeVolumes implements AsyncDisposable {
@@ -87,6 +89,7 @@ export class NodeVolumes implements AsyncDisposable {
   isManager = false;
   readonly machine: Machine;
   readonly grants: Grants;
+  readonly isStopped: boolean;
   readonly #connection: SshConnection;
   readonly #signal: AbortSignal;
   readonly #resticSource: SessionOptions['resticSource'];
@@ -97,7 +100,9 @@ export class NodeVolumes implements AsyncDisposable {
   /** The output of `restic version`. Empty if it is not installed. */
   #restic = '';
 
-  private constructor(machine: Machine, connection: SshConnection, { signal, grants, resticSource }: SessionOptions) {
+  private constructor(machine: Machine, connection: SshConnection, options: SessionOptions) {
+    const { signal, grants, resticSource, isStopped = false } = options;
+    this.isStopped = isStopped;
     this.name = machine.name;
     this.machine = machine;
     this.grants = grants;
@@ -110,7 +115,7 @@ export class NodeVolumes implements AsyncDisposable {
   static async open(machine: Machine, connection: SshConnection, options: SessionOptions): Promise<NodeVolumes> {
     const node = new NodeVolumes(machine, connection, options);
     try {
-      const output = await node.run('inspect Docker', ['describe_node']);
+      const output = await node.run('inspect Docker', [node.isStopped ? 'describe_stopped' : 'describe_node']);
       const [, address = '', manages, root, rsync] = /^([\d.a-f:]*) (\w+) (\/.*)\n(.*)/.exec(output) ?? [];
       if (root === undefined) throw new BeltError('engine', `Docker on ${machine.name} reported no data directory`);
       [node.address, node.isManager, node.#root, node.#hasRsync] = [address, manages === 'true', root, rsync !== ''];
@@ -285,7 +290,8 @@ export class NodeVolumes implements AsyncDisposable {
 
   async #start(action: string, words: readonly string[], options: CallOptions, limit?: AbortSignal) {
     const { script = '', input = '', onLine } = options;
-    const text = `${renderShell('volumes/common.sh', { root: this.#root })}${script}${quoteCommand(words)}`;
+    const stopped = this.isStopped ? renderShell('volumes/stopped.sh') : '';
+    const text = `${renderShell('volumes/common.sh', { root: this.#root })}${stopped}${script}${quoteCommand(words)}`;
     const signal = limit === undefined ? this.#signal : AbortSignal.any([this.#signal, limit]);
     const stream = await this.#connection.stream(asRoot(this.machine, pastLeadIn(text)), { signal });
     stream.stdin.write(LEAD_IN + input);

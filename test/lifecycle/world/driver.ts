@@ -69,12 +69,16 @@ export function create(world, driver, order, { name, region, privateIpv4 }) {
       image: order.image,
       size: order.type,
       createdAt: new Date().toISOString(),
-      tags: order.tags,
+      tags: order.takenNames ? { ...order.tags, 'belt.order': order.id } : order.tags,
     },
   };
   world.machines.push(machine);
   return listed(machine);
 }
+
+/** A cloud creates a second machine with a name that belt has marked as taken, or that a lost one has. */
+const isNamesake = ({ listed, wasInLostRegion }, { name, region }, { takenNames, id }) =>
+  takenNames?.includes(name) ? listed.tags['belt.order'] === id && listed.region === region : !wasInLostRegion;
 
 export function simulatedDriver(world, io, name = 'docker') {
   const outage = () => (world.state.outage?.provider === name ? world.state.outage.form : null);
@@ -82,6 +86,10 @@ export function simulatedDriver(world, io, name = 'docker') {
   const isListed = ({ listed: { driver, region } }) => driver === name && !down().includes(region);
   const own = () => (outage() === 'empty' ? [] : world.machines.filter(isListed));
   const regionError = (region) => new BeltError('driver_unavailable', `The API of ${region} is down`);
+  const regionRefusal = (region) => {
+    if (down().includes(region)) return regionError(region);
+    return world.state.fullRegion === region ? new BeltError('driver_capacity', `No quota in ${region}`) : null;
+  };
   const reach = async () => {
     if (outage() === 'errors') throw new BeltError('driver_unavailable', 'The API is down');
     if (outage() === 'credentials') throw new BeltError('driver_auth', 'The token was revoked');
@@ -110,8 +118,8 @@ export function simulatedDriver(world, io, name = 'docker') {
       await io.call({ changes: true, signal });
       await reach();
       for (const one of order.machines) {
-        const existing = own().find((machine) => machine.name === one.name && !machine.wasInLostRegion);
-        const refusal = down().includes(one.region) ? regionError(one.region) : imageRefusal(world, order, one.region);
+        const existing = own().find((machine) => machine.name === one.name && isNamesake(machine, one, order));
+        const refusal = regionRefusal(one.region) ?? imageRefusal(world, order, one.region);
         if (existing) yield listed(existing);
         else if (one.privateIpv4 && world.machines.some((other) => other.listed.privateIpv4 === one.privateIpv4))
           yield { failed: one.name, error: new BeltError('driver', `${one.privateIpv4} is in use`) };

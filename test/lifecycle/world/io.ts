@@ -32,6 +32,8 @@ const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreacha
 const READ_ONLY_SHELL = new Set([
   'describe_node',
   'describe',
+  'describe_stopped',
+  'probe_stopped',
   'programs_in',
   'size',
   'hold',

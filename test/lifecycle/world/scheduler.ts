@@ -258,7 +258,10 @@ export function orchestrate(world) {
       !(task.DesiredState === 'remove' && hasEnded(task)) && (!task.NodeID || isWanted(task) || nodeOf(world, task)),
   );
   const known = new Set(docker.tasks.map(({ ID }) => ID));
-  for (const machine of world.machines.filter(({ isOn }) => isOn))
+  // No manager reaches the engine of a machine that a relocation has replaced.
+  const isReplaced = ({ wasInLostRegion, dockerId }) =>
+    wasInLostRegion && !docker.nodes.some(({ ID }) => ID === dockerId);
+  for (const machine of world.machines.filter((one) => one.isOn && !isReplaced(one)))
     for (const container of machine.containers)
       if (!container.isStandalone && !known.has(container.task))
         removeContainer(machine, container, { withVolumes: true });

@@ -45,10 +45,14 @@ const SCRIPTS = {
   'bootstrap/generalize.sh': ({ machine }) => Object.assign(machine, { isGeneralized: true }) && '',
   'engine/copy-swarm.sh': ({ world }) => copySwarm(world),
   'engine/put-swarm.sh': ({ world, machine, script, stdin }) => putSwarm(world, machine, script, stdin),
-  'system/stop-node.sh': ({ machine }) => {
+  'system/stop-node.sh': ({ world, machine }) => {
     for (const container of machine.containers) container.state = 'exited';
-    return Object.assign(machine, { hasAgent: false }) && '';
+    Object.assign(machine, { hasAgent: false, isReplaced: true, engineFault: 'stopped' });
+    if (world.managers.every((node) => !world.hostOf(node))) world.forgetSwarm();
+    return '';
   },
+  'system/running-tasks.sh': ({ machine }) =>
+    machine.containers.flatMap(({ state, service }) => (state === 'running' ? `belt: task ${service}\n` : [])).join(''),
   'keeper/manage.sh': ({ world, machine, script, stdin }) =>
     manageController(machine, /^action=(\w+)/m.exec(script)[1], stdin, world.state.controllerCrash),
 };

@@ -53,8 +53,8 @@ export class VolumeShell {
 
   #stage(volume, text) {
     const saved = JSON.parse(text);
-    this.#home(volume).incoming = { ...saved, isBackup: true };
-    if (saved.data) this.session.process.staged.push(saved.data);
+    this.#home(volume).incoming = { isBackup: true, ...saved };
+    if (saved.data && saved.isBackup !== false) this.session.process.staged.push(saved.data);
   }
 
   describe_node() {
@@ -62,6 +62,21 @@ export class VolumeShell {
     this.#ready(
       `${this.machine.listed.privateIpv4} ${isManager} /var/lib/docker\n/usr/bin/rsync\nrestic ${this.world.state.resticVersion ?? '0.18.0'} compiled\n`,
     );
+  }
+
+  describe_stopped() {
+    if (this.machine.containers.some(({ state }) => state === 'running'))
+      throw new ShellExit('Docker is still running', 75);
+    this.#ready(' false /var/lib/docker\n\n');
+  }
+
+  probe_stopped(name) {
+    if (this.volumes[name] ?? this.machine.paths[name]) return this.probe(name);
+    this.#ready(JSON.stringify({ kind: 'empty', kb: 0, definition: null, mounts: null }));
+  }
+
+  pack_stopped(name) {
+    this.#ready(JSON.stringify({ data: this.#home(name).data, isBackup: false }));
   }
 
   describe(volume) {
@@ -124,6 +139,7 @@ export class VolumeShell {
       return;
     }
     const { data, isBackup } = home.incoming;
+    if (isBackup) this.world.state.backupActivatedAt = clock.now;
     home.data = isBackup
       ? this.world.observer.restored(this.machine, home.incoming, replaced, this.session.process)
       : data;

@@ -56,7 +56,7 @@ export class World {
 
   /** The running machine of one of belt's nodes. */
   hostOf(node) {
-    return this.machines.find(({ nodeId, isOn }) => isOn && nodeId === node?.id);
+    return this.machines.find(({ nodeId, isOn, isReplaced }) => isOn && !isReplaced && nodeId === node?.id);
   }
 
   get managers() {

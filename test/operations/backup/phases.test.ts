@@ -65,10 +65,10 @@ async function heldBy(phases, blocked) {
 
 test("the steps distinguish the backup's nodes from newer ones", () => {
   expect(stepsIn(stagesWith([['pg', 'w2']]))).toEqual([
-    'update shop',
     'create m0 m1 w2',
     'open m0 m1 w2',
     'bootstrap m0 m1 w2',
+    'update shop',
     'restore m0',
     'rejoin w0',
     'join w1',

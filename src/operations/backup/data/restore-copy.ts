@@ -24,6 +24,8 @@ export interface DataSource
   extends RestoredFrom,
     Pick<SavedData, 'source' | 'isFile' | 'releases' | 'sockets' | 'flagged' | 'labels' | 'consistency' | 'mount'> {
   readonly file: string;
+  /** Set if the data is read from this lost machine, and not from a backup. */
+  readonly machine?: string;
   /** The arguments after `belt` that restore exactly this backup. */
   readonly command: readonly string[];
   /** For a backup of `belt backup`: where it is. */

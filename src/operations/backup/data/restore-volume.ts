@@ -40,7 +40,7 @@ import { sourceInCluster } from './data-source.ts';
 import type { DataRestore } from '../../../schemas/restores.ts';
 import type { LaterMigrations } from '../../../planning/backups/migrations.ts';
 import { archiveDestinations } from '../../volumes/publish-history.ts';
-import { foundSwitches, switchData } from '../../volumes/switch-data.ts';
+import { foundSwitches, type Switch, switchData } from '../../volumes/switch-data.ts';
 import { warnOfMigrations } from '../../volumes/warn-migrations.ts';
 import { updateRestores, readRestores, readDataHistory, endDataRestores } from '../../../swarm/records/restores.ts';
 import { nodesFoundEmpty, pendingMarks, isRestoreOf, withoutCancelled } from '../../../planning/recovery/unfinished.ts';
@@ -113,15 +113,23 @@ export function restoreVolume(ws: Workspace, { backup, ...request }: VolumeResto
   );
 }
 
-type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
+export interface DataRequest extends Omit<VolumeRestoreRequest, 'backup'> {
+  /** Runs when the data has arrived, before any service stops. It may throw. */
+  readonly beforeSwitch?: () => Promise<void>;
+}
 
-/** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
-export function restoreSavedData(ws: Workspace, request: DataRequest & DataChoice): Promise<RestoredVolume> {
+/** The volume or path to read, and the one to write. Throws `usage`. */
+export function readDataNames(request: Pick<DataChoice, 'volume' | 'as'>): { volume: string; as: string } {
   const volume = cleanPath(request.volume);
   const as = cleanPath(request.as ?? volume);
   for (const name of [volume, as]) if (!isBindPath(name)) requireVolumeName(name);
   if (as === '/') throw new BeltError('usage', 'Cannot restore into the root directory');
+  return { volume, as };
+}
 
+/** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
+export function restoreSavedData(ws: Workspace, request: DataRequest & DataChoice): Promise<RestoredVolume> {
+  const { volume, as } = readDataNames(request);
   const choice = { ...request, volume, as };
   return restoreFrom(ws, { ...request, volume: as, original: volume }, async (leased, cluster) => {
     const found = await findData(leased, choice, cluster);
@@ -241,7 +249,8 @@ async function planVolumeRestore(
     ...stepOn('resume', use.action === 'hold' ? [] : services, `start the services on ${node}`),
   ]);
 
-  const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${savedAt}?`;
+  const origin = backup.machine === undefined ? `the backup of ${savedAt}` : `the data on ${backup.machine}`;
+  const message = `Replace the data in ${describeData(volume)} on ${node} with ${origin}?`;
   const question = replaces ? ({ code: 'restore', message, default: false } as const) : null;
   return {
     view,
@@ -256,7 +265,8 @@ async function planVolumeRestore(
   };
 }
 
-function restoreFrom(ws: Workspace, request: RestoreRequest, choose: ChooseSource): Promise<RestoredVolume> {
+/** Restores the data that `choose` returns. That runs under the lease, and again after a prompt. */
+export function restoreFrom(ws: Workspace, request: RestoreRequest, choose: ChooseSource): Promise<RestoredVolume> {
   const { volume } = request;
   return withLease(ws, (leased) =>
     withVolumeAccess(leased, async (access) => {
@@ -316,6 +326,8 @@ async function execute(
   else if (disk === undefined) await backup.stage(node, report);
   else activate = await stageForDisk(ws, access, { former: disk, node, backup }, options);
 
+  await options.beforeSwitch?.();
+
   const copy = { volume, node: name, isHome: pins };
   const isOwn = (entry: DataRestore): boolean => isRestoreOf(entry, copy);
   const { data: earlier } = await readRestores(swarm);
@@ -361,7 +373,8 @@ async function execute(
     });
   }
 
-  const change = { volumes: [volume], node: name, origin: backup, before: options.view, isHome: pins, session: node };
+  const origin: Switch['origin'] = backup.machine !== undefined && !backup.isForeign ? 'moved' : backup;
+  const change = { volumes: [volume], node: name, origin, before: options.view, isHome: pins, session: node };
   const { published } = await switchData(ws, access, change);
   await createNestedDirectories(ws, swarm, { volume, node, services });
   if (pins) await awaitPins(swarm, [volume], name, wait);

@@ -13,6 +13,7 @@ import { livenessIn, readFleet } from '../../../swarm/nodes/read-fleet.ts';
 import { readLostManagers, recordedState } from '../../../swarm/records/lost-managers.ts';
 import { lastKnownRecords } from '../../../swarm/volumes/data-record.ts';
 import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts';
+import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import {
@@ -22,18 +23,36 @@ import {
   type RegionMove,
 } from '../../machines/relocate-machines.ts';
 import { ANSWER_MS } from '../probe-machines.ts';
-import type { RebuildRequest } from '../rebuild/rebuild-swarm.ts';
+import { previewRebuild, type RebuildRequest } from '../rebuild/rebuild-swarm.ts';
 import { describeAddresses } from './follow-relocation.ts';
-import { copiesOn, describeLostData } from './lost-data.ts';
+import { copiesOn, describeLostData, describeSetAside } from './lost-data.ts';
 
 /** The managers take this long to notice that a node has failed. */
 const NOTICE = { forMs: 30_000, everyMs: 2_000 } as const;
+
+export interface RelocatingRequest extends RebuildRequest {
+  readonly relocate?: readonly string[] | undefined;
+  /** Refuse to rebuild, as `belt swarm replace` does. */
+  readonly requiresQuorum?: boolean;
+  /** Sources to add to `allow_from`, separated by commas. */
+  readonly allowFrom?: string | undefined;
+  /** Continue even if the backups cannot be opened. */
+  readonly withoutBackups?: boolean | undefined;
+}
+
+export interface ObservedRelocation {
+  readonly cluster: string;
+  readonly move: SwarmMove;
+  readonly rebuild: Awaited<ReturnType<typeof previewRebuild>>;
+}
 
 export interface SwarmMove {
   readonly relocation: RegionMove;
   /** What each moving node had, by name. */
   readonly replacements: ReadonlyMap<string, PendingReplacement>;
   readonly workers: MovingWorkers;
+  /** Whether machines are about to be declared lost whose data has a backup. */
+  readonly requiresBackups: boolean;
   readonly notes: readonly string[];
 }
 
@@ -52,7 +71,7 @@ async function readSignsOfLife(ws: Workspace, swarm: Swarm): Promise<(NodeLivene
 }
 
 /** The operator's own connection to a region can fail while the swarm still reaches it. */
-async function findRunning(ws: Workspace, swarm: Swarm, names: readonly string[]): Promise<string[]> {
+export async function findRunning(ws: Workspace, swarm: Swarm, names: readonly string[]): Promise<string[]> {
   const answers = await swarm.healths(names, ANSWER_MS);
   const silent = new Set(answers.flatMap(({ machine, health }) => (health === null ? machine : [])));
   const seenByManagers = async (): Promise<string[]> => {
@@ -72,12 +91,17 @@ function unfinishedNodes(ws: Workspace, rules: readonly RelocationRule[]) {
   );
 }
 
-/** Throws as {@link planRelocation} does, and `failed` if no manager is reachable. */
-export async function planSwarmMove(
-  ws: Workspace,
-  request: RebuildRequest,
-  texts: readonly string[],
-): Promise<SwarmMove> {
+/** Throws as {@link planSwarmMove} and {@link previewRebuild} do. */
+export async function observeRelocation(ws: Workspace, request: RelocatingRequest): Promise<ObservedRelocation> {
+  parseRelocations(request.relocate ?? []);
+  await refreshInventory(ws, 'verified');
+  const move = await planSwarmMove(ws, request);
+  return { cluster: ws.clusterName, move, rebuild: await previewRebuild(ws, { ...request, move }) };
+}
+
+/** Throws as {@link planRelocation} does, `refused` if the backups cannot be opened, and `failed` if no manager is reachable. */
+export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): Promise<SwarmMove> {
+  const { relocate: texts = [] } = request;
   const rules = parseRelocations(texts);
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const { leader, reachable, voters } = await swarm.census();
@@ -94,7 +118,12 @@ export async function planSwarmMove(
     const { lost } = await readLostManagers(swarm);
     const unfinished = unfinishedNodes(ws, rules);
     const all = [...lost.map((one) => ({ ...one, availability: 'active' as const })), ...members, ...unfinished];
-    const nodes = [...new Map(all.map((node) => [node.name, node])).values()];
+    const places = new Map(members.map((node) => [node.name, datacenterOfNode(node)]));
+    const nodes = [...new Map(all.map((node) => [node.name, node])).values()].map((node) => {
+      // A replacement may be lost in turn.
+      const datacenter = places.get(node.name);
+      return datacenter !== undefined && ruleFor(rules, datacenter) ? { ...node, datacenter } : node;
+    });
 
     const relocation = await planRelocation(ws, {
       rules: texts,
@@ -102,17 +131,20 @@ export async function planSwarmMove(
       machines: [],
       sizes: { manager: typeof request.create === 'string' ? request.create : undefined },
       isMesh: mesh !== null,
+      hasJoined: ({ name, datacenter }) => places.get(name) === datacenter,
       findRunning: (names) => findRunning(ws, swarm, names),
     });
     const moving = new Set(relocation.moves.map(({ name }) => name));
+    const declared = new Set(relocation.lost.flatMap((one) => (relocation.superseded.includes(one) ? [] : one.name)));
     const pending = new Map(unfinished.map(({ name, volumes }) => [name, volumes]));
     const copies = (await copiesOn(records, moving)).filter(
-      ({ volume, node }) => pending.get(node)?.includes(volume) ?? true,
+      ({ volume, node }) => declared.has(node) || (pending.get(node)?.includes(volume) ?? true),
     );
 
     const replacements = new Map<string, PendingReplacement>();
     for (const { name, role, labels, availability } of nodes.filter((node) => moving.has(node.name))) {
-      const volumes = pending.get(name) ?? copies.filter(({ node }) => node === name).map(({ volume }) => volume);
+      const own = copies.filter(({ node }) => node === name).map(({ volume }) => volume);
+      const volumes = [...new Set([...(pending.get(name) ?? []), ...own])];
       replacements.set(name, {
         rules: [...texts],
         role,
@@ -123,17 +155,19 @@ export async function planSwarmMove(
       });
     }
 
-    const places = new Map(members.map((node) => [node.name, datacenterOfNode(node)]));
     const moved = relocation.moves.filter(({ role }) => role === 'worker');
     const former = moved.filter(({ name, datacenter }) => places.get(name) === datacenter).map(({ name }) => name);
     const joining = moved.map(({ name }) => name).filter((name) => former.includes(name) || !places.has(name));
 
+    const requiresBackups =
+      request.withoutBackups !== true && copies.some(({ node, isInCatalog }) => declared.has(node) && isInCatalog);
     const notes = describeRelocation(relocation);
     if (ws.choice.leased !== true && moving.size > 0)
       notes.push(
-        ...(await describeLostData(ws, copies)),
+        ...(await describeLostData(ws, copies, { requiresBackups })),
+        ...(await describeSetAside(records, declared)),
         ...(await describeAddresses(ws, leader === null ? null : swarm, relocation)),
       );
-    return { relocation, replacements, workers: { former, joining }, notes };
+    return { relocation, replacements, workers: { former, joining }, requiresBackups, notes };
   });
 }

@@ -11,6 +11,7 @@ import type { FullBackup } from '../../../swarm/recovery/backup-archive.ts';
 import type { StepSight } from '../../../swarm/recovery/rebuild.ts';
 import type { Restored, RestoreWork } from '../../../swarm/recovery/restore.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
+import type { LostMachineAccess } from '../../deferred/open-lost.ts';
 import type { Recovery } from '../../machines/recreate-machines.ts';
 import type { VolumeAccess } from '../../volumes/volume-access.ts';
 import type { ApplicationHealth } from './await-application.ts';
@@ -87,8 +88,6 @@ export class DataProgress {
 
 /** The results of the other phases. */
 export class Findings {
-  /** Set if the former swarm answered after the restore had begun. */
-  hasFormerSwarm = false;
   nodes: Omit<Restored, 'warnings'> | null = null;
   /** The recreated machines that failed to start. */
   unstarted: readonly Outcome<never>[] = [];
@@ -110,6 +109,7 @@ export interface Restore {
   readonly plan: RestorePlan<FullBackup>;
   readonly data: DataProgress;
   readonly findings: Findings;
+  readonly lostMachines: LostMachineAccess;
 }
 
 /** A stage that reaches the nodes' data. */

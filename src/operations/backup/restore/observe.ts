@@ -1,9 +1,18 @@
 /** Reads what the plan of a cluster restore depends on: the clouds, the machines and the witnesses. It changes nothing. */
 import { monotonicMs } from '../../../concurrency/clock.ts';
-import { BeltError, cmd, failureIn, isBeltError, UNVERIFIED_PEER } from '../../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError, STILL_RUNNING, UNVERIFIED_PEER } from '../../../errors.ts';
+import { generationOf } from '../../../machines/generation.ts';
+import { compressNames } from '../../../range/compress.ts';
+import type { ClusterRestore } from '../../../schemas/restores.ts';
+import type { FullBackup } from '../../../swarm/recovery/backup-archive.ts';
 import type { Machine } from '../../../machines/machine.ts';
 import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
-import { type ObservedMachines, placeOf, planMachines } from '../../../planning/recovery/restore-machines.ts';
+import {
+  type MachinePlan,
+  type ObservedMachines,
+  placeOf,
+  planMachines,
+} from '../../../planning/recovery/restore-machines.ts';
 import type { ObservedRestore } from '../../../planning/recovery/restore-plan.ts';
 import { NO_RESTORES, restoreRefusal, unfinishedRestores } from '../../../planning/recovery/unfinished.ts';
 import { readRestoreFile } from '../../../state/restore-file.ts';
@@ -98,7 +107,7 @@ export async function observeRestore(
     };
 
     // The plan says whom to ask next, and its refusals spare the wait for the witnesses.
-    const { backup, leader, target, scope } = planMachines(saved, machines);
+    const { backup, leader, target, scope } = planOrStartOver(saved, machines, readRestoreFile(files));
     // Only a leader can confirm which backup it was restored from.
     if (machines.answers.some(({ health }) => health?.raft != null))
       await needSameRestore(swarm, leader ?? target.name, backup).catch((error) => nameOtherRestore(swarm, error));
@@ -121,7 +130,8 @@ export async function observeRestore(
 
   const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
   const isSettled = request.allowFrom !== undefined || observed.machines.answers.some(({ health }) => health !== null);
-  const notes = await checkOperatorAccess(ws, recreation?.batches ?? [], { isSettled });
+  const running = (recreation?.fleet ?? fleet)?.machines.filter(({ status }) => status === 'active') ?? [];
+  const notes = await checkOperatorAccess(ws, recreation?.batches ?? [], { isSettled, running });
   if (relocation !== null) {
     const records = savedRecords(full?.setup.records ?? {});
     notes.unshift(...describeRelocation(relocation), ...(await describeAddresses(ws, records, relocation)));
@@ -129,6 +139,34 @@ export async function observeRestore(
   const known = recreation?.fleet ?? fleet;
   const listed = known === null ? [] : [...known.machines, ...known.doubles];
   return { ...observed, ...surroundings, recreation, listed, order, notes };
+}
+
+/** An unfinished restore can only resume on its first manager. Without that one, its other managers are in the way. */
+function planOrStartOver(
+  saved: FullBackup,
+  machines: ObservedMachines,
+  own: ClusterRestore | null,
+): MachinePlan<FullBackup> {
+  try {
+    return planMachines(saved, machines);
+  } catch (error) {
+    const number = own?.generation?.isCommitted ? own.generation.number : null;
+    const managers = machines.answers.flatMap(({ machine, health }) => (health?.raft ? machine : []));
+    const existing = 'existing' in machines.managers ? machines.managers.existing : [];
+    const isOwn = (name: string): boolean =>
+      existing.some((one) => one.name === name && generationOf(one).number === number);
+    if (!isBeltError(error) || error.reason !== STILL_RUNNING || !managers.every(isOwn)) throw error;
+
+    const range = compressNames(managers);
+    throw new BeltError('refused', `The unfinished restore has lost its first manager, and cannot resume on ${range}`, {
+      cause: error,
+      hint: {
+        commands: [cmd`belt rm ${range} --allow-quorum-loss`],
+        text: 'Destroy those managers, and rerun the restore. The workers keep their data.',
+        verbatim: true,
+      },
+    });
+  }
 }
 
 /** Also finds the machines that another cluster has taken over. A survey fails if those are all of the managers. */
@@ -163,7 +201,7 @@ async function refuseFinishedRelocation({ full }: RestoreSource, { relocation, f
   if ((await readRestoreMarker(full.destination).catch(failureIn)) === null) throw alreadyRecreated(successors);
 }
 
-async function answeringMachines(ws: Workspace, names: readonly string[]): Promise<string[]> {
+export async function answeringMachines(ws: Workspace, names: readonly string[]): Promise<string[]> {
   if (names.length === 0) return [];
   const answers = await withSwarm(ws, ws.cluster(), (swarm) => swarm.healths(names, ANSWER_MS));
   return answers.flatMap(({ machine, health }) => (health === null ? [] : machine));
@@ -181,6 +219,7 @@ async function planRestoreMove(
     machines,
     sizes: { manager: typeof create === 'string' ? create : undefined, worker: workers },
     isMesh: agents.mesh !== null,
+    hasJoined: () => readRestoreFile(ws.cluster().files)?.generation?.isCommitted !== false,
     findRunning: (names) => answeringMachines(ws, names),
   });
 }

@@ -4,6 +4,7 @@ import { cmd } from '../../../hint.ts';
 import { contains, parseCidr, requireCidr } from '../../../net/cidr.ts';
 import type { Batch } from '../../../planning/recovery/recreate-plan.ts';
 import { requestKeys } from '../../../workspace/facts/publish.ts';
+import { applyRules, planCluster, type PlannedRoles } from '../../../workspace/network/network-plan.ts';
 import { detectOwnAddress } from '../../../workspace/network/own-address.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { configure } from '../../hosts/host-list.ts';
@@ -41,24 +42,34 @@ export async function addOperatorAccess(ws: Workspace, given: string): Promise<v
   await requestKeys(ws, Object.keys(values));
 }
 
+/** Applies `allow_from` to the existing machines, so that a firewall cannot make a running manager look lost. */
+export async function admitOperator(ws: Workspace, roles: PlannedRoles = {}): Promise<void> {
+  if (ws.choice.dryRun) return;
+  await ws.change(async ({ store }) =>
+    applyRules(ws, store, await planCluster(ws, store.state, roles), { isRecovery: true, isUrgent: true }),
+  );
+}
+
 /**
  * Returns the plan's sentences about `allow_from`. Throws `refused` if it lacks this computer's address, unless
- * `isSettled`: a machine has answered, or the operator has passed `--allow-from`.
+ * `isSettled`: a machine has answered, or the operator has passed `--allow-from`. The firewall may also be why the
+ * `running` machines have not answered.
  */
 export async function checkOperatorAccess(
   ws: Workspace,
   batches: readonly Batch[],
-  { isSettled }: { readonly isSettled: boolean },
+  { isSettled, running = [] }: { readonly isSettled: boolean; readonly running?: readonly Pick<Batch, 'driver'>[] },
 ): Promise<string[]> {
   const settings = await ws.settings();
   const notes: string[] = [];
-  for (const driver of new Set(batches.map((batch) => batch.driver))) {
+  for (const driver of new Set([...batches, ...running].map((one) => one.driver))) {
     const options = await ws.driverOptions(driver, settings);
     if (options['firewall'] !== true) continue;
 
     const sources = asList(options['allow_from']);
-    const rule = `The new machines on ${driver} admit operators from ${sources.join(', ') || 'no address'} (allow_from)`;
-    notes.push(`${rule}.`);
+    const isCreating = batches.some((batch) => batch.driver === driver);
+    const rule = `The ${isCreating ? 'new ' : ''}machines on ${driver} admit operators from ${sources.join(', ') || 'no address'} (allow_from)`;
+    if (isCreating) notes.push(`${rule}.`);
     // Behind a bastion, the machines see the bastion's address.
     if (isSettled || sources.includes('anywhere') || settings.top.ssh_proxy !== undefined) continue;
 

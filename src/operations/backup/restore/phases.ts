@@ -27,8 +27,11 @@ import type { PlannedCopy } from '../../../planning/recovery/restore-plan.ts';
 import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';
 import { LACK, OPEN } from '../../../planning/swarm/steps.ts';
 import { type Phase, stepOf } from '../../../workspace/run-plan.ts';
+import { declareLost, type RegionMove } from '../../machines/relocate-machines.ts';
+import { lostRegionPhases, optional, orderedFirst, REGIONS_TITLE } from '../relocate/shared-phases.ts';
 import type { DataStage, Restore, SwarmStage } from './context.ts';
-import { takeOverDestination, recordStart } from './phases/begin.ts';
+import { answeringMachines } from './observe.ts';
+import * as begin from './phases/begin.ts';
 import * as finish from './phases/finish.ts';
 import { holdServices, markEmptyCopies } from './phases/hold-services.ts';
 import { placeVolume } from './phases/place-data.ts';
@@ -38,7 +41,9 @@ import * as swarm from './phases/swarm.ts';
 import { consultSurvivors } from './phases/witnesses.ts';
 import { eraseManagers } from '../../../swarm/recovery/stateless-managers.ts';
 
-type Planned = Pick<Restore, 'plan' | 'request'>;
+type Planned = Pick<Restore, 'plan' | 'request'> & Partial<Pick<Restore, 'observed'>>;
+
+const relocationOf = ({ observed }: Planned): RegionMove | null => observed?.recreation?.relocation ?? null;
 
 /** The stages, in order. restore.ts gives each one the lease and the connections that it requires. */
 export function restoreStages(restore: Planned) {
@@ -67,16 +72,30 @@ const serverPhases = ({ plan }: Planned): Phase<Restore>[] => [
   },
 ];
 
-const beginPhases = (restore: Planned): Phase<Restore>[] => [
-  { id: 'begin', title: 'recording the restore in this folder', run: recordStart },
-  {
-    id: 'destination',
-    title: `record that a restore has begun, and take over ${restore.plan.setup?.destination}`,
-    isNeeded: restore.plan.setup !== null,
-    step: onCluster(restore, 'update'),
-    run: takeOverDestination,
-  },
-];
+/** A refusal in this stage leaves a running cluster as it was. */
+function beginPhases(restore: Planned): Phase<Restore>[] {
+  const { plan, request } = restore;
+  const relocation = relocationOf(restore);
+  const lostRegions = relocation
+    ? lostRegionPhases<Restore>(relocation, {
+        findRunning: ({ ws }, names) => answeringMachines(ws, names),
+        declare: ({ ws }) => declareLost(ws, relocation),
+      })
+    : [];
+
+  return [
+    {
+      id: 'admit',
+      title: 'add your address to the firewall, and check that no manager answers then',
+      isNeeded: request.allowFrom !== undefined,
+      step: { do: 'open', on: [...plan.unanswered, ...(relocation?.lost.map(({ name }) => name) ?? [])] },
+      run: begin.admitAndAsk,
+    },
+    { id: 'begin', title: 'recording that a restore has begun', run: begin.recordStart },
+    ...lostRegions,
+    { id: 'forget', title: 'forgetting the lost machines', run: begin.forgetLostMachines },
+  ];
+}
 
 /** A step that a rebuild has too. It waits only for the machines that it cannot do without. */
 function machinePhase(phase: Omit<Phase<SwarmStage>, 'run'>): Phase<SwarmStage> {
@@ -89,11 +108,19 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
   const others = plan.others.map(({ name }) => name);
   const coming = [first, ...others, ...plan.bare];
   const hasServices = plan.backup.docker !== null;
+  const relocation = relocationOf(restore);
+  const unordered = plan.recreated.filter((name) => relocation === null || !orderedFirst(relocation).includes(name));
   const before = { managers: 1, reachable: 1, needed: 1 };
   const receivers = new Set(plan.copies.filter(({ isSentEarly }) => isSentEarly).map(({ node }) => node));
 
   return [
-    machinePhase({ id: 'create', title: 'recreate lost machines', step: { do: 'create', on: plan.recreated } }),
+    {
+      id: 'create',
+      title: 'recreate lost machines',
+      isNeeded: plan.recreated.length > 0,
+      step: unordered.length > 0 ? { do: 'create', on: unordered } : undefined,
+      run: (stage) => swarm.runMachineStep(stage, stepOf({ title: '', step: { do: 'create', on: plan.recreated } })),
+    },
     machinePhase({ id: 'open', title: OPEN, step: { do: 'open', on: coming } }),
     {
       id: 'take back',
@@ -113,8 +140,21 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
     {
       id: 'still lost',
       title: 'checking the former managers again',
-      isNeeded: plan.recreated.length > 0,
+      isNeeded: plan.recreated.length + plan.unanswered.length > 0,
       run: swarm.requireManagersStillLost,
+    },
+    {
+      id: 'stop returned',
+      title: 'stopping the lost machines that have returned',
+      isNeeded: plan.isRelocated && plan.leader === undefined,
+      run: begin.stopReturnedMachines,
+    },
+    {
+      id: 'destination',
+      title: `take over ${plan.setup?.destination}`,
+      isNeeded: plan.setup !== null,
+      step: onCluster(restore, 'update'),
+      run: begin.takeOverDestination,
     },
 
     // Docker's election takes 10 to 20 s, so these transfers run beside it. They activate nothing.
@@ -137,7 +177,7 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
     {
       id: 'stamps',
       title: 'checking the surviving data',
-      after: ['still lost'],
+      after: ['destination'],
       isNeeded: plan.copies.length > 0,
       run: consultSurvivors,
     },
@@ -309,7 +349,7 @@ const recordPhases = (restore: Planned): Phase<Restore>[] => [
   },
   {
     id: 'regions',
-    title: 'replace the lost regions in the settings, the groups and the cluster file',
+    title: REGIONS_TITLE,
     isNeeded: restore.plan.isRelocated,
     step: onCluster(restore, 'update'),
     run: finish.replaceRegions,
@@ -323,18 +363,13 @@ const recordPhases = (restore: Planned): Phase<Restore>[] => [
   }),
 ];
 
-/** A phase whose failure is reported at the end, and stops no other. */
-function optional(phase: Phase<Restore>): Phase<Restore> {
-  return { ...phase, run: (restore, signal) => finish.attempt(restore, phase.title, () => phase.run(restore, signal)) };
-}
-
 function finishPhases(restore: Planned): Phase<Restore>[] {
   const { setup, writesClusterFile, servers } = restore.plan;
   const update = onCluster(restore, 'update');
 
   return [
     ...(setup?.resources ?? []).map((kind) =>
-      optional({
+      optional<Restore>({
         id: `restore ${kind}`,
         title: `restore the ${kind}`,
         step: update,

@@ -6,7 +6,7 @@ import { cleanPath } from '../../../planning/volumes/storage-kinds.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
 import { updateRestores, readRestores, endDataRestores } from '../../../swarm/records/restores.ts';
 import { propose, stepOn, endDryRun } from '../../../workspace/propose.ts';
-import { isBeltError, failureIn } from '../../../errors.ts';
+import { isBeltError, failureIn, STILL_RUNNING } from '../../../errors.ts';
 import { writeRestoreMarker, findRestoreMarker, readRestoreMarker } from '../../backup-store/restore-marker.ts';
 import { continueAfter, findAbandoned, voidInDestination } from '../../backup-store/abandoned-restores.ts';
 import { RestoreLease } from '../../backup-store/restore-lease.ts';
@@ -14,7 +14,8 @@ import type { ClusterRestore } from '../../../schemas/restores.ts';
 import type { Destination } from '../../../swarm/backups/catalog.ts';
 import { confirmFacts } from '../../../workspace/facts/confirm.ts';
 import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
-import type { Restore } from './context.ts';
+import { cancelUnneeded } from '../../machines/order-replacements.ts';
+import type { RestoreSource } from './source.ts';
 import { writeRestoreFile, readRestoreFile } from '../../../state/restore-file.ts';
 import { requireCluster } from '../../../workspace/require-cluster.ts';
 import { withLeasedSwarm, withLease } from '../../../workspace/with-lease.ts';
@@ -96,6 +97,7 @@ async function abandonCluster(ws: Workspace): Promise<boolean> {
   // The restore may have continued during the prompt.
   const marked = marker && (await readRestoreMarker(marker.destination));
   const records = [own, marked].flatMap((one) => one ?? []);
+  await cancelUnneeded(ws);
   if (isStored || records.some(({ generation }) => generation?.isCommitted)) await keepGeneration(ws, own);
   else for (const record of records) await voidRestore(ws, record, marker?.destination ?? null);
 
@@ -127,11 +129,14 @@ async function continueAfterEarlier(ws: Workspace): Promise<boolean> {
 }
 
 /** Ends the record of a restore that finds the former swarm running before it has started its own. Throws `error`. */
-export async function endIfRefused({ ws, source, findings }: Restore, error: unknown): Promise<never> {
+export async function endIfRefused(ws: Workspace, source: RestoreSource, error: unknown): Promise<never> {
+  if (!isBeltError(error) || error.reason !== STILL_RUNNING) throw error;
   const { files } = ws.cluster();
   const own = readRestoreFile(files);
-  if (!findings.hasFormerSwarm || own?.generation?.isCommitted !== false) throw error;
+  if (own?.generation?.isCommitted !== false) throw error;
 
+  // The machines have the restore's generation, so they can only be destroyed while it lasts.
+  await cancelUnneeded(ws);
   const destination = source.full?.destination ?? null;
   const end = async (): Promise<void> => {
     await voidRestore(ws, own, destination);

@@ -15,6 +15,7 @@ import { withLease } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { ChosenBackup } from '../../backup-store/list-backups.ts';
 import { RestoreLease } from '../../backup-store/restore-lease.ts';
+import { LostMachineAccess } from '../../deferred/open-lost.ts';
 import { openRecoveryPaths, startRecovery } from '../../machines/recreate-machines.ts';
 import { endWithPreview, type Preview } from '../../preview.ts';
 import { savedRecords } from '../../resources/copied-records.ts';
@@ -105,7 +106,8 @@ async function open(origin: Workspace, state: Backup, request: RestoreRequest): 
 
 function planned(ws: Workspace, { request, source, onto }: Opened, observed: Observation): Restore {
   const plan = planRestore(source, observed);
-  return { ws, request, source, onto, observed, plan, data: new DataProgress(), findings: new Findings() };
+  const progress = { data: new DataProgress(), findings: new Findings(), lostMachines: new LostMachineAccess(ws) };
+  return { ws, request, source, onto, observed, plan, ...progress };
 }
 
 /** `--onto`: asks, and records the servers in place of the former machines. */
@@ -178,13 +180,15 @@ async function restoreSwarm(ws: Workspace, opened: Opened, lease: RestoreLease):
     const restore = { ...confirmed, source: { ...confirmed.source, record: await currentRecord(confirmed) } };
     const stages = restoreStages(restore);
     await runStage(restore, stages.begin);
-    propose(leased, stepsOf(stages.swarm));
-    await runSwarmStage(restore, stages.swarm).catch((error: unknown) => endIfRefused(restore, error));
+    propose(leased, stepsOf([...stages.begin, ...stages.swarm]));
+    await runSwarmStage(restore, stages.swarm);
     return restore;
   };
 
   try {
-    return await withLease(ws, run, { allowWithoutQuorum: true });
+    const runOrEnd = (leased: Workspace): Promise<Restore> =>
+      run(leased).catch((error: unknown) => endIfRefused(leased, opened.source, error));
+    return await withLease(ws, runOrEnd, { allowWithoutQuorum: true });
   } finally {
     await probing;
   }

@@ -29,14 +29,10 @@ import { endClusterRestore } from '../restore-record.ts';
 import { kindsToRestore, savedClusterOf, startController } from '../restore-resources.ts';
 import { checkSshAccess } from '../ssh-access.ts';
 import { noteLaterData, warnOfSavedReplacements } from './absent-data.ts';
+import { attempt } from '../../relocate/shared-phases.ts';
 
 /** The wait for the application if some services cannot start, because others may depend on them, ms. */
 const SHORT_WAIT_MS = 30_000;
-
-/** Runs `action`, and keeps its failure for the end of the restore. */
-export async function attempt({ findings }: Restore, what: string, action: () => Promise<unknown>): Promise<void> {
-  await action().catch((error: unknown) => findings.failures.push(`Failed to ${what}: ${failureIn(error).message}`));
-}
 
 function fullBackupOf({ source: { full } }: Restore): RestoreInputs {
   assert(full !== null, 'only a full backup has this phase');

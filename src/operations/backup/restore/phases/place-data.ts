@@ -12,6 +12,7 @@ import type { VolumeAccess } from '../../../volumes/volume-access.ts';
 import type { CopyProgress, DataStage } from '../context.ts';
 import { type DataSource, noVolumeBackup } from '../../data/restore-copy.ts';
 import { restoreDisk } from '../../data/restore-disks.ts';
+import { copyFromReturned, formerMachineOf } from './returned-data.ts';
 import { openCopy } from '../source.ts';
 import { consistencyByLabels } from '../../../../planning/volumes/backups.ts';
 import { decideUse } from '../../../../planning/volumes/consistency.ts';
@@ -41,7 +42,8 @@ export async function placeVolume(stage: DataStage, volume: string, signal: Abor
 
     warnOfUnusedCopies(stage, decision);
     if (onDisk !== null) return onDisk;
-    if (action !== 'restore' || copy.wasEmpty) return { node, backup: null };
+    const staysEmpty = copy.wasEmpty && formerMachineOf(stage, decision) === undefined;
+    if (action !== 'restore' || staysEmpty) return { node, backup: null };
     return { node, backup: await data.transfer(node, () => unpack(stage, access, decision)) };
   };
 
@@ -90,7 +92,7 @@ function warnOfUnusedCopies({ ws }: DataStage, { volume, others, node }: CopyDec
   ws.tell('data_kept', `The copy of ${describeData(volume)} on ${compressNames(unused)} is kept, but not used.`);
 }
 
-/** Returns the restored backup, or null if the node has gained data since the decision. */
+/** Returns the restored backup, or null if the node has newer data: its own, or that of its former machine. */
 async function unpack(stage: DataStage, access: VolumeAccess, decision: CopyDecision): Promise<DataSource | null> {
   const { ws, data, transfers, report } = stage;
   const { volume, node: name, others, copy, replaces } = decision;
@@ -101,6 +103,8 @@ async function unpack(stage: DataStage, access: VolumeAccess, decision: CopyDeci
     throw new BeltError('unreachable', `${name} is unreachable. If its region is lost, use --create --relocate.`);
 
   await using node = await access.open(name);
+  if ((await copyFromReturned(stage, node, decision)) || copy.wasEmpty) return null;
+
   const { backup, usesFiles } = (await openUsable(stage, access, decision)) ?? {};
   const isIncluded = copy.within.some((path) => data.filled.has(copyKey({ volume: path, node: name })));
   if (backup !== undefined && isIncluded && (await holdsData(node, volume))) {
@@ -113,6 +117,9 @@ async function unpack(stage: DataStage, access: VolumeAccess, decision: CopyDeci
   const isStaged = await transfers.take(decision);
   if (isStaged && !usesFiles) await node.discard(backup.source);
   if (!isStaged || !usesFiles) await backup.stage(node, report);
+  // A transfer can take hours.
+  if (await copyFromReturned(stage, node, decision)) return null;
+
   const keepAs = replaces ? await nameForReplaced(node, backup.source, ws.ports.now()) : '';
   // The confirmed restore brings back the backup's data. What it replaces is kept under another name.
   if (replaces) node.grants.add([overwriteVolume(node.machine, backup.source)], 'requested');

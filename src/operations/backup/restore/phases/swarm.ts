@@ -1,7 +1,5 @@
 /** The phases that bring back the machines, the managers and the nodes. */
-import { assert, isBeltError } from '../../../../errors.ts';
-import { formerManagers } from '../../../../planning/recovery/recreate-plan.ts';
-import { refuseReturnedManagers } from '../../../../planning/recovery/restore-nodes.ts';
+import { assert } from '../../../../errors.ts';
 import type { Step } from '../../../../planning/steps/step.ts';
 import { journalDecision } from '../../../../swarm/records/journal.ts';
 import { recordMarks, updateRestores } from '../../../../swarm/records/restores.ts';
@@ -9,12 +7,11 @@ import { endLostOperations } from '../../../../swarm/records/unfinished.ts';
 import { takeBack } from '../../../../swarm/recovery/restore.ts';
 import { restoreLayers, savedLayers } from '../../data/image-layers.ts';
 import { layersOf, restoreImages } from '../../../images/image-backup.ts';
-import { askWitnesses } from '../../ask-witnesses.ts';
 import type { SwarmStage } from '../context.ts';
-import { ANSWER_MS } from '../../probe-machines.ts';
 import { writeDiskRecord } from '../../data/restore-disks.ts';
 import { openCopy } from '../source.ts';
-import { attempt } from './finish.ts';
+import { attempt } from '../../relocate/shared-phases.ts';
+import { askFormerSwarm } from './begin.ts';
 import { commitGeneration, shareGeneration } from './generation.ts';
 import { confirmEngines } from '../../../engines/repair-engines.ts';
 
@@ -30,24 +27,8 @@ export function takeBackManagers({ plan, session }: SwarmStage): Promise<void> {
 }
 
 /** Creating machines takes minutes. Throws `refused` if the former swarm has returned meanwhile. */
-export async function requireManagersStillLost(stage: SwarmStage): Promise<void> {
-  await askFormerSwarm(stage).catch((error: unknown) => {
-    stage.findings.hasFormerSwarm = isBeltError(error, 'refused');
-    throw error;
-  });
-}
-
-async function askFormerSwarm({ ws, plan, observed, session }: SwarmStage): Promise<void> {
-  const { swarm } = session.access;
-  const { agents } = plan.backup;
-  const { existing = [], skipped = [], fleet = null } = observed.recreation ?? {};
-
-  const surviving = new Set([...existing.map(({ name }) => name), ...skipped]);
-  const managers = formerManagers(agents.nodes).filter(({ name }) => surviving.has(name));
-  const answers = await swarm.healths([...new Set([...managers, ...plan.workers].map(({ name }) => name))], ANSWER_MS);
-  refuseReturnedManagers(answers, plan.epoch);
-
-  await askWitnesses(ws, swarm, { answers, fleet, newestBackupAt: Date.parse(agents.takenAt) }, plan.scope);
+export function requireManagersStillLost(stage: SwarmStage): Promise<void> {
+  return askFormerSwarm(stage, stage.session.access.swarm, stage.plan.recreated);
 }
 
 export function sendImages({ source: { full }, plan, transfers }: SwarmStage, signal: AbortSignal): Promise<void> {
