@@ -9,7 +9,8 @@ import { pollUntil } from '../../concurrency/poll.ts';
 import { BeltError, failureIn } from '../../errors.ts';
 import { readTemplate } from '../../files/template.ts';
 import { HOST_IMAGE, importHostImage } from '../../swarm/adoption/run-on-host.ts';
-import { OUTDATED } from '../../swarm/client/engine-call.ts';
+import { IN_USE, NOT_FOUND } from '../../swarm/client/engine-call.ts';
+import { retryConflicts } from '../../swarm/client/conflicts.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { demultiplex, openEngineStream } from '../../swarm/services/engine-stream.ts';
@@ -64,12 +65,10 @@ function specOf(node: NodeRow, env: readonly string[], data: TaskData, { isRunni
 
 async function updateService(swarm: Swarm, node: NodeRow, body: object): Promise<void> {
   const path = `/services/${serviceOf(node)}`;
-  const update = async (): Promise<void> => {
+  await retryConflicts(async () => {
     const { Version } = v.parse(Versioned, await swarm.engine({ method: 'GET', path }));
     await swarm.engine({ method: 'POST', path: `${path}/update?version=${Version.Index}`, body });
-  };
-  // Docker changes the version itself when it records the end of an update.
-  await update().catch((error: unknown) => (failureIn(error).reason === OUTDATED ? update() : Promise.reject(error)));
+  });
 }
 
 /** The newest first. */
@@ -148,7 +147,12 @@ export function exchangePages(ws: Workspace, data: TaskData): Promise<void> {
       await awaitStopped(ws, swarm, node);
       if (data !== 'write') await swarm.engine({ method: 'DELETE', path: `/services/${serviceOf(node)}` });
       const removal = { method: 'DELETE', path: `/images/${HOST_IMAGE}?force=true` } as const;
-      await swarm.engineOn(swarm.endpoint(node.name), removal).catch(failureIn);
+      await swarm.engineOn(swarm.endpoint(node.name), removal).catch((error: unknown) => {
+        const { message, reason } = failureIn(error);
+        // The stopped task of a service that the next phase reuses still has its container.
+        if (reason !== NOT_FOUND && reason !== IN_USE)
+          ws.tell('left_behind', `Failed to remove the image ${HOST_IMAGE} from ${node.name}: ${message}`);
+      });
     }
   });
 }

@@ -1,7 +1,6 @@
 /** Replaces the tasks of a host-port service node by node, each while its node is out of the load balancer. */
-import * as v from 'valibot';
-
-import { whileFailing, pausePoll } from '../../concurrency/poll.ts';
+import { pausePoll } from '../../concurrency/poll.ts';
+import { rewriteNode } from '../../swarm/nodes/docker-write.ts';
 import { BeltError, failureIn } from '../../errors.ts';
 import { hasEnded, INTERRUPTIONS_MAX, wasInterrupted } from '../../planning/docker/health.ts';
 import { notServing } from '../../planning/load-balancers/maintenance.ts';
@@ -268,24 +267,11 @@ class Rollout {
       // A node without a task has gone down, or has been drained.
       if (progress === 'done' || performance.now() > seenAt + REACTION_MS) return;
       if ((progress === 'held' || progress === 'outdated') && performance.now() > touchedAt + REACTION_MS) {
-        await whileFailing(
-          'engine',
-          () => this.#touch(node),
-          { forMs: REACTION_MS, everyMs: POLL_MS },
-          this.#ws.signal,
-        );
+        await rewriteNode(this.#swarm, node, this.#ws.signal);
         touchedAt = performance.now();
       }
       await pausePoll(POLL_MS, this.#ws.signal);
     }
     throw new BeltError('failed', `Timed out waiting for the new task on ${name}`, { machine: name });
-  }
-
-  /** Updates the node without changing it. */
-  async #touch(node: string): Promise<void> {
-    const path = `/nodes/${encodeURIComponent(node)}`;
-    const Node = v.object({ Version: v.object({ Index: v.number() }), Spec: v.looseObject({}) });
-    const { Version, Spec } = v.parse(Node, await this.#swarm.engine({ method: 'GET', path }));
-    await this.#swarm.engine({ method: 'POST', path: `${path}/update?version=${Version.Index}`, body: Spec });
   }
 }

@@ -21,8 +21,6 @@ import { withRoomForMesh } from './network-mtu.ts';
 import type { PlannedRelease } from './plan-release.ts';
 import { LiveNetwork } from '../../planning/stacks/immutable.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
-import { EXISTS } from '../../swarm/client/engine-call.ts';
-import { hasAllOf } from '../../swarm/client/own-write.ts';
 
 const CONCURRENCY = 16;
 
@@ -42,15 +40,9 @@ async function requireNetwork(swarm: Swarm, target: string): Promise<void> {
   }
 }
 
-/** Without a leader, Docker omits the swarm's networks from its list, and reports no error. So the network may exist. */
 async function createNetwork(swarm: Swarm, network: PlannedRelease['rendered']['networks'][number]): Promise<void> {
   const body = await withRoomForMesh(swarm, { ...network, CheckDuplicate: true });
-  await swarm.engine({ method: 'POST', path: '/networks/create', body }).catch(async (error: unknown) => {
-    if (!isBeltError(error, 'engine') || error.reason !== EXISTS) throw error;
-
-    const stored = await swarm.engine({ method: 'GET', path: `/networks/${encodeURIComponent(network.Name)}` });
-    if (!hasAllOf(network, stored)) throw error;
-  });
+  await swarm.engine({ method: 'POST', path: '/networks/create', body });
 }
 
 export class ServiceWriter {

@@ -31,6 +31,8 @@ export interface EngineRequest {
   readonly exact?: boolean;
   /** Fail at once without a leader, because the request is to find out whether there is one. */
   readonly isProbe?: boolean;
+  /** Also wait for an engine that is down, unreachable or not yet a manager, because it may be restarting. */
+  readonly awaitsEngine?: boolean;
 }
 
 export interface EngineCaller extends Pick<AgentClientOptions, 'identify' | 'isRevoked' | 'route'> {
@@ -242,7 +244,7 @@ const REASONS = [
   [EXISTS, /already exists|conflicts with an existing object/],
   [IN_USE, /is in use|has active endpoints|conflict: unable to/],
   [RATE_LIMITED, /toomanyrequests|Too Many Requests/],
-  [NOT_FOUND, /not found|no such (image|network|service)|manifest unknown|name unknown|denied|unauthorized/i],
+  [NOT_FOUND, /not found|no such (container|image|network|service)|manifest unknown|name unknown|denied|unauthorized/i],
 ] as const;
 
 export const reasonOf = (message: unknown): string | undefined =>

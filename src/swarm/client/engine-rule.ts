@@ -3,7 +3,11 @@
  *
  * - An engine that cannot answer is skipped, and the next one is asked.
  * - While Docker's managers have no leader, the request is repeated until a deadline.
+ * - So is a request with `awaitsEngine` while no engine can answer it.
  * - A request whose answer was lost is repeated. If Docker then rejects a write, the object is read back (read-back.ts).
+ * - An answer about networks counts only with a leader (network-answers.ts).
+ *
+ * A conflict with another write requires a new read, so callers wrap both requests in `retryConflicts()`.
  */
 import { pausePoll } from '../../concurrency/poll.ts';
 import { type BeltError, failureIn, isBeltError } from '../../errors.ts';
@@ -12,6 +16,10 @@ import { isRepeatable, readBack } from './read-back.ts';
 
 /** How long an election may take, and the pause between attempts, ms. Docker's followers wait for up to 20 s. */
 const ELECTION = { forMs: 20_000, pauseMs: 500 } as const;
+/** A read with a shorter time limit than this says nothing about an election's chances, ms. */
+const IN_VAIN_MS = 4_000;
+/** How long an engine may take to restart, ms. */
+const RESTART_MS = 30_000;
 /** How often the engines are asked after lost answers. */
 const LOST_ROUNDS_MAX = 3;
 
@@ -55,7 +63,7 @@ class Exchange {
   }
 
   async run(): Promise<unknown> {
-    const deadline = performance.now() + ELECTION.forMs;
+    const startedAt = performance.now();
     for (let round = 1; ; round += 1) {
       const failures: BeltError[] = [];
       for (const engine of this.#target.engines) {
@@ -63,7 +71,7 @@ class Exchange {
         if ('answer' in result) return result.answer;
         failures.push(result.failure);
       }
-      await this.#pauseOrThrow(failures, { round, deadline });
+      await this.#pauseOrThrow(failures, { round, waitedMs: performance.now() - startedAt });
     }
   }
 
@@ -95,15 +103,17 @@ class Exchange {
 
   async #pauseOrThrow(
     failures: readonly BeltError[],
-    { round, deadline }: Record<'round' | 'deadline', number>,
+    { round, waitedMs }: Record<'round' | 'waitedMs', number>,
   ): Promise<void> {
     const { election, signal } = this.#target;
     const leaderless = failures.find(({ reason }) => reason === NO_LEADER);
     const failure = leaderless ?? (failures.at(-1) as BeltError);
 
-    if (leaderless === undefined || election === null) {
+    if (this.#request.awaitsEngine && waitedMs < RESTART_MS) {
+      if (round === 1 && leaderless !== undefined) election?.onWait();
+    } else if (leaderless === undefined || election === null) {
       if (round >= LOST_ROUNDS_MAX || !failures.some((one) => isLost(one, this.#request))) throw failure;
-    } else if (performance.now() < deadline && election.mayWait()) {
+    } else if (waitedMs < ELECTION.forMs && election.mayWait()) {
       if (round === 1) election.onWait();
     } else {
       election.onTimeout();
@@ -113,7 +123,7 @@ class Exchange {
     // A caller's own time limit ends the wait with Docker's answer. That also keeps status from waiting any longer.
     await pausePoll(ELECTION.pauseMs, signal).catch((error: unknown) => {
       if (isBeltError(signal.reason)) throw error;
-      if (leaderless !== undefined) election?.onTimeout();
+      if (leaderless !== undefined && waitedMs >= IN_VAIN_MS) election?.onTimeout();
       throw failure;
     });
   }
@@ -122,3 +132,8 @@ class Exchange {
 /** Returns Docker's answer. Rejects with its refusal, or with the last failure if no engine has answered in time. */
 export const askEngines = (request: EngineRequest, target: Engines): Promise<unknown> =>
   new Exchange(request, target).run();
+
+/** Docker's API for a step that follows a restart of an engine, or that must outlast one. */
+export const awaitingEngine = (api: { engine(request: EngineRequest): Promise<unknown> }): { engine: Engine } => ({
+  engine: (request) => api.engine({ ...request, awaitsEngine: true }),
+});

@@ -11,7 +11,11 @@ type Send = (request: EngineRequest) => Promise<unknown>;
 const WRITE =
   /^\/(?:(services|configs|secrets|networks)\/create|((?:services|configs|secrets|nodes)\/[^/?]+|swarm)\/update)(?:\?|$)/;
 
-export const isRepeatable = ({ method, path }: EngineRequest): boolean => method !== 'POST' || WRITE.test(path);
+/** These set a container's state, so a second request changes nothing. */
+const IDEMPOTENT = /^\/containers\/[^/?]+\/(start|stop|update)(\?|$)/;
+
+export const isRepeatable = ({ method, path }: EngineRequest): boolean =>
+  method !== 'POST' || WRITE.test(path) || IDEMPOTENT.test(path);
 
 const Stored = v.looseObject({ ID: v.string(), Spec: v.looseObject({}) });
 const Network = v.looseObject({ Id: v.string() });

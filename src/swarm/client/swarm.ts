@@ -57,6 +57,7 @@ import type { TLSSocket } from 'node:tls';
 import { IMAGE_PROTOCOL } from '../../swarm-agent/protocol/images.ts';
 import type { AgentPort, EnginePort } from './ports.ts';
 import { pausePoll } from '../../concurrency/poll.ts';
+import { withCheckedNetworks } from './network-answers.ts';
 import { askEngines, type ElectionWatch } from './engine-rule.ts';
 
 export interface SwarmOptions extends SurveyorOptions {
@@ -326,7 +327,7 @@ export class Swarm {
     const managers = this.#surveyor.managersOf(survey);
     if (managers.length === 0) throw quorumError(survey, this);
 
-    const engines = managers.map((manager) => (one: EngineRequest) => this.#sendToEngine(manager, one, signal));
+    const engines = managers.map((manager) => withCheckedNetworks((one) => this.#sendToEngine(manager, one, signal)));
     // Docker has the same managers as belt, so it cannot elect a leader without belt's quorum.
     const election = hasQuorum(survey) && !request.isProbe ? (this.#options.election ?? null) : null;
     return askEngines(request, { engines, election, signal });

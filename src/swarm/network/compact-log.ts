@@ -7,15 +7,14 @@
  */
 import * as v from 'valibot';
 
-import { whileFailing } from '../../concurrency/poll.ts';
 import { BeltError, cmd, failureIn } from '../../errors.ts';
+import { retryConflicts } from '../client/conflicts.ts';
+import { awaitingEngine } from '../client/engine-rule.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 /** Has the swarm's own settings while they are overridden, so that a rerun can put them back. */
 const SAVED_LABEL = 'belt.raft-settings';
-/** Long enough for an election. */
-const RETRY = { forMs: 30_000, everyMs: 250 } as const;
 
 const Retention = v.object({
   SnapshotInterval: v.optional(v.number(), 0),
@@ -54,11 +53,12 @@ async function updateSwarm(swarm: Pick<Swarm, 'engine'>, change: (spec: SwarmSpe
 
 /** Safe to rerun. Throws `engine` if Docker accepts no write. */
 export async function compactDockerLog(swarm: Pick<Swarm, 'engine'>, signal: AbortSignal): Promise<void> {
-  const mayPass = ({ code }: BeltError): boolean => ['engine', 'timeout', 'unreachable'].includes(code);
   try {
     // Docker takes the snapshot at the first write after the one that changes the settings.
-    for (const change of [withShortLog, withShortLog, withOwnSettings])
-      await whileFailing(mayPass, () => updateSwarm(swarm, change), RETRY, signal);
+    for (const change of [withShortLog, withShortLog, withOwnSettings]) {
+      signal.throwIfAborted();
+      await retryConflicts(() => updateSwarm(awaitingEngine(swarm), change));
+    }
   } catch (error) {
     throw new BeltError('engine', `Failed to prepare Docker for new managers: ${failureIn(error).message}`, {
       cause: error,

@@ -5,6 +5,7 @@ import { pause, systemClock, within } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError } from '../../errors.ts';
 import { requestOn } from '../../swarm-agent/protocol/images.ts';
 import { readLines } from '../../ssh/lines.ts';
+import { retryConflicts } from '../client/conflicts.ts';
 import type { Swarm } from '../client/swarm.ts';
 import type { DockerManager } from './backup-source.ts';
 
@@ -33,10 +34,12 @@ async function readNode(api: DockerApi, id: string, signal: AbortSignal): Promis
 }
 
 /** Stores a node's specification unchanged. This succeeds only if a majority of Docker's managers has the whole log. */
-export async function rewriteNode(api: DockerApi, id: string, signal: AbortSignal): Promise<void> {
-  const { Version, Spec } = await readNode(api, id, signal);
-  const path = `/nodes/${encodeURIComponent(id)}/update?version=${Version.Index}`;
-  await api.engine({ method: 'POST', path, body: Spec }, signal);
+export function rewriteNode(api: DockerApi, id: string, signal: AbortSignal): Promise<void> {
+  return retryConflicts(async () => {
+    const { Version, Spec } = await readNode(api, id, signal);
+    const path = `/nodes/${encodeURIComponent(id)}/update?version=${Version.Index}`;
+    await api.engine({ method: 'POST', path, body: Spec }, signal);
+  });
 }
 
 /**
@@ -96,7 +99,7 @@ async function repeatWrite(api: DockerApi, id: string, signal: AbortSignal): Pro
     await pause(systemClock, REPEAT_MS, signal);
     if (signal.aborted) return;
 
-    // A write can conflict with Docker's own update of the node. Only an event counts as proof, so the next one follows.
+    // Only an event counts as proof, so a failed write is simply followed by the next.
     await rewriteNode(api, id, signal).catch(() => undefined);
   }
 }

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../../errors.ts';
-import { OUTDATED } from '../client/engine-call.ts';
+import { retryConflicts } from '../client/conflicts.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiService, type ApiSpec } from '../../planning/docker/objects.ts';
 import { loginForUpdate, type UpdateLogin } from '../../planning/images/registry-login.ts';
@@ -11,9 +11,6 @@ import { settingsOf } from '../../planning/stacks/diff.ts';
 
 const Inspected = v.pick(ApiService, ['Version', 'Spec', 'PreviousSpec']);
 export type ServiceSpec = ApiSpec;
-
-/** Attempts when another client changes the service between the read and the write. */
-const ATTEMPTS = 5;
 
 /** Resolves with the service's ID. `login` is for its image's registry. */
 export async function createService(swarm: Pick<Swarm, 'engine'>, body: ServiceSpec, login?: string): Promise<string> {
@@ -31,37 +28,50 @@ export async function updateService(
   edit: (spec: ServiceSpec) => ServiceSpec | null,
   login?: string,
 ): Promise<boolean> {
-  const path = `/services/${encodeURIComponent(id)}`;
-  let isPrepared = false;
-  for (let attempt = 1; ; attempt += 1) {
-    const answer = await swarm.engine({ method: 'GET', path, exact: true }).catch((error: unknown) => {
-      if (isBeltError(error, 'engine') && !error.retryable) return null;
-      throw error;
-    });
-    if (answer === null) return false;
-    const service = v.safeParse(Inspected, answer);
-    if (!service.success) throw new BeltError('engine', `Docker returned an invalid specification for service ${id}`);
-    const live = service.output.Spec;
-    const wanted = edit(live);
-    if (wanted === null) return true;
+  const update = (mayPrepare: boolean): Promise<Written> =>
+    retryConflicts(() => writeService(swarm, id, { edit, login, mayPrepare }));
+  const first = await update(true);
+  return (first === 'prepared' ? await update(false) : first) === 'done';
+}
 
-    // Docker rolls back in the order of the previous specification, so a separate update corrects that one first.
-    const prepares = !isPrepared && hasUnsafeOrder(live, wanted) && mustStopFirst(wanted);
-    const replaced = settingsOf(live) === settingsOf(wanted) ? undefined : live;
-    const body = prepares ? withSafeOrder(live, wanted) : withSafeOrder(wanted, replaced);
-    try {
-      await sendUpdate(
-        swarm,
-        `${path}/update?version=${service.output.Version.Index}`,
-        body,
-        loginForUpdate(service.output, body, prepares ? undefined : login),
-      );
-      if (!prepares) return true;
-      isPrepared = true;
-    } catch (error) {
-      if (!isBeltError(error, 'engine') || error.reason !== OUTDATED || attempt >= ATTEMPTS) throw error;
-    }
-  }
+/** `prepared` means that only the update order was written. */
+type Written = 'done' | 'missing' | 'prepared';
+
+interface Write {
+  readonly edit: (spec: ServiceSpec) => ServiceSpec | null;
+  readonly login: string | undefined;
+  readonly mayPrepare: boolean;
+}
+
+async function writeService(
+  swarm: Pick<Swarm, 'engine'>,
+  id: string,
+  { edit, login, mayPrepare }: Write,
+): Promise<Written> {
+  const path = `/services/${encodeURIComponent(id)}`;
+  const answer = await swarm.engine({ method: 'GET', path, exact: true }).catch((error: unknown) => {
+    if (isBeltError(error, 'engine') && !error.retryable) return null;
+    throw error;
+  });
+  if (answer === null) return 'missing';
+
+  const service = v.safeParse(Inspected, answer);
+  if (!service.success) throw new BeltError('engine', `Docker returned an invalid specification for service ${id}`);
+  const live = service.output.Spec;
+  const wanted = edit(live);
+  if (wanted === null) return 'done';
+
+  // Docker rolls back in the order of the previous specification, so a separate update corrects that one first.
+  const prepares = mayPrepare && hasUnsafeOrder(live, wanted) && mustStopFirst(wanted);
+  const replaced = settingsOf(live) === settingsOf(wanted) ? undefined : live;
+  const body = prepares ? withSafeOrder(live, wanted) : withSafeOrder(wanted, replaced);
+  await sendUpdate(
+    swarm,
+    `${path}/update?version=${service.output.Version.Index}`,
+    body,
+    loginForUpdate(service.output, body, prepares ? undefined : login),
+  );
+  return prepares ? 'prepared' : 'done';
 }
 
 async function sendUpdate(

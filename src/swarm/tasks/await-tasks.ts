@@ -4,7 +4,8 @@ import type { BeltError } from '../../errors.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import { readWorkload } from './read-workload.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { whileFailing, pausePoll } from '../../concurrency/poll.ts';
+import { awaitingEngine } from '../client/engine-rule.ts';
+import { pausePoll } from '../../concurrency/poll.ts';
 
 export interface WaitOptions {
   readonly timeoutMs: number;
@@ -12,8 +13,7 @@ export interface WaitOptions {
   readonly pace?: Pace | undefined;
 }
 
-/** The poll interval, and how long Docker's managers may fail to respond. */
-const POLL = { everyMs: 500, retryMs: 30_000 } as const;
+const POLL_MS = 500;
 
 /**
  * Polls until `check` returns null. Otherwise `check` returns a progress message or throws. `now` is monotonic, in ms.
@@ -27,24 +27,14 @@ export async function awaitWorkload(
 ): Promise<void> {
   const deadline = pace.now() + timeoutMs;
   for (;;) {
+    if (signal.aborted) throw interruption(signal);
+
     const started = pace.now();
-    const waitsFor = check(await readWithRetry(swarm, pace, signal), pace.now());
+    const waitsFor = check(await readWorkload(awaitingEngine(swarm)), pace.now());
     if (waitsFor === null) return;
     if (pace.now() > deadline) throw timeoutError();
     report(waitsFor);
     // Listing thousands of tasks is expensive for Docker's leader, so slow responses lengthen the interval.
-    await pausePoll(Math.max(POLL.everyMs, 5 * (pace.now() - started)), signal, pace);
+    await pausePoll(Math.max(POLL_MS, 5 * (pace.now() - started)), signal, pace);
   }
-}
-
-/** Reads the workload, retrying while Docker's managers elect a leader. */
-async function readWithRetry(swarm: Pick<Swarm, 'engine'>, pace: Pace, signal: AbortSignal): Promise<Workload> {
-  if (signal.aborted) throw interruption(signal);
-  const polling = { forMs: POLL.retryMs, everyMs: POLL.everyMs, pace };
-  return whileFailing(
-    ({ retryable }) => retryable,
-    () => readWorkload(swarm),
-    polling,
-    signal,
-  );
 }

@@ -1,15 +1,13 @@
 /** A Compose project on one machine: standalone containers, a local network, and the requests that change them. */
-import { BeltError } from '../../../src/errors.ts';
 import { findConflicts } from '../../../src/planning/servers/conflicts.ts';
 import { summarizeProject } from '../../../src/planning/servers/engine.ts';
 import { readContainers, readNetworks } from '../../../src/swarm-agent/protocol/local-engine.ts';
 import { createContainer } from './disks.ts';
+import { fail } from './docker-error.ts';
 
 const PROJECT = 'com.docker.compose.project';
 
-const refuse = (message) => {
-  throw new BeltError('engine', `Docker reported: ${message}`);
-};
+const refuse = (message) => fail(/not found/.test(message) ? 404 : 409, message);
 
 /** `docker compose up`. The ledger knows a container by the name of its later service. */
 export function composeUp(world, machine, { name: project, services, volumes }, { port } = {}) {
@@ -74,7 +72,7 @@ function networkRequest(world, machine, { method, body }, [, id, action]) {
   }
 
   const network =
-    machine.networks.find(({ Id, Name }) => Id === id || Name === id) ?? refuse(`network ${id} not found`);
+    machine.networks?.find(({ Id, Name }) => Id === id || Name === id) ?? refuse(`network ${id} not found`);
   const container = machine.containers.find((one) => one.id === body?.Container);
   if (method === 'DELETE') {
     if (machine.containers.some(({ state, networks }) => state === 'running' && networks?.[network.Name]))

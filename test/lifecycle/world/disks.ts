@@ -36,6 +36,8 @@ export const storageOf = (machine, { Type, Name, Source }) =>
   Type === 'bind' ? machine.paths[Source] : machine.volumes[machine.volumes[Name].carriedTo ?? Name];
 export const usersOf = (machine, volume) =>
   machine.containers.filter(({ mounts }) => mounts.some(({ Name, Source }) => (Name ?? Source) === volume));
+/** All images have the same content. */
+export const IMAGE_ID = `sha256:${'1'.repeat(64)}`;
 export const imageOf = (reference) => IMAGES[reference.split('@')[0]];
 export const mountpoint = (volume) => `/var/lib/docker/volumes/${volume}/_data`;
 
@@ -107,6 +109,7 @@ export const containerList = (machine) =>
     Id: id,
     Names: [`/${name}`],
     Image: image,
+    ImageID: IMAGE_ID,
     State: state,
     Labels: labels,
     Mounts: mounts,

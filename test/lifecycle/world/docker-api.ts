@@ -1,6 +1,6 @@
 /** The Docker Engine API, with the JSON that a real engine returns. */
 import { localRequest } from './compose.ts';
-import { containerList, imageOf, volumeJson, volumeList } from './disks.ts';
+import { containerList, IMAGE_ID, imageOf, volumeJson, volumeList } from './disks.ts';
 import { fail } from './docker-error.ts';
 import {
   ENGINE_VERSION,
@@ -125,8 +125,6 @@ export function nodeEvent(world, path) {
   return `${JSON.stringify({ Type: 'node', timeNano: Date.parse(UpdatedAt) * 1e6 })}\n`;
 }
 
-const IMAGE_ID = `sha256:${'1'.repeat(64)}`;
-
 export function imageJson(reference) {
   const image = imageOf(reference === IMAGE_ID ? 'app:1' : reference);
   const Volumes = image?.volumes.length ? Object.fromEntries(image.volumes.map((path) => [path, {}])) : null;
@@ -148,8 +146,8 @@ export function dockerApi(world, machine, request) {
   const [path, search] = request.path.split('?');
   const [parts, query] = [path.split('/').slice(1).map(decodeURIComponent), new URLSearchParams(search)];
   const [kind, id] = parts;
-  // Without a leader, Docker lists only the local networks, and reports no error.
-  if (kind === 'networks' && (!managesSwarm(machine) || (id === undefined && !hasLeader(world, machine))))
+  // Without a leader, Docker knows only the local networks, and reports no error of the swarm.
+  if (kind === 'networks' && (!managesSwarm(machine) || (id !== 'create' && !hasLeader(world, machine))))
     return id === undefined
       ? select(world, machine.networks ?? [], query)
       : localRequest(world, machine, request, parts);

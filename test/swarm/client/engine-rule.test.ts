@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { BeltError } from '../../../src/errors.ts';
 import { ANSWER_LOST, reasonOf } from '../../../src/swarm/client/engine-call.ts';
 import { askEngines } from '../../../src/swarm/client/engine-rule.ts';
+import { withCheckedNetworks } from '../../../src/swarm/client/network-answers.ts';
 import { isSameSpec } from '../../../src/swarm/client/own-write.ts';
 import { removeUnlessInUse } from '../../../src/swarm/stacks/objects.ts';
 
@@ -66,6 +67,30 @@ test('waits for a leader, unless the command has already waited in vain', async 
   expect(await ask(list, [NO_LEADER, NO_LEADER, []], watch(true))).toEqual([]);
   await expect(ask(list, [NO_LEADER, NO_LEADER, []], watch(false))).rejects.toBe(NO_LEADER);
   expect(events).toEqual(['wait', 'timeout']);
+});
+
+test('waits for a restarting engine only if the request says so', async () => {
+  const down = docker(503, 'This node is not a swarm manager');
+  const list = { method: 'GET', path: '/services' };
+  expect(await ask({ ...list, awaitsEngine: true }, [down, down, []])).toEqual([]);
+  await expect(ask(list, [down, down, []])).rejects.toBe(down);
+});
+
+test('trusts neither a list of networks nor a missing network without a leader', async () => {
+  const missing = docker(404, 'network shop_default not found');
+  const engineWith = (hasLeader) =>
+    withCheckedNetworks(async ({ path }) => {
+      if (path.startsWith('/networks/')) throw missing;
+      if (path.startsWith('/services') && !hasLeader) throw NO_LEADER;
+      return [];
+    });
+  const list = { method: 'GET', path: '/networks' };
+  const removal = { method: 'DELETE', path: '/networks/shop_default' };
+
+  await expect(engineWith(false)(list)).rejects.toBe(NO_LEADER);
+  await expect(engineWith(false)(removal)).rejects.toBe(NO_LEADER);
+  expect(await engineWith(true)(list)).toEqual([]);
+  await expect(engineWith(true)(removal)).rejects.toBe(missing);
 });
 
 test.each([
