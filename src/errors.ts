@@ -87,6 +87,15 @@ export function asBeltError(value: unknown, code: ErrorCode = 'failed', details:
   return new BeltError(code, value instanceof Error ? value.message : String(value), { ...details, cause: value });
 }
 
+/** The same failure, with a sentence about what it leaves behind. Anything else that was thrown is returned as it is. */
+export function withConsequence(thrown: unknown, consequence: string): unknown {
+  if (!(thrown instanceof BeltError)) return thrown;
+
+  const { code, message, machine, hint, slip, reason, retryable, retryAfterMs } = thrown;
+  const details = { machine, hint, slip, reason, retryable, retryAfterMs, cause: thrown };
+  return new BeltError(code, `${message.replace(/\.$/, '')}. ${consequence}`, details);
+}
+
 /** What was thrown, for who goes on in spite of a failure. What is none is thrown again: a bug, an interruption. */
 export function failureIn(thrown: unknown): BeltError {
   if (!(thrown instanceof BeltError) || thrown.code === 'interrupted') throw thrown;

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 
-import { failureIn, BeltError, cmd, isBeltError } from '../../errors.ts';
+import { asBeltError, failureIn, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { areConnected } from '../../planning/network/place.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { MachineRecord } from '../../state/state.ts';
@@ -207,7 +207,9 @@ export async function deployController(
         report({ note: 'verifying' });
         await onAll('check');
       } catch (error) {
-        await onAll('discard').catch(() => undefined);
+        await onAll('discard').catch((failure: unknown) =>
+          ws.tell('left_behind', `Failed to remove the uploaded controller: ${asBeltError(failure).message}`),
+        );
         throw error;
       }
       report({ note: 'starting' });

@@ -1,5 +1,5 @@
 /** Creates, attaches and grows the disks that a deployment requires. */
-import { isBeltError, failureIn, BeltError } from '../../errors.ts';
+import { isBeltError, failureIn, BeltError, cmd } from '../../errors.ts';
 import { CloudDisks } from '../volumes/cloud-disks.ts';
 import { type MoveOptions, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
 import { type ObservedView, readVolumeView } from '../../swarm/volumes/read-view.ts';
@@ -19,6 +19,8 @@ import { whyNoHome } from '../../planning/volumes/rules.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { listCloudDisks } from './list-disks.ts';
 import { disksFor, diskName } from '../../planning/disks/keys.ts';
+import { restartAfter, startingOn } from '../volumes/stopped-services.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 import { switchData } from '../volumes/switch-data.ts';
 
 const STOP_MS = 600_000;
@@ -127,24 +129,31 @@ async function provide(ws: Workspace, access: VolumeAccess, wanted: WantedDisk, 
         'work_moves',
         `${node.name} cannot grow a mounted file system, so the services of ${volume} stop briefly.`,
       );
-      await whileStopped(access, wanted, view, () => cloud.grow(disk, sizeGb, node, options));
+      await whileStopped(ws, access, wanted, view, () => cloud.grow(disk, sizeGb, node, options));
     });
   await journalDecision(swarm, { action: 'disk', on: [node.name], why: describeDiskChange(wanted, view) });
 }
 
 /** The stop is recorded as a move within the node, which the next deployment ends if this one is killed. */
 async function whileStopped(
+  ws: Workspace,
   { swarm, signal }: VolumeAccess,
   { volume, node }: WantedDisk,
   { workload }: VolumeView,
   act: () => Promise<void>,
 ): Promise<void> {
   const services = servicesUsing(volume, workload);
+  const restart = async (client: Swarm): Promise<string> => {
+    for (const service of services) await startService(client, service);
+    return startingOn(node);
+  };
+
   try {
     for (const service of services) await stopService(swarm, service, { from: node, move: { volume, to: node } });
     await act();
-  } finally {
-    for (const service of services) await startService(swarm, service);
+    await restart(swarm);
+  } catch (error) {
+    throw await restartAfter(ws, error, { services, resume: cmd`belt volume move ${volume} ${node}`, restart });
   }
   await awaitStarted(swarm, services, { timeoutMs: STOP_MS, signal, report: () => undefined });
 }

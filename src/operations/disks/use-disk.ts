@@ -24,7 +24,9 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { CloudDisks } from '../volumes/cloud-disks.ts';
-import { foundSwitches, switchData } from '../volumes/switch-data.ts';
+import { restartAfter, startingOn } from '../volumes/stopped-services.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { foundSwitches, type Switched, switchData } from '../volumes/switch-data.ts';
 import { syncData } from '../volumes/sync-data.ts';
 import { type MoveOptions, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
 import { warnOfMigrations } from '../volumes/warn-migrations.ts';
@@ -154,14 +156,26 @@ async function switchDisk(
   if (disk.state !== 'current') await cloud.attachComplete(disk, node);
 
   const reason = { disk: { name: diskName(disk), node: node.name, volume }, pins: [volume] };
-  for (const service of services) await stopService(swarm, service, reason);
-  await cloud.place(disk, node);
-  const change = { volumes: [volume], node: node.name, origin: 'chosen', before: view, session: node } as const;
-  const { published } = await switchData(ws, access, change);
-  await awaitPins(swarm, [volume], node.name, { ...options, signal });
+  const start = async (client: Swarm, limit: AbortSignal): Promise<string> => {
+    await awaitPins(client, [volume], node.name, { ...options, signal: limit });
+    for (const service of services) await startService(client, service, (copy) => copy.volume === volume);
+    return startingOn(node.name);
+  };
 
-  for (const service of services) await startService(swarm, service, (copy) => copy.volume === volume);
-  await Promise.all([published, awaitStarted(swarm, services, { ...options, signal })]);
+  let switched: Switched | undefined;
+  try {
+    for (const service of services) await stopService(swarm, service, reason);
+    await cloud.place(disk, node);
+    const change = { volumes: [volume], node: node.name, origin: 'chosen', before: view, session: node } as const;
+    switched = await switchData(ws, access, change);
+    await start(swarm, signal);
+  } catch (error) {
+    const resume = cmd`belt disk use ${diskName(disk)} ${node.name} --volume ${volume}`;
+    const restart = async (late: Swarm, limit: AbortSignal): Promise<string | null> =>
+      switched === undefined ? null : start(late, limit);
+    throw await restartAfter(ws, error, { services, resume, restart });
+  }
+  await Promise.all([switched.published, awaitStarted(swarm, services, { ...options, signal })]);
 }
 
 /** Removes the volume under which `--as` has attached a disk. Its data continues under another name, so it is not lost. */

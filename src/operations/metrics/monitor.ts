@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 
-import { BeltError, cmd, isBeltError } from '../../errors.ts';
+import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { templateFolder } from '../../files/template.ts';
 import { alertmanagerConfig } from '../../planning/metrics/alertmanager.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -71,7 +71,13 @@ export function deployMonitor(
       return deployment;
     } finally {
       // After a rollback this removes a rejected configuration, so that the next run keeps the one that works.
-      if (!ws.signal.aborted) await pruneMonitorSecrets(swarm).catch(() => undefined);
+      if (!ws.signal.aborted)
+        await pruneMonitorSecrets(swarm).catch((error: unknown) =>
+          ws.tell(
+            'left_behind',
+            `Failed to remove unused secrets of the monitoring stack: ${asBeltError(error).message}`,
+          ),
+        );
     }
   });
 }

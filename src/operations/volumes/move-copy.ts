@@ -110,8 +110,10 @@ export class MoveCopy {
     }
   }
 
-  /** Frees the target's disk. */
-  async discard(): Promise<void> {
-    for (const { volume } of this.#needing('copy')) await this.#target.discard(volume).catch(() => undefined);
+  /** Frees the target's disk, and returns the error to throw. */
+  async discardAfter(error: unknown): Promise<unknown> {
+    let failure = error;
+    for (const { volume } of this.#needing('copy')) failure = await this.#target.discardAfter(failure, volume);
+    return failure;
   }
 }

@@ -9,7 +9,7 @@
  * stop a service but cannot start it on outdated data. Backups, moves and restores share a lock per volume on its node.
  * `templates/volumes/changes.sh` decides which files a move compares while the services are stopped.
  */
-import { BeltError, isBeltError } from '../../errors.ts';
+import { cmd, isBeltError } from '../../errors.ts';
 import { type Actions, type Step, StepList } from '../../planning/steps/step.ts';
 import { activeTasks } from '../../planning/tasks/workload.ts';
 import { restoreRefusal, unfinishedRestores } from '../../planning/recovery/unfinished.ts';
@@ -31,7 +31,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { knownRestores } from '../../workspace/unfinished-restore.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { type MoveOptions, tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { type MoveOptions, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { syncData } from './sync-data.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
@@ -41,6 +41,8 @@ import { CloudDisks } from './cloud-disks.ts';
 import { withVerifiedDisks, checkDiskMoves, DiskMover } from './move-disks.ts';
 import { MoveCopy } from './move-copy.ts';
 import { namesNode } from '../../planning/volumes/pin-label.ts';
+import { restartAfter, startingOn } from './stopped-services.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 import { type Switched, switchData } from './switch-data.ts';
 
 /** Moves a volume, together with the other volumes of its services. Throws as {@link planMove} does. */
@@ -151,6 +153,13 @@ export async function runMove(
   let isPinning = false;
   let hasStarted = false;
   let switched: Switched | undefined;
+  const origin = from === to ? (moves[0]?.from ?? to) : from;
+  const startOnTarget = async (client: Swarm): Promise<void> => {
+    for (const service of services) {
+      report(`starting service ${service.name}`);
+      await startService(client, service, ({ volume }) => volumes.includes(volume));
+    }
+  };
   const actions: Actions = {
     copy: async () => {
       await copy?.copyLive();
@@ -183,14 +192,10 @@ export async function runMove(
       isPinning = true;
       report(`pinning the data to ${to}`);
       switched = await switchData(ws, access, { volumes, node: to, origin: 'moved', before: view, session: target });
-      const origin = from === to ? (moves[0]?.from ?? to) : from;
       if (origin !== to) await followVolumes(swarm, volumes, origin, to);
     },
     resume: async () => {
-      for (const service of services) {
-        report(`starting service ${service.name}`);
-        await startService(swarm, service, ({ volume }) => volumes.includes(volume));
-      }
+      await startOnTarget(swarm);
       hasStarted = true;
       if (plan.remaining === undefined) await awaitStarted(swarm, awaited, wait);
     },
@@ -199,25 +204,34 @@ export async function runMove(
     const operation = { action: 'volume move', subject: [...new Set([from, to])], keeps: { volumes } };
     await withJournalEntry(swarm, operation, () => runPlan(ws, { steps, actions, managers: null, journal: 'caller' }));
   } catch (error) {
-    if (hasStopped && !hasStarted) {
-      const canUndo = copy?.targetHasData !== true && !isPinning && (from !== to || moves[0]?.how === 'copy');
-      const isBack = canUndo && (await disks?.undo()) && (await returnToSource(ws, plan, view));
-      const stopped = 'No data is lost, but the services stay stopped until you rerun the move.';
-      ws.tell('work_moves', isBack ? `The data is still on ${from}, and its services are starting there.` : stopped);
-    }
-    if (isBeltError(error, 'disk') && copy?.targetHasData === false) await copy.discard();
-    throw error;
+    const canUndo = copy?.targetHasData !== true && !isPinning && (from !== to || moves[0]?.how === 'copy');
+    const isUndone = hasStopped && !hasStarted && canUndo && (await disks?.undo()) === true;
+    const restart = async (late: Swarm, limit: AbortSignal): Promise<string | null> => {
+      if (switched === undefined) return isUndone ? returnToSource({ swarm: late, signal: limit }, plan, view) : null;
+
+      if (origin !== to) await followVolumes(late, volumes, origin, to);
+      await startOnTarget(late);
+      return startingOn(to);
+    };
+    const resume = cmd`belt volume move ${volumes[0] ?? ''} ${to}`;
+    const failure = hasStopped && !hasStarted ? await restartAfter(ws, error, { services, resume, restart }) : error;
+
+    if (isBeltError(error, 'disk') && copy?.targetHasData === false) throw await copy.discardAfter(failure);
+    throw failure;
   } finally {
     await switched?.published;
   }
 }
 
-/** Returns whether the services were started on the source. */
-function returnToSource(ws: Workspace, plan: MovePlan, before: VolumeView): Promise<boolean> {
-  return tryUndo(ws, async (swarm, signal) => {
-    if (!canReturn(plan, before, await readVolumeView({ swarm, signal })))
-      throw new BeltError('refused', `${plan.from} may no longer have the current data`);
-    await pinVolumes(swarm, plan.volumes, plan.from);
-    for (const service of plan.services) await startService(swarm, service);
-  });
+/** Starts the services on the source, and returns a report of that. Null if it may no longer have the current data. */
+async function returnToSource(
+  access: Pick<VolumeAccess, 'swarm' | 'signal'>,
+  plan: MovePlan,
+  before: VolumeView,
+): Promise<string | null> {
+  if (!canReturn(plan, before, await readVolumeView(access))) return null;
+
+  await pinVolumes(access.swarm, plan.volumes, plan.from);
+  for (const service of plan.services) await startService(access.swarm, service);
+  return `The data is still on ${plan.from}, and its services are starting there.`;
 }

@@ -5,7 +5,7 @@ import { finished } from 'node:stream/promises';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, failureIn } from '../../errors.ts';
 import { requestOn } from '../../swarm-agent/protocol/images.ts';
-import type { EngineRequest } from '../client/engine-call.ts';
+import { type EngineRequest, NOT_FOUND } from '../client/engine-call.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { engineFailure, engineRejection } from '../services/engine-stream.ts';
 
@@ -33,11 +33,25 @@ export async function importHostImage(swarm: Swarm, machine: string, stop: Abort
   }
 }
 
+export interface HostRun {
+  readonly signal: AbortSignal;
+  /** Reports a container or image that could not be removed. */
+  readonly onLeftover: (message: string) => void;
+}
+
 /** Also works on a drained node. Throws `unreachable`, `engine`, or `remote_command` if the script fails. */
-export async function runOnHost(swarm: Swarm, machine: string, script: string, signal: AbortSignal): Promise<void> {
+export async function runOnHost(
+  swarm: Swarm,
+  machine: string,
+  script: string,
+  { signal, onLeftover }: HostRun,
+): Promise<void> {
   const call = (request: EngineRequest): Promise<unknown> => swarm.engineOn(swarm.endpoint(machine), request, signal);
-  const remove = (path: string): Promise<unknown> =>
-    call({ method: 'DELETE', path: `${path}?force=true` }).catch(failureIn);
+  const remove = (kind: 'container' | 'image', name: string): Promise<unknown> =>
+    call({ method: 'DELETE', path: `/${kind}s/${name}?force=true` }).catch((error: unknown) => {
+      const { message, reason } = failureIn(error);
+      if (reason !== NOT_FOUND) onLeftover(`Failed to remove the ${kind} ${name} from ${machine}: ${message}`);
+    });
   const body = {
     Image: HOST_IMAGE,
     Cmd: ['chroot', '/host', 'sh', '-c', script],
@@ -47,7 +61,7 @@ export async function runOnHost(swarm: Swarm, machine: string, script: string, s
   await importHostImage(swarm, machine, signal);
   try {
     // A killed command leaves its container.
-    await remove(`/containers/${NAME}`);
+    await remove('container', NAME);
     await call({ method: 'POST', path: `/containers/create?name=${NAME}`, body });
     await call({ method: 'POST', path: `/containers/${NAME}/start` });
     const result = (await call({ method: 'POST', path: `/containers/${NAME}/wait` })) as {
@@ -58,7 +72,7 @@ export async function runOnHost(swarm: Swarm, machine: string, script: string, s
         machine,
       });
   } finally {
-    await remove(`/containers/${NAME}`);
-    await remove(`/images/${HOST_IMAGE}`);
+    await remove('container', NAME);
+    await remove('image', HOST_IMAGE);
   }
 }

@@ -63,7 +63,6 @@ export async function unpackInto(node: NodeVolumes, volume: string, archive: Asy
     await done;
   } catch (error) {
     stream.close();
-    await node.discard(volume).catch(() => undefined);
-    throw error;
+    throw await node.discardAfter(error, volume);
   }
 }

@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 import * as v from 'valibot';
 
 import { asRoot } from '../../bootstrap/login.ts';
-import { BeltError, cmd, type ErrorCode, isBeltError } from '../../errors.ts';
+import { withConsequence, BeltError, cmd, type ErrorCode, isBeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { requireVolumeName } from '../../planning/volumes/locate.ts';
@@ -216,6 +216,14 @@ export class NodeVolumes implements AsyncDisposable {
   /** Deletes received data that has not been activated. */
   async discard(volume: string): Promise<void> {
     await this.run(`delete the partial copy of volume ${volume}`, ['discard', volume]);
+  }
+
+  /** Discards what a failed transfer has left. Returns the error to throw, which says so if that stays. */
+  discardAfter(error: unknown, volume: string): Promise<unknown> {
+    return this.discard(volume).then(
+      () => error,
+      () => withConsequence(error, `A partial copy of ${volume} may remain on ${this.name} until the next attempt.`),
+    );
   }
 
   /** Waits until no running container mounts the volume. Throws `locked`. */

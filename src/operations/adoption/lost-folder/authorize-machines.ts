@@ -41,7 +41,8 @@ async function authorize(ws: Workspace, swarm: Swarm, recovery: FolderRecovery, 
   } catch (error) {
     const { code, message } = failureIn(error);
     const script = authorizeUserScript(clusterPublicKey(ws.cluster().files), machine.sshUser);
-    const result = await runOnHost(swarm, machine.name, script, ws.signal).catch(failureIn);
+    const onLeftover = (text: string): void => ws.tell('left_behind', text);
+    const result = await runOnHost(swarm, machine.name, script, { signal: ws.signal, onLeftover }).catch(failureIn);
     if (isBeltError(result)) throw new BeltError(code, `${message}. ${result.message}`, { machine: machine.name });
   }
 }

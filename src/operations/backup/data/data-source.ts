@@ -42,8 +42,7 @@ export function sourceOf(
         report(`${name} on ${node.name}: ${note}`),
       );
     } catch (error) {
-      await node.discard(into).catch(() => undefined);
-      throw error;
+      throw await node.discardAfter(error, into);
     }
   };
   const sibling = (other: string): DataSource | undefined => {

@@ -23,7 +23,10 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import type { OpenOptions } from '../../backup-store/backup-files.ts';
 import { resolveLocation } from '../../backup-store/volume-storage.ts';
 import { noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
-import { tryUndo, type VolumeAccess, withVolumeAccess } from '../../volumes/volume-access.ts';
+import { restartAfter, startingOn } from '../../volumes/stopped-services.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import type { Service } from '../../../planning/tasks/workload.ts';
+import { type VolumeAccess, withVolumeAccess } from '../../volumes/volume-access.ts';
 import { syncData } from '../../volumes/sync-data.ts';
 import { cleanPath } from '../../../planning/volumes/storage-kinds.ts';
 import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';
@@ -40,7 +43,7 @@ import { sourceInCluster } from './data-source.ts';
 import type { DataRestore } from '../../../schemas/restores.ts';
 import type { LaterMigrations } from '../../../planning/backups/migrations.ts';
 import { archiveDestinations } from '../../volumes/publish-history.ts';
-import { foundSwitches, type Switch, switchData } from '../../volumes/switch-data.ts';
+import { foundSwitches, type Switch, type Switched, switchData } from '../../volumes/switch-data.ts';
 import { warnOfMigrations } from '../../volumes/warn-migrations.ts';
 import { updateRestores, readRestores, readDataHistory, endDataRestores } from '../../../swarm/records/restores.ts';
 import { nodesFoundEmpty, pendingMarks, isRestoreOf, withoutCancelled } from '../../../planning/recovery/unfinished.ts';
@@ -345,21 +348,23 @@ async function execute(
     mayBeActive = held === undefined;
     if (mayBeActive) await activate();
   } catch (error) {
-    // Once the data or the record of its disk may have changed, only a rerun can start the services.
-    if (disk !== undefined && mayBeActive) throw error;
-    await tryUndo(ws, async (late, limit) => {
+    const restart = async (late: Swarm, limit: AbortSignal): Promise<string | null> => {
+      // Once the data or the record of its disk may have changed, only a rerun can start the services.
+      if (disk !== undefined && mayBeActive) return null;
+
       const cancel = async ({ open }: VolumeAccess): Promise<boolean> => {
         await using session = await open(name);
         return await cancelActivation(session, source, { hadData: hasFiles });
       };
-      if (mayBeActive && !(await withVolumeAccess(ws.with({}, { signal: limit }), cancel, late))) return;
+      if (mayBeActive && !(await withVolumeAccess(ws.with({}, { signal: limit }), cancel, late))) return null;
 
       // The services require the pin label now. Without the current data here, they must keep waiting for it.
       if (pins && replaces && isHome) await pinVolumes(late, [volume], name);
       for (const service of services) await startService(late, service);
       await updateRestores(late, () => ({ data: earlier }));
-    });
-    throw error;
+      return 'The data is unchanged, and its services are no longer stopped.';
+    };
+    throw await restartAfter(ws, error, { services, resume: cmd`belt ${resume}`, restart });
   }
 
   if (held !== undefined) {
@@ -375,15 +380,32 @@ async function execute(
 
   const origin: Switch['origin'] = backup.machine !== undefined && !backup.isForeign ? 'moved' : backup;
   const change = { volumes: [volume], node: name, origin, before: options.view, isHome: pins, session: node };
-  const { published } = await switchData(ws, access, change);
-  await createNestedDirectories(ws, swarm, { volume, node, services });
-  if (pins) await awaitPins(swarm, [volume], name, wait);
+  const started: Service[] = [];
+  const start = async (client: Swarm, limit: AbortSignal): Promise<void> => {
+    await createNestedDirectories(ws, client, { volume, node, services });
+    if (pins) await awaitPins(client, [volume], name, { ...wait, signal: limit });
+    for (const service of services)
+      if (await startService(client, service, (one) => one.volume === volume && (pins || one.node === name)))
+        started.push(service);
+  };
 
-  const started = [];
-  for (const service of services)
-    if (await startService(swarm, service, (one) => one.volume === volume && (pins || one.node === name)))
-      started.push(service);
-  await published;
+  let switched: Switched | undefined;
+  try {
+    switched = await switchData(ws, access, change);
+    await start(swarm, signal);
+  } catch (error) {
+    const restart = async (late: Swarm, limit: AbortSignal): Promise<string | null> => {
+      if (switched === undefined) return null;
+
+      await start(late, limit);
+      // Resuming the restore would replace what the services write from now on.
+      await endDataRestores(late, isOwn);
+      return startingOn(name);
+    };
+    throw await restartAfter(ws, error, { services, resume: cmd`belt ${resume}`, restart });
+  } finally {
+    await switched?.published;
+  }
   await endDataRestores(swarm, isOwn);
 
   await awaitStarted(
