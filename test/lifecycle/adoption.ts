@@ -52,7 +52,13 @@ function loseFolder({ world }) {
   return { keyFile, backupKey };
 }
 
+function forgetDetached({ world }) {
+  files.delete(`${ROOT}/alice/shop/belt.cluster.yml`);
+  Object.assign(world.belt, { notes: {}, journal: [], reports: {} });
+}
+
 export const ADOPTION_EVENTS = {
+  'forget-detached': forgetDetached,
   'lose-computer': loseFolder,
   'recreate-folder': async (simulation, { killAt }) => {
     const { world, ledger } = simulation;
@@ -75,8 +81,7 @@ export const ADOPTION_EVENTS = {
     const before = steady();
     if (!(await killAndRerun(simulation, 'cluster detach', killAt[0]))) return;
     if (world.machines.some(({ hasAgent }) => hasAgent)) ledger.fail('untrue', 'An agent is left after a detach');
-    files.delete(`${ROOT}/alice/shop/belt.cluster.yml`);
-    Object.assign(world.belt, { notes: {}, journal: [], reports: {} });
+    forgetDetached(simulation);
     if (!(await killAndRerun(simulation, `swarm adopt ${world.leader.nodeAddress}`, killAt[1])))
       ledger.fail('exit', 'The detached swarm could not be adopted');
     if (!before.every((id) => steady().includes(id))) ledger.fail('untrue', 'A detach or adoption restarted a task');

@@ -28,7 +28,7 @@ describe('the lifecycle simulator', () => {
   });
 
   test('commands succeed although Docker loses an answer, or elects a leader', async () => {
-    const summary = await launch('--upsets', '3', '--failures', '10');
+    const summary = await launch('--upsets', '17', '--failures', '10');
     expect(reportsOf(summary)).toBe('');
     expect(summary.histories).toBeGreaterThan(150);
   });
