@@ -24,6 +24,7 @@ const serviceCheck: ProblemCheck = {
     const problems = services.flatMap(({ name, unhealthy }): Problem | [] => {
       if (unhealthy === null) return [];
       const repairs = (data ?? []).filter((one) => one.services.includes(name)).map(({ next }) => shellLine(next));
+      if (unhealthy.isStuck) repairs.push(cmd`belt service restart ${name}`);
       return {
         id: `service/${name}`,
         severity: isOutage(unhealthy) ? 'critical' : 'warning',

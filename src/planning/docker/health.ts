@@ -78,6 +78,15 @@ export const hasCompleted = ({ Spec, ServiceStatus }: ApiService): boolean =>
 export const isHealthy = ({ running, desired }: { readonly running: number; readonly desired: number }): boolean =>
   running >= desired;
 
+/** A node takes up a task within seconds, before it pulls the image. */
+const STUCK_MS = 60_000;
+
+/** Whether a running node has not begun to prepare its task, as after a restart of Docker on a full disk. */
+export function isStuck({ Status, DesiredState, NodeID }: ApiTask, down: ReadonlySet<string>, now: number): boolean {
+  const isWaiting = DesiredState === 'running' && (Status.State === 'assigned' || Status.State === 'accepted');
+  return isWaiting && !down.has(NodeID) && now - Date.parse(Status.Timestamp) >= STUCK_MS;
+}
+
 /** How often belt lets Docker interrupt the task of one slot before that counts as a failure. */
 export const INTERRUPTIONS_MAX = 3;
 

@@ -12,6 +12,8 @@ export interface UnhealthyService {
   readonly node: string | null;
   /** How many of its tasks keep crashing, if any. */
   readonly crashing?: number;
+  /** A node does not start its task. `error` is then belt's description of that. */
+  readonly isStuck?: boolean;
 }
 
 /** Whether errors leave the service without a task that stays up. */
@@ -28,7 +30,9 @@ export interface ServiceHealth {
 const LISTED_MAX = 20;
 
 /** `web: 0/2 tasks running, last error on node1: "No such image"`. */
-export function describeService({ name, running, desired, error, node, crashing }: UnhealthyService): string {
+export function describeService({ name, running, desired, error, node, crashing, isStuck }: UnhealthyService): string {
+  if (isStuck) return `${name}: ${running}/${desired} tasks running, ${error}${node === null ? '' : ` on ${node}`}`;
+
   const cause = error === null ? '' : `, last error${node === null ? '' : ` on ${node}`}: ${quotation(error)}`;
   const loop = crashing === undefined ? '' : ' (crash loop)';
   return `${name}: ${running}/${desired} tasks running${cause}${loop}`;

@@ -1,7 +1,7 @@
 /** Metrics from Docker's Swarm state, as a manager's engine reports it. */
 import * as v from 'valibot';
 
-import { parseCidr, sizeOf } from '../../net/cidr.ts';
+import { addressUsage, OverlayNetwork } from '../../net/address-usage.ts';
 import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { countServices, type EngineGet, type ServiceCount } from '../engine/service-counts.ts';
 import { ApiNode, filtered } from '../../planning/docker/objects.ts';
@@ -10,17 +10,8 @@ import { quorumMargin, toMember } from '../../planning/engines/members.ts';
 
 const Nodes = v.array(v.pick(ApiNode, ['ID', 'Spec', 'Status', 'ManagerStatus']));
 type Nodes = v.InferOutput<typeof Nodes>;
-const Networks = v.array(
-  v.object({
-    Id: v.string(),
-    Name: v.string(),
-    Ingress: v.optional(v.boolean(), false),
-    IPAM: v.object({ Config: v.nullish(v.array(v.object({ Subnet: v.optional(v.string(), '') })), []) }),
-  }),
-);
+const Networks = v.array(OverlayNetwork);
 const TASK_STATES = ['new', 'pending', 'assigned', 'accepted', 'preparing', 'ready', 'starting'];
-/** The network, broadcast and gateway addresses. */
-const RESERVED_ADDRESSES = 3;
 
 /** `names` maps Docker's node IDs to belt's names. Rejects if the engine fails, as it does without quorum. */
 export async function dockerMetrics(get: EngineGet, names: ReadonlyMap<string, string>): Promise<Metric[]> {
@@ -116,22 +107,12 @@ function serviceMetrics(services: readonly ServiceCount[]): Metric[] {
   ];
 }
 
-/** Docker reports address use only from API 1.52 on, so this counts tasks, virtual IPs and one endpoint per node. */
 function networkMetrics(
   networks: v.InferOutput<typeof Networks>,
   services: readonly ServiceCount[],
   nodes: number,
 ): Metric[] {
-  const rows = networks.map(({ Id, Name, Ingress, IPAM }) => {
-    const blocks = IPAM.Config.flatMap(({ Subnet }) => parseCidr(Subnet) ?? []).filter(({ family }) => family === 4);
-    const attached = services.filter((service) => service.networks.includes(Id));
-    const tasks = attached.reduce((sum, { running, desired }) => sum + Math.max(running, desired), 0);
-    return {
-      labels: { network: Name },
-      size: blocks.reduce((sum, block) => sum + Number(sizeOf(block)) - RESERVED_ADDRESSES, 0),
-      used: tasks + attached.length + (Ingress ? nodes : Math.min(nodes, tasks)),
-    };
-  });
+  const rows = networks.map((one) => ({ labels: { network: one.Name }, ...addressUsage(one, services, nodes) }));
   return [
     gauge(
       'belt_network_addresses',

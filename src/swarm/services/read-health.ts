@@ -13,7 +13,7 @@ import {
 } from '../../swarm-agent/engine/service-counts.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiNode, filtered } from '../../planning/docker/objects.ts';
-import { isHealthy } from '../../planning/docker/health.ts';
+import { isHealthy, isStuck } from '../../planning/docker/health.ts';
 import { redact } from '../../input/secrets.ts';
 import { readCrashLoops } from './read-crashes.ts';
 import { counted } from '../../range/counted.ts';
@@ -89,13 +89,16 @@ export async function readServiceStates(
   const get = validatingGet((path) => swarm.engine({ method: 'GET', path }));
   const readDown = async (): Promise<string[]> =>
     (await get('/nodes', Nodes)).filter(({ Status }) => Status.State !== 'ready').map(({ ID }) => ID);
-  const counts = await countServices(get, knownDown ?? readDown);
+  let down = knownDown;
+  const counts = await countServices(get, async () => (down ??= await readDown()));
   const loops = await readCrashLoops(get, ignoresHistory ? [] : counts, { isThorough });
-  const services = counts.map((one) => ({
-    ...one,
-    failure: one.failure ?? loops.get(one.name)?.[0],
-    isHistoryUnread: loops.get(one.name) === null,
-  }));
+  const isDown = new Set(down);
+  const services = counts.map((one) => {
+    // The error of an earlier task is no longer the cause.
+    const stuck = one.tasks.find((task) => isStuck(task, isDown, Date.now()));
+    const failure = stuck ?? one.failure ?? loops.get(one.name)?.[0];
+    return { ...one, failure, isStuck: stuck !== undefined, isHistoryUnread: loops.get(one.name) === null };
+  });
   const crashingOf = ({ name }: ServiceCount): number => loops.get(name)?.length ?? 0;
 
   const short = services.filter((service) => !isHealthy(service) || crashingOf(service) > 0);
@@ -108,6 +111,11 @@ export async function readServiceStates(
     const error =
       stopped ?? (failure ? redact(failure.Status.Err).replace(/\s+/g, ' ').slice(0, ERROR_LENGTH_MAX) : null);
     const node = hostnames.get(failure?.NodeID ?? '') ?? null;
+    if (service.isStuck && !isHealthy(service)) {
+      const state = `a task is stuck in the state ${failure?.Status.State}`;
+      return { ...service, unhealthy: { name, running, desired, error: state, node, isStuck: true } };
+    }
+
     const crashing = crashingOf(service);
     if (crashing > 0) return { ...service, unhealthy: { name, running, desired, error, node, crashing } };
     return { ...service, unhealthy: isHealthy(service) ? null : { name, running, desired, error, node } };

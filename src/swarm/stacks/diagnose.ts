@@ -8,6 +8,7 @@ import type { LiveTask } from '../../planning/stacks/live.ts';
 import type { ServiceProblem } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { demultiplex, openEngineStream } from '../services/engine-stream.ts';
+import { describeFullNetworks } from './full-networks.ts';
 import { quotation } from '../../hint.ts';
 import { excerptOf, slowStartAdvice } from '../../planning/stacks/failure-clues.ts';
 
@@ -55,6 +56,7 @@ export async function diagnose(
   const placement = constraints.length === 0 ? [] : [`Constraints: ${constraints.join(', ')}`];
   if (task === null) return [title, ...placement];
   const lines = [`${title}: ${statusOf(task)}`, ...(task.Status.State === 'pending' ? placement : [])];
+  lines.push(...(await describeFullNetworks(swarm, task, signal).catch(() => [])));
   if (node === undefined) return lines;
   const container = task.Status.ContainerStatus?.ContainerID ?? '';
   if (/No such image/i.test(task.Status.Err)) return [...lines, ...(await pullError(swarm, node, task, signal))];

@@ -49,6 +49,11 @@ const OF_ONLY_MANAGER = [
   ],
 ];
 
+const STUCK_TASK = [
+  [engineState('node1', 'stuck task'), wait(30)],
+  ['critical service/shop_db'],
+  [ok('swarm status', 'stuck in the state accepted on node1'), FOLLOW],
+];
 const CRASH_LOOP = [
   { do: 'crash-loop', service: 'shop_db' },
   ['critical service/shop_db'],
@@ -96,6 +101,7 @@ export const VERDICTS = {
   'a worker, with notifications': { steps: table(ofNode('node1', DATABASE).slice(0, 1), ...CONTROLLER) },
   'one of three managers': { managers: 3, steps: table(ofNode('mg2', []), ...CONTROLLER) },
   'the only manager': { steps: table(OF_ONLY_MANAGER, ...CONTROLLER) },
+  'a stuck task': { steps: table([STUCK_TASK]) },
   'a crash loop': { steps: table([CRASH_LOOP], ...CONTROLLER) },
   'failing backups': { steps: table([FAILING_BACKUPS], ...CONTROLLER) },
   'an inactive controller': { steps: table([INACTIVE_CONTROLLER], CONTROLLER[0]) },

@@ -195,7 +195,7 @@ function advance(world, machine, task, service) {
   } else if (State === 'assigned') {
     const Err = createContainer(world, machine, task, service);
     setState(world, task, Err ? 'rejected' : 'ready', { Err });
-  } else if (hasEnded(task)) return;
+  } else if (hasEnded(task) || State === 'accepted') return;
   else if (container === undefined || container.state === 'exited') {
     const code = container?.exitCode ?? 1;
     setState(world, task, 'failed', { Err: `task: non-zero exit (${code})`, ...exited(code) });
