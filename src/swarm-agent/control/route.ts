@@ -156,6 +156,8 @@ interface Counted {
   readonly managers: number;
   readonly reachable: number;
   readonly needed: number;
+  /** The names of the managers that did not respond. */
+  readonly unreachable: readonly string[];
 }
 
 /** How many managers give a sign of life; each is asked. */
@@ -173,15 +175,17 @@ async function countManagers({ clock, group, peers, signal }: RouteOptions): Pro
     ]);
   });
   // At most the nine managers a swarm can sensibly have.
+  const answers = await Promise.all(probes);
   return {
     managers: managers.length,
-    reachable: (await Promise.all(probes)).filter(Boolean).length,
+    reachable: answers.filter(Boolean).length,
+    unreachable: managers.filter((_, at) => !answers[at]).map(({ name }) => name),
     needed: majorityOf(managers.length),
   };
 }
 
 /** The refusal for want of a leader; `unknown` where the call had been sent to one. */
-function withoutLeader({ managers, reachable, needed }: Counted, unknown: BeltError | null): BeltError {
+function withoutLeader({ managers, reachable, needed, unreachable }: Counted, unknown: BeltError | null): BeltError {
   const isElecting = reachable >= needed;
   const why = isElecting
     ? `The managers have not elected a leader yet (${reachable} of ${managers} reachable)`
@@ -197,7 +201,7 @@ function withoutLeader({ managers, reachable, needed }: Counted, unknown: BeltEr
     hint: isElecting
       ? { rerun: true }
       : {
-          commands: [cmd`belt start <range>`, cmd`belt swarm rebuild`],
+          commands: [cmd`belt start ${unreachable}`, cmd`belt swarm rebuild`],
           text: 'Start the stopped managers. If they are permanently lost, rebuild the swarm.',
         },
   });
