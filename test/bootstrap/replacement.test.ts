@@ -8,6 +8,12 @@ const FILES = ['belt-agent.mjs', 'node', 'node.sha256'];
 const LACKS_LIBRARY = 'echo "error while loading shared libraries: libatomic.so.1" >&2; exit 127';
 /** Passes the trials, and then reports a failure as an agent does. */
 const FAILS_TO_RUN = `case "$*" in *' run '*) echo 'failed: invalid state' >"$BELT_ROOT/var/lib/belt/enrol"; exit 1 ;; esac`;
+/** Kills the agent a second after it has begun to listen. */
+const EXITS_WHEN_READY = `case "$*" in *' run '*)
+  log=$BELT_ROOT/var/log/belt-agent.log
+  before=$(grep -c 'listening on' "$log")
+  (while [ "$(grep -c 'listening on' "$log")" = "$before" ]; do sleep 0.1; done; sleep 1; kill -9 $$) & ;;
+esac`;
 
 let bench;
 let machine;
@@ -61,6 +67,13 @@ test('the previous agent returns with its runtime and configuration if the new o
   const result = await bootstrap(FAILS_TO_RUN, { machines: [{ ...machine, datacenter: 'local:b' }] });
 
   expect(result).toMatch(/^remote_command: .*node1.*invalid state.*previous agent is running again/);
+  await expectOriginal();
+});
+
+test('the previous agent returns if the new one exits after it has reported that it is ready', async () => {
+  const result = await bootstrap(EXITS_WHEN_READY);
+
+  expect(result).toMatch(/^remote_command: .*node1.*exited right after.*previous agent is running again/);
   await expectOriginal();
 });
 
