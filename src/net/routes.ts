@@ -1,6 +1,15 @@
 /** Parses the kernel's routing table. */
 import { formatCidr } from './cidr.ts';
 
+/** Docker's bridges. An administrator's bridge, such as `br-lan`, leads to an external network. */
+export const DOCKER_BRIDGE = /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/;
+
+/** Like {@link readRoutes}, without the routes into Docker's bridges, and the halves of a VPN's default route. */
+export function readExternalRoutes(table: string): string[] {
+  const rows = table.split('\n').filter((line) => !DOCKER_BRIDGE.test(line.split('\t')[0] ?? ''));
+  return readRoutes(rows.join('\n')).filter((route) => !route.endsWith('/1'));
+}
+
 /** Returns the destinations in `/proc/net/route`, except the default route and loopback. */
 export function readRoutes(table: string): string[] {
   const blocks = table

@@ -3,6 +3,7 @@ import { EXIT } from '../../errors.ts';
 import { applyNetwork } from '../../operations/network/apply-network.ts';
 import { migrateNetwork } from '../../operations/upgrade/migrate-network.ts';
 import { rotateKeys } from '../../operations/upgrade/rotate-keys.ts';
+import { inspectNetwork } from '../../operations/network/inspect-network.ts';
 import { checkFlows } from '../../operations/network/check-flows.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
@@ -11,7 +12,7 @@ import { readChangeOptions, DATA_FORCE, DRY_RUN, flag, QUORUM_LOSS, ROLLING } fr
 import { blockedFlows } from '../../operations/network/blocked-flows.ts';
 import { showPreview, showChanged } from '../views/steps.ts';
 import { showCheck } from '../views/network-check.ts';
-import { networkDocument } from '../../planning/network/document.ts';
+import { networkDocument, observedDocument } from '../../planning/network/document.ts';
 import { showNetwork } from '../views/network.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
@@ -25,10 +26,11 @@ export const command = defineCommand({
       showCheck(ctx.ui, report);
       return blockedFlows(report).length + report.silent.length === 0 ? EXIT.done : EXIT.partly;
     }
-    const { plan, firewalls } = await planCluster(ctx, cluster.state);
-    return ctx.ui.report(networkDocument(plan), (ui) => {
+    const { plan, firewalls, observed } = await inspectNetwork(ctx);
+    for (const warning of observed?.warnings ?? []) ctx.ui.warn(warning);
+    return ctx.ui.report(observed ? observedDocument(plan, observed) : networkDocument(plan), (ui) => {
       if (plan.addresses.length === 0) return ui.line(`Cluster ${cluster.name} has no machines`);
-      showNetwork(ui, plan, (driver) => firewalls.has(driver));
+      showNetwork(ui, plan, (driver) => firewalls.has(driver), observed);
     });
   },
 });

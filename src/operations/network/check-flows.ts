@@ -2,6 +2,7 @@
 import { isBeltError } from '../../errors.ts';
 import { planProbes, withoutSecondaryFailures } from '../../planning/network/probes.ts';
 import { checkNetwork, type CheckReport } from '../../swarm/network/network-check.ts';
+import { readNetwork } from '../../swarm/network/read-network.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
@@ -15,7 +16,8 @@ export async function checkFlows(ws: WorkspaceView): Promise<CheckReport & { rea
   const { rules, peerings } = networkSettings(await ws.settings());
   return withSwarm(ws, cluster, async (swarm) => {
     const nodeAddresses = plan.kind === 'mesh' ? await meshAddresses(swarm) : undefined;
-    const probes = planProbes(places, peerings, rules.dataPathPort, plan.mtu.path, plan.kind, nodeAddresses);
+    const { mtu } = await readNetwork(swarm, plan, ws.signal);
+    const probes = planProbes(places, peerings, rules.dataPathPort, mtu.path, plan.kind, nodeAddresses);
     const senders = new Set(probes.map(({ from }) => from)).size;
     const report = await ws.during('check', 'checking connectivity', senders, (onProgress) =>
       checkNetwork(swarm, probes, ws.signal, (done, failed) => onProgress({ done, failed })),

@@ -1,5 +1,6 @@
 /** Formats a network plan as JSON and as table cells. Pure. */
 import { isPlaceholder } from './planned-machines.ts';
+import type { ObservedNetwork } from './observed.ts';
 import type { NetworkPlan } from './plan.ts';
 import type { Rule, Source } from './rules.ts';
 
@@ -26,6 +27,16 @@ export function networkDocument({ kind, mtu, addresses, networks, flows, refusal
     paths: flows.map((flow) => ({ ...flow, address: known(flow.address) })),
     refusals: refusals.map(({ code, message, next }) => ({ code, message, next })),
   };
+}
+
+/** {@link networkDocument} with Docker's own values. `docker` is null for a machine that shows only the plan. */
+export function observedDocument(plan: NetworkPlan, { mtu, engines, overlays }: ObservedNetwork) {
+  const document = networkDocument(plan);
+  const machines = document.machines.map((machine) => {
+    const docker = engines.get(machine.name) ?? null;
+    return { ...machine, node: machine.node && (docker?.address ?? machine.node), docker };
+  });
+  return { ...document, mtu, machines, overlays };
 }
 
 /** Formats an address that may not be assigned yet. */

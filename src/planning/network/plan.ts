@@ -62,10 +62,10 @@ export interface LimitRefusal {
 
 /** MTU inside a private network where it is not 1500. */
 const PRIVATE_MTU: Readonly<Record<string, number>> = { ec2: 9001, openstack: 1450, hetzner: 1450 };
-const DEFAULT_MTU = 1500;
+export const DEFAULT_MTU = 1500;
 /** The overhead of VXLAN, and of WireGuard over IPv4. */
-const VXLAN_BYTES = 50;
-const WIREGUARD_BYTES = 80;
+export const VXLAN_BYTES = 50;
+export const WIREGUARD_BYTES = 80;
 
 export function planNetwork(input: PlanInput): NetworkPlan {
   const { places, kind, rules, peerings, limits } = input;

@@ -42,7 +42,7 @@ export interface ManagerOptions {
   readonly lifetimeMs: () => number;
   readonly engine: Engine;
   /** This machine's own engine as others see it. */
-  readonly attachment: Pick<EngineAttachment, 'advertise' | 'meshMtu' | 'saveSwarm' | 'sealed'>;
+  readonly attachment: Pick<EngineAttachment, 'advertise' | 'linkMtu' | 'saveSwarm' | 'sealed'>;
 }
 
 /** Milliseconds that changes are gathered. */

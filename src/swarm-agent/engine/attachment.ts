@@ -9,6 +9,7 @@ import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { requireHostPort } from '../../net/addresses.ts';
 import { chooseAddress } from '../../net/choose-address.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
+import { readExternalRoutes } from '../../net/routes.ts';
 import type { AgentIdentity } from '../identity/identity.ts';
 import { pause, type Clock, type Random } from '../../concurrency/clock.ts';
 import type { Log } from '../ports.ts';
@@ -20,7 +21,7 @@ import { keepManagerState, saveSwarmFolder, swarmSealed } from './local.ts';
 import { MeshFollower, type MeshFollowerOptions } from '../mesh/follower.ts';
 import type { MeshLink } from '../mesh/link.ts';
 import { type StorageSample, storageWarnings, StorageWatch } from './storage-watch.ts';
-import { overlayMtu } from './overlay-mtu.ts';
+import { overlayMtu, smallMtuAt } from './overlay-mtu.ts';
 import { CopyPruner } from './prune-copies.ts';
 import { openEngineProxy, type EngineProxy } from './proxy.ts';
 import { readText, writeText } from '../identity/files.ts';
@@ -58,6 +59,9 @@ const LOOK_MS = 500;
 
 /** How long an engine is led to one manager, ms: Docker may take 25 s to lead there, and workers then have 30. */
 const DETOUR_MS = 120_000;
+
+const machineRoutes = (): string[] => readExternalRoutes(readText('/proc/net/route') ?? '');
+const overlayMtuOn = (link: number | null): number | undefined => (link === null ? undefined : overlayMtu(link));
 
 export class EngineAttachment {
   readonly #options: AttachmentOptions;
@@ -113,8 +117,12 @@ export class EngineAttachment {
     return this.#mesh?.isUsed === false ? null : (this.#options.mesh?.address() ?? null);
   }
 
-  get meshMtu(): number | null {
-    return this.#options.mesh?.mtu() ?? null;
+  /** The MTU of the interface that carries the overlay traffic. Null if Docker's default fits. */
+  get linkMtu(): number | null {
+    if (this.#nodeAddress() !== null) return this.#options.mesh?.mtu() ?? null;
+
+    const addresses = this.wantedAddresses();
+    return addresses === undefined ? null : smallMtuAt(addresses.dataPath ?? addresses.advertise);
   }
 
   /** An address of this machine by the configuration's word for it. Throws `config` where it has none of the kind. */
@@ -136,10 +144,17 @@ export class EngineAttachment {
   #network(): EngineNetwork {
     const { listen, dataPath, dataPathPort, pools } = this.#options.identity.config.docker ?? {};
     const node = this.#nodeAddress();
-    const { meshMtu } = this;
-    const mtu = meshMtu === null ? undefined : overlayMtu(meshMtu);
-    if (node !== null) return { listen: node, dataPath: node, dataPathPort, pools, mtu };
-    return { listen: this.#chosen(listen), dataPath: this.#chosen(dataPath), dataPathPort, pools };
+    if (node !== null)
+      return {
+        listen: node,
+        dataPath: node,
+        dataPathPort,
+        pools,
+        mtu: overlayMtuOn(this.#options.mesh?.mtu() ?? null),
+      };
+
+    const chosen = { listen: this.#chosen(listen), dataPath: this.#chosen(dataPath) };
+    return { ...chosen, dataPathPort, pools, mtu: overlayMtuOn(smallMtuAt(chosen.dataPath ?? this.advertise)) };
   }
 
   /** What is wrong, one sentence each. */
@@ -214,7 +229,7 @@ export class EngineAttachment {
       onHealth: (health) => pruner.observe(health),
       ownJoin: { isSet: () => readText(joinedBy) === self().node, set: () => writeText(joinedBy, self().node) },
       advertise: () => this.advertise,
-      network: () => this.#network(),
+      network: () => ({ ...this.#network(), routes: machineRoutes() }),
       isTurning: () => this.#mesh?.isMigrating === true,
       beforeLeave: () => this.#keepManagerState(),
       self,

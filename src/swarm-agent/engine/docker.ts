@@ -18,7 +18,8 @@ import { type ApiInfo, type ApiNode, type ApiSwarm, toEngineInfo, toEngineNode }
 import { addressesOf, poolsOf } from './docker-network.ts';
 import type { Engine, EngineInfo, EngineNetwork, EngineNode, EngineTokens } from './engine.ts';
 import { removeRedirects, redirectToManager } from './manager-redirect.ts';
-import { type NetworkCall, sizeBridge, sizeIngress } from './overlay-mtu.ts';
+import { type NetworkCall, sizeIngress } from './overlay-mtu.ts';
+import { prepareBridge } from './gateway-bridge.ts';
 import { proveByFiles } from './own-key.ts';
 import { PromotionRelay } from './promotion-relay.ts';
 import { runProgram } from './run-program.ts';
@@ -87,7 +88,8 @@ class DockerEngine implements Engine {
 
   async init(options: Parameters<Engine['init']>[0], signal: AbortSignal): Promise<EngineTokens> {
     try {
-      await this.#sizeBridge(options.network, signal);
+      // A forced new cluster has its bridge, and Docker answers slowly without a quorum.
+      if (!options.forceNew) await this.#prepareBridge(options.network, signal);
       await this.#call(
         'POST',
         '/swarm/init',
@@ -110,7 +112,7 @@ class DockerEngine implements Engine {
 
   async join(options: Parameters<Engine['join']>[0], signal: AbortSignal): Promise<void> {
     try {
-      await this.#sizeBridge(options.network, signal);
+      await this.#prepareBridge(options.network, signal);
       await this.#call(
         'POST',
         '/swarm/join',
@@ -129,9 +131,12 @@ class DockerEngine implements Engine {
     }
   }
 
-  async #sizeBridge({ mtu }: EngineNetwork = {}, signal: AbortSignal): Promise<void> {
-    // Where this fails Docker makes its own, and large packets travel in two parts.
-    if (mtu !== undefined) await sizeBridge(this.#networks(signal), mtu).catch(() => undefined);
+  async #prepareBridge({ mtu, routes = [], pools = [] }: EngineNetwork = {}, signal: AbortSignal): Promise<void> {
+    if (mtu === undefined && routes.length === 0) return;
+
+    const overlayPools = pools.map((pool) => pool.split(' ')[0] ?? '');
+    // If this fails, Docker creates its own bridge. `belt network` reports what is wrong with that one.
+    await prepareBridge(this.#networks(signal), { mtu, routes, overlayPools }).catch(() => undefined);
   }
 
   sizeIngress(mtu: number, signal: AbortSignal): Promise<void> {

@@ -58,6 +58,8 @@ export interface EngineNetwork {
   readonly pools?: readonly string[] | undefined;
   /** Largest packets in overlay networks, bytes. */
   readonly mtu?: number | undefined;
+  /** The machine's routes, which Docker's bridges must not hide. */
+  readonly routes?: readonly string[] | undefined;
 }
 
 /**

@@ -1,15 +1,18 @@
-/** Fits the MTU of Docker's own networks to the mesh. With Docker's default of 1500, large packets are fragmented. */
+/** Fits the MTU of Docker's own networks to the mesh, or to a small interface. With Docker's default of 1500, large packets are fragmented. */
 import { randomUUID } from 'node:crypto';
 
 import { type Clock, pause as pauseOn, within } from '../../concurrency/clock.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { subnetInUse } from '../store/mesh.ts';
+import { mtuFrom } from '../transport/packet-size.ts';
 import { changeDockerNodes } from './change-nodes.ts';
 import type { Engine } from './engine.ts';
 import { REFRESH_LABEL } from './place-labels.ts';
+import { isAdopted } from './swarm-record.ts';
 
 /** The VXLAN overhead per packet, in bytes. */
 const VXLAN = 50;
+const DOCKER_MTU = 1500;
 /** The number of attempts to create the ingress network while the old one is being removed, half a second apart. */
 const TRIES = 12;
 const halfSecond = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, 500));
@@ -17,45 +20,34 @@ const halfSecond = (): Promise<unknown> => new Promise((resolve) => setTimeout(r
 const RETRY_MS = 10_000;
 /** How long Docker gets to attach the nodes to a new ingress network, in ms. */
 const ATTACH_MS = 1_000;
-/** Set once the ingress network has been checked, so that belt never overrides a later manual removal or recreation. */
+/** The MTU for which the ingress network has been checked, so that belt never overrides a later manual removal or recreation. */
 const SETTING = 'engine.ingress';
 
-const OPTION = 'com.docker.network.driver.mtu';
-const BRIDGE = 'docker_gwbridge';
-/** Docker's default options for the bridge. */
-const BRIDGE_OPTIONS = {
-  'com.docker.network.bridge.name': BRIDGE,
-  'com.docker.network.bridge.enable_icc': 'false',
-  'com.docker.network.bridge.enable_ip_masquerade': 'true',
-};
+export const MTU_OPTION = 'com.docker.network.driver.mtu';
 
 interface Network {
   readonly Options?: Readonly<Record<string, string>> | null;
-  readonly Containers?: object | null;
   readonly IPAM?: object;
 }
 /** Calls the Docker API. Returns null if the resource is not found. */
 export type NetworkCall = (method: 'GET' | 'POST' | 'DELETE', path: string, body?: object) => Promise<unknown>;
 
-export const overlayMtu = (mesh: number): number => mesh - VXLAN;
+export const overlayMtu = (link: number): number => link - VXLAN;
 
-/** Sets the MTU of the bridge that carries containers' outbound traffic. Skips a bridge that is in use. */
-export async function sizeBridge(call: NetworkCall, mtu: number): Promise<void> {
-  const existing = (await call('GET', `/networks/${BRIDGE}`)) as Network | null;
-  if (existing?.Options?.[OPTION] === String(mtu) || Object.keys(existing?.Containers ?? {}).length > 0) return;
-  if (existing !== null) await call('DELETE', `/networks/${BRIDGE}`);
-  const Options = { ...BRIDGE_OPTIONS, [OPTION]: String(mtu) };
-  await call('POST', '/networks/create', { Name: BRIDGE, Driver: 'bridge', CheckDuplicate: true, Options });
+/** The MTU of the interface with this address, if Docker's default is too large for it. */
+export function smallMtuAt(address: string): number | null {
+  const mtu = mtuFrom(address);
+  return mtu !== null && mtu < DOCKER_MTU ? mtu : null;
 }
 
 /** Sets the MTU of the ingress network through a manager's engine. Does nothing if services already publish ports. */
 export async function sizeIngress(call: NetworkCall, mtu: number, pause = halfSecond): Promise<void> {
   const existing = (await call('GET', '/networks/ingress')) as Network | null;
-  if (existing?.Options?.[OPTION] === String(mtu)) return;
+  if (existing?.Options?.[MTU_OPTION] === String(mtu)) return;
   const services = (await call('GET', '/services')) as { Endpoint?: { Ports?: { PublishMode?: string }[] } }[];
   if (services.some(({ Endpoint }) => Endpoint?.Ports?.some(({ PublishMode }) => PublishMode !== 'host'))) return;
   if (existing !== null) await call('DELETE', '/networks/ingress');
-  const Options = { [OPTION]: String(mtu) };
+  const Options = { [MTU_OPTION]: String(mtu) };
   const wanted = { Name: 'ingress', Driver: 'overlay', Ingress: true, Options, IPAM: existing?.IPAM };
   // Docker responds before the old network is removed, and rejects a new one until then.
   for (let tries = 1; ; tries += 1) {
@@ -93,11 +85,11 @@ export interface IngressOptions {
   readonly group: RaftGroup;
   readonly engine: Engine;
   readonly clock: Clock;
-  /** The MTU of this machine's mesh interface, in bytes. Null if there is none. */
-  readonly attachment: { readonly meshMtu: number | null };
+  /** The MTU of the interface that carries the overlay traffic, in bytes. Null if Docker's default fits. */
+  readonly attachment: { readonly linkMtu: number | null };
 }
 
-/** Returns a leader task that fits the ingress MTU to the mesh, once per swarm. The task returns true if it acted. */
+/** Returns a leader task that fits the ingress MTU to the link, once for each size. The task returns true if it acted. */
 export function ingressMtuTask({
   group,
   engine,
@@ -107,12 +99,16 @@ export function ingressMtuTask({
   let next = 0;
   return async (signal) => {
     const { tables } = group.state;
-    const { meshMtu } = attachment;
-    if (tables.swarm === null || meshMtu === null || subnetInUse(tables) === null) return false;
-    if (tables.settings.has(SETTING) || clock.monotonic() < next) return false;
+    // Without a mesh, the ingress network of an adopted swarm stays as its owner has set it up.
+    const mayChange = subnetInUse(tables) !== null || isAdopted(group) === false;
+    if (tables.swarm === null || !mayChange || clock.monotonic() < next) return false;
+
     next = clock.monotonic() + RETRY_MS;
+    const { linkMtu } = attachment;
+    const mtu = overlayMtu(linkMtu ?? Number.POSITIVE_INFINITY);
+    if (mtu >= Number(tables.settings.get(SETTING)?.value ?? Number.POSITIVE_INFINITY)) return false;
     if ((await engine.info(signal))?.isManager !== true) return false;
-    const mtu = overlayMtu(meshMtu);
+
     await engine.sizeIngress(mtu, signal);
     await refreshNodes({ group, engine, clock }, signal);
     const change = { type: 'setting.set', key: SETTING, value: String(mtu) } as const;

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 
-import { readRoutes } from '../../net/routes.ts';
+import { readExternalRoutes, readRoutes } from '../../net/routes.ts';
 import { PacketCount } from '../engine/packet-count.ts';
 import type { CallResult } from '../protocol/calls.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
@@ -63,7 +63,7 @@ export function networkHandlers(agent: AgentHandle): Handlers<NetworkCall> {
 }
 
 /** Returns the machine's IPv4 interfaces and its routes. */
-function machineNetwork(): Pick<CallResult<'node.network'>, 'interfaces' | 'routes'> {
+function machineNetwork(): Pick<CallResult<'node.network'>, 'interfaces' | 'routes' | 'externalRoutes'> {
   const interfaces = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
     addresses
       .filter(({ family }) => family === 'IPv4')
@@ -74,7 +74,8 @@ function machineNetwork(): Pick<CallResult<'node.network'>, 'interfaces' | 'rout
         mtu: interfaceMtu(name),
       })),
   );
-  return { interfaces, routes: readRoutes(read('/proc/net/route')) };
+  const table = read('/proc/net/route');
+  return { interfaces, routes: readRoutes(table), externalRoutes: readExternalRoutes(table) };
 }
 
 function read(path: string): string {

@@ -42,6 +42,8 @@ export const NETWORK_CALLS = {
       caller: v.nullable(ShortText),
       interfaces: v.array(v.object({ name: ShortText, address: ShortText, prefix: Count, mtu: v.nullable(Count) })),
       routes: v.array(ShortText),
+      /** The routes that do not lead into one of Docker's bridges. */
+      externalRoutes: v.optional(v.array(ShortText)),
       /** The engine's advertised address. Null if the engine is in no swarm. */
       engine: v.optional(v.nullable(ShortText), null),
       /** The addresses that the engine would use if it joined now. */

@@ -6,6 +6,7 @@ import { hostOf } from '../../net/addresses.ts';
 import { formatCidr, overlaps, parseCidr } from '../../net/cidr.ts';
 import { chooseMeshSubnet } from '../../net/mesh-subnet.ts';
 import { choosePool } from '../../net/pools.ts';
+import { DOCKER_BRIDGE } from '../../net/routes.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Swarm } from '../client/swarm.ts';
@@ -165,7 +166,7 @@ export async function checkRoutes(
 
 /** Throws `refused` if a local Docker bridge would capture the machine's traffic to a manager. */
 function refuseShadowedManager(name: string, reported: CallResult<'node.network'>, managers: readonly string[]): void {
-  for (const bridge of reported.interfaces.filter((one) => BRIDGE.test(one.name))) {
+  for (const bridge of reported.interfaces.filter((one) => DOCKER_BRIDGE.test(one.name))) {
     const manager = managers.map(hostOf).find((host) => blocksOverlap(host, blockOf(bridge)));
     if (manager !== undefined)
       throw new BeltError(
@@ -187,10 +188,8 @@ function blocksOverlap(a: string, b: string): boolean {
   return one !== null && other !== null && overlaps(one, other);
 }
 
-/** Docker's bridges. An administrator's bridge, such as `br-lan`, leads to an external network. */
-const BRIDGE = /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/;
 /** Interfaces that lead to nothing outside their machine. */
-const LOCAL_INTERFACES = { mesh: /^belt0$/, docker: new RegExp(`${BRIDGE.source}|^(belt0$|veth)`) } as const;
+const LOCAL_INTERFACES = { mesh: /^belt0$/, docker: new RegExp(`${DOCKER_BRIDGE.source}|^(belt0$|veth)`) } as const;
 /** Tailscale's range. Its host firewall rules drop traffic from this range on every other interface. */
 const TAILSCALE_RANGE = '100.64.0.0/10';
 

@@ -1,7 +1,9 @@
-/** Adapts the MTU of Docker's built-in networks to the mesh, unless they are in use. */
+/** Adapts Docker's built-in networks to the machine's MTU and routes, unless they are in use. */
 import { beforeEach, expect, test } from 'vitest';
 
-import { type NetworkCall, sizeBridge, sizeIngress } from '../../../src/swarm-agent/engine/overlay-mtu.ts';
+import { readExternalRoutes } from '../../../src/net/routes.ts';
+import { prepareBridge } from '../../../src/swarm-agent/engine/gateway-bridge.ts';
+import { type NetworkCall, sizeIngress } from '../../../src/swarm-agent/engine/overlay-mtu.ts';
 
 const MTU = 'com.docker.network.driver.mtu';
 let existing: Record<string, object>;
@@ -14,8 +16,43 @@ const call: NetworkCall = (method, path, body) => {
   return Promise.resolve({});
 };
 beforeEach(() => {
-  existing = {};
+  existing = { '/info': {}, '/networks': [{ Name: 'bridge', IPAM: { Config: [{ Subnet: '172.17.0.0/16' }] } }] };
   requests = [];
+});
+
+const sizeBridge = (api, mtu) => prepareBridge(api, { mtu, routes: [], overlayPools: [] });
+
+async function subnetFor(routes, overlayPools = []) {
+  await prepareBridge(call, { mtu: undefined, routes, overlayPools });
+  return existing['/networks/docker_gwbridge']?.IPAM.Config[0].Subnet;
+}
+
+test.each([
+  [['10.0.0.0/8'], undefined],
+  [['172.18.0.0/16'], '172.19.0.0/16'],
+  [['172.18.5.0/24', '172.19.0.0/24'], '172.20.0.0/16'],
+  [['172.16.0.0/12', '192.168.1.0/24'], '192.168.16.0/20'],
+  [['172.16.0.0/12', '192.168.0.0/16'], undefined],
+])('with routes to %s, the bridge gets the subnet %s', async (routes, subnet) => {
+  expect(await subnetFor(routes)).toBe(subnet);
+});
+
+test("takes the bridge's subnet from the engine's own pools, and avoids the swarm's", async () => {
+  existing['/info'] = { DefaultAddressPools: [{ Base: '10.9.0.0/16', Size: 24 }] };
+  expect(await subnetFor(['10.9.0.0/24'], ['10.9.1.0/24'])).toBe('10.9.2.0/24');
+});
+
+test('moves an unused bridge only if it hides a route', async () => {
+  existing['/networks/docker_gwbridge'] = { IPAM: { Config: [{ Subnet: '172.25.0.0/16' }] } };
+  expect(await subnetFor(['172.18.0.0/16'])).toBe('172.25.0.0/16');
+  expect(await subnetFor(['172.25.1.0/24'])).toBe('172.18.0.0/16');
+});
+
+test("tells a route through a gateway from the bridge's own route to the same subnet", () => {
+  const row = (name, destination, mask) => [name, destination, '0', '0001', 0, 0, 0, mask].join('\t');
+  const own = ['Iface', row('docker_gwbridge', '000012AC', '0000FFFF'), row('tun0', '00000080', '00000080')];
+  expect(readExternalRoutes(own.join('\n'))).toEqual([]);
+  expect(readExternalRoutes([...own, row('eth0', '000012AC', '0000FFFF')].join('\n'))).toEqual(['172.18.0.0/16']);
 });
 
 test('creates the bridge with a smaller MTU, once', async () => {
