@@ -51,6 +51,10 @@ export const StoredFacts = v.object({
 });
 export type StoredFacts = v.InferOutput<typeof StoredFacts>;
 
+/** What Docker has set up in the kernel at its start, and what is gone now. */
+const RoutingFault = v.picklist(['no-rules', 'no-forwarding']);
+export type RoutingFault = v.InferOutput<typeof RoutingFault>;
+
 export const EngineFacts = v.object({
   /** How the socket responds to a request that requires no leader. */
   api: v.picklist(['up', 'refused', 'timeout']),
@@ -58,6 +62,7 @@ export const EngineFacts = v.object({
   info: v.nullable(InfoFacts),
   unit: v.optional(UnitFacts),
   stored: v.optional(StoredFacts),
+  routing: v.optional(v.nullable(RoutingFault)),
   /** The address that the engine would advertise if it joined now, and all IPv4 addresses of the machine. */
   addresses: v.optional(v.object({ wanted: text, own: v.pipe(v.array(text), v.maxLength(FACT_LIMITS.addresses)) })),
   /** The volumes that the node had in a former membership, and that Docker's data directory lacks now. */

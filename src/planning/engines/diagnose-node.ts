@@ -145,6 +145,10 @@ function listedState(node: Subject): State | null {
   return role === 'manager' && !isMember(entry) ? { cause: 'unpromoted', repairs: ['wait'] } : null;
 }
 
+/** Docker sets up its rules and IP forwarding only when it starts. */
+const routingState = ({ routing }: EngineFacts): State | null =>
+  routing == null ? null : { cause: routing, repairs: ['restart', 'none'] };
+
 /** The missing volumes that a label of the node pins to it. */
 const missingPinned = ({ facts, labels }: Pick<ObservedNode, 'facts' | 'labels'>): string[] =>
   (facts?.missingVolumes ?? []).filter((volume) => Object.hasOwn(labels, pinLabel(volume)));
@@ -160,7 +164,7 @@ function stateOf(node: Subject): State | null {
       identityState(node, info, facts) ??
       oldAddressState(node, info, facts) ??
       raftAddressState(node, info, facts));
-  return daemonState(node, facts) ?? own ?? listedState(node);
+  return daemonState(node, facts) ?? own ?? listedState(node) ?? routingState(facts);
 }
 
 function isSafe({ facts }: ObservedNode, repair: Repair): boolean {

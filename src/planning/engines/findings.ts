@@ -56,6 +56,8 @@ export type Cause =
   | 'stopped'
   | 'failed'
   | 'hung'
+  | 'no-rules'
+  | 'no-forwarding'
   // Its Swarm state
   | 'locked'
   | 'expired'

@@ -22,6 +22,7 @@ import { MeshFollower, type MeshFollowerOptions } from '../mesh/follower.ts';
 import type { MeshLink } from '../mesh/link.ts';
 import { type StorageSample, storageWarnings, StorageWatch } from './storage-watch.ts';
 import { overlayMtu, smallMtuAt } from './overlay-mtu.ts';
+import { RoutingCheck } from './routing-facts.ts';
 import { CopyPruner } from './prune-copies.ts';
 import { openEngineProxy, type EngineProxy } from './proxy.ts';
 import { readText, writeText } from '../identity/files.ts';
@@ -72,6 +73,7 @@ export class EngineAttachment {
   /** Cancels the end of a detour; null where the engine is led nowhere. */
   #detour: (() => void) | null = null;
   readonly #storage: StorageWatch;
+  readonly #routing = new RoutingCheck();
 
   constructor(options: AttachmentOptions) {
     this.#options = options;
@@ -104,7 +106,7 @@ export class EngineAttachment {
 
   #factSources(): FactSources {
     const { engine, identity } = this.#options;
-    return { engine, identity, wanted: this.wantedAddresses()?.advertise };
+    return { engine, identity, wanted: this.wantedAddresses()?.advertise, routing: this.#routing };
   }
 
   /** Null if the machine has no engine. */

@@ -8,6 +8,7 @@ import type { AgentIdentity } from '../identity/identity.ts';
 import { askEngine } from './call.ts';
 import type { Engine } from './engine.ts';
 import { readStored, readUnit } from './local-facts.ts';
+import type { RoutingCheck } from './routing-facts.ts';
 import { noteVolumes } from './volume-memory.ts';
 
 /** A manager without a leader takes 20 s for `/info`, and answers `/version` at once, ms. */
@@ -18,6 +19,7 @@ export interface FactSources {
   readonly identity: AgentIdentity;
   /** The address that the engine would advertise if it joined now. */
   readonly wanted: string | undefined;
+  readonly routing: RoutingCheck;
 }
 
 function addressesOf({ identity: { config }, wanted }: FactSources): EngineFacts['addresses'] {
@@ -30,7 +32,11 @@ function addressesOf({ identity: { config }, wanted }: FactSources): EngineFacts
 }
 
 /** The facts that cost no further request to the engine. `info` is null if the engine has not answered. */
-export async function factsBeside(sources: FactSources, info: InfoFacts | null): Promise<EngineFacts> {
+export async function factsBeside(
+  sources: FactSources,
+  info: InfoFacts | null,
+  { isFresh = false } = {},
+): Promise<EngineFacts> {
   const { engine, identity } = sources;
   const { dataRoot } = engine;
   const file = path.join(identity.files.paths.state, 'engine-volumes.json');
@@ -41,6 +47,7 @@ export async function factsBeside(sources: FactSources, info: InfoFacts | null):
     info,
     stored: await readStored(dataRoot),
     addresses: addressesOf(sources),
+    routing: info?.state === 'active' ? await sources.routing.read({ isFresh }) : undefined,
     missingVolumes: info === null || node === undefined ? undefined : await noteVolumes({ file, node, dataRoot, info }),
   };
 }
@@ -61,6 +68,6 @@ export async function readOwnFacts(sources: FactSources): Promise<EngineFacts | 
 
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const [api, info] = await Promise.all([probeApi(engine.socketPath, signal), engine.info(signal)]);
-  const facts = await factsBeside(sources, info?.facts ?? null);
+  const facts = await factsBeside(sources, info?.facts ?? null, { isFresh: true });
   return info === null ? { ...facts, api, unit: await readUnit(engine.dataRoot) } : facts;
 }

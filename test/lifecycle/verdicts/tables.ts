@@ -54,6 +54,11 @@ const STUCK_TASK = [
   ['critical service/shop_db'],
   [ok('swarm status', 'stuck in the state accepted on node1'), FOLLOW],
 ];
+const FLUSHED_RULES = [
+  engineState('node1', 'rules flushed'),
+  ['warning engine/node1'],
+  [ok('swarm status', 'firewall rules on node1'), { ...run('doctor --fix', 5), lacksYes: true }, FOLLOW],
+];
 const CRASH_LOOP = [
   { do: 'crash-loop', service: 'shop_db' },
   ['critical service/shop_db'],
@@ -102,6 +107,7 @@ export const VERDICTS = {
   'one of three managers': { managers: 3, steps: table(ofNode('mg2', []), ...CONTROLLER) },
   'the only manager': { steps: table(OF_ONLY_MANAGER, ...CONTROLLER) },
   'a stuck task': { steps: table([STUCK_TASK]) },
+  'flushed firewall rules': { steps: table([FLUSHED_RULES]) },
   'a crash loop': { steps: table([CRASH_LOOP], ...CONTROLLER) },
   'failing backups': { steps: table([FAILING_BACKUPS], ...CONTROLLER) },
   'an inactive controller': { steps: table([INACTIVE_CONTROLLER], CONTROLLER[0]) },

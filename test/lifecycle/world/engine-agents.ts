@@ -69,7 +69,13 @@ export function engineFacts(world, machine) {
 
   const ContainersRunning = containers.filter(({ state }) => state === 'running').length;
   const { facts: info } = toEngineInfo({ ...engineInfo(world, machine), ContainersRunning });
-  return { ...local, api: 'up', info, missingVolumes: missingVolumes(machine, info) };
+  return {
+    ...local,
+    api: 'up',
+    info,
+    routing: machine.lacksRules ? 'no-rules' : null,
+    missingVolumes: missingVolumes(machine, info),
+  };
 }
 
 function reportOf(world, machine) {
