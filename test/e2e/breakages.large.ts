@@ -34,7 +34,7 @@ describe.skipIf(skipReason !== null)('breakages', { timeout: 900_000 }, () => {
 
   async function repair(id) {
     const { next } = await reported(id);
-    const { code, stderr } = await cluster.shell(next.replace(/^belt/, `"${cluster.program}"`));
+    const { code, stderr } = await cluster.shell(next.replace(/^belt/, `"${cluster.program}" --yes`));
     expect(code, stderr).toBe(0);
     await eventually(`${next} has ended ${id}`, isHealthy);
   }

@@ -46,7 +46,8 @@ export class Ledger {
   /** All data on disks, also on those of machines that are off. */
   copies() {
     const local = this.world.machines.flatMap((machine) =>
-      [...Object.entries(machine.volumes), ...Object.entries(machine.paths)]
+      [machine.volumes, machine.unmounted?.volumes ?? {}, machine.paths]
+        .flatMap(Object.entries)
         .filter(([, { data }]) => data)
         .map(([name, { data, labels }]) => ({
           machine,

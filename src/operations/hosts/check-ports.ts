@@ -31,6 +31,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { machineShell, onHosts } from './host-shells.ts';
 import type { NewHost } from './new-hosts.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
+import { SWARM_PORT } from '../../net/ports.ts';
 
 export interface Managers extends Pick<JoinLayout, 'managers' | 'operators'> {
   readonly isMesh: boolean;
@@ -123,14 +124,28 @@ export async function portsBetweenNodes(ws: WorkspaceView, { managers, usesMesh 
   return nodePorts({ mesh: usesMesh, dataPathPort: isPlain ? dataPathPort : null });
 }
 
+/** Whether the manager's engine advertises `host`, although the machine's record has other addresses. */
+const hasMoved = ({ managers }: PortCheck, to: Machine, host: string): boolean =>
+  managers.some(({ machine }) => machine === to) && ![to.publicIpv4, to.privateIpv4].includes(host);
+
 /** Throws `refused` with the closed ports, and the commands that open them in ufw or firewalld. */
 export async function requireOpenPorts(ws: WorkspaceView, check: PortCheck): Promise<void> {
   if (check.newcomers.length === 0) return;
   const findings = await ws.during('look', 'checking the ports', null, () => findClosedPorts(ws, check));
   if (findings.closed.length === 0) return;
 
-  const ports = await portsBetweenNodes(ws, check);
   const lines = describeClosed(findings.closed).slice(0, LISTED_MAX);
+  const moved = findings.closed.find(({ to, host, port }) => port === SWARM_PORT && hasMoved(check, to, host));
+  if (moved !== undefined)
+    throw new BeltError('refused', `${lines.join('.\n')}. Nothing was changed.`, {
+      machine: moved.to.name,
+      hint: {
+        commands: [cmd`belt doctor --fix`],
+        text: `Docker on ${moved.to.name} advertises ${moved.host}, which belt does not know as its address. If that is still its address, open the port in the firewalls.`,
+      },
+    });
+
+  const ports = await portsBetweenNodes(ws, check);
   const [first, ...more] = openingCommands(check, findings, ports).slice(0, LISTED_MAX);
   throw new BeltError('refused', `${lines.join('.\n')}. Nothing was changed.`, {
     hint: {

@@ -3,7 +3,8 @@ import { cmd, formatCommand } from '../../hint.ts';
 import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import { readOutageCauses } from '../engines/problems.ts';
-import { readServices } from '../engines/read-diagnosis.ts';
+import { commandsFor } from '../../planning/engines/describe.ts';
+import { readDiagnosis, readServices } from '../engines/read-diagnosis.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import {
   mayHaveDataProblems,
@@ -44,13 +45,22 @@ const dataCheck: ProblemCheck = {
   async run({ read }) {
     const data = await read(readUnavailableData);
     const causes = await read(readOutageCauses);
-    const problems = (data ?? []).map(
-      ({ volume, message, next, services }): Problem => ({
-        ...warning(`data/${volume}`, message, shellLine(next), { kind: 'volume', name: volume }),
+    // The engine check reports a failure.
+    const findings = (await read(readDiagnosis).catch(() => null))?.findings ?? [];
+    const problems = (data ?? []).map(({ volume, message, next, services }): Problem => {
+      const outage = services.map((name) => causes.get(name)).find(Boolean);
+      const ofEngine = findings.filter((one) => `engine/${one.node}` === outage || one.volumes?.includes(volume));
+      // A repair keeps the newest data, so it comes before the restore of a backup.
+      const repairs = ofEngine.length === 0 ? [] : commandsFor(ofEngine).slice(0, 1);
+      return {
+        id: `data/${volume}`,
         severity: 'critical',
-        cause: services.map((name) => causes.get(name)).find(Boolean),
-      }),
-    );
+        subject: { kind: 'volume', name: volume },
+        message,
+        commands: [...repairs, shellLine(next)],
+        cause: outage ?? (ofEngine[0] && `engine/${ofEngine[0].node}`),
+      };
+    });
     return { problems, unknown: data === null ? ['data'] : [] };
   },
 };

@@ -67,21 +67,21 @@ export function describeRepairs(findings: readonly EngineFinding[]): string {
 
 const FIX = cmd`belt doctor --fix`;
 
-function repairCommands({ node, cause, repair }: EngineFinding): Command[] {
-  if (repair === 'restore') return [cmd`belt backup restore latest`];
+function repairCommands({ node, cause, repair }: EngineFinding, flags: readonly string[]): Command[] {
+  if (repair === 'restore') return [cmd`belt backup restore latest ${flags}`];
   // The rebuild waits for an election, and changes nothing if Docker has a quorum then.
-  if (repair === 'rebuild' || cause === 'no-leader') return [cmd`belt swarm rebuild`];
+  if (repair === 'rebuild' || cause === 'no-leader') return [cmd`belt swarm rebuild ${flags}`];
   if (repair === 'unlock') return [cmd`belt --host ${node ?? ''} docker swarm unlock`];
   if (cause === 'missing-data') return [cmd`belt exec ${node ?? ''} -- lsblk -o NAME,SIZE,MOUNTPOINT`];
   if (cause === 'failed') return [cmd`belt logs --unit engine ${node ?? ''}`, FIX];
   return isRunnable(repair) ? [FIX] : [];
 }
 
-/** The commands that repair or investigate the findings, the most useful first. */
-export function commandsFor(findings: readonly EngineFinding[]): Command[] {
+/** The commands that repair or investigate the findings, the most useful first. An error only `previews` a recovery. */
+export function commandsFor(findings: readonly EngineFinding[], { previews = false } = {}): Command[] {
   const node = findings.find((one) => one.node !== null)?.node;
   const inspect = node == null ? cmd`belt docker node ls` : cmd`belt logs --unit engine ${node}`;
   const ofSwarmFirst = findings.toSorted((a, b) => Number(a.node !== null) - Number(b.node !== null));
-  const commands = [...ofSwarmFirst.flatMap(repairCommands), inspect];
+  const commands = [...ofSwarmFirst.flatMap((one) => repairCommands(one, previews ? ['--dry-run'] : [])), inspect];
   return [...new Map(commands.map((command) => [JSON.stringify(command), command])).values()];
 }

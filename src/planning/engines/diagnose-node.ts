@@ -36,6 +36,7 @@ interface State {
   readonly cause: Cause;
   readonly repairs: readonly [Repair, ...Repair[]];
   readonly detail?: string | null | undefined;
+  readonly volumes?: readonly string[];
 }
 
 interface Subject extends ObservedNode {
@@ -184,11 +185,12 @@ export function diagnoseNode(node: ObservedNode, swarm: SwarmContext, tried: Att
 
   const missing = missingPinned(node);
   const states: State[] = state === null ? [] : [state];
-  if (missing.length > 0) states.push({ cause: 'missing-data', detail: missing.join(', '), repairs: ['none'] });
+  if (missing.length > 0)
+    states.push({ cause: 'missing-data', detail: missing.join(', '), volumes: missing, repairs: ['none'] });
 
-  return states.map(({ cause, repairs, detail = null }) => {
+  return states.map(({ cause, repairs, detail = null, volumes }) => {
     const subject = { node: node.name, dockerId: node.dockerId, cause };
     const repair = nextRepair(subject, repairs, tried);
-    return { ...subject, detail, repair, isSafe: isSafe(node, repair) };
+    return { ...subject, detail, volumes, repair, isSafe: isSafe(node, repair) };
   });
 }

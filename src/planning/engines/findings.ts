@@ -90,6 +90,8 @@ export interface EngineFinding {
   readonly cause: Cause;
   /** Docker's error, an address, a hostname or the names of volumes. It comes from a machine, so it must be quoted. */
   readonly detail: string | null;
+  /** The pinned volumes that the node lacks. */
+  readonly volumes?: readonly string[] | undefined;
   /** The cheapest repair that has not been tried. */
   readonly repair: Repair;
   /** Whether the repair loses nothing and stops no task, so that belt may run it without asking. */

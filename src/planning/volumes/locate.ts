@@ -22,10 +22,10 @@ export interface VolumeHost extends DataHost, CopyHost {
   readonly isRunning?: boolean;
 }
 
-/** The command that brings back hosts which Docker lists as down. On a running machine, it starts Docker. */
+/** The command that brings back hosts which Docker lists as down. On a running machine, it repairs Docker. */
 export function startCommand(hosts: readonly VolumeHost[]): Command {
   const range = compressNames(hosts.map(({ name }) => name));
-  return hosts.every(({ isRunning }) => isRunning) ? cmd`belt bootstrap ${range}` : cmd`belt start ${range}`;
+  return hosts.every(({ isRunning }) => isRunning) ? cmd`belt doctor --fix` : cmd`belt start ${range}`;
 }
 
 /** The nodes with their data, what Swarm runs on them, and the up-to-date data record. */

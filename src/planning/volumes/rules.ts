@@ -123,7 +123,7 @@ export function whyNoHome(volume: string, view: VolumeView, planned: readonly st
   const elsewhere = others.length === 0 ? '' : ` ${compressNames(others)} has another copy, which may be outdated.`;
   const choose =
     others[0] && !home?.backup ? ` To use the other copy, run ${formatCommand(labelCommand(others[0], volume))}.` : '';
-  const outage = host?.isRunning ? 'Docker is only stopped' : 'the machine is only off';
+  const outage = host?.isRunning ? 'Docker can be repaired' : 'the machine is only off';
   const restart =
     host && home?.backup ? ` If ${outage}, ${formatCommand(startCommand([host]))} keeps the newer writes.` : '';
   const restore = home?.backup ? restoreCommand(volume, view, planned) : undefined;

@@ -315,6 +315,11 @@ function dropGone(node: string, engine: EngineNode, view: View, draft: Draft): v
   } else if (engine.state !== 'ready') draft.actions.push({ do: 'drop', dockerId: engine.id });
 }
 
+function unmanagedAdvice({ state }: EngineNode): string {
+  if (state === 'ready') return '. To add it, see belt swarm adopt --help';
+  return `, and its state is ${state}${state === 'down' ? '. To remove it, run: belt doctor --fix' : ''}`;
+}
+
 /**
  * The next actions, in order, and what an operator should know. Asked again after they are done; empty: both sides
  * agree.
@@ -361,7 +366,7 @@ export function decide(view: View): Decision {
       draft.warnings.push(
         agentProblem(
           'unmanaged',
-          `${engine.hostname} (${engine.id}) is in the swarm but is not managed by belt${engine.state === 'ready' ? '. To add it, see belt swarm adopt --help' : `, and its state is ${engine.state}`}`,
+          `${engine.hostname} (${engine.id}) is in the swarm but is not managed by belt${unmanagedAdvice(engine)}`,
           engine.id,
         ),
       );

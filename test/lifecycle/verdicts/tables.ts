@@ -59,6 +59,56 @@ const FLUSHED_RULES = [
   ['warning engine/node1'],
   [ok('swarm status', 'firewall rules on node1'), { ...run('doctor --fix', 5), lacksYes: true }, FOLLOW],
 ];
+/** The agents repair these by themselves. */
+const selfHealing = (node) => ['left', 'expired'].map((state) => [engineState(node, state), [], []]);
+
+const OF_WORKER_ENGINE = [
+  ...selfHealing('node1'),
+  [engineState('node1', 'unreadable'), ['warning engine/node1', ...DATABASE], FOLLOW],
+  [engineState('node1', 'old address'), ['warning engine/node1'], FOLLOW],
+  [
+    engineState('node1', 'cannot start'),
+    ['warning engine/node1', ...DATABASE],
+    [run('doctor --fix', 3, 'daemon.json'), engineState('node1', 'can start'), ok('doctor --fix')],
+  ],
+  [
+    engineState('node1', 'empty disk'),
+    ['warning engine/node1', ...DATABASE],
+    [ok('swarm status', 'another data directory.*shop_data'), engineState('node1', 'disk back')],
+  ],
+];
+
+const OF_THREE_ENGINES = [
+  ...selfHealing('mg2'),
+  [
+    engineState('mg2', 'unreadable'),
+    ['warning engine/mg2'],
+    [ok('swarm status', 'Fault tolerance: 0', 'irreparable WAL error'), run('stop mg1 --dry-run', 5), FOLLOW],
+  ],
+  [[engineState('mg2', 'empty disk'), wait(40), engineState('mg2', 'disk back')], [], []],
+  [
+    ['mg0', 'mg1', 'mg2'].map((node) => engineState(node, 'stopped')),
+    ['critical docker'],
+    [run('swarm status', 3, 'not running on mg\\[0:2\\]'), FOLLOW],
+  ],
+  [['mg1', 'mg2'].map((node) => engineState(node, 'unreadable')), ['critical docker'], FOLLOW],
+];
+
+const OF_ONLY_ENGINE = [
+  [engineState('mg0', 'old address'), ['warning engine/mg0'], FOLLOW],
+  [engineState('mg0', 'expired'), ['critical docker'], FOLLOW],
+  ...['unreadable', 'left'].map((state) => [
+    [ok(CREATE), engineState('mg0', state)],
+    ['critical docker'],
+    [
+      run('swarm rebuild', 5, 'No manager has a usable'),
+      run('swarm status', 3, 'Run: belt backup restore latest$'),
+      FOLLOW,
+      ok('apply'),
+    ],
+  ]),
+];
+
 const CRASH_LOOP = [
   { do: 'crash-loop', service: 'shop_db' },
   ['critical service/shop_db'],
@@ -95,8 +145,9 @@ const FAILING_BACKUPS = [
 const INACTIVE_CONTROLLER = [[{ do: 'stop-controller' }, wait(600)], ['warning controller/inactive'], FOLLOW];
 const EXPIRING_CERTIFICATE = [wait(85 * DAY), ['warning certificate/operator'], FOLLOW];
 
+const expectation = (problems) => (problems.length === 0 ? [] : { do: 'expect-problems', problems });
 const stepsOf = ([breakage, problems, repair]) =>
-  [breakage, wait(40), { do: 'expect-problems', problems }, repair, wait(70), { do: 'expect-resolved' }].flat();
+  [breakage, wait(40), expectation(problems), repair, wait(70), { do: 'expect-resolved' }].flat();
 const table = (rows, ...setup) => [...start('db'), ...setup, ...rows.flatMap(stepsOf)];
 
 const failingEach = (rows) => rows.map(([command, code, fact]) => ({ do: 'fail-each-request', command, code, fact }));
@@ -108,6 +159,19 @@ export const VERDICTS = {
   'the only manager': { steps: table(OF_ONLY_MANAGER, ...CONTROLLER) },
   'a stuck task': { steps: table([STUCK_TASK]) },
   'flushed firewall rules': { steps: table([FLUSHED_RULES]) },
+  "a worker's engine": { steps: table(OF_WORKER_ENGINE) },
+  'the engines of three managers': {
+    managers: 3,
+    steps: [
+      ...table(OF_THREE_ENGINES),
+      engineState('mg0', 'dead member'),
+      wait(40),
+      ok('swarm status', 'Fault tolerance: 0', 'run: belt doctor --fix'),
+      ok('doctor --fix'),
+      ok('swarm status', 'Fault tolerance: 1'),
+    ],
+  },
+  "the only manager's engine": { steps: table(OF_ONLY_ENGINE) },
   'a crash loop': { steps: table([CRASH_LOOP], ...CONTROLLER) },
   'failing backups': { steps: table([FAILING_BACKUPS], ...CONTROLLER) },
   'an inactive controller': { steps: table([INACTIVE_CONTROLLER], CONTROLLER[0]) },

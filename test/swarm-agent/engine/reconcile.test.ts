@@ -422,7 +422,7 @@ const cases: [string, View, EngineAction[], (string | RegExp)[]][] = [
     'a ghost is named',
     view([], [engine('g', { state: 'down' })]),
     [],
-    ['g (d-g) is in the swarm but is not managed by belt, and its state is down'],
+    ['g (d-g) is in the swarm but is not managed by belt, and its state is down. To remove it, run: belt doctor --fix'],
   ],
   ['a node without an engine is nobody’s business', view([belt('n', { engine: 'none', dockerId: null })], []), [], []],
 ];
