@@ -11,6 +11,7 @@ import { readNodeRows } from './node-readings.ts';
 import { isAgentDown, isAgentReady, isEngineDown, isUndecided } from '../../planning/nodes/liveness.ts';
 import { commandsFor, describeFindings } from '../../planning/engines/describe.ts';
 import type { EngineDiagnosis, EngineFinding } from '../../planning/engines/findings.ts';
+import { requiresPin } from '../../planning/volumes/pin-label.ts';
 import { readDiagnosis, readServices } from './read-diagnosis.ts';
 
 /** Docker's managers have lost their quorum, or do not answer. */
@@ -58,7 +59,7 @@ async function readSuspects({ swarm, status: { engines }, read }: CheckContext):
   return readLiveness(swarm, rows);
 }
 
-/** The ID of the node's problem that has cost each unhealthy service a task, by the name of the service. */
+/** The ID of the node's problem that has cost each service a task or its volume, by the name of the service. */
 export async function readOutageCauses({ read }: CheckContext): Promise<Map<string, string>> {
   const services = (await read(readServices)) ?? [];
   if (isBeltError(services) || services.every(({ unhealthy }) => unhealthy === null)) return new Map();
@@ -72,6 +73,13 @@ export async function readOutageCauses({ read }: CheckContext): Promise<Map<stri
       const id = ids.get(NodeID);
       if (id !== undefined && Status.State === 'running') causes.set(name, id);
     }
+
+  const findings = (await read(readDiagnosis).catch(() => null))?.findings ?? [];
+  for (const { name, service } of services) {
+    const constraints = service.Spec.TaskTemplate.Placement?.Constraints ?? [];
+    const finding = findings.find(({ volumes }) => volumes?.some((volume) => requiresPin({ constraints }, volume)));
+    if (finding !== undefined) causes.set(name, `engine/${finding.node}`);
+  }
   return causes;
 }
 

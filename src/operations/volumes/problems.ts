@@ -48,8 +48,8 @@ const dataCheck: ProblemCheck = {
     // The engine check reports a failure.
     const findings = (await read(readDiagnosis).catch(() => null))?.findings ?? [];
     const problems = (data ?? []).map(({ volume, message, next, services }): Problem => {
-      const outage = services.map((name) => causes.get(name)).find(Boolean);
-      const ofEngine = findings.filter((one) => `engine/${one.node}` === outage || one.volumes?.includes(volume));
+      const cause = services.map((name) => causes.get(name)).find(Boolean);
+      const ofEngine = findings.filter((one) => `engine/${one.node}` === cause);
       // A repair keeps the newest data, so it comes before the restore of a backup.
       const repairs = ofEngine.length === 0 ? [] : commandsFor(ofEngine).slice(0, 1);
       return {
@@ -58,7 +58,7 @@ const dataCheck: ProblemCheck = {
         subject: { kind: 'volume', name: volume },
         message,
         commands: [...repairs, shellLine(next)],
-        cause: outage ?? (ofEngine[0] && `engine/${ofEngine[0].node}`),
+        cause,
       };
     });
     return { problems, unknown: data === null ? ['data'] : [] };

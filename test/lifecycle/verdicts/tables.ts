@@ -72,9 +72,15 @@ const OF_WORKER_ENGINE = [
     [run('doctor --fix', 3, 'daemon.json'), engineState('node1', 'can start'), ok('doctor --fix')],
   ],
   [
-    engineState('node1', 'empty disk'),
-    ['warning engine/node1', ...DATABASE],
+    [ok(CREATE), engineState('node1', 'empty disk')],
+    ['warning engine/node1', 'critical service/shop_db'],
     [ok('swarm status', 'another data directory.*shop_data'), engineState('node1', 'disk back')],
+  ],
+  // The disk is lost.
+  [
+    [ok(CREATE), engineState('node1', 'empty disk')],
+    ['warning engine/node1', 'critical service/shop_db'],
+    ok('backup restore latest --from @bucket --volume shop_data'),
   ],
 ];
 
