@@ -46,6 +46,17 @@ describe.skipIf(skipReason !== null)('one manager', { timeout: 900_000 }, () => 
     await site.expectIntact();
   });
 
+  test('a task that its node has failed to store is restarted', async () => {
+    await site.inside('mg0', 'docker service scale --detach shop_db=0');
+    await eventually('the task has stopped', async () => (await site.inside('node1', 'docker ps -q')) === '');
+    await site.inside('node1', BREAK.writes);
+    await site.inside('mg0', 'docker service scale --detach shop_db=1');
+    await site.reported('service/shop_db', /stuck/);
+
+    await site.inside('node1', BREAK.writesBack);
+    expect((await site.repair('service/shop_db', /stuck.* on node1/)).commands[0]).toBe('belt service restart shop_db');
+  });
+
   test('a worker that has left rejoins, and its former entry is removed', async () => {
     await site.inside('node1', BREAK.leave);
     await site.expectIntact();
@@ -99,17 +110,7 @@ describe.skipIf(skipReason !== null)('one manager', { timeout: 900_000 }, () => 
   });
 
   test('a manager whose address has changed gets the new one, and its worker follows', async () => {
-    const container = site.container('mg0');
-    const format = '{{range $name, $net := .NetworkSettings.Networks}}{{$name}} {{$net.IPAddress}}{{end}}';
-    const [network, before] = (await site.shell(`docker inspect -f '${format}' ${container}`)).stdout.trim().split(' ');
-    const address = before.replace(/\d+$/, (last) => String(Number(last) + 50));
-    const moved = await site.shell(
-      `docker stop ${container} && docker network disconnect ${network} ${container} && docker network connect --ip ${address} ${network} ${container} && docker start ${container}`,
-    );
-    expect(moved.code, moved.stderr).toBe(0);
-    await eventually('belt knows the address', async () => (await site.tried('network apply --yes')).code === 0);
-    await site.belt('bootstrap mg0');
-
+    const address = await site.changeAddress('mg0');
     await site.repair('engine/mg0', /no longer an address of the machine/);
     expect(await site.inside('mg0', `docker node inspect self --format '{{.ManagerStatus.Addr}}'`)).toBe(
       `${address}:2377\n`,

@@ -39,6 +39,13 @@ describe.skipIf(skipReason !== null).each([
     await site.expectIntact();
   });
 
+  test('a manager whose certificate has expired rejoins by itself', async () => {
+    const before = await idOf('mg1');
+    await site.expireCertificate('mg1');
+    await eventually('mg1 has a new ID', async () => ![before, null].includes(await idOf('mg1')));
+    await site.expectIntact();
+  });
+
   test('a damaged Raft log is quoted, costs the fault tolerance, and is kept as a copy', async () => {
     await site.inside('mg1', BREAK.log);
     expect((await site.repair('engine/mg1', /Raft log on mg1 is damaged: ".*WAL/)).tolerance).toBe(0);
@@ -71,6 +78,14 @@ describe.skipIf(skipReason !== null).each([
     await site.belt('rm --yes stray');
 
     expect((await site.repair(`swarm/unmanaged/${id}`, /its state is down/)).tolerance).toBe(0);
+  });
+
+  test('a manager whose address has changed rejoins at the new one', async () => {
+    const address = await site.changeAddress('mg2');
+    await site.repair('engine/mg2', /no longer an address of the machine/);
+    expect(await site.inside('mg2', `docker node inspect self --format '{{.ManagerStatus.Addr}}'`)).toBe(
+      `${address}:2377\n`,
+    );
   });
 
   test('Docker takes writes after the loss of one manager', async () => {

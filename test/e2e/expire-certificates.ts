@@ -19,13 +19,13 @@ const DAYS = 86_400_000;
 /** Agents renew their own certificates, so the machines must be off well before half of this lifetime. */
 const AGENTS_SECONDS = 240;
 const ROOT = { organization: 'swarm', unit: 'ca', commonName: 'swarm-ca' };
-const CERTIFICATE = '/var/lib/docker/swarm/certificates/swarm-node.crt';
+export const CERTIFICATE = '/var/lib/docker/swarm/certificates/swarm-node.crt';
 
 const spki = (key: KeyObject): Buffer =>
   (key.type === 'public' ? key : createPublicKey(key)).export({ type: 'spki', format: 'der' });
 
 /** Reissues the certificate backdated by half a year, so that it has expired. */
-function backdate(pem: string, root: KeyObject): string {
+export function backdate(pem: string, root: KeyObject): string {
   const { subject, publicKey } = new X509Certificate(pem);
   const [, organization = '', unit = '', commonName = ''] = /O=(.*)\nOU=(.*)\nCN=(.*)/.exec(subject) ?? [];
   const hosts = [unit, commonName, ...(unit === 'swarm-manager' ? ['swarm-ca'] : [])];

@@ -11,7 +11,7 @@ import type { RoutingFault } from '../../schemas/engine-facts.ts';
 const PROGRAM = { timeoutMs: 2_000, env: { PATH: '/usr/sbin:/sbin:/usr/bin:/bin', LC_ALL: 'C' } } as const;
 
 /** How long a good result is reused for the agent's reports, ms. */
-const VALID_MS = 120_000;
+const VALID_MS = 60_000;
 
 const readText = (file: string): Promise<string | null> => readFile(file, 'utf8').catch(() => null);
 

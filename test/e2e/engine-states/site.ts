@@ -2,7 +2,9 @@
 import { existsSync } from 'node:fs';
 import { expect } from 'vitest';
 
+import { newKey } from '../../../src/certs/csr.ts';
 import { DB_COMMAND, DB_TAR } from '../database.ts';
+import { backdate, CERTIFICATE } from '../expire-certificates.ts';
 import { eventually, ProductionCluster } from '../production/cluster.ts';
 import { UNSTABLE } from '../upgrade-packages.ts';
 
@@ -13,10 +15,20 @@ export const START = 'systemctl reset-failed; systemctl start docker';
 export const STOP = 'systemctl stop docker.socket docker';
 const restarted = (script) => `${STOP}; ${script}; ${START}`;
 
+const limitFiles = (size) => `prlimit --pid $(systemctl show -p MainPID --value docker) --fsize=${size}:unlimited`;
+
 export const BREAK = {
+  /** Every write of the daemon fails, as on a full disk. */
+  writes: limitFiles(0),
+  writesBack: limitFiles('unlimited'),
   hang: 'systemctl kill --kill-whom=main --signal=STOP docker',
   leave: 'docker swarm leave --force',
-  rules: 'for table in nat filter; do iptables -t $table -F; iptables -t $table -X; done',
+  /** The machine is a container, and its name resolution requires the rules that the outer engine has added. */
+  rules: [
+    `outer=$(iptables -t nat -S | grep -E 'DOCKER_(OUTPUT|POSTROUTING)')`,
+    'for table in nat filter; do iptables -t $table -F; iptables -t $table -X; done',
+    'echo "$outer" | xargs -rL1 iptables -t nat',
+  ].join('; '),
   forwarding: 'echo 0 >/proc/sys/net/ipv4/ip_forward',
   log: restarted(
     `for wal in ${SWARM}/raft/wal-v3-encrypted/*.wal; do head -c 300 /dev/urandom | dd of=$wal bs=1 seek=2000 conv=notrunc; done`,
@@ -83,6 +95,27 @@ export class EngineSite extends ProductionCluster {
     const row = Date.now();
     await this.#inDatabase(`echo ${row} >>/data/rows && /bin/busybox sync`);
     await this.shell(`echo ${row} >>rows`);
+  }
+
+  /** Restarts the machine at another address, updates belt's records and the agents, and returns that address. */
+  async changeAddress(name) {
+    const container = this.container(name);
+    const format = '{{range $name, $net := .NetworkSettings.Networks}}{{$name}} {{$net.IPAddress}}{{end}}';
+    const [network, before] = (await this.shell(`docker inspect -f '${format}' ${container}`)).stdout.trim().split(' ');
+    const address = before.replace(/\d+$/, (last) => String(Number(last) + 50));
+    const moved = await this.shell(
+      `docker stop ${container} && docker network disconnect ${network} ${container} && docker network connect --ip ${address} ${network} ${container} && docker start ${container}`,
+    );
+    expect(moved.code, moved.stderr).toBe(0);
+    await eventually('belt knows the address', async () => (await this.tried('network apply --yes')).code === 0);
+    await this.belt(`bootstrap ${name}`);
+    return address;
+  }
+
+  /** Docker checks the dates before the signature, so any key can sign the backdated certificate. */
+  async expireCertificate(name) {
+    const expired = backdate(await this.inside(name, `cat ${CERTIFICATE}`), newKey().key);
+    await this.inside(name, restarted(`echo '${expired}' >${CERTIFICATE}`));
   }
 
   /** Docker's nodes as `ID ROLE STATUS`. */
