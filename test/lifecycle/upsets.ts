@@ -1,7 +1,7 @@
 /** `--upsets STRIDE`: each request of a command to Docker loses its answer, or meets 3 s without a leader. */
 import { clock } from './runtime/clock.ts';
 import { begin } from './simulation.ts';
-import { CREATE, DEPLOY, edit, lose, ok, RESTORE, setUp, start, WRITE, wait } from './stories/steps.ts';
+import { CREATE, DEPLOY, edit, engineState, lose, ok, RESTORE, setUp, start, WRITE, wait } from './stories/steps.ts';
 import { PIPELINE } from './tokens.ts';
 
 const DB = start('db');
@@ -42,6 +42,11 @@ const UPSET_COMMANDS = {
   ...onDb('swarm drain node2', 'swarm promote node2 node3', 'swarm rebalance'),
   ...onDb('swarm remove node3 --destroy', 'swarm leave node3', 'swarm upgrade --reboot node2 --healthy-for 1s'),
   ...onDb('stop node3', 'restart node3', 'rm node3', 'cluster detach'),
+  ...onDb('group scale workers=2'),
+  start: [[DB, setUp('stop node3')], 'start node3'],
+  'doctor --fix of a stopped engine': [[DB, engineState('node1', 'stopped'), wait(40)], 'doctor --fix'],
+  'doctor --fix of a damaged log': [[DB, engineState('mg2', 'unreadable'), wait(40)], 'doctor --fix', THREE],
+  'doctor --fix of a dead member': [[DB, engineState('mg0', 'dead member'), wait(40)], 'doctor --fix', THREE],
   'cluster rm': [[start('web')], 'cluster rm life1'],
   'swarm activate': [DRAINED, 'swarm activate node2'],
   'swarm join': [SPARE, 'swarm join mg0 spare'],
