@@ -144,7 +144,10 @@ export function createAgentClient(
     }
 
     if (isLast && !isShared) active.closeWhenIdle(client);
-    return await client.call(name, params, { ...call, timeoutMs });
+    const result = await client.call(name, params, { ...call, timeoutMs });
+    // The connection would keep the former node's identity, even after the machine has become another manager.
+    if (name === 'node.leave') connections.drop(agent);
+    return result;
   }
 
   return {
@@ -241,6 +244,11 @@ class Connections {
 
   identityOf(agent: AgentEndpoint): CertificateIdentity | null {
     return this.#identities.get(connectionKey(agent)) ?? null;
+  }
+
+  /** The next call opens a new connection. */
+  drop(agent: AgentEndpoint): void {
+    this.#current.delete(connectionKey(agent));
   }
 
   dropOthersThanManagers(): void {

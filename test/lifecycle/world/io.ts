@@ -205,7 +205,14 @@ export class ProcessIo {
       return { client: this.#connections.get(key), identity: identityOf(agent) ?? { role: 'machine' } };
     };
     const has = () => options.link?.reads.isOpen === true;
-    return createAgentClient(credentials, options, { to, has, identityOf, dropOthersThanManagers() {}, close() {} });
+    return createAgentClient(credentials, options, {
+      to,
+      has,
+      identityOf,
+      drop() {},
+      dropOthersThanManagers() {},
+      close() {},
+    });
   }
 
   #asToken(handlerOf, name, params) {
