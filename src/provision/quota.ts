@@ -1,5 +1,4 @@
 /** Cloud account quotas, so that a request that exceeds one is reported before anything is created. Pure. */
-import type { OrderedMachine } from '../machines/machine.ts';
 
 /** One limit of an account. */
 export interface Quota {
@@ -19,15 +18,17 @@ export type QuotaReader = (regions: readonly string[], signal: AbortSignal, spot
 /** Makes a new account report its quotas in these regions. It is free, and does nothing for any other account. */
 export type Activation = (regions: readonly string[], signal: AbortSignal) => Promise<void>;
 
-/** Returns a message for each limit that the machines would exceed. `vcpus` is per machine, or null if unknown. */
-export function exceededQuotas(
-  quotas: readonly Quota[],
-  machines: readonly OrderedMachine[],
-  vcpus: number | null,
-): string[] {
+/** What a new machine counts towards. `vcpus` is null if it is unknown. */
+export interface Demand {
+  readonly region: string;
+  readonly vcpus: number | null;
+}
+
+/** Returns a message for each limit that the machines would exceed. */
+export function exceededQuotas(quotas: readonly Quota[], machines: readonly Demand[]): string[] {
   return quotas.flatMap(({ of, region, most, used, advice }) => {
-    const ordered = machines.filter((machine) => region === null || machine.region === region).length;
-    const wanted = of === 'vCPUs' ? ordered * (vcpus ?? 0) : ordered;
+    const ordered = machines.filter((machine) => region === null || machine.region === region);
+    const wanted = of === 'vCPUs' ? ordered.reduce((sum, { vcpus }) => sum + (vcpus ?? 0), 0) : ordered.length;
     if (used + wanted <= most) return [];
     const where = region === null ? '' : ` in ${region}`;
     return [

@@ -72,6 +72,13 @@ test('the printed command moves a cluster out of a closed region', async () => {
   expect(placed()).toEqual(['web1 swedencentral Standard_B2ats_v2']);
 }, 90_000);
 
+test('belt apply points at the regions of a group if Azure has closed one', async () => {
+  const { belt, line } = await start(newSubscription());
+  const group = 'mg: { role: manager, topology: 1/1, size: 1gb, regions: [westeurope] }';
+  writeFileSync(path.join(line.folder, 'belt.cluster.yml'), `groups:\n  ${group}\n`);
+  expect((await belt('apply --yes')).stderr).toMatch(/groups.mg.regions .* swedencentral/);
+}, 90_000);
+
 test('a role that may not register providers gets the command that does', async () => {
   const { fake, belt } = await start(newSubscription());
   fake.settings.role = ['*/read', '*/write'];

@@ -73,6 +73,37 @@ test('an AWS account that is confined to one region is told which, and works the
   expect(await belt('cluster rm default --yes')).toMatchObject({ exit: 0 });
 });
 
+test('a plan points at the regions in the cluster file if the account denies them', SLOW, async () => {
+  const fake = await startEc2();
+  const cli = ec2Line(fake);
+  const { belt } = sessionOn(fake, cli);
+  const declare = (region) =>
+    writeFileSync(
+      `${cli.folder}/belt.cluster.yml`,
+      `groups:\n  mg: { role: manager, topology: 1/1, size: 1gb, regions: [${region}] }\n`,
+    );
+  writeFileSync(`${cli.folder}/.belt.yml`, 'driver: ec2\nallow_from: [203.0.113.7]\n');
+  fake.settings.onlyRegion = 'eu-north-1';
+
+  declare('us-east-1a');
+  const { stderr } = await belt('plan');
+  expect(stderr).toMatch(/belt.cluster.yml:2:\d+: groups.mg.regions: .*for example to eu-north-1/);
+  expect(stderr).not.toContain('cluster update');
+
+  declare('eu-north-1');
+  expect(await belt('plan')).toMatchObject({ exit: 0 });
+});
+
+test('a plan warns if its groups together exceed the droplet limit', SLOW, async () => {
+  const fake = await startDigitalOcean({ token: 'right', dropletLimit: 3 });
+  const cli = digitalOceanLine(fake);
+  const { belt } = sessionOn(fake, cli);
+  const groups = '  mg: { role: manager, topology: 3/1, size: 2gb }\n  web: { count: 2, size: 1gb }\n';
+  writeFileSync(`${cli.folder}/belt.cluster.yml`, `groups:\n${groups}`);
+
+  expect(await belt('plan')).toMatchObject({ exit: 0, stderr: expect.stringMatching(/limited to 3 .* 5 more/) });
+});
+
 test('a free trial of Azure fails before any machine is billed', SLOW, async () => {
   const fake = await startAzure({ coreQuota: 1, addressQuota: 3 });
   const { belt, report } = sessionOn(fake, azureLine(fake));

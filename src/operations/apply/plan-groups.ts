@@ -31,6 +31,7 @@ import type { ResourceChange } from '../declaration/resource-kind.ts';
 import { refuseRunningCluster } from '../hosts/running-cluster.ts';
 import { describeRelease } from '../hosts/uninstall-hosts.ts';
 import { hostSteps, observeWithHosts } from './plan-hosts.ts';
+import { warnAboutPlannedQuotas } from './plan-quotas.ts';
 import { type GroupSpec, groupSpecs } from './plan-specs.ts';
 import { explainPlacement } from '../../planning/topology/explain.ts';
 import { listClusters } from '../../state/find-home.ts';
@@ -89,6 +90,7 @@ export async function planObserved(
     created.flatMap((name) => after.members.get(name) ?? []),
   );
   checkHooks(ws, hookedSteps(steps));
+  await warnAboutPlannedQuotas(ctx, steps, after.members);
   await warnAboutRisks(ctx);
   warnAboutPlacement(ctx, steps);
   warnAboutOtherClusters(ws);

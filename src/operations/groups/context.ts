@@ -16,7 +16,7 @@ import { type Conflict, type Declared, withGroupDrivers } from '../declaration/d
 import { warnOfWithdrawn, toleranceOf } from './withdrawn.ts';
 import type { FileClaim } from '../../config/consent.ts';
 import { setupClaims, withInlineSetup, sectionClaims } from './setup-files.ts';
-import { groupDrivers, sizesOn } from '../../planning/groups/providers.ts';
+import { groupDrivers, sizesOn, withoutDriver } from '../../planning/groups/providers.ts';
 import {
   meshedDrivers,
   refuseContradictions,
@@ -32,6 +32,7 @@ import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { currentDeclaration } from '../declaration/declared-facts.ts';
 import { learnFacts } from '../../workspace/facts/learn.ts';
 import type { Sections } from '../../config/sections.ts';
+import { regionAdvice, suggestedRegion } from './region-advice.ts';
 import type { RecreatedHost } from '../hosts/declared-hosts.ts';
 
 export interface GroupContext {
@@ -222,6 +223,13 @@ const emptied = (group: Group, owners: ReadonlyMap<string, Group>): Group => {
   };
 };
 
+/** Whether the file keeps the group out of `region`, whatever the cluster's configuration says. */
+function overridesRegion({ groups, config }: Declared, group: string, region: string): boolean {
+  const declared = groups[group]?.regions ?? config.find(({ key }) => key === 'region')?.value;
+  const places = declared === undefined ? [] : String(declared).split(',');
+  return places.some((place) => !withoutDriver(place).startsWith(region));
+}
+
 /**
  * Adds the group's position in the file to errors about its size, image or region. Suggested configuration changes are
  * pointed at the declared cluster, which may not exist yet.
@@ -236,6 +244,13 @@ function throwWithPosition(error: unknown, ws: Workspace, group: string, file: D
     throw new BeltError('config', `${file.placeOf(`groups.${group}`)}: groups.${group}: ${error.message}`, {
       hint: error.hint,
     });
+  const region = suggestedRegion(error);
+  if (region !== undefined && overridesRegion(file, group, region)) {
+    const key = `groups.${group}.regions`;
+    const advice = regionAdvice(group, region);
+    throw configError([{ place: file.placeOf(key), message: `${key}: ${error.message}. ${advice}` }]);
+  }
+
   const name = ws.clusterName;
   const isUpdate = (command: Command): boolean => command.slice(0, 3).join(' ') === 'belt cluster update';
   const commands = error.hint?.commands ?? [];

@@ -1,11 +1,12 @@
 /** Executes the steps of one round, exactly as they were planned. */
-import { isBeltError, type Outcome } from '../../errors.ts';
+import { type BeltError, isBeltError, type Outcome } from '../../errors.ts';
 import { engineKey } from '../../planning/groups/engines.ts';
 import type { Results } from '../../planning/groups/history.ts';
 import { outdatedReason } from '../../planning/groups/regions.ts';
 import type { Round } from '../../planning/groups/round-planner.ts';
 import type { ObservedState } from '../../planning/groups/observed-state.ts';
 import { runAll } from '../../concurrency/run-all.ts';
+import { regionAdvice, suggestedRegion } from './region-advice.ts';
 import { outcomeError, messageWithHint } from '../../machines/outcome-error.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
@@ -190,11 +191,16 @@ async function create(
   for (const { name, error } of refused) {
     // A permanent cloud error pauses the update, and the old machines stay.
     if (isUpdate && error.code === 'driver' && !error.retryable) results.rejectedSpecs[group.name] = error.message;
-    else results.refused[`${group.name} ${places[name]}`] = messageWithHint(error.message, error.hint);
+    else results.refused[`${group.name} ${places[name]}`] = refusalReason(group.name, error);
     results.notCreated.push(name);
   }
   for (const name of on)
     if (!refused.some((one) => one.name === name)) results.hadCapacity.push(`${group.name} ${places[name]}`);
+}
+
+function refusalReason(group: string, error: BeltError): string {
+  const region = suggestedRegion(error);
+  return messageWithHint(error.message, region === undefined ? error.hint : { text: regionAdvice(group, region) });
 }
 
 /** Upgrades engines as `belt swarm upgrade --engine` does. A node that is unhealthy afterwards pauses its group. */

@@ -3,7 +3,7 @@ import { within } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import type { CreatePlan } from '../../provision/create-plan.ts';
 import type { Machine, OrderedMachine } from '../../machines/machine.ts';
-import { exceededQuotas } from '../../provision/quota.ts';
+import { type Demand, exceededQuotas } from '../../provision/quota.ts';
 import { smallestManager } from '../../swarm/nodes/scale.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from './create-request.ts';
@@ -30,15 +30,15 @@ export async function warnAboutScale(
 /** Describes each quota that the machines exceed. A failed lookup does not block the create. */
 async function findExceeded(
   ws: WorkspaceView,
-  { driver, vcpus, ask: { spot } }: ResolvedRequest,
-  machines: readonly OrderedMachine[],
+  { driver, ask: { spot } }: ResolvedRequest,
+  machines: readonly Demand[],
 ): Promise<string[]> {
   const fetchQuotas = machines.length === 0 ? null : await ws.beside(driver.name, 'allowances');
   if (fetchQuotas === null) return [];
   try {
     const regions = [...new Set(machines.map(({ region }) => region))];
     const found = await fetchQuotas(regions, within(QUOTA_TIMEOUT_MS, ws.signal), spot);
-    return exceededQuotas(found, machines, vcpus).map((message) => `${driver.name}: ${message}`);
+    return exceededQuotas(found, machines).map((message) => `${driver.name}: ${message}`);
   } catch (error) {
     ws.signal.throwIfAborted();
     if (!isBeltError(error)) throw error;
@@ -46,9 +46,21 @@ async function findExceeded(
   }
 }
 
-export async function warnAboutQuotas(ws: WorkspaceView, request: ResolvedRequest, plan: CreatePlan): Promise<void> {
+const demandsOf = ({ vcpus }: ResolvedRequest, machines: readonly OrderedMachine[]): Demand[] =>
+  machines.map(({ region }) => ({ region, vcpus }));
+
+/** `request` selects the driver, and the limits for spot machines or for the others. */
+export async function warnAboutDemands(
+  ws: WorkspaceView,
+  request: ResolvedRequest,
+  demands: readonly Demand[],
+): Promise<void> {
+  for (const message of await findExceeded(ws, request, demands)) ws.tell('account_limit', message);
+}
+
+export function warnAboutQuotas(ws: WorkspaceView, request: ResolvedRequest, plan: CreatePlan): Promise<void> {
   const machines = plan.orders.flatMap((order) => order.machines);
-  for (const message of await findExceeded(ws, request, machines)) ws.tell('account_limit', message);
+  return warnAboutDemands(ws, request, demandsOf(request, machines));
 }
 
 /** For a caller that requires all machines or none. Throws `failed` before any is billed. */
@@ -57,7 +69,7 @@ export async function requireQuotas(
   request: ResolvedRequest,
   machines: readonly OrderedMachine[],
 ): Promise<void> {
-  const exceeded = await findExceeded(ws, request, machines);
+  const exceeded = await findExceeded(ws, request, demandsOf(request, machines));
   if (exceeded.length > 0)
     throw new BeltError('failed', `${exceeded.join('\n')} Nothing was created.`, { hint: { rerun: true } });
 }

@@ -43,7 +43,7 @@ export function recordRoundStart(
   };
 }
 
-/** Keeps the start and end of a long reason. The middle can hold thousands of names. */
+/** Keeps the start and end of a long reason. The middle can hold thousands of names, and the end has the remedy. */
 const shortened = (why: string): string => (why.length <= 300 ? why : `${why.slice(0, 200)} … ${why.slice(-97)}`);
 
 const toRanges = (names: readonly string[]): string[] =>
@@ -121,7 +121,7 @@ function updateFailures(
   const all = Object.entries(before).filter(([key, { at }]) => !recovered.includes(key) && now - at < RETENTION_MS);
   const after = Object.fromEntries(all);
   for (const [key, why] of Object.entries(failed))
-    after[key] = { why: why.slice(0, 300), at: now, times: (before[key]?.times ?? 0) + 1 };
+    after[key] = { why: shortened(why), at: now, times: (before[key]?.times ?? 0) + 1 };
   return after;
 }
 
