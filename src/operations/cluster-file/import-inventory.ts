@@ -10,6 +10,7 @@ import { InventoryError } from '../../planning/ansible/host-patterns.ts';
 import { importHosts } from '../../planning/ansible/import-hosts.ts';
 import type { InventoryHost, Variables } from '../../planning/ansible/inventory.ts';
 import { mappingOf, parseIni, parseYamlData } from '../../planning/ansible/parse.ts';
+import { HOSTS_DRIVER } from '../../planning/groups/providers.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { CLUSTER_FILE } from '../../state/home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -91,6 +92,15 @@ function managerCount(given: InitOptions): number | undefined {
 
 /** Returns the text of the cluster file. Throws `usage`. */
 export async function importInventory(ws: WorkspaceView, file: string, given: InitOptions): Promise<string> {
+  if ((ws.choice.driver ?? HOSTS_DRIVER) !== HOSTS_DRIVER)
+    throw new BeltError(
+      'usage',
+      `--inventory imports existing hosts, and cannot be used with --driver ${ws.choice.driver}`,
+      {
+        hint: cmd`belt init --help`,
+      },
+    );
+
   const count = managerCount(given);
   try {
     const imported = importHosts(readInventory(ws, path.resolve(ws.ports.cwd, file)), count);

@@ -44,6 +44,19 @@ function usesSsh(host: InventoryHost): boolean {
   return ['ssh', 'smart', 'paramiko'].includes(settingOf(host, 'ansible_connection')?.split('.').at(-1) ?? 'ssh');
 }
 
+/** Ansible allows several names for one host, but a host can be only one node. */
+function refuseAliases(entries: readonly NamedHost[]): void {
+  const byEndpoint = Map.groupBy(entries, ({ address, port }) =>
+    port === undefined ? address : `${address} port ${port}`,
+  );
+  for (const [endpoint, aliases] of byEndpoint)
+    if (aliases.length > 1)
+      throw new InventoryError(`It lists ${endpoint} twice, as ${aliases[0]?.name} and ${aliases[1]?.name}`);
+}
+
+const hasAny = (hosts: readonly InventoryHost[], ...keys: readonly string[]): boolean =>
+  hosts.some(({ variables }) => keys.some((key) => key in variables));
+
 /** The managers are the hosts of a group such as `managers`, or else the first three. `count` overrides their number. */
 export function importHosts(all: readonly InventoryHost[], count?: number): ImportedHosts {
   const hosts = all.filter(usesSsh);
@@ -55,14 +68,17 @@ export function importHosts(all: readonly InventoryHost[], count?: number): Impo
   const managerCount = count ?? (named.length || (hosts.length < 3 ? 1 : 3));
   const taken = new Set<string>();
   const entries = [...named, ...hosts.filter((host) => !isNamed(host))].map((host, at) => entryOf(host, at, taken));
+  refuseAliases(entries);
 
   const warnings = all.filter((host) => !usesSsh(host)).map(({ name }) => `Skipped ${name}, which does not use SSH`);
   const keys = new Set(
     hosts.flatMap((host) => settingOf(host, 'ansible_ssh_private_key_file', 'ansible_private_key_file') ?? []),
   );
   if (keys.size > 1) warnings.push('The hosts have different private keys. Load them with ssh-add.');
-  if (hosts.some(({ variables }) => 'ansible_ssh_common_args' in variables || 'ansible_ssh_extra_args' in variables))
+  if (hasAny(hosts, 'ansible_ssh_common_args', 'ansible_ssh_extra_args'))
     warnings.push("The inventory's SSH arguments are not imported. For a jump host, set ssh_proxy.");
+  if (hasAny(hosts, 'ansible_password', 'ansible_ssh_pass', 'ansible_become_password', 'ansible_become_pass'))
+    warnings.push("The inventory's passwords are not imported. belt requires an SSH key, and sudo without a password.");
   return {
     managers: entries.slice(0, managerCount),
     workers: entries.slice(managerCount),

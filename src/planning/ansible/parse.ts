@@ -78,6 +78,8 @@ export function parseYamlData(data: unknown): Inventory {
   const groups = mappingOf(data, 'The inventory');
   if (typeof groups['plugin'] === 'string')
     throw new InventoryError('It configures a plugin. Save its hosts with ansible-inventory --list --yaml first');
+  if (Object.hasOwn(groups, '_meta'))
+    throw new InventoryError('It is the output of --list. Save its hosts with ansible-inventory --list --yaml instead');
 
   const inventory = new Inventory();
   for (const [name, content] of Object.entries(groups)) readYamlGroup(inventory, name, content);

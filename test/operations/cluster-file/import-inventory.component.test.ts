@@ -127,7 +127,8 @@ test.for([
   ['h1 ansible_user="x', 'quote'],
   ['h1 ansible_host="{{ address }}"', 'template'],
   ['h1 ansible_port=ssh', 'Invalid port'],
-  ['h1 ansible_host=192.0.2.1\nh2 ansible_host=192.0.2.1', 'twice'],
+  ['h1 ansible_host=192.0.2.1\nh2 ansible_host=192.0.2.1', 'twice, as h1 and h2'],
+  ['{\n"_meta": {}, "all": { "children": [] } }', 'ansible-inventory --list --yaml'],
   ['---\nplugin: amazon.aws.aws_ec2', 'ansible-inventory --list --yaml'],
   ['', 'no hosts'],
 ])('refuses %j', async ([text, reason]) => {
@@ -135,6 +136,12 @@ test.for([
     exit: 2,
     output: expect.stringContaining(reason),
   });
+});
+
+test('warns about passwords, and refuses the driver of a cloud', async () => {
+  const { belt } = project({ hosts: 'h1 ansible_password=hunter2' });
+  expect(await belt('init --inventory hosts -d hetzner')).toMatchObject({ exit: 2 });
+  expect((await belt('init --inventory hosts')).output).toContain('passwords are not imported');
 });
 
 test.for([INI, YAML])('belt plan recognizes an inventory', async (text) => {
