@@ -74,7 +74,7 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
   const config = values.filter(({ block, key }) => block !== null || !Object.hasOwn(CLUSTER_KEYS, key));
   const all = [...problems.map(withSuggestion), ...config.flatMap(secretProblem)];
   const groups = topLevelValue('groups') as Declaration['groups'] | undefined;
-  if (groups === undefined && !hasGroupsKey(file) && !problems.some(isAboutLimit))
+  if (groups === undefined && isParsed(file) && !hasGroupsKey(file) && !problems.some(isAboutLimit))
     all.push({ place: `${file.name}:1:1`, message: 'groups is required. Run belt init to write an example file.' });
   const sections: Sections = Object.fromEntries(SECTION_KEYS.map((key) => [key, topLevelValue(key)]));
   if (groups !== undefined) all.push(...unknownGroups(file, sections.load_balancers ?? {}, groups));
@@ -87,6 +87,8 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
     config,
   };
 }
+
+const isParsed = ({ content }: ConfigFile): boolean => readYaml(content).problems.length === 0;
 
 /** Whether the file has the key, whatever its value. */
 function hasGroupsKey({ content }: ConfigFile): boolean {

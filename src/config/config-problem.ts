@@ -14,6 +14,12 @@ export interface ConfigProblem {
   readonly slip?: Slip | undefined;
 }
 
+/** The name that messages use for a file from standard input. */
+export const STDIN_NAME = 'stdin';
+
+/** Whether a path names an open file descriptor, as the shell's `<(…)` does. */
+export const isDescriptor = (file: string): boolean => /^\/(dev\/stdin|(dev|proc\/self)\/fd\/\d+)$/.test(file);
+
 /** Mistakes shown at most: a file that is no configuration has one in each line, and its first ones tell it. */
 const SHOWN_MAX = 20;
 
@@ -37,7 +43,7 @@ function wayOut(place: string): HintInput | null {
   const [, variable] = /^\$(\w+)$/.exec(place) ?? [];
   if (variable !== undefined) return cmd`unset ${variable}`;
   const [, file] = /^([\w@%+,./-]+):\d+(?::\d+)?$/.exec(place) ?? [];
-  return file === undefined ? null : cmd`\${EDITOR:-vi} ${file}`;
+  return file === undefined || file === STDIN_NAME || isDescriptor(file) ? null : cmd`\${EDITOR:-vi} ${file}`;
 }
 
 /** `http://user:password@proxy`. */

@@ -23,6 +23,15 @@ export function isUnset(schema: v.GenericSchema | undefined, node: unknown): boo
   return schema !== undefined && isScalar(node) && node.value === null && node.source === 'null' && !v.is(schema, null);
 }
 
+/** A whole group that is `null` is still reported, because omitting it would destroy its machines. */
+function isOmitted({ entries = {}, value }: Shape, pair: Pair): boolean {
+  const key = keyOf(pair);
+  if (!Object.hasOwn(entries, key)) return value !== undefined && v.is(value, 'text') && isUnset(value, pair.value);
+  // Terraform lists no names for a group with a count of 0.
+  if (key === 'names' && isSeq(pair.value)) return pair.value.items.length === 0;
+  return isUnset(entries[key], pair.value);
+}
+
 /** Returns the plain data where no spelling fits, so that the schema reports the mistake. `key` is the node's key. */
 export function typedValue(schema: Shape, node: unknown, key: string): unknown {
   const inner = schema.wrapped ?? schema.getter?.(toData(node));
@@ -33,10 +42,8 @@ export function typedValue(schema: Shape, node: unknown, key: string): unknown {
     // daemon.json takes labels as a list, and Compose files take both forms.
     if (schema.type === 'array' && key === 'labels' && node.items.every(({ value }) => isScalar(value)))
       return node.items.map((pair) => `${keyOf(pair)}=${textOf(pair.value)}`);
-    const isOmitted = (pair: Pair): boolean =>
-      Object.hasOwn(schema.entries ?? {}, keyOf(pair)) && isUnset(schema.entries?.[keyOf(pair)], pair.value);
     const entries = node.items
-      .filter((pair) => !isOmitted(pair))
+      .filter((pair) => !isOmitted(schema, pair))
       .map((pair) => {
         const name = keyOf(pair);
         const child = Object.hasOwn(schema.entries ?? {}, name) ? schema.entries?.[name] : schema.value;

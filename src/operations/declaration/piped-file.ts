@@ -3,6 +3,7 @@ import { statSync } from 'node:fs';
 import path from 'node:path';
 
 import type { ConfigFile } from '../../config/config-file.ts';
+import { isDescriptor, STDIN_NAME } from '../../config/config-problem.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { decodeUserText, readUserText } from '../../files/user-text.ts';
 import { LIMITS } from '../../input/limits.ts';
@@ -21,19 +22,34 @@ export async function readPiped(ports: Ports, fileArg: string): Promise<ConfigFi
   const read =
     files.get(fileArg) ?? (fileArg === '-' ? await fromStdin(ports) : { name: fileArg, content: readUserText(file) });
   alreadyRead.set(command, files.set(fileArg, read));
+  refuseUnusable(read);
   return read;
+}
+
+/** How `terraform output` prints a string without `-raw`: as a here-document, or in quotes. */
+const QUOTED_OUTPUT = /^(<<EOT\n|"([^"\\]|\\.)*"\s*$)/;
+
+/** Throws `config` for the mistakes of the command that writes to the pipe. */
+function refuseUnusable({ name, content }: ConfigFile): void {
+  if (content.trim() === '')
+    throw new BeltError('config', `The cluster file from ${name} is empty`, {
+      hint: 'Check that the command which prints it succeeds.',
+    });
+  if (QUOTED_OUTPUT.test(content))
+    throw new BeltError('config', `The cluster file from ${name} is a quoted string`, {
+      hint: 'Print it without quotes, as terraform output -raw does.',
+    });
 }
 
 /** Only the shell's anonymous pipes. A named pipe may belong to another user, so it gets the checks of any file. */
 function isPipe(file: string): boolean {
-  const isDescriptor = /^\/(dev\/stdin|(dev|proc\/self)\/fd\/\d+)$/.test(file);
-  return isDescriptor && statSync(file, { throwIfNoEntry: false })?.isFIFO() === true;
+  return isDescriptor(file) && statSync(file, { throwIfNoEntry: false })?.isFIFO() === true;
 }
 
 async function fromStdin({ readStdin }: Ports): Promise<ConfigFile> {
   try {
     const text = (await readStdin?.(LIMITS.fileBytes.max)) ?? '';
-    return { name: 'stdin', content: decodeUserText(Buffer.from(text)) };
+    return { name: STDIN_NAME, content: decodeUserText(Buffer.from(text)) };
   } catch (cause) {
     if (!isBeltError(cause, 'usage')) throw cause;
     throw new BeltError('usage', 'Failed to read the cluster file from stdin, which is a terminal or too long', {
