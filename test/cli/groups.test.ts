@@ -122,7 +122,7 @@ test('refuses to create a cluster that already exists in the cloud with another 
   await first.belt('cluster', 'new', 'shop');
   await first.belt('create', '1gb', 'mg[0:2]');
   using second = withClusterFile(stage(first.cloud), FILE);
-  const why = /local already has a cluster shop .*another directory: mg\[0:2\]\. Nothing was created/;
+  const why = /local already has a cluster shop .*another directory: mg\[0:2\]\. Nothing was changed/;
   for (const command of [['plan'], ['apply', '--yes'], ['group', 'scale', 'web=3', '--yes']])
     expect({ line: command, ...(await second.belt(...command)) }).toMatchObject({
       line: command,

@@ -1,4 +1,5 @@
 /** `belt cluster rm NAME` and `belt destroy` destroy the machines of a cluster, then remove its state, keys and CA. */
+import { refuseMissingFolder } from '../../operations/apply/missing-folder.ts';
 import { removeCluster } from '../../operations/cluster/remove-cluster.ts';
 import { onDeclared } from '../../operations/declaration/declared.ts';
 import type { CommandArgs } from '../args/command.ts';
@@ -44,6 +45,9 @@ export const command = defineCommand({
 export const destroy = defineCommand({
   options: OPTIONS,
   examples: ['belt destroy --dry-run', 'belt destroy', 'belt destroy --cluster staging --yes'],
-  // As with `plan` and `apply`, a cluster file selects the cluster unless --cluster or $BELT_CLUSTER does.
-  run: (ctx, args) => removeAndReport(ctx, { ...args, name: onDeclared(ctx).clusterName }),
+  async run(ctx, args) {
+    await refuseMissingFolder(ctx);
+    // As with `plan` and `apply`, a cluster file selects the cluster unless --cluster or $BELT_CLUSTER does.
+    await removeAndReport(ctx, { ...args, name: onDeclared(ctx).clusterName });
+  },
 });

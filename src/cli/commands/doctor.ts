@@ -83,9 +83,10 @@ export const command = defineCommand({
     ctx.ui.report([...rows, ...advice], (ui) => {
       showAdvice(ui, advice);
       for (const notice of diagnosis.notices) ui.note(printableLine(`notice: ${noticeLine(notice)}`));
+      if (rows.length === 0 && !cluster.exists) return ui.text('No cluster was found, so nothing was checked');
       if (rows.length === 0)
         return ui.text(
-          `Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${cluster.exists ? summaryOf(diagnosis) : 'nothing was checked'}`,
+          `Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${summaryOf(diagnosis)}`,
         );
       ui.table(rows, {
         FINDING: labelOf,

@@ -127,6 +127,13 @@ export function onDeclared(ws: Workspace, withKeys = false): Workspace {
   return new Workspace(ws.ports, ws.listener, choice, ws.command, ws.consents);
 }
 
+/** The cluster that the nearest cluster file applies to, or null without such a file. */
+export function declaredName(ws: Workspace): string | null {
+  const file = findUpward(ws.ports.cwd);
+  const read = file === null ? null : readConfig(file, ws.ports.cwd);
+  return read === null ? null : (clusterNamedIn(read.content) ?? ws.clusterName);
+}
+
 /** The cluster file in this or the nearest parent directory. */
 export function findUpward(from: string): string | null {
   for (let folder = path.resolve(from); ; folder = path.dirname(folder)) {

@@ -1,20 +1,24 @@
 /** Compares the cluster with its cluster file, for `belt doctor`. */
-import { clusterNamedIn } from '../../config/cluster-file.ts';
-import { failureIn, isBeltError } from '../../errors.ts';
+import { type BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { isInScope } from '../../planning/problems/problem.ts';
 import { counted } from '../../range/counted.ts';
-import { readConfig } from '../../workspace/read-config.ts';
+import { clusterExists } from '../../state/cluster.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { hasDrift } from '../apply/drift.ts';
 import { type GroupsPlan, hasChanges, planGroups } from '../apply/plan-groups.ts';
-import { findUpward } from '../declaration/declared.ts';
+import { declaredName } from '../declaration/declared.ts';
 import type { Advice, Diagnosis } from './advice.ts';
 
 const BLANK = { severity: 'warning', level: 'warning', driver: '', id: null, region: null } as const;
 
 function driftRow(name: string, message: string, next: string): Advice {
   return { ...BLANK, finding: 'drift', problem: 'declaration', name, message, next };
+}
+
+/** `belt plan` prints the list that may follow the error's first line. */
+function failureRow(name: string, { message }: BeltError): Advice {
+  return driftRow(name, `Failed to compare with the cluster file: ${message.replace(/:?\n.*/s, '')}`, 'belt plan');
 }
 
 /** Null if the cluster matches its file. */
@@ -29,15 +33,14 @@ function driftOf(plan: GroupsPlan): Advice | null {
   return driftRow(cluster, `${differs}: ${changes} to apply`, 'belt apply');
 }
 
-/** Whether a cluster file declares the examined cluster, or the one that `belt apply` would create in its place. */
+/** Whether a cluster file declares the examined cluster, or one that `belt apply` would create. */
 function isDeclared(ws: Workspace): boolean {
-  const path = findUpward(ws.ports.cwd);
-  const file = path === null ? null : readConfig(path, ws.ports.cwd);
-  if (file === null) return false;
+  const declared = declaredName(ws);
+  if (declared === null) return false;
 
   const isSelected = ws.choice.cluster !== undefined || Boolean(ws.ports.env['BELT_CLUSTER']);
-  const declared = clusterNamedIn(file.content) ?? ws.clusterName;
-  return declared === ws.clusterName || (!isSelected && !ws.cluster().exists);
+  const bothExist = ws.cluster().exists && clusterExists(ws.home, declared);
+  return declared === ws.clusterName || (!isSelected && !bothExist);
 }
 
 async function compare(ws: Workspace): Promise<Advice | null> {
@@ -62,8 +65,6 @@ export async function withDeclaration(ws: Workspace, diagnosis: Diagnosis): Prom
   ws.signal.throwIfAborted();
   if (result === null) return diagnosis;
 
-  const row = isBeltError(result)
-    ? driftRow(ws.clusterName, `Failed to compare with the cluster file: ${result.message.split('\n')[0]}`, 'belt plan')
-    : result;
+  const row = isBeltError(result) ? failureRow(ws.clusterName, result) : result;
   return { ...diagnosis, advice: [...diagnosis.advice, row] };
 }

@@ -21,7 +21,7 @@ export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): 
   if (state !== null && (await listed(driver, { cluster: name, clusterId: state.cluster.id }, ws.signal)).length > 0)
     return;
   const names = compressNames(existing.map((machine) => machine.name));
-  const message = `${driver.name} already has a cluster ${name} that was created from another directory: ${names}. Nothing was created.`;
+  const message = `${driver.name} already has a cluster ${name} that was created from another directory: ${names}. Nothing was changed.`;
   throw new BeltError(
     'refused',
     `${message}\nTo manage that cluster, copy .belt/${name} from that directory to this one, or use belt swarm adopt USER@MANAGER if it is lost. Otherwise use another name.`,
