@@ -74,10 +74,17 @@ export async function guardQuorum(
     ctx.tell('agent_problem', "Docker did not list its managers, so only belt's quorum was checked");
     return own;
   });
-  if (!verdict.allowed)
-    throw new BeltError('refused', verdict.reason, {
-      hint: { commands: [cmd`belt swarm status`], text: 'Use --allow-quorum-loss to continue anyway.' },
-    });
+  if (verdict.allowed) return;
+
+  const named = new Set(names);
+  const isEverything = act === 'destroy' && Object.keys(cluster.state.machines).every((name) => named.has(name));
+  const alternative = isEverything ? ' To remove the whole cluster, use belt destroy.' : '';
+  throw new BeltError('refused', verdict.reason, {
+    hint: {
+      commands: [isEverything ? cmd`belt destroy --dry-run` : cmd`belt swarm status`],
+      text: `Use --allow-quorum-loss to continue anyway.${alternative}`,
+    },
+  });
 }
 
 /** Throws `refused` if a rolling plan keeps belt's quorum but loses Docker's, which has leftover members. */

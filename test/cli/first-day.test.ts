@@ -85,6 +85,31 @@ test('an error in a group with quoted keys is the only error', async () => {
   expect(stderr).not.toContain('groups is required');
 });
 
+test('a null label and an empty list of names count as omitted, but a null group is an error', async () => {
+  using cli = stage();
+  const web = { count: 0, size: '1gb', names: [], labels: { tier: 'web', rack: null } };
+  cli.stdin = JSON.stringify({ groups: { ...GENERATED.groups, web } });
+  const { stdout, stderr } = await belt(cli, 'plan --show -f -');
+  expect(stdout, stderr).toContain('tier: web');
+  expect(stdout).not.toContain('rack');
+
+  cli.stdin = JSON.stringify({ groups: { ...GENERATED.groups, web: null } });
+  expect(await belt(cli, 'plan -f -')).toMatchObject({ exit: 2, stderr: expect.stringContaining('groups.web') });
+});
+
+test.each([
+  ['', 'is empty'],
+  ['<<EOT\n"groups": {}\nEOT\n', 'terraform output -raw'],
+  [`${JSON.stringify(JSON.stringify(GENERATED))}\n`, 'terraform output -raw'],
+  ['locals {\n  a = { b: 1\n}: x: y', 'invalid YAML'],
+])('the error for %j on stdin names the cause, and no file to edit', async (text, cause) => {
+  using cli = stage();
+  cli.stdin = text;
+  const { exit, stderr } = await belt(cli, 'plan -f -');
+  expect([exit, stderr]).toEqual([2, expect.stringContaining(cause)]);
+  expect(stderr).not.toMatch(/EDITOR|groups is required/);
+});
+
 test('a top-level generic driver requires no size', async () => {
   using cli = stage();
   const groups = { managers: { role: 'manager', topology: '1/1' } };
@@ -110,6 +135,11 @@ test('belt doctor names a declared cluster that does not exist', async () => {
   using cli = stage();
   await belt(cli, 'init shop');
   expect((await belt(cli, 'doctor')).stdout).toMatch(/^drift: Cluster shop differs.*nothing was checked$/ms);
+  expect((await belt(cli, 'doctor')).stdout).not.toContain('default');
+
+  await belt(cli, 'cluster new other');
+  expect((await belt(cli, 'doctor')).stdout).toMatch(/^drift: Cluster shop differs/);
+  expect(await belt(cli, 'doctor --strict --cluster other')).toMatchObject({ exit: 0 });
 });
 
 test.each([
@@ -134,6 +164,26 @@ test('belt destroy removes the current cluster after a confirmation', async () =
   expect(await belt(cli, 'destroy --yes')).toMatchObject({ exit: 0, stdout: 'shop: removed\n' });
 });
 
+test('belt destroy in a clone without .belt does not report a running cluster as gone', async () => {
+  using cli = stage();
+  using clone = stage(cli.cloud);
+  await belt(clone, 'init shop');
+  await belt(cli, 'cluster new shop');
+  await belt(cli, 'create 512mb node1');
+  expect(await belt(clone, 'destroy --yes')).toMatchObject({ exit: 5, stderr: expect.stringContaining('node1') });
+  expect(await belt(clone, 'destroy --yes --cluster other')).toMatchObject({ exit: 0 });
+
+  await belt(cli, 'destroy --yes');
+  expect(await belt(clone, 'destroy --yes')).toMatchObject({ exit: 0, stdout: 'shop: already gone\n' });
+});
+
+test('a terminal that reports no width gets progress as whole lines', async () => {
+  using cli = stage();
+  cli.terminal = { isTTY: true, columns: 0 };
+  cli.showAfterMs = 0;
+  expect((await belt(cli, 'create 512mb node1')).stderr).toMatch(/^Creating machines.*1\/1/m);
+});
+
 test.each([
   ['swarm destroy', 'belt destroy --help'],
   ['delete', 'belt destroy --help'],
@@ -142,6 +192,14 @@ test.each([
   ['restore', 'belt backup restore --help'],
   ['validate', 'belt plan'],
   ['apply -auto-approve', 'belt apply'],
+  ['plan -out=tfplan', 'belt plan'],
+  ['plan -destroy', 'belt destroy --dry-run'],
+  ['apply --limit web', 'belt plan'],
+  ['apply -i hosts.ini', 'belt init --inventory hosts.ini'],
+  ['apply prod.yml', 'belt plan --file prod.yml'],
+  ['init -region=a', 'belt init --region=a'],
+  ['output', 'belt ls --json'],
+  ['workspace', 'belt cluster --help'],
 ])('belt %s suggests %s', async (command, next) => {
   using cli = stage();
   expect((await belt(cli, command)).stderr).toContain(`\nnext: ${next}\n`);

@@ -79,7 +79,8 @@ test.each<[string[], string]>([
   [['stack', 'services', 'shop'], 'belt service ls --filter stack=shop'],
   [['cordon', 'node1'], 'belt swarm availability pause node1'],
   [['resume', 'node1'], 'belt unpause node1'],
-  [['plan', '-out', 'x'], 'belt plan --help'],
+  [['plan', '-out', 'x'], 'belt plan'],
+  [['plan', '-var', 'x'], 'belt plan --help'],
   // Destructive commands are never suggested, and a suggested drain never targets all nodes.
   [['service', 'rm', 'web'], 'belt service --help'],
   [['container', 'rm', 'web'], 'belt docker container --help'],

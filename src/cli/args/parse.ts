@@ -16,6 +16,7 @@ import {
   type CorrectionHint,
   flagAsAssignment,
   refuseHabits,
+  refuseHabitualArgument,
   refuseNegatedFlag,
   refuseOneDash,
   refuseTerminal,
@@ -94,6 +95,7 @@ export async function parseLine(
   const flags = own.filter((word) => !plain.includes(word));
   const { values, extra } = assign(entry, command.positionals, words, flags, usage);
   if (extra !== undefined) {
+    refuseHabitualArgument(entry.path, extra);
     const message = `Unexpected argument '${extra}' for belt ${entry.path}`;
     const isFlag = command.options[extra]?.type === 'boolean' && !DESTRUCTIVE_FLAGS.has(extra) && mends !== null;
     throw isFlag ? new BeltError('usage', message, { hint: mended(extra, `--${extra}`) }) : usage(message);

@@ -20,7 +20,7 @@ export const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * belt's names for commands of docker, docker-machine, kubectl and the original belt (2016). Null marks a destructive
+ * belt's names for commands of docker, docker-machine, kubectl, Terraform and the original belt (2016). Null marks a destructive
  * command.
  */
 const ALIASES: Readonly<Record<string, string | null>> = {
@@ -78,6 +78,11 @@ const ALIASES: Readonly<Record<string, string | null>> = {
   validate: 'plan',
   diff: 'plan',
   preview: 'plan',
+  refresh: 'plan',
+  output: 'ls --json',
+  import: 'swarm adopt --help',
+  taint: 'swarm replace --help',
+  workspace: 'cluster --help',
   ...Object.fromEntries(
     'container images volume secret compose build pull push events system'
       .split(' ')

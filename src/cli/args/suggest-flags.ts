@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
 import type { CommandEntry, CommandSpec, OptionSpecs } from './command.ts';
-import { DESTRUCTIVE, type Hint } from '../../hint.ts';
+import { type Command, DESTRUCTIVE, type Hint } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 
 /** Builds a hint with the typed command, with one argument replaced. */
@@ -16,12 +16,56 @@ export function refuseTerminal(args: readonly string[], rest: readonly string[])
   throw new BeltError('usage', `Unknown flag '${invalid}'. Use belt ssh for an interactive terminal.`, { hint });
 }
 
-/** Throws `usage` for Terraform's `-auto-approve` and for `rm --all`, and names belt's equivalent. */
+/** A flag of Terraform, Ansible or Docker that belt's commands lack. */
+interface Habit {
+  readonly paths: readonly string[];
+  readonly flag: RegExp;
+  readonly advice: string;
+  /** `value` is the flag's value, or the argument that follows it. */
+  readonly next: (value: string | undefined) => Command;
+}
+
+const HABITS: readonly Habit[] = [
+  {
+    paths: ['rm'],
+    flag: /^--all$/,
+    advice: 'To destroy all machines, use belt destroy.',
+    next: () => cmd`belt destroy --dry-run`,
+  },
+  {
+    paths: ['plan', 'apply'],
+    flag: /^--?destroy$/,
+    advice: 'To destroy the cluster, use belt destroy.',
+    next: () => cmd`belt destroy --dry-run`,
+  },
+  {
+    paths: ['plan'],
+    flag: /^--?out$/,
+    advice: 'belt saves no plans. belt apply plans again, and asks before it changes anything.',
+    next: () => cmd`belt plan`,
+  },
+  {
+    paths: ['plan', 'apply'],
+    flag: /^--?(target|limit)$/,
+    advice: 'belt applies the whole cluster file.',
+    next: () => cmd`belt plan`,
+  },
+  {
+    paths: ['init', 'plan', 'apply'],
+    flag: /^(-i|--inventory(-file)?)$/,
+    advice: 'To import an inventory, use belt init --inventory.',
+    next: (file) => (file === undefined ? cmd`belt init --help` : cmd`belt init --inventory ${file}`),
+  },
+];
+
+/** Throws `usage` for a flag of another tool, and names belt's equivalent. */
 export function refuseHabits(path: string, args: readonly string[], known: readonly string[]): void {
-  if (path === 'rm' && args.includes('--all'))
-    throw new BeltError('usage', "Unknown flag '--all'. To destroy all machines, use belt destroy.", {
-      hint: cmd`belt destroy --dry-run`,
-    });
+  for (const [at, word] of args.entries()) {
+    const [flag = '', value = args[at + 1]] = word.split(/=(.*)/s);
+    const habit = HABITS.find((one) => one.paths.includes(path) && one.flag.test(flag));
+    if (habit !== undefined && !known.includes(flag.slice(2)))
+      throw new BeltError('usage', `Unknown flag '${flag}'. ${habit.advice}`, { hint: habit.next(value) });
+  }
 
   const approval = args.find((word) => /^--?auto-approve$/.test(word));
   if (approval === undefined || known.includes('auto-approve')) return;
@@ -32,7 +76,20 @@ export function refuseHabits(path: string, args: readonly string[], known: reado
   });
 }
 
-/** Throws `usage` for `-json` and `-out`, which yargs would read as several flags. */
+/** Throws `usage` for `belt apply FILE` and `belt destroy NAME`, which other tools accept. */
+export function refuseHabitualArgument(path: string, argument: string): void {
+  const unexpected = `Unexpected argument '${argument}' for belt ${path}`;
+  if (['plan', 'apply'].includes(path) && /\.(ya?ml|json)$/.test(argument))
+    throw new BeltError('usage', `${unexpected}. Specify a cluster file with --file.`, {
+      hint: cmd`belt plan --file ${argument}`,
+    });
+  if (path === 'destroy')
+    throw new BeltError('usage', `${unexpected}. Select a cluster with --cluster, or destroy machines with belt rm.`, {
+      hint: cmd`belt destroy --help`,
+    });
+}
+
+/** Throws `usage` for `-json` and `-region=fra1`, which yargs would read as several flags. */
 export function refuseOneDash(
   args: readonly string[],
   specs: OptionSpecs,
@@ -40,7 +97,7 @@ export function refuseOneDash(
   correct: CorrectionHint | null,
 ): void {
   const letters = Object.values(specs).flatMap(({ alias = [] }) => alias);
-  for (const [at, word] of args.entries()) {
+  for (const [at, word] of args.map((one) => one.replace(/=.*/s, '')).entries()) {
     const name = /^-([a-z][a-z-]+)$/i.exec(word)?.[1]?.toLowerCase() ?? '';
     // `-512mb` is a size with a stray dash, unless it is the value of a flag.
     const isSize = /^-\d+[a-z]/i.test(word) && !args[at - 1]?.startsWith('-');

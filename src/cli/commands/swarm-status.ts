@@ -97,6 +97,10 @@ function showProblems(ui: Ui, { status, problems, awaitedWorkers, unchecked }: S
   const down = roots.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
   const managers = unreachableManagers(status);
   const workers = down.filter((name) => !managers.includes(name));
+  const downManagers = down.filter((name) => managers.includes(name));
+  // A machine that an operator stopped has a problem of its own, with a better command.
+  const unexplained = downManagers.filter((name) => !problems.some(({ id }) => id === `stopped/${name}`));
+  if (unexplained.length > 0) ui.warn(`Unreachable managers: ${compressNames(unexplained)}. Run: belt doctor`);
   if (workers.length > 0) ui.warn(`Unreachable workers: ${compressNames(workers)}. Run: belt doctor`);
 
   const isShown = ({ id }: Problem): boolean => isInScope(id, ['swarm', 'node', 'service']);

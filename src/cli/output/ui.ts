@@ -155,7 +155,8 @@ export function createUi(options: UiOptions): Ui {
     progress: (title, total, act, code = 'work') => {
       if (events) return runWithEvents({ code, title, total, write: event }, act);
       const silent = json || options.progress === 'none';
-      const live = stderr.isTTY === true && options.redraws !== false ? stderr : null;
+      // A terminal without a size, as in many CI jobs, reports 0 columns. The spinner would wrap after each character.
+      const live = stderr.isTTY === true && stderr.columns !== 0 && options.redraws !== false ? stderr : null;
       const how = { title, total, silent, live, write: say, showAfterMs: options.showAfterMs };
       if (live === null || silent || finished !== null) return runWithProgress(how, act);
       finished = [];

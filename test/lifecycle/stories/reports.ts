@@ -28,6 +28,10 @@ export const REPORT_STORIES = {
     quiet('volume rm shop_data --node node1 --dry-run', 'shop_data.moved and its data'),
     ok('swarm drain node2 --move-volumes', 'shop_pages.* from node2 to node1'),
   ],
+  'removing every machine leads to belt destroy': [
+    start('db'),
+    refused('rm mg0 node[1:3] --allow-data-loss', 5, 'belt destroy --dry-run'),
+  ],
   'a failover names both copies': [
     start('db'),
     quiet(CREATE, 'complete backup of 4 nodes, 1 service, 0 images and 1 volume'),
