@@ -58,6 +58,17 @@ test('belt parses the commands of every page', async () => {
   expect(parsed).toContain('backup restore');
 });
 
+test('interactive zsh, which has no comments, does not pass one to a command or run a part of it', () => {
+  const isHarmful = (line) => (/^\s*#/.test(line) ? /['`;&|<>$]/.test(line) : /\s# /.test(line));
+  const problems = globSync('docs/**/*.md', { cwd: ROOT }).flatMap((page) =>
+    [...readFileSync(path.join(ROOT, page), 'utf8').matchAll(BLOCK)]
+      .flatMap(([, language, body]) => (language === 'sh' ? body.split('\n') : []))
+      .filter(isHarmful)
+      .map((line) => `${page}: ${line}`),
+  );
+  expect(problems).toEqual([]);
+});
+
 test('the settings in the guides are valid in a cluster file', async () => {
   const blocks = await driverBlocks();
   const problems = [];

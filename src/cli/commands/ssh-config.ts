@@ -5,7 +5,8 @@ import { defineCommand } from '../command.ts';
 export const command = defineCommand({
   positionals: { ranges: 'any' },
   examples: [
-    'belt ssh-config > ~/.ssh/belt   # then add "Include belt" at the top of ~/.ssh/config',
+    'belt ssh-config > ~/.ssh/belt',
+    'ssh -F ~/.ssh/belt node1',
     "rsync -e 'ssh -F .belt/default/ssh_config' -a site/ node1:/srv/site/",
   ],
   async run(ctx, { ranges }) {
