@@ -134,6 +134,7 @@ async function relocateWithoutBackups(session, application, { lost, script, relo
   const backups = path.join(session.folder, 'backups');
   await application.insert(ROWS + 11, ROWS + 30);
   application.rows = ROWS + 30;
+  const formerAddress = await application.address();
   const outage = await failRegions(session, lost);
   renameSync(backups, `${backups}.away`);
 
@@ -141,6 +142,11 @@ async function relocateWithoutBackups(session, application, { lost, script, relo
   await expectExit(session, `swarm replace ${relocate} --without-backups --yes`, 3, /shop_data/);
   await outage.end();
   renameSync(`${backups}.away`, backups);
+  const log = `"${BELT}" exec mg1,mg2 -- sudo journalctl -u belt-agent -o cat`;
+  await until('a manager has reached the old machine', 120_000, async () =>
+    /lost machine node1 .* has returned/.test((await session.shell(log)).stdout),
+  );
+  await until('the old database has stopped', 60_000, async () => (await query(formerAddress, 'select 1')) === null);
   await session.belt('network apply');
 
   const { code, stderr } = await runScript(session, script);

@@ -96,7 +96,8 @@ describe('an unknown manager with a certificate from the cluster’s CA', () => 
   );
   test.each(callNames)('cannot call %s on a manager, a worker or a bare machine', async (name) => {
     const bare = harness.machines.get('bare') ?? (await harness.machine('bare'));
-    const params = name === 'member.recall' ? { epoch: 1, managers: ['127.0.0.1:1'] } : {};
+    const unsigned = { 'member.recall': { epoch: 1, managers: ['127.0.0.1:1'] }, 'member.fence': { signature: 'AA' } };
+    const params = unsigned[name] ?? {};
     for (const machine of [managers[0]!, worker, bare])
       expect([machine.name, await outcome(unknownManager(), machine, name, params)]).toEqual([
         machine.name,

@@ -150,6 +150,7 @@ export function rulesOf(
     ...baseRules(settings),
     ...peeredRules(network, places, settings, peerings),
     ...(settings.controller === true ? controllerRules(here, places, settings, peerings) : []),
+    ...(settings.controller !== true && settings.mesh === true ? fenceRules(here, places) : []),
     {
       ...agents((settings.invited ?? []).map(block), 'invited machines'),
       first: INVITATION_PORT,
@@ -187,6 +188,18 @@ function controllerRules(
   const ports = [SSH_PORT, AGENT_PORT, ...(here.some(({ hasEngine }) => hasEngine) ? [ENGINE_PORT] : [])];
   const why = 'controller on the managers';
   return ports.map((port) => ({ to: 'members', set: 'peers', protocol: 'tcp', first: port, last: port, sources, why }));
+}
+
+/**
+ * Returns the rule that lets the managers of other networks stop the tasks of a returned worker. It must exist before
+ * the outage, because a lost region's firewall cannot be changed.
+ */
+function fenceRules(here: readonly Place[], places: readonly Place[]): Rule[] {
+  if (!here.some(({ role, publicIpv4 }) => role !== 'manager' && publicIpv4 !== null)) return [];
+
+  const managers = places.filter(({ role, network }) => role === 'manager' && network !== here[0]?.network);
+  const sources = managers.flatMap(({ publicIpv4 }) => (publicIpv4 === null ? [] : block(publicIpv4)));
+  return [{ ...agents(sources, 'managers in other networks: lost workers'), to: 'members', set: 'peers' }];
 }
 
 /** Open to all, because members behind NAT can have any address. WireGuard ignores unknown keys. */

@@ -7,8 +7,11 @@ import { BeltError } from '../../errors.ts';
 import { Revoked } from '../../schemas/revoked.ts';
 import type { RevokedWord } from '../../schemas/shapes.ts';
 
-/** `recall` announces that the managers moved to a newer epoch. `revoked` lists revocations. */
-export type SignaturePurpose = 'recall' | 'revoked';
+/**
+ * `recall` announces that the managers moved to a newer epoch. `revoked` lists revocations. `fence` states that a node
+ * was replaced.
+ */
+export type SignaturePurpose = 'recall' | 'revoked' | 'fence';
 
 const message = (purpose: SignaturePurpose, text: string): Buffer => Buffer.from(`belt: ${purpose}\n${text}`);
 
@@ -48,4 +51,9 @@ export function verifiedRevocations(roots: readonly string[], cluster: string, {
 /** The text to sign for a recall, which lists the manager addresses of `cluster` in `epoch`. */
 export function recallText(cluster: string, epoch: number, managers: readonly string[]): string {
   return JSON.stringify([cluster, epoch, managers]);
+}
+
+/** The text to sign for a node of `cluster` that must stop its tasks. */
+export function fenceText(cluster: string, nodeId: string): string {
+  return JSON.stringify([cluster, nodeId]);
 }

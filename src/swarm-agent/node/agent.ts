@@ -48,6 +48,7 @@ export class Agent implements AgentHandle {
   readonly #data: DataService;
   readonly #images = new ImageService(this);
   readonly #stop = new AbortController();
+  readonly stopping = this.#stop.signal;
   readonly #metrics = new MetricsService(this, this.#stop.signal);
   #listener: AgentListener | null = null;
   #evictionWatcher: Promise<void> | null = null;

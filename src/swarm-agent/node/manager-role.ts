@@ -8,13 +8,15 @@ import { recall, rejoin } from '../recovery/rejoin.ts';
 import { createSealer } from '../store/sealer.ts';
 import type { AgentListener } from '../transport/listener.ts';
 import { isKnownManager } from './call-handlers.ts';
+import { fenceLostMachines } from './fence-lost.ts';
 import { describeRoleFailure } from './role-failure.ts';
 
 /**
  * In ms. `enterMs`: between a new manager's requests to join Raft. `lostMs`: without a leader, until a manager checks
- * its role. `rejoinMs`, `recallMs`: between a stale manager's attempts, and between calls to it.
+ * its role. `rejoinMs`, `recallMs`: between a stale manager's attempts, and between calls to it. `fenceMs`: between
+ * calls to the machines of a lost region.
  */
-const TIMING = { enterMs: 75, lostMs: 1500, rejoinMs: 300, recallMs: 2000 } as const;
+const TIMING = { enterMs: 75, lostMs: 1500, rejoinMs: 300, recallMs: 2000, fenceMs: 10_000 } as const;
 
 /** One period in which the agent is a manager. */
 export class ManagerRole {
@@ -57,6 +59,7 @@ export class ManagerRole {
     this.#leaderSeen = this.#agent.ports.clock.monotonic();
     void this.#watchRole(manager);
     void this.#recallStaleManagers(manager);
+    void this.#fenceLostMachines(manager);
   }
 
   async #fetchKey(): Promise<string> {
@@ -127,6 +130,11 @@ export class ManagerRole {
   async #recallStaleManagers(manager: Manager): Promise<void> {
     const { peers, identity } = this.#agent;
     while (await this.#isActiveAfter(manager, TIMING.recallMs)) await recall(peers, identity.config.clusterId, manager);
+  }
+
+  async #fenceLostMachines(manager: Manager): Promise<void> {
+    while (await this.#isActiveAfter(manager, TIMING.fenceMs))
+      if (manager.group.newerEpoch === null) await fenceLostMachines(this.#agent, manager, this.#stop);
   }
 
   /** Waits `ms`, then returns whether `manager` is still active. */

@@ -1,4 +1,5 @@
 /** The node plane: what the agent that is asked answers itself, quorum or not. */
+import type { TaskFence } from '../recovery/task-fence.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { staleManager } from '../recovery/epoch-file.ts';
@@ -43,6 +44,7 @@ type NodeCall =
 /** Handlers of the node plane, and of what members ask each other without a quorum. */
 export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
   const engineVersion = versionOf(agent.ports);
+  let fence: Promise<TaskFence> | undefined;
   return {
     'node.facts': async () => factsOf(agent, await engineVersion()),
     // The hash holds a manager up: none for who may only look.
@@ -92,6 +94,10 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
     'node.backups': async (params) => readOwnBackup(agent.identity, params),
     'member.backup': async (params) => needLivingManager(agent).backups.runner.start(params),
     'member.recall': async (params, { caller }) => recalled(agent, params, caller),
+    'member.fence': async ({ signature }) => {
+      fence ??= import('../recovery/task-fence.ts').then(({ TaskFence }) => new TaskFence(agent));
+      return { changed: (await fence).raise(signature) };
+    },
     'member.enter': (params, context) => {
       agent.manager?.group.observeEpoch(params.epoch);
       return needLivingManager(agent).handlers['member.enter'](params, context);

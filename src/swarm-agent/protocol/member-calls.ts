@@ -92,6 +92,16 @@ export const MEMBER_CALLS = {
     result: changedReply,
     does: 'rejoin the managers of a newer epoch',
   },
+  /** After a restore, the replaced machine knows none of the managers, so the CA signs for its node ID. */
+  'member.fence': {
+    plane: 'node',
+    roles: ['manager'],
+    write: false,
+    vouched: true,
+    params: v.object({ signature: ShortText }),
+    result: changedReply,
+    does: 'stop the tasks of a machine that a relocation has replaced',
+  },
   /** Reports a node's engine status. The leader responds with an action: create, join or leave the swarm. */
   'engine.report': {
     plane: 'cluster',

@@ -50,6 +50,8 @@ export interface AgentHandle {
   readonly attachment: EngineAttachment;
   /** Wall time, ms since 1970. */
   readonly startedAt: number;
+  /** Aborts when the agent stops. */
+  readonly stopping: AbortSignal;
   /** Null in any other role. */
   readonly manager: Manager | null;
   readonly session: WorkerSession | null;

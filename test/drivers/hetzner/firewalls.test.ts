@@ -37,7 +37,7 @@ test('a member in another network reaches the managers until it is removed', asy
   expect([reaches('mg0'), reaches('node1'), reaches('node1', 51_820, 'udp')]).toEqual([true, false, true]);
   expect(await apply(fixture, machines)).toMatchObject([{ added: [], removed: [] }]);
   expect(await apply(fixture, [named.mg0, named.node1])).toMatchObject([
-    { removed: [`tcp 2378 ${named.far.publicIpv4}/32`] },
+    { removed: [named.mg0, named.far].map(({ publicIpv4 }) => `tcp 2378 ${publicIpv4}/32`) },
   ]);
   expect(reaches('mg0')).toBe(false);
 });

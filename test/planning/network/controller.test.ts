@@ -27,3 +27,12 @@ test("every network admits the managers' public addresses, and no worker", () =>
 test("machines without a public address admit the managers' private addresses", () => {
   expect(added('a', [place('mg0', 'a', 1, false), place('web1', 'a', 2, false)])).toEqual(on('10.0.0.1/32'));
 });
+
+test('without a controller, the workers of a mesh admit the managers of other networks to their agents', () => {
+  const places = [place('mg0', 'a', 1), place('mg1', 'b', 2), place('web1', 'a', 3), place('web2', 'c', 4)];
+  const admitted = (network) =>
+    rulesOf(network, places, { ...DEFAULT_RULES, mesh: true }, [])
+      .filter(({ to, first }) => to === 'members' && first === 2378)
+      .flatMap(({ sources }) => sources.map((one) => ('cidr' in one ? one.cidr : one.kind)));
+  expect(['a', 'b', 'c'].map(admitted)).toEqual([['203.0.113.2/32'], [], ['203.0.113.1/32', '203.0.113.2/32']]);
+});
