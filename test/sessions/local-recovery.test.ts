@@ -48,11 +48,12 @@ const nodes = async (target: CrashSite): Promise<string[]> =>
 const ALL_NODES = ['mg0 manager', 'mg1 manager', 'mg2 manager', 'node1 worker ssd', 'node2 worker', 'node3 worker'];
 
 test('managers are lost: all but one, then all', { timeout: 300_000 }, async () => {
-  await site.done('create 512mb mg[0:2],node[1:3] --region a,b,c');
+  await site.done('create 512mb mg[0:2],node[1:3] --region a,b,c --image hardened');
   await site.done('swarm form 3/3 mg[0:2]');
   await site.done('swarm join mg0 node[1:3]');
   await site.done('swarm label node1 disk=ssd');
   await site.done('swarm backup');
+  const images = async () => [...new Set(JSON.parse(await site.done('ls --json')).map(({ image }) => image))];
   const advice = async (range) =>
     /^belt: warning: Failed to remove.*$/m.exec((await site.quick(`rm --yes --force ${range}`)).stderr)?.[0];
 
@@ -60,9 +61,11 @@ test('managers are lost: all but one, then all', { timeout: 300_000 }, async () 
   expect(await advice('mg[0:1]')).toMatch(/Run belt swarm rebuild --create --dry-run\.$/);
   script(site, released('managers-lost'));
   expect(await nodes(site)).toEqual(ALL_NODES);
+  expect(await images()).toEqual(['hardened']);
   expect(await advice('mg[0:2]')).not.toMatch(/swarm (leave|rebuild)/);
   script(site, example('managers-lost'));
   expect(await nodes(site)).toEqual(ALL_NODES);
+  expect(await images()).toEqual(['hardened']);
 });
 
 test('a datacenter is lost', { timeout: 300_000 }, async () => {

@@ -43,6 +43,8 @@ export interface Recreation {
   readonly gone: readonly string[];
   /** Nodes that the recovery leaves out, because their provider or region is unavailable. */
   readonly skipped: readonly string[];
+  /** The machines to create whose former image is unknown, or no longer exists. */
+  readonly unrecorded: readonly string[];
   readonly fleet: MachineFleet;
   readonly relocation: RegionMove | null;
 }
@@ -112,7 +114,23 @@ export async function planRecreation(
     workers: options.workers ?? null,
     givesAddress: (driver) => addressDrivers.has(driver),
   });
-  return { batches, existing, gone, skipped, fleet, relocation };
+  const unrecorded = namesIn({ batches }).filter((name) => !former.machines.some((one) => one.name === name));
+  return { batches, existing, gone, skipped, unrecorded: relocation === null ? unrecorded : [], fleet, relocation };
+}
+
+/** The records whose image the cloud still has. An operator may have deleted it together with the machines. */
+export async function withUsableImage(ws: Workspace, records: readonly Machine[]): Promise<Machine[]> {
+  const usable: Machine[] = [];
+  for (const [one, ...same] of Map.groupBy(records, ({ driver, region, image }) =>
+    [driver, region, image].join(),
+  ).values()) {
+    if (one === undefined) continue;
+
+    const driver = await ws.driver(one.driver);
+    const problems = one.image === null ? [] : await driver.validate(ws.signal, one.image, [one.region]);
+    if (!problems.some(({ key }) => key === 'image')) usable.push(one, ...same);
+  }
+  return usable;
 }
 
 async function driversWithManagerIdentity(ws: Workspace, drivers: readonly string[]): Promise<string[]> {
@@ -161,7 +179,9 @@ export async function describeRecreation(ws: Workspace, recreation: Recreation):
     );
   }
   const price = prices.includes(null) ? null : formatAmounts(addAmounts(prices.map((one) => one ?? {})));
-  return `recreate ${compressNames(namesIn(recreation))}${price ? ` (${price}/hour)` : ''}`;
+  const phrase = `recreate ${compressNames(namesIn(recreation))}${price ? ` (${price}/hour)` : ''}`;
+  if (recreation.unrecorded.length === 0) return phrase;
+  return `${phrase}, with the default image for ${compressNames(recreation.unrecorded)}, whose former image is unknown or gone`;
 }
 
 export interface Recovery extends AsyncDisposable {

@@ -41,6 +41,8 @@ interface MachineMove extends NodeMove {
   /** Null for the configured or default image. */
   readonly image: string | null;
   readonly spot: boolean;
+  /** What the former machine had and the target lacks, such as `image hardened`. */
+  readonly lacks: readonly string[];
 }
 
 export interface RegionMove extends MovedNodes {
@@ -187,7 +189,7 @@ function refuseHealthy(
   }
 }
 
-type Offer = Pick<MachineMove, 'size' | 'image' | 'spot'>;
+type Offer = Pick<MachineMove, 'size' | 'image' | 'spot' | 'lacks'>;
 
 interface Wanted extends Pick<Machine, 'memoryMb' | 'image'> {
   readonly from: string;
@@ -235,7 +237,11 @@ async function findOffer(ws: Workspace, wanted: Wanted): Promise<Offer> {
 
   const isSameCloud = driver === driverIn(wanted.from) && wanted.chosen === undefined;
   const same = types.find(({ name, isClosed }) => isSameCloud && name === wanted.size && isClosed !== true);
-  return { image, spot, size: same?.name ?? resolved?.size.type ?? size };
+
+  const lacks: string[] = [];
+  if (wanted.image !== null && wanted.image !== image) lacks.push(`image ${wanted.image}`);
+  if (wanted.spot && !spot) lacks.push('spot instances');
+  return { image, spot, lacks, size: same?.name ?? resolved?.size.type ?? size };
 }
 
 /** Throws `refused` if the nodes could not reach each other afterwards. */
@@ -332,6 +338,10 @@ export function describeRelocation({ moves, nodes, lost, running, superseded }: 
   const lines = [...Map.groupBy(moves, (one) => `from ${one.datacenter} to ${one.to} (${one.role}, ${one.size})`)].map(
     ([what, same]) => `Move ${namesOf(same)} ${what}.`,
   );
+
+  const changed = moves.filter(({ lacks }) => lacks.length > 0);
+  for (const [what, same] of Map.groupBy(changed, ({ lacks }) => lacks.join(' and ')))
+    lines.push(`The new location lacks ${what}, so the default applies to ${namesOf(same)}.`);
 
   const { topology, counts } = managerLayout(nodes);
   const outcome = moves.length === 0 ? 'No node is left to move. The topology stays' : 'The topology becomes';

@@ -80,13 +80,13 @@ export const DATA_CALLS = {
       name: v.optional(
         v.pipe(
           v.string(),
-          v.regex(/^(data(-\d{1,3})?|volume-backups|volume-backup-list(-\d{1,3})?|backups|facts|disks|domains)$/),
+          v.regex(/^((data|volume-backup-list|machines)(-\d{1,3})?|volume-backups|backups|facts|disks|domains)$/),
         ),
         'data',
       ),
     }),
     result: v.object({ text: v.nullable(v.string()), revision: Count }),
-    does: "read this manager's copy of the records of data, backups and facts",
+    does: "read this manager's copy of the records of data, backups, facts and machines",
   },
   'member.data': {
     plane: 'node',

@@ -30,6 +30,8 @@ export interface ObservedRebuild extends SeenManagers {
   /** The managers in the survivor's state, and those that earlier rebuilds have removed from it. */
   readonly recorded: Awaited<ReturnType<typeof recordedManagers>>;
   readonly lost: readonly LostManager[];
+  /** The shared records of the managers that this folder has no record of, which say how they were ordered. */
+  readonly forgotten: readonly Machine[];
   /** The IDs of the recorded managers whose machines belt has destroyed. */
   readonly destroyed: ReadonlySet<string>;
   /** When the observation ended, in monotonic ms. */

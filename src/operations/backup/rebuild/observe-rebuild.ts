@@ -7,6 +7,7 @@ import { isElecting, nameMembers, noSwarm, type Survey } from '../../../planning
 import type { ClusterState } from '../../../state/state.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import { readLostManagers, recordedManagers } from '../../../swarm/records/lost-managers.ts';
+import { readFormerMachines } from '../former-machines.ts';
 import { requireMachines } from '../../../workspace/machines.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { type ObservedRebuild, type RebuildChoice, rebuildInput, type SeenManagers } from './decide-rebuild.ts';
@@ -70,7 +71,9 @@ export async function observeRebuild(ws: WorkspaceView, observing: Observing): P
   const { survivor } = planRebuild(rebuildInput(seen, choice));
   const recorded = await recordedManagers(swarm, survivor.machine);
   const { lost } = choice.create === false && spares.length < 2 ? { lost: [] } : await readLostManagers(swarm);
+  const unrecorded = [...recorded, ...lost].flatMap(({ name }) => (state.machines[name] === undefined ? name : []));
+  const forgotten = choice.create === false ? [] : await readFormerMachines(swarm, unrecorded);
 
   const destroyed = new Set(recorded.map(({ id }) => id).filter((id) => swarm.cache.isDestroyed(id)));
-  return { ...seen, spares, recorded, lost, destroyed, at: monotonicMs() };
+  return { ...seen, spares, recorded, lost, forgotten, destroyed, at: monotonicMs() };
 }

@@ -22,6 +22,7 @@ import {
   startRecovery,
   type Recreation,
   describeRecreation,
+  withUsableImage,
 } from '../../machines/recreate-machines.ts';
 import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 import type { RecoveryVerdict } from '../../../planning/recovery/witnesses.ts';
@@ -298,16 +299,18 @@ async function planReplacements(
   const { create } = request;
   if (create === false) return null;
 
-  const { recorded, lost } = observed;
+  const { recorded, lost, forgotten } = observed;
   const { plan } = decideRebuild(observed, request, NO_NEW_MANAGERS);
   const { machines } = ws.cluster().state;
   const names = new Set(recorded.map(({ name }) => name));
   const nodes = [...recorded, ...lost.filter(({ name }) => !names.has(name))];
   const lags = nodes.some(({ driver }) => driver !== null && ws.listLags(driver));
   const takenAt = new Date(ws.ports.now() - (lags ? LIST_LAG_MS : 0)).toISOString();
-  const former = { agents: { nodes, takenAt }, machines: Object.values(machines) };
   const relocation = request.move?.relocation ?? null;
   try {
+    const inPlace = forgotten.filter(({ name }) => !relocation?.moves.some((move) => move.name === name));
+    const records = [...(await withUsableImage(ws, inPlace)), ...Object.values(machines)];
+    const former = { agents: { nodes, takenAt }, machines: records };
     const recreation = await planRecreation(ws, former, { create }, relocation);
     // Include the machines that an interrupted run or the operator has already recreated.
     const missing = new Set([...namesIn(recreation), ...plan.gone, ...lost.map(({ name }) => name)]);

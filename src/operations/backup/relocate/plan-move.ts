@@ -11,6 +11,7 @@ import type { PendingReplacement } from '../../../state/deferred-entry.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { livenessIn, readFleet } from '../../../swarm/nodes/read-fleet.ts';
 import { readLostManagers, recordedState } from '../../../swarm/records/lost-managers.ts';
+import { readFormerMachines } from '../former-machines.ts';
 import { lastKnownRecords } from '../../../swarm/volumes/data-record.ts';
 import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts';
 import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
@@ -125,10 +126,17 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
       return datacenter !== undefined && ruleFor(rules, datacenter) ? { ...node, datacenter } : node;
     });
 
+    const { machines } = ws.cluster().state;
+    const unrecorded = nodes.filter(
+      ({ name }) => machines[name] === undefined && !unfinished.some((one) => one.name === name),
+    );
     const relocation = await planRelocation(ws, {
       rules: texts,
       nodes,
-      machines: [],
+      machines: await readFormerMachines(
+        swarm,
+        unrecorded.map(({ name }) => name),
+      ),
       sizes: { manager: typeof request.create === 'string' ? request.create : undefined },
       isMesh: mesh !== null,
       hasJoined: ({ name, datacenter }) => places.get(name) === datacenter,

@@ -1,0 +1,14 @@
+/** How destroyed machines were ordered. `belt rm` deletes a folder's record, but the managers keep theirs. */
+import { failureIn, isBeltError } from '../../errors.ts';
+import type { MachineRecord } from '../../state/state.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { readSharedMachines } from '../../swarm/records/shared-machines.ts';
+import { lastKnownRecords } from '../../swarm/volumes/data-record.ts';
+
+/** The last records of `names`, also without quorum. Leaves out what is unavailable, so that it stops no recovery. */
+export async function readFormerMachines(swarm: Swarm, names: readonly string[]): Promise<MachineRecord[]> {
+  if (names.length === 0) return [];
+
+  const shared = await readSharedMachines(lastKnownRecords(swarm)).catch(failureIn);
+  return isBeltError(shared) ? [] : shared.flatMap(({ machine }) => (names.includes(machine.name) ? machine : []));
+}
