@@ -35,7 +35,7 @@ import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts';
 import { PlanGuard } from '../volumes/plan-guard.ts';
 import { machinesNamed, requireMachines, machinesToDestroy } from '../../workspace/machines.ts';
-import { syncServicePorts, openPaths } from '../../workspace/network/network-plan.ts';
+import { closePaths, syncServicePorts, openPaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -383,6 +383,7 @@ function nodeActions(
       const machines = await machinesNamed(ws, ws.cluster(store), on);
       throwFailure(await destroyOrDefer(ws, store, machines, { force: false }));
       swarm.cache.forget(on);
+      await closePaths(ws, store, machines);
     },
   };
 }

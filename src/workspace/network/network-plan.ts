@@ -1,7 +1,7 @@
 /** Plans a cluster's network from its state and configuration, and applies the firewall rules. */
 import { isDeepStrictEqual } from 'node:util';
 
-import { BeltError } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { ClusterState } from '../../state/state.ts';
 import type { StateStore } from '../../state/store.ts';
 import { canonicalCidr } from '../../net/cidr.ts';
@@ -139,6 +139,21 @@ export async function openPaths(
   const planned = await planCluster(ctx, store.state, roles);
   refusePlan(planned.plan);
   return applyRules(ctx, store, planned, options);
+}
+
+/** Removes the addresses of destroyed machines from the firewalls of other networks. A failure is only a warning. */
+export async function closePaths(ctx: WorkspaceView, store: StateStore, destroyed: readonly Machine[]): Promise<void> {
+  const networks = new Set(Object.values(store.state.machines).map(({ network }) => network));
+  if (!destroyed.some(({ network }) => [...networks].some((other) => other !== network))) return;
+
+  const update = async (): Promise<readonly Outage[]> =>
+    (await applyAvailableRules(ctx, store, await planCluster(ctx, store.state), { isRecovery: true })).failures;
+  const result = await update().catch(failureIn);
+  for (const { message } of isBeltError(result) ? [result] : result.map(({ error }) => error))
+    ctx.tell(
+      'left_behind',
+      `A firewall may still admit the destroyed machines' addresses: ${message}. Run belt network apply.`,
+    );
 }
 
 /** Like {@link openPaths}, for a command that holds no lock. Takes the lock only if there are rules to change. */
