@@ -220,12 +220,11 @@ export function assessHealth(
   if (node === null) {
     if (machine === 'broken') return unhealthy('failed to start in its cloud', 0);
     if (machine === 'unknown' || machine === 'gone') return { state: 'unknown' };
-    return ageMs === null || ageMs < START_MS || (machine === 'there' && failure === null)
-      ? { state: 'coming' }
-      : unhealthy(
-          `did not join the swarm within ${START_MS / 60_000} minutes${failure === null ? '' : ` (${failure})`}`,
-          0,
-        );
+    if (ageMs === null || ageMs < START_MS || (machine === 'there' && failure === null)) return { state: 'coming' };
+    // It may have been a node until an operator replaced it.
+    if (machine === 'off' && failure === null) return unhealthy('is powered off, and is not in the swarm', 0);
+    const cause = failure === null ? '' : ` (${failure})`;
+    return unhealthy(`did not join the swarm within ${START_MS / 60_000} minutes${cause}`, 0);
   }
   const { silentMs, engineDownMs } = node;
   if (outage !== undefined && isEngineDown(node)) return { state: 'unknown' };

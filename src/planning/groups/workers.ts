@@ -26,6 +26,15 @@ function wasResumedSince({ history, rules }: RoundPlanner, { name }: Group, { no
   return rules.now - (forMs ?? 0) < resumedAt;
 }
 
+/** Whether an update may have created the member. A former node is off, and older than every outdated member. */
+function isFromUpdate(planner: RoundPlanner, group: Group, member: ObservedMember): boolean {
+  const isNewer = ({ ageMs }: ObservedMember): boolean =>
+    ageMs !== null && member.ageMs !== null && ageMs < member.ageMs;
+  const outdated = planner.of(group).filter((one) => outdatedReason(group, one) !== null);
+  if (outdated.length === 0 || outdated.includes(member)) return false;
+  return member.machine !== 'off' || !outdated.every(isNewer);
+}
+
 /** Removes members that stayed unhealthy too long, within budget and breaker. A later round replaces them. */
 export function healWorkers(planner: RoundPlanner): void {
   const { attended, settlingMs = 0 } = planner.rules;
@@ -60,9 +69,9 @@ export function healWorkers(planner: RoundPlanner): void {
     // After a resume, the failed machine is replaced. Otherwise it would pause the group again at once.
     const failed = unhealthy.find(
       ({ member }) =>
-        member.node === null && outdatedReason(group, member) === null && !wasResumedSince(planner, group, member),
+        member.node === null && isFromUpdate(planner, group, member) && !wasResumedSince(planner, group, member),
     );
-    if (failed !== undefined && planner.of(group).some((member) => outdatedReason(group, member) !== null)) {
+    if (failed !== undefined) {
       planner.pause(group, `${failed.member.name}, the first machine of an update, ${failed.why}`);
       continue;
     }
