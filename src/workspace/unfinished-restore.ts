@@ -7,6 +7,7 @@ import {
   type UnfinishedRestore,
 } from '../planning/recovery/unfinished.ts';
 import type { Restores } from '../schemas/restores.ts';
+import type { CheckContext } from './problem-check.ts';
 import type { WorkspaceView } from './workspace.ts';
 import { clusterFiles, clusterExists } from '../state/cluster.ts';
 import { isBeltError, failureIn } from '../errors.ts';
@@ -25,6 +26,16 @@ export async function knownRestores(ws: WorkspaceView, swarm: RecordClient): Pro
   // A colleague has completed it.
   if (stored.cluster?.hasEnded && ws.choice.dryRun !== true) writeRestoreFile(files, null);
   return stored;
+}
+
+/** For the problem checks, which share one read. */
+export const readUnfinishedRestores = async ({ ws, swarm }: CheckContext): Promise<UnfinishedRestore[]> =>
+  unfinishedRestores(await knownRestores(ws, swarm));
+
+/** Until it ends, the records lack the backups that it is reading. The check of restores reports a failed read. */
+export async function readClusterRestore({ read }: CheckContext): Promise<UnfinishedRestore | undefined> {
+  const unfinished = await read(readUnfinishedRestores).catch(failureIn);
+  return isBeltError(unfinished) ? undefined : unfinished.find(({ volume }) => volume === null);
 }
 
 /** Throws `refused` during a restore of the whole cluster. */

@@ -360,6 +360,26 @@ export const REGION_STORIES = {
       ],
     ]),
   ),
+  'a failed node that was replaced in another region does not pause its group': [
+    setUp('create 1gb node4 --region d', story.powerOff('node1'), 'swarm replace node1 node4', wait(900)),
+    ok('plan', 'is not in the swarm', '!did not join', '!paused'),
+  ],
+  'a replaced node that has the only copy of a volume is not destroyed': [
+    start('db'),
+    setUp(
+      'create 1gb node4 --region d',
+      story.powerOff('node1'),
+      'swarm replace node1 node4 --allow-data-loss',
+      wait(900),
+    ),
+    ok('plan', 'shop_data', '!destroy +node1'),
+  ],
+  'status leads to an unfinished restore, and does not miss a backup': [
+    BACKED_UP,
+    loseRegions('a', 'b', 'c'),
+    setUp({ ...run(restoreTo('d,e,f'), 'killed'), during: { change: 32, step: { do: 'kill' } } }, wait(30)),
+    ok('swarm status', 'is waiting for the restore of volume shop_data', '!No backup', '!has no backup'),
+  ],
   'the former file does not undo a replacement in another region': [
     setUp('create 1gb node4 --region d'),
     ok('swarm replace node1 node4', 'outside the regions of group'),

@@ -17,6 +17,7 @@ import { readServices } from '../engines/read-diagnosis.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { type DataMount, serviceData } from '../../planning/volumes/service-data.ts';
 import { LOST_KEY, lostKeyProblems } from './lost-key.ts';
+import { readClusterRestore } from '../../workspace/unfinished-restore.ts';
 
 export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestVisibleBackups> =>
   requestVisibleBackups(swarm);
@@ -49,7 +50,7 @@ const missingBackupCheck: ProblemCheck = {
     if (names.length === 0) return { problems: [] };
 
     const { schedule, last } = await read(readVolumeBackups);
-    if (schedule !== null || last.length > 0) return { problems: [] };
+    if (schedule !== null || last.length > 0 || (await read(readClusterRestore))) return { problems: [] };
     const problem = warning('backup/none', `The data of ${listSome(names)} has no backup`, cmd`belt backup create`);
     return { problems: [{ ...problem, severity: 'notice' }] };
   },

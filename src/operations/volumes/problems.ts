@@ -15,11 +15,23 @@ import {
 import { listHolds } from '../../swarm/volumes/holds.ts';
 import { isLeaseHeld } from '../../swarm/records/lease.ts';
 import { compressNames } from '../../range/compress.ts';
-import { unfinishedRestores } from '../../planning/recovery/unfinished.ts';
-import { knownRestores } from '../../workspace/unfinished-restore.ts';
+import { describeData } from '../../planning/volumes/copies.ts';
+import { readClusterRestore, readUnfinishedRestores } from '../../workspace/unfinished-restore.ts';
 
-/** Null if Docker does not answer. A quick check reads the volumes only if something suggests a problem. */
-export async function readUnavailableData({
+/** Null if Docker does not answer. During a cluster restore, data without a recorded backup waits for that restore. */
+export async function readUnavailableData(context: CheckContext): Promise<ServiceDataProblem[] | null> {
+  const [problems, restore] = await Promise.all([findUnavailableData(context), context.read(readClusterRestore)]);
+  if (problems === null || restore === undefined) return problems;
+
+  return problems.map((problem) => {
+    if (problem.kind !== 'lost' || problem.backupAt !== null) return problem;
+    const message = `Service ${problem.services.join(', ')} is waiting for the restore of ${describeData(problem.volume)}.`;
+    return { ...problem, message, next: formatCommand(restore.commands[0]) };
+  });
+}
+
+/** A quick check reads the volumes only if something suggests a problem. */
+async function findUnavailableData({
   ws,
   swarm,
   status,
@@ -85,8 +97,8 @@ const holdCheck: ProblemCheck = {
 
 const restoreCheck: ProblemCheck = {
   scopes: ['restore'],
-  async run({ ws, swarm }) {
-    const unfinished = unfinishedRestores(await knownRestores(ws, swarm));
+  async run({ read }) {
+    const unfinished = await read(readUnfinishedRestores);
     const problems = unfinished.map(
       ({ volume, message, commands }): Problem => ({
         id: volume === null ? 'restore' : `restore/${volume}`,
