@@ -1,15 +1,19 @@
 /** Carries out the repair of one finding. The next diagnosis shows whether it has helped. */
 import { eachOf } from '../../concurrency/fan-out.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 import { BeltError } from '../../errors.ts';
 import type { EngineFinding, ObservedEngines, ObservedNode, RunnableRepair } from '../../planning/engines/findings.ts';
 import { eraseState, type IrreversibleAct } from '../../planning/steps/grants.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import { compactDockerLog } from '../network/compact-log.ts';
 import { controlEngine, leaveSwarm, reinitSwarm, storeAddress } from './engine-scripts.ts';
+import { readFacts } from './read-engines.ts';
 import { removeEntry } from './remove-entry.ts';
 
 /** How long an agent may take to demote an engine, or to reconnect one, ms. */
 const AGENT_MS = 60_000;
+/** How long an agent may take to report, and to have its engine leave, ms. */
+const OWN_LEAVE_MS = 20_000;
 
 interface Target {
   readonly access: SwarmAccess;
@@ -31,6 +35,15 @@ export function actsOfRepairs({ swarm }: SwarmAccess, findings: readonly EngineF
   });
 }
 
+/** Waits for the agent's own leave. A second one at the same time could end the membership that the agent has just begun. */
+async function leavesByItself(access: SwarmAccess, name: string): Promise<boolean> {
+  const hasLeft = async (): Promise<boolean> => {
+    const state = (await readFacts(access, name))?.info?.state;
+    return state !== undefined && state !== 'error';
+  };
+  return pollUntil(hasLeft, Boolean, { forMs: OWN_LEAVE_MS }, access.signal);
+}
+
 /** The former identity leaves Docker's Raft group first. The agent then joins the engine, and the leader promotes it. */
 async function rejoin(target: Target): Promise<void> {
   const { access, finding } = target;
@@ -41,8 +54,9 @@ async function rejoin(target: Target): Promise<void> {
   const isLeftover = finding.cause === 'leftover-member';
   if (!isLeftover) await access.swarm.cluster('nodes.move', { node: name }, { timeoutMs: AGENT_MS });
 
-  // An agent only has an engine leave by itself if that engine reports the recorded ID.
+  // An agent only has an engine leave by itself if that engine reports the recorded ID, or has failed to load one.
   const info = facts?.info ?? null;
+  if (info?.state === 'error' && info.nodeId === null && (await leavesByItself(access, name))) return;
   if (isLeftover || info?.nodeId !== dockerId) await leaveSwarm(access, name, info);
 }
 
