@@ -52,6 +52,10 @@ export function containerName(cluster: ClusterTag, machine: string): string {
   return `belt-${cluster.clusterId.slice(0, 8)}-${machine}`;
 }
 
+export function networkName(cluster: Pick<ClusterTag, 'clusterId'>): string {
+  return `belt-${cluster.clusterId.slice(0, 8)}`;
+}
+
 /** The label filter that finds a cluster's containers and networks. */
 export function clusterFilter({ cluster, clusterId }: ClusterTag | ClusterName): { label: string[] } {
   return { label: [clusterId === null ? `${L.cluster}=${cluster}` : `${L.clusterId}=${clusterId}`] };
@@ -164,6 +168,13 @@ function statusOf(state: ContainerInspectInfo['State']): MachineStatus {
   return state.Dead ? 'error' : 'off';
 }
 
+/** A label cannot change, so it is outdated after `docker network connect --ip`. */
+function addressOf({ Config: { Labels }, NetworkSettings }: ContainerInspectInfo): string | null {
+  const network = networkName({ clusterId: Labels[L.clusterId] ?? '' });
+  const configured: string | undefined = NetworkSettings?.Networks?.[network]?.IPAMConfig?.IPv4Address;
+  return configured || (Labels[L.address] ?? null);
+}
+
 /**
  * The machine a container is. The size is what the engine enforces now (a resize changes it), else what was asked for.
  */
@@ -174,7 +185,7 @@ export function toMachine(info: ContainerInspectInfo): Machine {
   const region = labels[L.region] ?? 'unknown';
   // A snapshot passes on the labels of its machine with empty values.
   const zone = labels[L.zone] || undefined;
-  const address = labels[L.address] ?? null;
+  const address = addressOf(info);
   const tags = Object.entries(labels)
     .filter(([key, value]) => key.startsWith(L.tag) && (value !== '' || labels[L.snapshot] === undefined))
     .map(([key, value]) => [key.slice(L.tag.length), value]);

@@ -5,7 +5,7 @@ import { BeltError } from '../../src/errors.ts';
 import type { ClusterTag } from '../../src/machines/machine.ts';
 import { addressToNumber, formatSubnet, freeSubnets, parseSubnet, type Subnet } from './addresses.ts';
 import { hasStatus, sentence } from './engine-errors.ts';
-import { clusterFilter, LABEL } from './machine.ts';
+import { clusterFilter, LABEL, networkName } from './machine.ts';
 
 /** 4,096 addresses: fifteen slices of a region each. A bridge carries 1,023 machines in any case. */
 const CLUSTER_BITS = 20;
@@ -13,10 +13,6 @@ const CLUSTER_BITS = 20;
 export interface ClusterNetwork {
   readonly name: string;
   readonly subnet: Subnet;
-}
-
-export function networkName(cluster: ClusterTag): string {
-  return `belt-${cluster.clusterId.slice(0, 8)}`;
 }
 
 type NetworkInfo = Awaited<ReturnType<Docker['listNetworks']>>[number];

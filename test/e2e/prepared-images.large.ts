@@ -4,8 +4,7 @@ import * as v from 'valibot';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { connect, hostFacts } from '../../drivers/docker/driver.ts';
-import { containerSpec, TYPES } from '../../drivers/docker/machine.ts';
-import { networkName } from '../../drivers/docker/network.ts';
+import { containerSpec, networkName, TYPES } from '../../drivers/docker/machine.ts';
 import { DockerOptions } from '../../drivers/docker/options.ts';
 import { takeOwnKey } from '../../src/bootstrap/first-contact.ts';
 import { createInjectedKey } from '../../src/provision/injected-key.ts';
