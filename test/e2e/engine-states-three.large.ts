@@ -70,8 +70,7 @@ describe.skipIf(skipReason !== null).each([
   });
 
   test('a dead member is demoted and removed', async () => {
-    await site.belt('create 1gb stray');
-    if (isNewest) await site.belt('bootstrap stray');
+    await site.belt('create 1gb stray --image debian-13-docker');
     const join = (await site.inside('mg0', 'docker swarm join-token manager')).match(/docker swarm join .*/)[0];
     await eventually('the stray manager has joined', () => site.inside('stray', join));
     const id = (await site.inside('stray', `docker info --format '{{.Swarm.NodeID}}'`)).trim();

@@ -78,6 +78,8 @@ export class EngineSite extends ProductionCluster {
     await this.belt('swarm init mg0');
     if (this.managers.length > 1) await this.belt(`swarm join mg0 ${this.managers.slice(1).join(' ')} --manager`);
     await this.belt('swarm join mg0 node1');
+    const version = await this.inside('mg0', `docker version --format '{{.Server.Version}}'`);
+    if (isNewest) expect(Number.parseInt(version, 10)).toBeGreaterThanOrEqual(28);
 
     const image = `${this.cluster}-db:1`;
     expect((await this.shell(`${DB_TAR}\ndocker import db.tar ${image}`)).code).toBe(0);
