@@ -5,6 +5,7 @@
 import type { Readable, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 
+import { waitingFor } from '../concurrency/trace.ts';
 import { within } from '../concurrency/clock.ts';
 import { BeltError, cmd, type HintInput } from '../errors.ts';
 
@@ -134,7 +135,7 @@ export class Conversation {
       if (patience?.aborted === true) return 'quiet';
       // Only now: most of what a machine says comes at once, and each timer costs more than to read a line.
       patience ??= within(timeoutMs, signal);
-      await this.#stir(patience);
+      await waitingFor(`the ${this.#step ?? 'first'} step on ${this.#machine}`, this.#stir(patience));
     }
   }
 

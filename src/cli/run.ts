@@ -1,4 +1,6 @@
 /** One command line from words to exit code. Nothing here ends the process: tests run hundreds of lines in one. */
+import { channel } from 'node:diagnostics_channel';
+
 import { buildCommit } from '../files/build-commit.ts';
 import { EXIT, isBeltError } from '../errors.ts';
 import { fold, widthOf } from './output/fold.ts';
@@ -17,16 +19,21 @@ import { splitLine } from './args/split.ts';
 import { isSelector } from '../range/selector.ts';
 import { secretsIn } from '../input/secrets.ts';
 import { DryRun } from '../workspace/propose.ts';
+import type { TracedCommand } from './trace/report.ts';
 
 export type Terminal = Pick<UiOptions, 'stdout' | 'stderr' | 'stdin' | 'showAfterMs'>;
 
+/** Publishes the timeouts that a command has reached. The end-to-end tests subscribe to it from a preload. */
+const TIMEOUTS = channel('belt:timeouts');
+
 /** Runs a line and says what the process should exit with. */
 export async function run(argv: readonly string[], terminal: Terminal, ports: Ports, version: string): Promise<number> {
+  const isDebugged = /^(1|true|yes|on)$/i.test(ports.env['BELT_DEBUG'] ?? '');
   // Which flags stand before a cut-off command cannot be known before the line is split; for errors of the split itself
   // the plain words decide.
   const plain = {
     json: argv.includes('--json'),
-    debug: argv.includes('--debug'),
+    debug: isDebugged || argv.includes('--debug'),
     yes: false,
     progress: 'auto',
   } as const;
@@ -35,6 +42,7 @@ export async function run(argv: readonly string[], terminal: Terminal, ports: Po
   let path = '';
   // Whether the line goes on until Ctrl-C, which is its end and no failure.
   let follows = false;
+  let traced: TracedCommand | undefined;
   try {
     const line = splitLine(argv, ALL_COMMANDS);
     if (line.entry === null) {
@@ -47,7 +55,8 @@ export async function run(argv: readonly string[], terminal: Terminal, ports: Po
     }
     path = line.entry.path;
     const [{ parseLine }, { command }] = await Promise.all([import('./args/parse.ts'), line.entry.load()]);
-    const parsed = await parseLine(line.entry, command, line.own, line.rest);
+    const typed = await parseLine(line.entry, command, line.own, line.rest);
+    const parsed = { ...typed, flags: { ...typed.flags, debug: isDebugged || typed.flags.debug } };
     if (parsed.help) {
       terminal.stdout.write(`${commandHelp(line.entry, command, ALL_COMMANDS, widthOf(terminal.stdout))}\n`);
       return EXIT.done;
@@ -55,7 +64,10 @@ export async function run(argv: readonly string[], terminal: Terminal, ports: Po
     selection.cluster = parsed.flags.cluster;
     ui = makeUi(terminal, ports, parsed.flags, selection);
     const its = { ports, ui, path, argv, selection };
-    const runOnce = () => runParsed(command, parsed, its);
+    if (parsed.flags.debug || TIMEOUTS.hasSubscribers)
+      traced = (await import('./trace/report.ts')).traceCommand(path, parsed.flags, ui, TIMEOUTS);
+    const runCommandOnce = () => runParsed(command, parsed, its);
+    const runOnce = () => traced?.run(runCommandOnce) ?? runCommandOnce();
     const { watch: watches, follow } = parsed.args as { readonly watch?: unknown; readonly follow?: unknown };
     follows = watches === true || follow === true;
     if (watches !== true) return await runOnce();
@@ -72,6 +84,8 @@ export async function run(argv: readonly string[], terminal: Terminal, ports: Po
     ui.error(resolveError(await withValidSuggestion(shown, ALL_COMMANDS), ports, { args: argv, path, ...selection }));
     if (ports.signal.aborted) return EXIT.interrupted;
     return isBeltError(shown) ? shown.exit : EXIT.failed;
+  } finally {
+    traced?.end();
   }
 }
 

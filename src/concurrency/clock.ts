@@ -1,5 +1,6 @@
 /** Injectable time and randomness, so that tests can simulate hours and run hundreds of agents in one process. */
 import { allowManyListeners } from './shared-signal.ts';
+import { currentTracer } from './trace.ts';
 import { BeltError } from '../errors.ts';
 
 export interface Clock {
@@ -44,7 +45,9 @@ export function within(ms: number, signal: AbortSignal): AbortSignal {
   // Node.js 20 garbage-collects an `AbortSignal.timeout` that only another signal references, so it never fires.
   const timeout = new AbortController();
   setTimeout(() => timeout.abort(new DOMException(`timed out after ${ms} ms`, 'TimeoutError')), ms).unref();
-  return allowManyListeners(AbortSignal.any([signal, timeout.signal]));
+  const limited = allowManyListeners(AbortSignal.any([signal, timeout.signal]));
+  currentTracer()?.limit(ms, { outer: signal, timer: timeout.signal, limited });
+  return limited;
 }
 
 /** Resolves after `ms`, or at once when `signal` fires. */

@@ -1,4 +1,5 @@
 /** Looking again and again, and never without an end. */
+import { currentTracer, waitingFor } from './trace.ts';
 import { type BeltError, type ErrorCode, isBeltError } from '../errors.ts';
 import { monotonicMs, type Pace, realPace } from './clock.ts';
 
@@ -26,7 +27,7 @@ export const pollEpoch = (): number => pauses;
 
 /** The pause between two attempts of a poll. The next attempt gets no cached answers. */
 export async function pausePoll(ms: number, signal: AbortSignal, pace: Pick<Pace, 'sleep'> = realPace): Promise<void> {
-  await pace.sleep(ms, signal);
+  await waitingFor('the next poll', pace.sleep(ms, signal));
   pauses += 1;
 }
 
@@ -41,7 +42,11 @@ export async function pollUntil<T>(
   const end = now() + forMs;
   for (let poll = 0; ; poll += 1) {
     const seen = await look();
-    if (isDone(seen) || now() >= end) return seen;
+    if (isDone(seen)) return seen;
+    if (now() >= end) {
+      if (forMs > 0) currentTracer()?.timeout(`Polling gave up after ${Math.round(forMs / 100) / 10}s`);
+      return seen;
+    }
     await pausePoll(everyMs ?? pollDelayMs(poll, 1), signal, pace);
   }
 }

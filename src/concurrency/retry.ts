@@ -3,6 +3,7 @@
  * throttling. What to do next is a pure decision of the error, the attempt and chance; a call whose effect is unknown
  * is looked up by the caller before it is made again.
  */
+import { waitingFor } from './trace.ts';
 import { type BeltError, isBeltError } from '../errors.ts';
 import { realPace, type Pace } from './clock.ts';
 
@@ -86,7 +87,7 @@ export class Attempts {
     onRetry?.(error, waitMs, this.#attempt);
     this.#attempt += 1;
     this.#spentMs += waitMs;
-    await pace.sleep(waitMs, signal);
+    await waitingFor('the next attempt', pace.sleep(waitMs, signal));
     return true;
   }
 

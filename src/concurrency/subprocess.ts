@@ -2,6 +2,8 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
+import { waitingFor } from './trace.ts';
+
 interface StartOptions {
   readonly cwd?: string;
   readonly env?: NodeJS.ProcessEnv;
@@ -33,7 +35,7 @@ export interface ProgramResult {
 /** Collects the program's output. A failure is a result. */
 export function tryProgram(program: string, args: readonly string[], options: ProgramOptions): Promise<ProgramResult> {
   const { input, timeoutMs: timeout, maxBytes: maxBuffer = 16 << 20, encoding = 'utf8', ...rest } = options;
-  return new Promise((resolve) => {
+  const ended = new Promise<ProgramResult>((resolve) => {
     const child = execFile(program, args, { ...rest, timeout, maxBuffer, encoding }, (error, stdout, stderr) => {
       const code = error === null ? 0 : error.code;
       resolve({
@@ -48,6 +50,7 @@ export function tryProgram(program: string, args: readonly string[], options: Pr
     });
     child.stdin?.on('error', () => undefined).end(input);
   });
+  return waitingFor(program, ended);
 }
 
 /** Returns the program's standard output. Rejects with its standard error as the message if it fails. */

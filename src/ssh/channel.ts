@@ -1,6 +1,7 @@
 /** Commands over an open SSH connection: collected (`runCommand`) or as a conversation (`openChannel`). */
 import { Readable, type Writable } from 'node:stream';
 import type { Client as Ssh2Client, ClientChannel, ExecOptions as Ssh2ExecOptions } from 'ssh2';
+import { waitingFor } from '../concurrency/trace.ts';
 import { untilAborted } from '../concurrency/clock.ts';
 import { asBeltError, BeltError } from '../errors.ts';
 
@@ -126,7 +127,8 @@ export async function runCommand(
   const stderr = collect(stream.stderr, limit, tooMuch);
   feed(stream.stdin, stdin);
   try {
-    const status = await untilAborted(stream.exit, signal, () => reasonOf(signal, machine));
+    const exit = untilAborted(stream.exit, signal, () => reasonOf(signal, machine));
+    const status = await waitingFor(`an SSH command on ${machine}`, exit);
     return { ...status, stdout: stdout.text(), stderr: stderr.text() };
   } finally {
     clearTimeout(timer);

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
+import { currentTracer } from '../concurrency/trace.ts';
 import { within } from '../concurrency/clock.ts';
 import { requireOwnFolder } from '../files/own-folder.ts';
 import { joinHostPort } from '../net/addresses.ts';
@@ -87,6 +88,7 @@ export async function dialSsh(host: string, port: number, { signal, onWait }: Di
 
 async function connectOnce(host: string, port: number, signal: AbortSignal | undefined): Promise<Socket> {
   const socket = connect({ host, port, noDelay: true, ...PATIENT_CONNECT });
+  currentTracer()?.socket(socket);
   const limit = signal === undefined ? AbortSignal.timeout(CONNECT_MS) : within(CONNECT_MS, signal);
   try {
     await once(socket, 'connect', { signal: limit });

@@ -4,6 +4,7 @@
  * is no young machine is not asked twice with a key that it refuses. What waiting does not mend ends at once.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitingFor } from '../concurrency/trace.ts';
 import { BeltError, isBeltError } from '../errors.ts';
 import { connectSsh, type SshConnectOptions, type SshConnection } from './client.ts';
 
@@ -71,7 +72,7 @@ export async function waitForSsh({ connect = connectSsh, ...options }: WaitForSs
   let refusals = 0;
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await connect(options);
+      return await waitingFor(`the SSH login on ${options.machine}`, connect(options));
     } catch (error) {
       if (!isBeltError(error)) throw error;
       const machine = options.machine ?? options.host;

@@ -1,4 +1,5 @@
 /** The plan runner. Every operation that has steps executes them here. */
+import { inPhase } from '../concurrency/trace.ts';
 import { runWhenReady, type Scheduled } from '../concurrency/schedule.ts';
 import { assert, BeltError, cmd } from '../errors.ts';
 import type { Report } from '../machines/progress.ts';
@@ -54,6 +55,7 @@ export interface PhasePlan<Context> extends PlanOptions {
 
 /** What the runner makes of a step or a phase. */
 interface Task extends Scheduled {
+  readonly title: string;
   readonly step: Step | null;
   readonly run: (signal: AbortSignal, reportFailure: Parameters<Action>[1]) => Promise<unknown>;
 }
@@ -92,11 +94,20 @@ export async function runPlan<Context>(ws: Workspace, plan: Plan | PhasePlan<Con
   await (plan.withoutLease ? run() : withLease(ws, run, { allowWithoutQuorum: plan.managers === null }));
 }
 
+function titleOf({ do: action, on }: Pick<Step, 'do' | 'on'>): string {
+  return `${action} ${on.length > 3 ? `${on[0]} and ${on.length - 1} more` : on.join(', ')}`;
+}
+
 function stepTasks({ steps, actions }: Plan): Task[] {
   return steps.map((step, index) => {
     const action = actions[step.do];
     assert(action !== undefined, `a plan with '${step.do}' has an action for it`);
-    return { id: String(index), step, run: (_signal, reportFailure) => action(step, reportFailure) };
+    return {
+      id: String(index),
+      title: titleOf(step),
+      step,
+      run: (_signal, reportFailure) => action(step, reportFailure),
+    };
   });
 }
 
@@ -105,6 +116,7 @@ function phaseTasks<Context>({ phases, context, report }: PhasePlan<Context>): T
     id: phase.id,
     after: phase.after,
     isNeeded: isNeeded(phase),
+    title: phase.step === undefined ? phase.title : titleOf(phase.step),
     step: stepOf(phase),
     run: (signal) => {
       if (phase.step === undefined) report?.({ note: phase.title });
@@ -136,7 +148,7 @@ async function execute(
 
   following.add(listener);
   try {
-    await runWhenReady(tasks, runTask, signal);
+    await runWhenReady(tasks, (task, cancelled) => inPhase(task.title, () => runTask(task, cancelled)), signal);
   } finally {
     if (events !== null) following.delete(listener);
   }

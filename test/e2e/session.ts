@@ -13,6 +13,7 @@ import type { ClusterTag } from '../../src/machines/machine.ts';
 import { BELT } from '../program.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
 import { sh, until, type Said } from './stage.ts';
+import { withTimeouts } from './timeouts.ts';
 
 const MINUTES = 60_000;
 
@@ -32,6 +33,8 @@ export class Session {
   readonly cluster: string;
   /** The executable. A test of an upgrade starts with an earlier release. */
   program = BELT;
+  /** Whether {@link belt} fails for a timeout that it reports. A test clears this while it breaks the cluster. */
+  failsOnTimeouts = false;
 
   constructor(cluster: string, folder?: string) {
     this.cluster = cluster;
@@ -40,28 +43,30 @@ export class Session {
   }
 
   /** A line of shell in the session's folder. */
-  shell(line: string, input?: string): Promise<Said> {
+  shell(line: string, input?: string, variables: NodeJS.ProcessEnv = {}): Promise<Said> {
     return sh('bash', ['-c', line], {
       cwd: this.folder,
       timeoutMs: 18 * MINUTES,
-      env: this.env,
+      env: { ...this.env, ...variables },
       ...(input === undefined ? {} : { input }),
     });
   }
 
   /** A line of belt, whatever comes of it. */
-  tried(line: string, input?: string): Promise<Said> {
-    return this.shell(`"${this.program}" ${line}`, input);
+  tried(line: string, input?: string, variables?: NodeJS.ProcessEnv): Promise<Said> {
+    return this.shell(`"${this.program}" ${line}`, input, variables);
   }
 
   /** A line of belt that must work; it is shown with what it said and how long it took. */
   async belt(line: string): Promise<string> {
     const started = Date.now();
-    const said = await this.tried(line);
+    const { result: said, timeouts } = await withTimeouts((more) => this.tried(line, undefined, more), this.env);
     console.log(
       `$ belt ${line}   (${((Date.now() - started) / 1000).toFixed(1)} s)\n${said.stdout}${said.stderr}`.trimEnd(),
     );
+    for (const timeout of timeouts) console.log(`TIMEOUT REACHED by belt ${line}: ${timeout}`);
     expect(said.code, said.stderr).toBe(0);
+    if (this.failsOnTimeouts) expect(timeouts, `Timeouts of belt ${line}`).toEqual([]);
     return said.stdout;
   }
 

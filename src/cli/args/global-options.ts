@@ -23,7 +23,7 @@ export const GLOBAL_OPTIONS = {
     describe: 'Progress format on stderr',
   },
   yes: { type: 'boolean', alias: 'y', default: false, describe: 'Do not prompt for confirmation' },
-  debug: { type: 'boolean', default: false, describe: 'Print causes and stack traces of errors' },
+  debug: { type: 'boolean', default: false, describe: 'Print stack traces, the critical path and timeouts' },
 } as const satisfies Readonly<Record<string, Options>>;
 export type GlobalFlags = InferredOptionTypes<typeof GLOBAL_OPTIONS>;
 

@@ -2,6 +2,7 @@
  * The only place that prints. Results go to stdout, everything else to stderr; with `--json` stdout holds one JSON
  * document and nothing else.
  */
+import { inPhase, waitingFor } from '../../concurrency/trace.ts';
 import type { HintInput } from '../../hint.ts';
 import { EventEmitter, once } from 'node:events';
 
@@ -152,7 +153,8 @@ export function createUi(options: UiOptions): Ui {
     },
     raw: (stream, bytes) => passOn(stream === 'stdout' ? stdout : stderr, bytes, options.signal),
     logged: (stream, text) => ui.raw(stream, printable(String(text))),
-    progress: (title, total, act, code = 'work') => {
+    progress: (title, total, work, code = 'work') => {
+      const act: typeof work = (report) => inPhase(title, () => work(report));
       if (events) return runWithEvents({ code, title, total, write: event }, act);
       const silent = json || options.progress === 'none';
       // A terminal without a size, as in many CI jobs, reports 0 columns. The spinner would wrap after each character.
@@ -194,7 +196,7 @@ function questions(options: UiOptions): Pick<Ui, 'confirm' | 'prompt' | 'choose'
           hint: instead ?? 'Pass --yes to confirm.',
           reason: instead === undefined ? 'confirmation' : undefined,
         });
-      if (!(await ask(input, write, foldText(printable(question), widthOf(stderr)), signal)))
+      if (!(await waitingFor('your answer', ask(input, write, foldText(printable(question), widthOf(stderr)), signal))))
         throw new BeltError('protected', 'Cancelled. Nothing was changed.', { hint: instead });
     },
     prompt: async (question, fallback) => {

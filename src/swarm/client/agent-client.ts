@@ -4,6 +4,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 
+import { waitingFor } from '../../concurrency/trace.ts';
 import { untilAborted } from '../../concurrency/clock.ts';
 import { assert, BeltError, CONNECT_FAILURE, isBeltError, cmd } from '../../errors.ts';
 import { shownAddress } from './shown-address.ts';
@@ -133,18 +134,19 @@ export function createAgentClient(
       new BeltError('interrupted', `The call to ${agent.machine} was interrupted`, { machine: agent.machine });
     const unlessAborted = <T>(promise: Promise<T>): Promise<T> =>
       call.signal === undefined ? promise : untilAborted(promise, call.signal, interrupted);
-    const { client, identity } = await unlessAborted(opening);
+    const { client, identity } = await waitingFor(`a connection to ${agent.machine}`, unlessAborted(opening));
     const isShared = reads !== undefined && identity.role === 'manager';
 
     if (isChangeCall(name)) reads?.end();
     else if (isReadCall(name) && isShared && reads.isOpen) {
       const send = async () => ({ result: await client.call(name, params, { timeoutMs }), at: performance.now() });
-      const { result, at } = await unlessAborted(reads.read(client, `${name} ${JSON.stringify(params)}`, send));
+      const reading = reads.read(client, `${name} ${JSON.stringify(params)}`, send);
+      const { result, at } = await waitingFor(`${name} on ${agent.machine}`, unlessAborted(reading));
       return name === 'notes.read' ? withCurrentTime(result, performance.now() - at) : result;
     }
 
     if (isLast && !isShared) active.closeWhenIdle(client);
-    const result = await client.call(name, params, { ...call, timeoutMs });
+    const result = await waitingFor(`${name} on ${agent.machine}`, client.call(name, params, { ...call, timeoutMs }));
     // The connection would keep the former node's identity, even after the machine has become another manager.
     if (name === 'node.leave') connections.drop(agent);
     return result;

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { connect, type TLSSocket } from 'node:tls';
 
+import { currentTracer, waitingFor } from '../../concurrency/trace.ts';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
@@ -56,7 +57,7 @@ export async function callEngine(agent: AgentEndpoint, request: EngineRequest, c
     const socket = await openAgentPort(agent, caller, signal);
     try {
       isSent = true;
-      return await sendRequest(socket, agent.machine, request, signal);
+      return await waitingFor(`Docker on ${agent.machine}`, sendRequest(socket, agent.machine, request, signal));
     } finally {
       socket.destroy();
     }
@@ -83,9 +84,10 @@ export async function relayToEngine(
   const headers = login ? { 'x-registry-auth': login } : {};
   const sent = body === undefined ? undefined : Buffer.from(stringifyExact(body));
 
-  const response = await relay
+  const relayed = relay
     .request(agent, { to: 'engine', method, path, headers, body: sent }, signal)
     .catch((error: unknown) => Promise.reject(failure(error)));
+  const response = await waitingFor(`Docker on ${machine}`, relayed);
   try {
     return response && { value: read(response.body.toString(), response.status, machine, exact) };
   } catch (error) {
@@ -139,6 +141,7 @@ export async function openAgentPort(
   });
   // Otherwise the request waits until the end of the handshake is acknowledged, which costs a round trip.
   socket.setNoDelay(true);
+  currentTracer()?.socket(socket);
   // Errors of the call are reported by its request. A later one must not end the process.
   socket.on('error', () => undefined);
   try {

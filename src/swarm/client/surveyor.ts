@@ -1,4 +1,5 @@
 /** Queries the managers' status and caches who they are. survey.ts evaluates the answers. */
+import { currentTracer } from '../../concurrency/trace.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { BeltError, CONNECT_FAILURE, isBeltError, isSlowResponse, UNVERIFIED_PEER } from '../../errors.ts';
 import { monotonicMs, realPace } from '../../concurrency/clock.ts';
@@ -428,6 +429,7 @@ async function collectAnswers(
     const elapsedMs = monotonicMs() - startedAt;
     const giveUp = (): void => {
       isLate = true;
+      currentTracer()?.timeout(`Only ${answers.length} of ${pending.length} managers answered a survey in time`);
       evaluate();
     };
     timer ??= setTimeout(giveUp, Math.max(HEALTH_MS - elapsedMs, elapsedMs));
