@@ -33,7 +33,7 @@ export interface LeaseOptions {
   /** Share the new machines afterwards, even if the operation ran without the lease. */
   readonly restoresQuorum?: boolean;
   /** Is called as soon as the lease is held, so that the operation's reads can travel with those of the inventory. */
-  readonly onAcquired?: (ws: Workspace) => Promise<void>;
+  readonly onAcquired?: ((ws: Workspace) => Promise<void>) | undefined;
 }
 
 /**

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+import { withTimeouts } from '../e2e/timeouts.ts';
 import { countRoundTrips, expectAtMost } from '../round-trips/count.ts';
 
 const site = new CrashSite();
@@ -52,6 +53,21 @@ test('create and join take as many round trips for six machines as for one', { t
   const [one, six] = [await count('swarm join mg0 one1'), await count('swarm join mg0 node[1:6]')];
   expectAtMost(one, { rounds: 25, connections: 3 });
   expect(six.rounds.length).toBeLessThanOrEqual(one.rounds.length);
+});
+
+test('a join of a new machine overlaps its calls, and a paused manager causes a timeout', {
+  timeout: 600_000,
+}, async () => {
+  const own = newSite();
+  await own.done('create 512mb mg[0:2] node2');
+  await own.done('swarm form 3/1 mg[0:2]');
+
+  expectAtMost(await countCalls(own, 'swarm join mg0 node2'), { rounds: 21, connections: 5 });
+
+  await own.done('pause mg2');
+  const { timeouts } = await withTimeouts((variables) => own.belt(['swarm', 'status'], variables), own.env);
+  expect(timeouts).not.toEqual([]);
+  await own.done('unpause mg2');
 });
 
 test('apply plans and takes the lease within a few round trips', { timeout: 600_000 }, async () => {

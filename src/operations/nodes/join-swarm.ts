@@ -15,6 +15,7 @@ import { drainsManagers, hasEngines } from '../../swarm/nodes/scale.ts';
 import { managersOf } from '../../planning/swarm/steps.ts';
 import { joinSteps } from '../../planning/swarm/join-steps.ts';
 import type { Survey } from '../../planning/swarm/survey.ts';
+import { type EarlyRead, readAhead } from '../../workspace/read-ahead.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -66,6 +67,9 @@ export function requireManagerArgument(ws: WorkspaceView, by: string, ranges: re
       });
 }
 
+/** What the plan reads after the survey. Both then travel with the inventory's reads. */
+const LEASED_READS: readonly EarlyRead[] = [(reader) => reader.cluster('cluster.status', {})];
+
 interface Planned extends Preview {
   readonly network: ClusterPlan;
   readonly survey: Survey;
@@ -79,7 +83,13 @@ interface Planned extends Preview {
  * for machines that have no path to each other.
  */
 export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
-  const action = () => withLease(ws, (leased) => join(leased, request));
+  const addsManagers = request.role === 'manager';
+  const joinLeased = async (leased: Workspace): Promise<Outcome<Joined>[]> => {
+    using _changing = addsManagers ? leased.choice.link?.changingManagers({ onlyAdds: true }) : undefined;
+    return await join(leased, request);
+  };
+  const onAcquired = addsManagers ? undefined : (held: Workspace) => readAhead(held, LEASED_READS);
+  const action = () => withLease(ws, joinLeased, { onAcquired });
   return withHooks(ws, joinHookTargets(ws, request.names), action, (outcomes) => outcomeError(outcomes, 'joined'));
 }
 
@@ -136,6 +146,8 @@ function joinActions(
     bootstrap: async ({ on }, reportFailure) => {
       for (const [name, error] of await bootstrapJoiners(access, machinesNamed(on), report)) failed.set(name, error);
       reportFailure([...failed].map(([name, { message }]) => `${name}: ${message}`).join('; '));
+      // The handshakes overlap the journal's writes and the request for the token.
+      swarm.connectAhead(on.filter((name) => !failed.has(name)).slice(0, access.limit));
     },
     join: async ({ on }, reportFailure) => {
       const request = { machines: machinesNamed(on), role, managers, joiningManagers };

@@ -32,7 +32,7 @@ const DIAGNOSTIC = { inventory: 'quick' } as const;
 const EARLY = { inventory: 'shared' } as const;
 const TOKEN = { takesToken: true } as const;
 const RELEASE = { ...TOKEN, readsFirst: 'release' } as const;
-const JOINS = { readsFirst: 'lease', addsManagers: true, catchesUp: 'brief' } as const;
+const JOINS = { readsFirst: 'lease', catchesUp: 'brief' } as const;
 const CATCHES_UP = { catchesUp: 'brief' } as const;
 const MOVES_CONTEXT = { movesContext: true } as const;
 
@@ -104,7 +104,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   swarm: MOVES_CONTEXT,
   'swarm adopt': EARLY,
   'swarm drill': OFFLINE,
-  'swarm form': { ...EARLY, ...JOINS },
+  'swarm form': { ...EARLY, ...JOINS, addsManagers: true },
   'swarm init': EARLY,
   'swarm join': JOINS,
   'swarm nodes': { readsFirst: 'nodes' },
