@@ -15,8 +15,8 @@ import { DENIED_BY_ORGANIZATION } from './errors.ts';
 /** Calls under way at once in all regions together. */
 export const CONCURRENCY = 8;
 
-/** Regions that no account can switch off. */
-const ENABLED_EVERYWHERE = ['us-east-1', 'eu-west-1', 'ap-southeast-1'];
+/** Regions that no account can switch off. A cluster in three of them can lose all three. */
+const ENABLED_EVERYWHERE = ['us-east-1', 'eu-west-1', 'ap-southeast-1', 'us-west-2'];
 /** AWS confines some new accounts to one of these regions. */
 const OF_NEW_ACCOUNTS = ['us-east-2', 'eu-north-1', 'ap-southeast-2'];
 
@@ -120,7 +120,8 @@ export class Regions {
     };
 
     // Any region knows them all: one that is down hides no other.
-    const enabled = await firstAnswer([home, ...recorded, ...others], listIn).catch((error: unknown) => {
+    const candidates = [home, ...recorded, ...others];
+    const enabled = await firstAnswer(candidates, listIn, { isSameEverywhere: true }).catch((error: unknown) => {
       if (!isBeltError(error) || error.reason !== DENIED_BY_ORGANIZATION || others.length === 0) throw error;
       return firstAnswer(OF_NEW_ACCOUNTS, listIn).catch(() => Promise.reject(error));
     });

@@ -12,7 +12,7 @@ import { BeltError, isBeltError } from '../errors.ts';
 export const REMEMBER_MS = 120_000;
 /** How long an answer shows that its region works, ms. */
 const ANSWER_MS = 30_000;
-/** How long the first of several regions may take before the next one is asked too, ms. */
+/** How long the first of several regions may take before the others are asked too, ms. */
 const HEDGE_MS = 3_000;
 const REGIONS_AT_ONCE = 8;
 
@@ -126,24 +126,44 @@ export async function listRegions<T>(
 }
 
 /**
- * Returns the answer of the first region that has one. Throws the first failure if none has. While a region is slow,
- * the next one is asked too, because its answer shows whether the whole account is throttled.
+ * Returns the answer of the first region that has one. Throws the first failure if none has. Once that takes long, all
+ * regions are asked together, so that several silent ones cost no more than one. A slow region keeps its precedence,
+ * unless the answer is the same everywhere.
  */
-export async function firstAnswer<T>(regions: readonly string[], ask: (region: string) => Promise<T>): Promise<T> {
-  const [region = '', ...others] = new Set(regions);
-  if (others.length === 0) return ask(region);
+export async function firstAnswer<T>(
+  regions: readonly string[],
+  ask: (region: string) => Promise<T>,
+  { isSameEverywhere = false } = {},
+): Promise<T> {
+  const [first = '', ...others] = new Set(regions);
+  if (others.length === 0) return ask(first);
 
-  let next: Promise<T> | undefined;
-  const askNext = (): Promise<T> => {
-    next ??= firstAnswer(others, ask);
-    return next;
+  const asked = new Map<string, Promise<T>>();
+  const askOnce = (region: string): Promise<T> => {
+    const answer = asked.get(region) ?? ask(region);
+    asked.set(region, answer);
+    return answer;
   };
-  const hedge = setTimeout(() => askNext().catch(() => undefined), HEDGE_MS);
+  const askInOrder = async (): Promise<T> => {
+    let firstFailure: unknown;
+    for (const region of [first, ...others]) {
+      try {
+        return await askOnce(region);
+      } catch (error) {
+        if (!isCloudFailure(error)) throw error;
+        firstFailure ??= error;
+      }
+    }
+    throw firstFailure;
+  };
+
+  const fastest = Promise.withResolvers<T>();
+  const askAll = (): void => {
+    for (const region of others) askOnce(region).then(fastest.resolve, () => undefined);
+  };
+  const hedge = setTimeout(askAll, HEDGE_MS);
   try {
-    return await ask(region);
-  } catch (error) {
-    if (!isCloudFailure(error)) throw error;
-    return await askNext().catch((later: unknown) => Promise.reject(isCloudFailure(later) ? error : later));
+    return await (isSameEverywhere ? Promise.race([askInOrder(), fastest.promise]) : askInOrder());
   } finally {
     clearTimeout(hedge);
   }

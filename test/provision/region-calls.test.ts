@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { realPace } from '../../src/concurrency/clock.ts';
 import { CLOUD_RETRY, LOOK_RETRY, withRetry } from '../../src/concurrency/retry.ts';
 import { BeltError } from '../../src/errors.ts';
-import { Outages } from '../../src/provision/outages.ts';
+import { firstAnswer, Outages } from '../../src/provision/outages.ts';
 import { callRegion } from '../../src/provision/region-calls.ts';
 import { regionalTypes } from '../../src/provision/regional-types.ts';
 import { resolveSize } from '../../src/provision/sizes.ts';
@@ -73,4 +73,16 @@ test('a size resolves to a type that every requested region offers, without the 
     'small',
     'tiny',
   ]);
+});
+
+test('several silent regions cost one wait, and none if every region has the same answer', async () => {
+  const ask = (region) => (region === 'up' ? Promise.resolve(region) : answerAfter(10_000)().then(refuse));
+  const regions = ['a', 'b', 'c', 'up'];
+  expect(await settle(firstAnswer(regions, ask))).toEqual(['up', 13]);
+  expect(await settle(firstAnswer(regions, ask, { isSameEverywhere: true }))).toEqual(['up', 3]);
+});
+
+test('a slow region keeps its precedence', async () => {
+  const ask = (region) => answerAfter(region === 'home' ? 8_000 : 0)().then(() => region);
+  expect(await settle(firstAnswer(['home', 'other'], ask))).toEqual(['home', 8]);
 });

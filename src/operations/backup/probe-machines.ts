@@ -12,6 +12,8 @@ import type { Workspace } from '../../workspace/workspace.ts';
 /** How long a machine may take to answer, and how long a probe stays valid, ms. */
 export const ANSWER_MS = 2_000;
 export const VALID_MS = 5_000;
+/** A cloud whose regions all answer has usually listed its machines by then, ms. */
+const SLOW_LIST_MS = 2_000;
 
 type Machines = Readonly<Record<string, Machine>>;
 
@@ -32,6 +34,23 @@ export async function probeMachines(swarm: Swarm, machines: Machines): Promise<P
 export function probeEarly(ws: Workspace): Promise<Probe | null> {
   const cluster = ws.cluster();
   return withSwarm(ws, cluster, (swarm) => probeMachines(swarm, cluster.state.machines)).catch(() => null);
+}
+
+/**
+ * Waits for `listing`, which asks the clouds. If that is slow, the machines are probed meanwhile. The command remembers
+ * the regions and machines that were silent, so its later steps do not wait for them one after another.
+ */
+export async function withOneWait<T>(ws: Workspace, listing: Promise<T>): Promise<T> {
+  let probing: Promise<Probe | null> | undefined;
+  const timer = setTimeout(() => {
+    probing = probeEarly(ws);
+  }, SLOW_LIST_MS);
+  try {
+    return await listing;
+  } finally {
+    clearTimeout(timer);
+    await probing;
+  }
 }
 
 /** Whether a probe is recent, covers these machines, and found no manager that another operator could be using. */

@@ -11,8 +11,11 @@ const MARGIN = 4;
 const MEASURED = { maxWaitMs: 60_000, keptMs: 120_000 } as const;
 /** Faster responses change no wait, and are not recorded, ms. */
 const FAST_MS = 250;
-/** How long a failed retry spares the command's other steps a retry of their own, ms. */
-const FAILURE_KEPT_MS = 20_000;
+/**
+ * How long a failed retry spares the command's other steps a retry of their own, ms. It outlasts a recovery's checks.
+ * Each step still makes its first attempt, so it finds a machine that has returned.
+ */
+const FAILURE_KEPT_MS = 120_000;
 
 const keyOf = ({ machine, address }: Agent): string => `${machine} ${address}`;
 

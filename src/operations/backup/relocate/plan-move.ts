@@ -23,7 +23,7 @@ import {
   planRelocation,
   type RegionMove,
 } from '../../machines/relocate-machines.ts';
-import { ANSWER_MS } from '../probe-machines.ts';
+import { ANSWER_MS, withOneWait } from '../probe-machines.ts';
 import { previewRebuild, type RebuildRequest } from '../rebuild/rebuild-swarm.ts';
 import { describeAddresses } from './follow-relocation.ts';
 import { copiesOn, describeLostData, describeSetAside } from './lost-data.ts';
@@ -95,7 +95,7 @@ function unfinishedNodes(ws: Workspace, rules: readonly RelocationRule[]) {
 /** Throws as {@link planSwarmMove} and {@link previewRebuild} do. */
 export async function observeRelocation(ws: Workspace, request: RelocatingRequest): Promise<ObservedRelocation> {
   parseRelocations(request.relocate ?? []);
-  await refreshInventory(ws, 'verified');
+  await withOneWait(ws, refreshInventory(ws, 'verified'));
   const move = await planSwarmMove(ws, request);
   return { cluster: ws.clusterName, move, rebuild: await previewRebuild(ws, { ...request, move }) };
 }

@@ -10,6 +10,7 @@ import { cacheFacts } from '../../../workspace/facts/learn.ts';
 import { withoutGeneration } from '../../../workspace/generation/own-generation.ts';
 import { propose } from '../../../workspace/propose.ts';
 import { type Phase, runPlan, stepsOf } from '../../../workspace/run-plan.ts';
+import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 import { withSwarmAccess } from '../../../workspace/swarm-session.ts';
 import { withLease } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
@@ -29,7 +30,7 @@ import { addOperatorAccess } from './operator-access.ts';
 import { restoreStages } from './phases.ts';
 import { currentRecord } from './phases/generation.ts';
 import { planOnto } from './plan-onto.ts';
-import { probeEarly } from '../probe-machines.ts';
+import { probeEarly, withOneWait } from '../probe-machines.ts';
 import type { RestoreRequest } from './request.ts';
 import { readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { endIfRefused } from './restore-record.ts';
@@ -97,6 +98,8 @@ async function readBackup(
 
 async function open(origin: Workspace, state: Backup, request: RestoreRequest): Promise<Opened> {
   const ws = origin.with({});
+  if (request.relocate?.length) await withOneWait(ws, refreshInventory(ws, 'verified'));
+
   const onto = 'entry' in state && request.onto !== undefined ? await planOnto(ws, request, state) : null;
   const source = await ('entry' in state
     ? fullSource(ws, onto?.inputs ?? state, request)
