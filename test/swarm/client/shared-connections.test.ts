@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
 import { factsOf } from '../../../src/certs/identity.ts';
 import { createAgentClient } from '../../../src/swarm/client/agent-client.ts';
@@ -40,6 +40,19 @@ test('a step that may have changed roles passes nothing on', async () => {
   using link = new CommandLink();
   await step(link, manager.endpoint, { changesRoles: true });
   expect(await step(link, manager.endpoint)).toBe(1);
+});
+
+test("the connection to a manager that has left is not reused with that manager's identity", async () => {
+  const leaver = await harness.machine('mg1');
+  await harness.init(leaver);
+  const client = createAgentClient(credentials, { identify: factsOf });
+  onTestFinished(() => client.close());
+
+  await client.call(leaver.endpoint, 'node.leave', {});
+  const role = () => client.identityOf(leaver.endpoint).role;
+  expect(role()).toBe('manager');
+  await client.call(leaver.endpoint, 'node.health', {});
+  expect(role()).toBe('machine');
 });
 
 test('a reused connection is checked like a new one', async () => {
