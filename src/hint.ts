@@ -51,6 +51,9 @@ export function cmd(literals: TemplateStringsArray, ...values: readonly (Argumen
     });
 }
 
+/** The advice for whatever `belt recover` has a plan for. It asks before it changes anything. */
+export const RECOVER: Command = ['belt', 'recover'];
+
 /** Quotes an argument for a POSIX shell, if it needs quotes. */
 export function quoted(word: string): string {
   return /^[A-Za-z0-9_@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;

@@ -55,6 +55,8 @@ export type {
   ScheduleBackupsRequest,
   VolumeRestoreResult,
 } from './library/backup-types.ts';
+export { previewRecover, recover } from './library/recover.ts';
+export type { RecoverPreview, RecoverRequest, RecoverResult } from './library/recover.ts';
 export { previewRebuild, previewRestore, rebuildSwarm, restoreSwarm } from './library/recovery.ts';
 export type { RebuildRequest, RebuildResult, RestoreRequest, RestoreResult } from './library/recovery.ts';
 export { deployStack, previewDeploy, previewRollback, rollbackStack } from './library/stacks.ts';

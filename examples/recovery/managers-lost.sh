@@ -10,10 +10,10 @@ set -- "$@" ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 code=0
 belt swarm rebuild --create --yes "$@" || code=$?
 
-# If none survived, rebuild changes nothing and exits with 1. A restore is refused while a manager answers.
+# If none answers, rebuild changes nothing and exits with 1. belt recover restores the latest backup once they are lost.
 case $code in
   0) ;;
-  1) belt backup restore latest --create --yes "$@" ;;
+  1) belt recover --yes --allow-data-loss "$@" ;;
   *) exit "$code" ;;
 esac
 

@@ -58,6 +58,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'inventory  Print an Ansible inventory': () => import('./commands/inventory.ts'),
     'sizes [SIZE]  List machine sizes and prices': () => import('./commands/sizes.ts'),
     'doctor [NAME…]  Find and fix problems in the cluster': () => import('./commands/doctor.ts'),
+    'recover  Recover from lost machines, regions or quorum': () => import('./commands/recover.ts'),
   }),
   commandGroup('Cluster file and groups', {
     'init [NAME]  Write a new cluster file (belt.cluster.yml)': () => import('./commands/init.ts'),

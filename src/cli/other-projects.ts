@@ -20,7 +20,7 @@ const LISTED_MAX = 10;
 
 /** These create or remove a cluster in this project, or apply this project's cluster file. */
 const OWN_PROJECT =
-  /^(init|plan|apply|use|group (scale|rollback|rm)|swarm add|driver .*|cluster (new|ls|use|import|rm|detach)|(swarm|backup) (adopt|restore|drill))$/;
+  /^(init|plan|apply|use|recover|group (scale|rollback|rm)|swarm add|driver .*|cluster (new|ls|use|import|rm|detach)|(swarm|backup) (adopt|restore|drill))$/;
 
 const requestedCluster = ({ choice, ports }: Workspace): string => choice.cluster ?? ports.env['BELT_CLUSTER'] ?? '';
 

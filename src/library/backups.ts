@@ -18,6 +18,8 @@ import type {
   VolumeRestoreResult,
 } from './backup-types.ts';
 import {
+  BACKUP_LOCATION,
+  BACKUP_STORE,
   type Checked,
   FLAG,
   NAMES,
@@ -47,19 +49,20 @@ import { extractData } from '../operations/backup/data/extract-data.ts';
 import { abandonRestore as abandon } from '../operations/backup/restore/restore-record.ts';
 
 const OPTIONAL = v.optional(TEXT);
-const STORE = {
-  identity: OPTIONAL,
-  endpoint: OPTIONAL,
-  region: OPTIONAL,
-  key: v.optional(v.strictObject({ id: TEXT, secret: TEXT })),
-};
-const FROM = { ...STORE, from: OPTIONAL };
-const SELECTOR = { ...FROM, id: v.optional(TEXT, 'latest'), force: FLAG };
+const SELECTOR = { ...BACKUP_LOCATION, id: v.optional(TEXT, 'latest'), force: FLAG };
 const TIMEOUT = v.optional(TEXT, '10m');
 const RECIPIENTS = v.optional(v.array(TEXT), []);
-const CREATE = { ...STORE, to: OPTIONAL, name: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG, newKey: FLAG };
+const CREATE = {
+  ...BACKUP_STORE,
+  to: OPTIONAL,
+  name: OPTIONAL,
+  recipients: RECIPIENTS,
+  full: FLAG,
+  cold: FLAG,
+  newKey: FLAG,
+};
 const SCHEDULE = {
-  ...STORE,
+  ...BACKUP_STORE,
   to: TEXT,
   every: TEXT,
   keep: v.optional(KeepPolicy),
@@ -111,7 +114,7 @@ export const createBackup: (
 
 /** The backups in a destination, newest first. */
 export const listBackups: (place: Workplace, request?: BackupLocation) => Promise<readonly BackupDetails[]> =
-  libraryFunction('backup ls', [optionalRequest(FROM)], async (ws, request) => {
+  libraryFunction('backup ls', [optionalRequest(BACKUP_LOCATION)], async (ws, request) => {
     const rows = await listCatalog(ws, located(request));
     return rows.map(({ isLatest: _isLatest, ...backup }) => backup);
   });
@@ -146,7 +149,7 @@ export const pruneBackups: (
   request?: BackupLocation & { readonly keep?: Retention },
 ) => Promise<PruneReport> = libraryFunction(
   'backup prune',
-  [optionalRequest({ ...FROM, keep: v.optional(KeepPolicy) })],
+  [optionalRequest({ ...BACKUP_LOCATION, keep: v.optional(KeepPolicy) })],
   (ws, request) => {
     const { keep, ...choice } = request;
     return pruneDestination(ws, located(choice), keep);
@@ -157,10 +160,14 @@ export const pruneBackups: (
 export const removeBackups: (
   place: Workplace,
   request: BackupLocation & { readonly ids: Names },
-) => Promise<PruneReport> = libraryFunction('backup rm', [requiredRequest({ ...FROM, ids: NAMES })], (ws, request) => {
-  const { ids, ...choice } = request;
-  return removeFromCatalog(ws, located(choice), listOf(ids));
-});
+) => Promise<PruneReport> = libraryFunction(
+  'backup rm',
+  [requiredRequest({ ...BACKUP_LOCATION, ids: NAMES })],
+  (ws, request) => {
+    const { ids, ...choice } = request;
+    return removeFromCatalog(ws, located(choice), listOf(ids));
+  },
+);
 
 /** Sets the schedule after confirmation, or removes it with null. `first` is the first backup, if it has finished. */
 export const scheduleBackups: (

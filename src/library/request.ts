@@ -10,6 +10,13 @@ export const NAMES = v.union([TEXT, v.pipe(v.array(TEXT), v.nonEmpty('must not b
 export const ANY_NAMES = v.union([TEXT, v.array(TEXT)]);
 /** Commands accept `-` for stdin and stdout, which a library must leave to its caller. */
 export const BACKUP_FILE = v.pipe(TEXT, v.notValue('-', 'stdin and stdout are not supported'));
+export const BACKUP_STORE = {
+  identity: v.optional(TEXT),
+  endpoint: v.optional(TEXT),
+  region: v.optional(TEXT),
+  key: v.optional(v.strictObject({ id: TEXT, secret: TEXT })),
+};
+export const BACKUP_LOCATION = { ...BACKUP_STORE, from: v.optional(TEXT) };
 export const BACKUP_SOURCE = { file: BACKUP_FILE, identity: v.optional(TEXT), force: FLAG };
 
 export interface Parameter<T = unknown> {

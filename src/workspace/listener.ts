@@ -36,6 +36,7 @@ export const EVENTS = {
   swarm_unknown: 'warning',
   other_backup_key: 'warning',
   old_backup: 'warning',
+  recovery_plan: 'note',
   recovery_unverified: 'warning',
   swarm_unverified: 'warning',
   cluster_unreadable: 'warning',
@@ -186,6 +187,7 @@ export interface Question {
     | 'new_managers'
     | 'revoke_own'
     | 'rebuild'
+    | 'recover'
     | 'repair'
     | 'restore'
     | 'takeover';

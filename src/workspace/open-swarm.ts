@@ -55,7 +55,6 @@ export function openSwarm(
     machines: new Map(Object.entries(state.machines)),
     active,
     peerings: networkSettings(settings).peerings,
-    driver: settings.driver,
     contacted: met,
     signal: ctx.signal,
     agents: ctx.ports.agents,

@@ -114,6 +114,7 @@ export const ROWS = {
   'swarm restore': plan('old.backup spare', { exit: 5 }),
   'swarm drill': NO_CLUSTER,
   'swarm rebuild': plan(),
+  recover: plan(),
 
   dashboard: ENDLESS,
   top: run('-q'),

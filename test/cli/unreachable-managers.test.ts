@@ -2,15 +2,13 @@
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
-import { formatCommand } from '../../src/hint.ts';
-import { quorumError } from '../../src/planning/swarm/survey.ts';
 import { AgentCache } from '../../src/swarm/client/agent-cache.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import { ec2Fixture } from './cloud-fixture.ts';
 import { expectError } from './expect-error.ts';
 import { stage } from './line.ts';
 
-test('status suggests starting the managers first, and doctor reports the problem', async () => {
+test('status and doctor report the lost quorum, and lead to belt recover', async () => {
   using cli = stage();
   await cli.belt('create', '512mb', 'mg[0:2]');
   // Nothing listens on the in-memory cloud's machines.
@@ -20,23 +18,11 @@ test('status suggests starting the managers first, and doctor reports the proble
   expect([status.exit, status.stderr]).toEqual([
     5,
     expect.stringMatching(
-      /0 of 3 managers reachable, 2 needed.*\nnext: belt start 'mg\[0:2\]'\n {2}or: belt backup restore latest --create --dry-run\n$/,
+      /0 of 3 managers reachable, 2 needed.*\nNo manager answers: mg\[0:2\].*\nnext: belt recover\n$/,
     ),
   ]);
   const doctor = await cli.belt('doctor');
-  expect([doctor.exit, doctor.stdout]).toEqual([1, expect.stringContaining('default: belt swarm status')]);
-});
-
-test('with a cloud firewall, suggests that the operator’s own address may be blocked', () => {
-  const survey = { voters: [{ name: 'mg0', id: '0' }], reachable: [], left: [], wrong: [] };
-  const { hint } = quorumError(survey, { driverOf: () => 'ec2', isThere: () => true });
-
-  expect(hint.text).toContain('your own IP address');
-  expect(hint.commands.map(formatCommand)).toEqual([
-    'belt start mg0',
-    'belt cluster update allow_from=me && belt network apply',
-    'belt backup restore latest --create --dry-run',
-  ]);
+  expect([doctor.exit, doctor.stdout]).toEqual([1, expect.stringContaining('default: belt recover')]);
 });
 
 test('a refused connection has passed the cloud firewall, so the advice is about the agent', async () => {
@@ -47,8 +33,8 @@ test('a refused connection has passed the cloud firewall, so the advice is about
     const cache = new AgentCache(path.join(cli.folder, '.belt/default/agents.json'));
     cache.learnManagers([{ name: 'mg0', id: '0', address: '127.9.0.2:2378' }], 'mg0');
     expectError((await cli.belt('swarm', 'status')).stderr, '0 of 1 managers reachable … refused the connection', [
+      'belt recover',
       'belt exec mg0 -- systemctl status belt-agent',
-      'belt bootstrap mg0',
     ]);
   } finally {
     await fake.close();

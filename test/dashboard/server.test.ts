@@ -183,7 +183,11 @@ describe.concurrent('state', () => {
     await server.until('/api/state', ({ overview }) =>
       expect(overview.problems).toMatchObject([
         { severity: 'critical', subject: { name: 'shop_api' }, detail: expect.stringContaining('non-zero exit (1)') },
-        { severity: 'warning', subject: { name: 'mg2' }, commands: ['belt --cluster shop start mg2'] },
+        {
+          severity: 'warning',
+          subject: { name: 'mg2' },
+          commands: ['belt --cluster shop recover', 'belt --cluster shop doctor'],
+        },
       ]),
     );
 

@@ -7,7 +7,7 @@ const DEPLOY = 'deploy --healthy-for 2s --timeout 4m';
 const ROUNDS = 30;
 /** A command that changes something, up to the end of its line or clause. */
 const REPAIR =
-  /belt ((?:volume (?:move|restore)|backup restore|disk use|swarm (?:label|activate|rebuild|restore|join)|docker service update|group resume|start|apply)\b.*?)(?=$|[,;)"]|\.(?: |$)| (?:to|keeps|or|and|again|if|first|has|instead)\b)/gm;
+  /belt ((?:volume (?:move|restore)|backup restore|disk use|swarm (?:label|activate|rebuild|restore|join)|docker service update|group resume|start|apply|recover)\b.*?)(?=$|[,;)"]|\.(?: |$)| (?:to|keeps|or|and|again|if|first|has|instead)\b)/gm;
 
 /** The commands in belt's output that can run as printed. Those of `next:` come first. */
 function adviceIn(output = '') {

@@ -6,7 +6,10 @@ import { clock } from './runtime/clock.ts';
 /** Retention must keep a restored backup, or the last one before a migration, for at least this long. */
 const HELD_MS = 86_400_000;
 
-export const isClusterRestore = ({ line }) => /^(backup|swarm) restore/.test(line) && !line.includes('--volume');
+export const isClusterRestore = ({ line, stderr }) =>
+  line.startsWith('recover')
+    ? /restore the cluster|continue the restore/.test(stderr)
+    : /^(backup|swarm) restore/.test(line) && !line.includes('--volume');
 
 export class BackupLedger {
   #ledger;

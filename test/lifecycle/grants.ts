@@ -5,7 +5,8 @@
 import { isUnusedReplacement } from './machine-rules.ts';
 
 /** These prompts are about everything that the cluster has. */
-export const WHOLE_CLUSTER = /^(cluster (rm|detach)|(backup|swarm) (restore|rebuild)|swarm replace --relocate)/;
+export const WHOLE_CLUSTER =
+  /^(cluster (rm|detach)|(backup|swarm) (restore|rebuild)|swarm replace --relocate|recover .*--allow-data-loss)/;
 
 const isController = ({ line }) => line.startsWith('keep');
 const fail = ({ observer }, { line }, what) => observer.fail('ungranted', `belt ${line} ${what}`);

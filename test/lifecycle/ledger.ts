@@ -290,7 +290,8 @@ export class Ledger {
       if (!isBeside && !isClusterRestore(process)) dataset.restoredOn = machine.uid;
       if (!isBeside && origin !== dataset && origin.node === machine.name) origin.successor = dataset.key;
       const rivals = restored.filter((one) => one.dataset === dataset && !one.isBeside);
-      if (dataset.accepted.includes(data.rows)) dataset.accepted = rivals.map((one) => one.data.rows);
+      if (rivals.length > 0 && dataset.accepted.includes(data.rows))
+        dataset.accepted = rivals.map((one) => one.data.rows);
       const saved = this.backups.all().find((one) => one.id && one.readAt === readAt);
       if (saved && rivals.length > 0) this.backups.hold(saved, 'was restored');
     }

@@ -19,7 +19,8 @@ export const REGION_EVENTS = {
       machine.wasInLostRegion = true;
       world.isolate(machine);
     }
-    if (world.managers.length === 0 || world.managers.some((node) => world.hostOf(node))) return;
+    const hasSurvivor = world.machines.some(({ nodeId, wasInLostRegion }) => nodeId && !wasInLostRegion);
+    if (world.managers.length === 0 || hasSurvivor) return;
 
     world.state.formerSwarm ??= structuredClone({ belt: world.belt, docker: world.docker });
     world.forgetSwarm();
@@ -132,7 +133,7 @@ export const REGION_STORIES = {
   'status leads to a relocation, which apply does not undo': [
     BACKED_UP,
     loseRegions('a'),
-    ok('swarm status', 'Every node in docker:a is unreachable', '--relocate docker:a=REGION'),
+    ok('swarm status', 'Every node in docker:a is unreachable.*Run: belt recover', '!constraint-rm|belt start'),
     setUp({ belt: REPLACE, during: { change: 12, step: { do: 'kill' } } }, wait(100)),
     refused('apply', 5, `next: belt ${REPLACE}`),
     setUp(REPLACE),
@@ -143,7 +144,7 @@ export const REGION_STORIES = {
   'doctor does not suggest starting a machine that is gone': [
     BACKED_UP,
     setUp('swarm drain node2 node3 mg0 mg1 mg2', { do: 'destroy', node: 'node1' }, wait(30)),
-    run('doctor', 1, 'next: belt apply', '!next: belt start'),
+    run('doctor', 1, 'node1: belt recover', '!next: belt start'),
     ok('swarm status', 'add or activate one'),
     ok('apply', 'any data to restore, run: belt swarm status'),
     ok('swarm status', 'belt backup restore --volume shop_data'),

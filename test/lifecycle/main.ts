@@ -23,6 +23,7 @@ import { returningSurvivors } from './returning-survivors.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
 import { VERDICTS } from './verdicts/tables.ts';
 import { disturbedRelocations } from './lost-regions.ts';
+import { recoverHistories } from './recover.ts';
 import { withHesitantOperator } from './hesitant-operator.ts';
 
 const { values: options } = parseArgs({
@@ -55,6 +56,7 @@ const { values: options } = parseArgs({
     'stranded-moves': { type: 'boolean' },
     survivors: { type: 'string' },
     relocations: { type: 'string' },
+    recover: { type: 'string' },
     enumerate: { type: 'string' },
     kills: { type: 'string' },
     upsets: { type: 'string' },
@@ -86,6 +88,7 @@ function* histories() {
   if (options.takeovers) return yield* takeoverHistories(count('takeovers'));
   if (options['stranded-moves']) return yield* strandedMoves().filter(isSelected);
   if (options.relocations) return yield* disturbedRelocations(count('relocations')).filter(isSelected);
+  if (options.recover) return yield* recoverHistories(count('recover')).filter(isSelected);
   if (options.survivors) return yield* returningSurvivors(count('survivors')).filter(isSelected);
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
@@ -166,6 +169,7 @@ async function search(patches) {
       options.stories ||
       options['disk-stories'] ||
       options.takeovers ||
+      options.recover ||
       options.year ||
       options.traffic ||
       options.outages ||

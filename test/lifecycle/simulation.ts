@@ -41,6 +41,7 @@ import { TAKEOVER_EVENTS } from './takeovers.ts';
 import { Transcript } from './stories/transcript.ts';
 import { VERDICT_EVENTS } from './verdicts/events.ts';
 import './prompts.ts';
+import { RECOVER_EVENTS } from './recover.ts';
 import { REGION_EVENTS } from './lost-regions.ts';
 
 const OPERATORS = ['alice', 'bob'];
@@ -63,6 +64,7 @@ const EVENTS = {
   ...OUTAGE_EVENTS,
   ...IMAGE_EVENTS,
   ...RECOVERY_EVENTS,
+  ...RECOVER_EVENTS,
   ...REGION_EVENTS,
   ...ADVICE_EVENTS,
   ...DISASTER_EVENTS,

@@ -57,6 +57,10 @@ describe('the lifecycle simulator', () => {
     expect(reportsOf(await launch('--relocations', '53'))).toBe('');
   });
 
+  test('belt recover ends with a healthy cluster, or names what is missing', async () => {
+    expect(reportsOf(await launch('--recover', '17'))).toBe('');
+  });
+
   test('every drill has its known outcome', async () => {
     expect(reportsOf(await launch('--drills', '--seeds', '12'))).toBe('');
   });

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from 'vitest';
 
+import { previewRecover, recover } from '../../src/library.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { MAIN } from '../program.ts';
 import { continueAfterRecovery } from '../after-recovery.ts';
@@ -58,7 +59,7 @@ test('managers are lost: all but one, then all', { timeout: 300_000 }, async () 
     /^belt: warning: Failed to remove.*$/m.exec((await site.quick(`rm --yes --force ${range}`)).stderr)?.[0];
 
   // The rebuild recreates these names, so advice to remove them afterwards would cost two healthy managers.
-  expect(await advice('mg[0:1]')).toMatch(/Run belt swarm rebuild --create --dry-run\.$/);
+  expect(await advice('mg[0:1]')).toMatch(/Run belt recover\.$/);
   script(site, released('managers-lost'));
   expect(await nodes(site)).toEqual(ALL_NODES);
   expect(await images()).toEqual(['hardened']);
@@ -66,6 +67,23 @@ test('managers are lost: all but one, then all', { timeout: 300_000 }, async () 
   script(site, example('managers-lost'));
   expect(await nodes(site)).toEqual(ALL_NODES);
   expect(await images()).toEqual(['hardened']);
+});
+
+test('belt recover starts a manager, and recreates another and a worker', { timeout: 300_000 }, async () => {
+  const place = { folder: site.folder, env: site.env, listener: { ask: async () => true } };
+  await site.done('kill --yes --allow-quorum-loss mg1');
+  await site.quick('rm --yes --force mg2 node1');
+  expect((await site.quick('swarm status')).stderr).toMatch(
+    /mg2,node1 no longer exist; mg1 is powered off.*\nnext: belt recover/,
+  );
+
+  const preview = await previewRecover(place);
+  expect(preview.steps.map((step) => `${step.do} ${step.on}`)).toEqual([
+    ...['start mg1', 'create mg2', 'rejoin mg2', 'create node1', 'rejoin node1'],
+  ]);
+  expect((await recover(place)).steps).toEqual(preview.steps);
+  expect(await nodes(site)).toEqual(ALL_NODES);
+  expect(JSON.parse(await site.done('recover --json'))).toMatchObject({ summary: '', steps: [] });
 });
 
 test('a datacenter is lost', { timeout: 300_000 }, async () => {

@@ -32,6 +32,7 @@ const SPANNING = [
   'cluster',
   'adoption',
   'backup',
+  'recover',
   'drivers',
   'dashboard',
   'control-loop',

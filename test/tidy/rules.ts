@@ -57,6 +57,7 @@ const MIDDLE = [
   'src/state/',
   'src/planning/network/',
   'src/planning/machines/',
+  'src/planning/recover/',
   'src/planning/recovery/',
   'src/planning/swarm/',
 ];
@@ -272,6 +273,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     'src/planning/machines/',
     [...PLANS, 'src/state/state.ts', 'src/state/deferred-entry.ts', 'src/state/stop-entry.ts'],
   ],
+  ['src/planning/recover/', PLANS],
   ['src/planning/recovery/', [...PLANS, 'src/net/cidr.ts', 'src/state/state.ts']],
   ['src/certs/', ['src/errors.ts']],
   ['src/ssh/', LOW],
@@ -394,7 +396,7 @@ const ONLY_IMPORTER: readonly (readonly [packages: RegExp, folder: string])[] = 
 
 /** Decides and does nothing else: no I/O, no clock, no chance, no waiting. */
 const PURE =
-  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|servers|stacks|swarm|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
+  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|servers|stacks|swarm|recover|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
 const IMPURE =
   /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bset(Timeout|Interval|Immediate)\b|\bqueueMicrotask\b|\bperformance\b|\bprocess\b|\bcrypto\b|\basync\b|\bawait\b|\bPromise\b/;
 

@@ -16,7 +16,7 @@ const COMMON: Readonly<Record<string, readonly string[]>> = {
   Declare: ['init', 'plan', 'apply'],
   Inspect: ['ls', 'swarm status', 'doctor'],
   Change: ['group scale', 'swarm upgrade'],
-  Recover: ['swarm rebuild', 'backup restore'],
+  Recover: ['recover', 'backup restore'],
   Destroy: ['rm', 'destroy'],
   Deploy: ['deploy'],
 };

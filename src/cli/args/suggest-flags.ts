@@ -41,13 +41,13 @@ const HABITS: readonly Habit[] = [
   {
     paths: ['plan'],
     flag: /^--?out$/,
-    advice: 'belt saves no plans. belt apply plans again, and asks before it changes anything.',
+    advice: 'Plans are not saved. belt apply plans again, and asks before it changes anything.',
     next: () => cmd`belt plan`,
   },
   {
     paths: ['plan', 'apply'],
     flag: /^--?(target|limit)$/,
-    advice: 'belt applies the whole cluster file.',
+    advice: 'The whole cluster file is always applied.',
     next: () => cmd`belt plan`,
   },
   {

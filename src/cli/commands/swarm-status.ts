@@ -1,4 +1,5 @@
 /** `belt swarm status`: who leads, what Raft knows, what may be lost. */
+import { formatCommand, RECOVER } from '../../hint.ts';
 import { cmd, EXIT } from '../../errors.ts';
 import { bytesText, msText, statusLines } from '../../operations/status/status-lines.ts';
 import { reportSwarm, type SwarmReport, watchSwarm } from '../../operations/status/swarm-report.ts';
@@ -80,28 +81,26 @@ function show(ui: Ui, report: SwarmReport, now: number, isWide: boolean): void {
   showProblems(ui, report);
 }
 
-/** Services are listed above the table, and the leader's warnings name the unreachable managers. */
+/** Prints each cause once, with its consequences below it. Services are listed above the table. */
 function showProblems(ui: Ui, { status, problems, awaitedWorkers, unchecked }: SwarmReport): void {
   const byCause = Map.groupBy(problems, ({ cause }) => cause);
   const roots = byCause.get(undefined) ?? [];
   const showConsequences = ({ id }: Problem): void => {
     // Data may have to be restored if its node does not return, so that command stays.
     for (const one of byCause.get(id) ?? [])
-      if (isInScope(one.id, ['data'])) ui.warn(`  ${problemLine(one)}`);
-      else if (!isInScope(one.id, ['service'])) ui.warn(`  ${one.message}`);
+      if (isInScope(one.id, ['data']) && !isInScope(id, ['datacenter'])) ui.warn(`  ${problemLine(one)}`);
+      else if (!isInScope(one.id, isInScope(id, ['datacenter']) ? ['service', 'node'] : ['service']))
+        ui.warn(`  ${one.message}`);
   };
 
   const explained = new Set(problems.flatMap(({ cause, message }) => (cause === undefined ? [] : message)));
-  for (const warning of status.warnings) if (!explained.has(warning)) ui.warn(warning);
+  const unreachable = new Set(status.reported?.flatMap(({ kind, message }) => (kind === 'unreachable' ? message : [])));
+  for (const warning of status.warnings) if (!explained.has(warning) && !unreachable.has(warning)) ui.warn(warning);
 
   const down = roots.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));
   const managers = unreachableManagers(status);
-  const workers = down.filter((name) => !managers.includes(name));
-  const downManagers = down.filter((name) => managers.includes(name));
-  // A machine that an operator stopped has a problem of its own, with a better command.
-  const unexplained = downManagers.filter((name) => !problems.some(({ id }) => id === `stopped/${name}`));
-  if (unexplained.length > 0) ui.warn(`Unreachable managers: ${compressNames(unexplained)}. Run: belt doctor`);
-  if (workers.length > 0) ui.warn(`Unreachable workers: ${compressNames(workers)}. Run: belt doctor`);
+  for (const [role, names] of Map.groupBy(down, (name) => (managers.includes(name) ? 'managers' : 'workers')))
+    ui.warn(`Unreachable ${role}: ${compressNames(names)}. Run: ${formatCommand(RECOVER)}`);
 
   const isShown = ({ id }: Problem): boolean => isInScope(id, ['swarm', 'node', 'service']);
   for (const problem of roots.filter(isShown)) showConsequences(problem);

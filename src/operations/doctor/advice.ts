@@ -1,5 +1,5 @@
 /** The cluster's problems as rows of `belt doctor`. */
-import { cmd, failureIn, isBeltError } from '../../errors.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
 import { firstCommand, isInScope, type Problem, type Severity } from '../../planning/problems/problem.ts';
 import { describeService, type UnhealthyService } from '../../planning/tasks/service-health.ts';
@@ -8,7 +8,7 @@ import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
 import { workloadOf } from '../../swarm/tasks/read-workload.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
-import { replaceCommand } from '../../workspace/hints/replace-machine.ts';
+import { RECOVER } from '../../hint.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -122,10 +122,9 @@ export interface Diagnosis {
 export const NO_DIAGNOSIS: Diagnosis = { advice: [], notices: [], ofFindings: new Map(), unchecked: [] };
 
 /** The checks ask no cloud, so they also suggest starting a machine that no longer exists. */
-function withoutFutileStart(ws: WorkspaceView, problem: Problem, findings: readonly FindingDocument[]): Problem {
-  const gone = findings.find(({ finding, name }) => GONE.includes(finding) && problem.cause === `node/${name}`);
-  if (gone?.name == null || !firstCommand(problem).startsWith('belt start ')) return problem;
-  return { ...problem, commands: [replaceCommand(ws, gone.name)] };
+function withoutFutileStart(problem: Problem, findings: readonly FindingDocument[]): Problem {
+  const isGone = findings.some(({ finding, name }) => GONE.includes(finding) && problem.cause === `node/${name}`);
+  return isGone ? { ...problem, commands: [RECOVER] } : problem;
 }
 
 /** Nothing if there is no swarm. `findings` are those about the machines. */
@@ -152,8 +151,8 @@ export async function diagnose(ws: WorkspaceView, findings: readonly FindingDocu
       const name = subject?.name ?? '';
       if (isInScope(id, ['check'])) failures.push(problem);
       else if (isInScope(id, ['node', 'engine']) && examined.includes(name)) ofFindings.set(name, problem);
-      else if (isInScope(id, ['node'])) problems.push({ ...problem, commands: [cmd`belt start ${name}`] });
-      else problems.push(withoutFutileStart(ws, problem, findings));
+      else if (isInScope(id, ['node'])) problems.push({ ...problem, commands: [RECOVER] });
+      else problems.push(withoutFutileStart(problem, findings));
     }
     await warnOfUnboundedLogs(context);
 

@@ -76,7 +76,8 @@ export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
 
 /** While the swarm does not answer, a rebuild or restore may require the record to recreate the machine. */
 function missingCommand({ name }: Machine, nodes: Nodes): string {
-  if (nodes === null) return 'belt swarm status # recover the swarm before belt doctor --adopt drops the records';
+  if (nodes === null) return 'belt recover # before belt doctor --adopt drops the records';
+  if (nodes.has(name)) return `belt recover # recreates it; to give it up instead, run belt rm ${name}`;
   return `belt doctor --adopt # drops the record, as does belt rm ${name}`;
 }
 

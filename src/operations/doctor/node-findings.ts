@@ -70,7 +70,7 @@ export async function examineNodes(
     const { code, message, reason } = failureIn(error);
     ws.tell('swarm_unknown', `Failed to check the swarm's nodes: ${message}`);
 
-    const next = reason === ENGINE_STOPPED ? 'belt doctor --fix # starts Docker' : 'belt swarm status';
+    const next = reason === ENGINE_STOPPED || code === 'no_quorum' ? 'belt recover' : 'belt swarm status';
     const unreachable = { finding: 'silent swarm', name: cluster.name, id: null, next } as const;
     return { mismatches: [unreachable], nodes: null, isSilent: code !== 'engine' && code !== 'timeout' };
   }

@@ -55,7 +55,7 @@ export function engineError(findings: readonly EngineFinding[], code?: ErrorCode
   const isWaiting = findings.every(({ repair }) => repair === 'wait');
   return new BeltError(code ?? (isWaiting ? 'timeout' : 'engine'), describeFindings(findings), {
     machine,
-    hint: { commands: commandsFor(findings, { previews: true }) },
+    hint: { commands: commandsFor(findings) },
   });
 }
 

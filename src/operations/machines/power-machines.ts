@@ -8,7 +8,7 @@ import { resolveResize } from '../../provision/sizes.ts';
 import { REBOOT } from '../../swarm/client/machine-script.ts';
 import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { type GuardedAction, guardQuorum } from '../../workspace/quorum-guard.ts';
-import { replaceCommand } from '../../workspace/hints/replace-machine.ts';
+import { RECOVER } from '../../hint.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -117,18 +117,17 @@ async function switchPower(
   return names.flatMap((name) => [...hosts, ...done].find((outcome) => outcome.name === name) ?? []);
 }
 
-/** Status suggests `belt start` for every node that is down, because it asks no cloud. */
+/** A node whose machine is gone can only be recreated. */
 function withReplacementAdvice(ws: WorkspaceView, outcome: Outcome): Outcome {
   if (outcome.ok || outcome.error.code !== 'driver') return outcome;
   const { managers } = agentCache(ws.cluster().files);
   if (managers.length === 0) return outcome;
 
-  const hint = {
-    commands: [replaceCommand(ws, outcome.name)],
-    text: 'Replace the machine. Then belt swarm status names any data to restore.',
-  };
   const message = 'The driver no longer lists this machine';
-  return { ...outcome, error: new BeltError('driver', message, { machine: outcome.name, cause: outcome.error, hint }) };
+  return {
+    ...outcome,
+    error: new BeltError('driver', message, { machine: outcome.name, cause: outcome.error, hint: RECOVER }),
+  };
 }
 
 /** Reboots the hosts that belt did not create over SSH, and returns an outcome for each. */

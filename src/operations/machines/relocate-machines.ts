@@ -75,7 +75,7 @@ export interface RelocationInput {
 export const datacenterOfNode = ({ datacenter, driver, region }: FormerNode): string =>
   datacenter ?? `${driver}:${region}`;
 
-function placeParts(place: string): { driver: string; region: string; zone: string | null } {
+export function placeParts(place: string): { driver: string; region: string; zone: string | null } {
   const [region = '', zone = null] = withoutDriver(place).split('/');
   return { driver: driverIn(place) ?? '', region, zone };
 }

@@ -26,8 +26,7 @@ export async function forgetNodes(ctx: WorkspaceView, names: readonly string[]):
     if (!isBeltError(error)) throw error;
     const left = managers.filter(({ name }) => !names.includes(name) && name in cluster.state.machines);
     const lostManager = managers.some(({ name }) => names.includes(name));
-    const isOwn = left.some(({ name }) => cluster.state.machines[name]?.driver === 'generic');
-    const advice = adviceFor(names, { lostManager, hasManager: left.length > 0, isOwn });
+    const advice = adviceFor(names, { lostManager, hasManager: left.length > 0 });
     ctx.tell('nodes_left', `Failed to remove ${compressNames(names)} from the swarm: ${error.message}. ${advice}`);
   }
 }
@@ -35,9 +34,9 @@ export async function forgetNodes(ctx: WorkspaceView, names: readonly string[]):
 /** A rebuild removes the lost managers itself and may recreate their names, which `swarm leave` would then remove. */
 function adviceFor(
   names: readonly string[],
-  swarm: { readonly lostManager: boolean; readonly hasManager: boolean; readonly isOwn: boolean },
+  swarm: { readonly lostManager: boolean; readonly hasManager: boolean },
 ): string {
-  if (!swarm.hasManager) return 'To restore a backup or start over, run belt swarm status.';
-  if (swarm.lostManager) return `Run belt swarm rebuild${swarm.isOwn ? '' : ' --create'} --dry-run.`;
+  if (!swarm.hasManager) return 'To restore a backup, run belt recover. To start over, see belt swarm status.';
+  if (swarm.lostManager) return 'Run belt recover.';
   return `Once there is a quorum, run belt swarm leave '${compressNames(names)}'.`;
 }

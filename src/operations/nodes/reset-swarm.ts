@@ -25,7 +25,7 @@ export async function planReset(
   if (!(await isSwarmLost(swarm))) return null;
 
   const reset = typed === undefined ? swarm.resetCommand : cmd`belt ${typed} --reset`;
-  throw lostSwarm(await swarm.census(), swarm.driver, reset);
+  throw lostSwarm(await swarm.census(), reset);
 }
 
 /**

@@ -20,6 +20,8 @@ export interface OperationDefinition {
   readonly addsManagers?: true;
   /** Afterwards belt tries the work that waits for a region. `patient` also asks the managers whether there is any. */
   readonly catchesUp?: 'brief' | 'patient';
+  /** Without quorum, it asks the clouds and the machines for the cause. */
+  readonly explainsOutage?: true;
 }
 
 /** Uses no machines of the current cluster. */
@@ -79,6 +81,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   ls: DIAGNOSTIC,
   'network apply': { catchesUp: 'patient' },
   plan: { ...OWN_REFRESH, precedesSwarm: true, readsFirst: 'none' },
+  recover: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT },
   restart: MOVES_CONTEXT,
   rm: MOVES_CONTEXT,
   'service logs': { ...TOKEN, readsFirst: 'logs' },
@@ -112,7 +115,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'swarm rebuild': { ...OWN_REFRESH, ...CATCHES_UP },
   'swarm replace': CATCHES_UP,
   'swarm restore': { ...OWN_REFRESH, ...CATCHES_UP },
-  'swarm status': { readsFirst: 'status' },
+  'swarm status': { readsFirst: 'status', explainsOutage: true },
   topology: OFFLINE,
   use: OFFLINE,
   'volume ls': { readsFirst: 'none' },

@@ -93,7 +93,7 @@ async function warnIfReplaced(ws: Workspace): Promise<void> {
 }
 
 async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
-  const { inventory, precedesSwarm, movesContext, readsFirst, catchesUp } = definitionOf(ws.command);
+  const { inventory, precedesSwarm, movesContext, readsFirst, catchesUp, explainsOutage } = definitionOf(ws.command);
   // An operation that refreshes the inventory itself may select another cluster first.
   if (readsFirst !== undefined && inventory !== 'cached')
     await (await import('../../workspace/read-ahead.ts')).readAhead(ws, FIRST_READS[readsFirst]);
@@ -114,7 +114,8 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     const hasRun = catchesUp === 'patient' ? !isBeltError(error, 'usage') : isFailure(error);
     if (hasRun && !ws.signal.aborted) await catchUp(ws);
     if (!isBeltError(error, 'no_quorum')) throw error;
-    throw tunnelFailure(ws) ?? (await noticeSwarm()).pointToDetach(ws, error);
+    const known = tunnelFailure(ws) ?? (await noticeSwarm()).pointToDetach(ws, error);
+    throw explainsOutage ? await (await import('../recover/explain-outage.ts')).explainOutage(ws, known) : known;
   });
 
   await warnIfReplaced(ws);

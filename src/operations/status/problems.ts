@@ -1,10 +1,10 @@
 /** The problems of the swarm itself: what its agents report, unreachable nodes and unfinished operations. */
-import { cmd, type Command, formatCommand } from '../../hint.ts';
+import { cmd, type Command, formatCommand, RECOVER } from '../../hint.ts';
 import { shellLine, type CheckResult, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import type { AgentProblem } from '../../schemas/agent-problem.ts';
 import { OTHER } from '../../planning/problems/former-ids.ts';
-import { datacenterOutages } from '../../planning/recovery/outages.ts';
+import { placeProblem, unreachablePlaces } from '../../planning/recovery/outages.ts';
 import { readAbsentWorkers } from './absent-workers.ts';
 import { fromOldAgent } from './old-agents.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';
@@ -66,7 +66,7 @@ export const leaderCheck = {
     const isBlind = reported.some(({ kind }) => kind === 'docker-state' || kind === OTHER);
     const problemOf = (one: AgentProblem): Problem => {
       const isDeadEntry = one.kind === 'unmanaged' && status.engines?.down.includes(one.name ?? '');
-      return isDeadEntry ? { ...leaderProblem(one), commands: [cmd`belt doctor --fix`] } : leaderProblem(one);
+      return isDeadEntry ? { ...leaderProblem(one), commands: [RECOVER] } : leaderProblem(one);
     };
     return {
       problems: reported.filter(({ kind }) => kind !== 'unreachable').map(problemOf),
@@ -132,16 +132,34 @@ async function stoppedProblems({ ws, swarm, status }: CheckContext, names: reado
   return problems;
 }
 
+/** How long a node that the managers miss may take to answer the operator, ms. */
+const ANSWER_MS = 2_000;
+
+/** A place whose nodes are all unreachable is their cause. If one of them answers the operator, it is a partition. */
+async function unreachableProblems({ swarm, read }: CheckContext, names: readonly string[]): Promise<Problem[]> {
+  const places = names.length > 1 ? [...unreachablePlaces(await read(readNodeRows), new Set(names))] : [];
+  const samples = places.flatMap(([, nodes]) => nodes.slice(0, 3).map(({ name }) => name));
+  const answers = samples.length === 0 ? [] : await swarm.healths(samples, ANSWER_MS);
+  const answering = new Set(answers.flatMap(({ machine, health }) => (health === null ? [] : machine)));
+
+  const ofPlaces = places.map(([place, nodes]) => placeProblem(place, nodes, answering));
+  const causes = new Map(places.flatMap(([place, nodes]) => nodes.map(({ name }) => [name, `datacenter/${place}`])));
+  const ofNodes = names.map(
+    (name): Problem => ({
+      ...warning(`node/${name}`, `Node ${name} is unreachable`, RECOVER, { kind: 'node', name }),
+      cause: causes.get(name),
+    }),
+  );
+  return [...ofNodes, ...ofPlaces];
+}
+
 const nodeCheck: ProblemCheck = {
   scopes: ['node', 'datacenter', 'stopped'],
   async run(context) {
     const { read, isThorough, status } = context;
     const { down, unknown } = await read(readAbsentWorkers);
     const names = [...unreachableManagers(status), ...down];
-    const problems = names.map((name) =>
-      warning(`node/${name}`, `Node ${name} is unreachable`, cmd`belt doctor`, { kind: 'node', name }),
-    );
-    if (names.length > 1) problems.push(...datacenterOutages(await read(readNodeRows), new Set(names)));
+    const problems = await unreachableProblems(context, names);
     if (names.length > 0) problems.push(...(await stoppedProblems(context, names)));
 
     const unseen = unknown.map((name) => `node/${name}`);

@@ -1,4 +1,5 @@
 /** Reports the swarm's status, including the problems that the managers' agents report. */
+import { RECOVER } from '../../hint.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, failureIn, isBeltError, cmd } from '../../errors.ts';
@@ -131,7 +132,7 @@ function withStoppedManagerProblems(answers: readonly Answer[], error: unknown):
     'no_quorum',
     [error.message, ...problemsOfAgents(stopped).map(({ message }) => message)].join('; '),
     {
-      hint: cmd`belt swarm rebuild --dry-run`,
+      hint: RECOVER,
       cause: error,
     },
   );

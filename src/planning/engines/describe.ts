@@ -1,7 +1,7 @@
 /** The sentence and the commands for each finding about Docker's engines. Pure. */
-import { cmd, type Command, quotation } from '../../hint.ts';
+import { cmd, type Command, quotation, RECOVER } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
-import { type Cause, type EngineFinding, isRunnable, type Repair } from './findings.ts';
+import type { Cause, EngineFinding, Repair } from './findings.ts';
 
 /** `on` names the nodes, and `detail` is already quoted. */
 const SENTENCES: Readonly<Record<Cause, (on: string, detail: string) => string>> = {
@@ -65,23 +65,31 @@ export function describeRepairs(findings: readonly EngineFinding[]): string {
   return phrases.join(', and ');
 }
 
-const FIX = cmd`belt doctor --fix`;
-
-function repairCommands({ node, cause, repair }: EngineFinding, flags: readonly string[]): Command[] {
-  if (repair === 'restore') return [cmd`belt backup restore latest ${flags}`];
-  // The rebuild waits for an election, and changes nothing if Docker has a quorum then.
-  if (repair === 'rebuild' || cause === 'no-leader') return [cmd`belt swarm rebuild ${flags}`];
+/** The commands that an operator must run, because belt has no repair of its own. */
+function ownCommands({ node, cause, repair }: EngineFinding): Command[] {
   if (repair === 'unlock') return [cmd`belt --host ${node ?? ''} docker swarm unlock`];
   if (cause === 'missing-data') return [cmd`belt exec ${node ?? ''} -- lsblk -o NAME,SIZE,MOUNTPOINT`];
-  if (cause === 'failed') return [cmd`belt logs --unit engine ${node ?? ''}`, FIX];
-  return isRunnable(repair) ? [FIX] : [];
+  return cause === 'failed' ? [cmd`belt logs --unit engine ${node ?? ''}`] : [];
 }
 
-/** The commands that repair or investigate the findings, the most useful first. An error only `previews` a recovery. */
-export function commandsFor(findings: readonly EngineFinding[], { previews = false } = {}): Command[] {
+const distinct = (commands: readonly Command[]): Command[] => [
+  ...new Map(commands.map((command) => [JSON.stringify(command), command])).values(),
+];
+
+function inspection(findings: readonly EngineFinding[]): Command {
   const node = findings.find((one) => one.node !== null)?.node;
-  const inspect = node == null ? cmd`belt docker node ls` : cmd`belt logs --unit engine ${node}`;
+  return node == null ? cmd`belt docker node ls` : cmd`belt logs --unit engine ${node}`;
+}
+
+/** The commands for findings that belt's own repairs have not ended. */
+export const manualCommandsFor = (findings: readonly EngineFinding[]): Command[] =>
+  distinct([...findings.flatMap(ownCommands), inspection(findings)]);
+
+/** The commands that repair or investigate the findings, the most useful first. */
+export function commandsFor(findings: readonly EngineFinding[]): Command[] {
+  const repairs = ({ cause, repair }: EngineFinding): boolean =>
+    cause === 'no-leader' || cause === 'failed' || (repair !== 'unlock' && repair !== 'none');
   const ofSwarmFirst = findings.toSorted((a, b) => Number(a.node !== null) - Number(b.node !== null));
-  const commands = [...ofSwarmFirst.flatMap((one) => repairCommands(one, previews ? ['--dry-run'] : [])), inspect];
-  return [...new Map(commands.map((command) => [JSON.stringify(command), command])).values()];
+  const commands = ofSwarmFirst.flatMap((one) => [...ownCommands(one), ...(repairs(one) ? [RECOVER] : [])]);
+  return distinct([...commands, inspection(findings)]);
 }

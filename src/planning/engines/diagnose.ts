@@ -59,6 +59,8 @@ const ofSwarm = (cause: Cause, repair: Repair): EngineFinding => ({
   isSafe: repair === 'wait',
 });
 
+export const NO_STATE: EngineFinding = ofSwarm('no-state', 'restore');
+
 /** A rebuild or a restore is only due once the managers have no repair of their own. */
 function swarmFindings(
   { nodes }: ObservedEngines,
@@ -71,7 +73,7 @@ function swarmFindings(
 
   const repairs = findings.filter(({ node }) => managers.some(({ name }) => name === node)).map(({ repair }) => repair);
   if (repairs.some((repair) => isRunnable(repair) || repair === 'unlock')) return [];
-  return [managers.every(lacksUsableState) ? ofSwarm('no-state', 'restore') : ofSwarm('no-quorum', 'rebuild')];
+  return [managers.every(lacksUsableState) ? NO_STATE : ofSwarm('no-quorum', 'rebuild')];
 }
 
 export function diagnoseEngines(observed: ObservedEngines, tried: Attempts = NO_ATTEMPTS): EngineDiagnosis {

@@ -17,6 +17,7 @@ const ANY_IN_SCOPE: Readonly<Record<string, string>> = {
   'controller/duty/image-pruning': 'disk',
   'swarm/docker-state': 'engine',
   docker: 'swarm/locked',
+  'swarm/quorum-at-risk': 'datacenter',
 };
 
 function directCause({ id, subject, cause }: Problem, open: ReadonlyMap<string, Problem>): Problem | undefined {
@@ -31,6 +32,14 @@ function directCause({ id, subject, cause }: Problem, open: ReadonlyMap<string, 
   return scope === undefined ? undefined : [...open.values()].find((one) => isInScope(one.id, [scope]));
 }
 
+/** The repair of one node or volume is no way out of a lost datacenter, and may do harm. */
+function ofDatacenter(problem: Problem, { id, subject, commands }: Problem): Problem {
+  const message = isInScope(problem.id, ['data'])
+    ? `The current copy of ${problem.subject?.name} is in ${subject?.name}`
+    : problem.message;
+  return { ...problem, message, commands, cause: id };
+}
+
 /** Sets `cause` to the open problem at the root of each chain. A cause that a check has suggested comes first. */
 export function withCauses(problems: readonly Problem[]): Problem[] {
   const open = new Map(problems.map((problem) => [problem.id, problem]));
@@ -41,7 +50,8 @@ export function withCauses(problems: readonly Problem[]): Problem[] {
 
   return problems.map((problem) => {
     const { cause: _suggested, ...own } = problem;
-    const root = rootOf(problem);
-    return root === problem.id ? own : { ...own, cause: root };
+    const root = open.get(rootOf(problem)) as Problem;
+    if (root.id === problem.id) return own;
+    return isInScope(root.id, ['datacenter']) ? ofDatacenter(own, root) : { ...own, cause: root.id };
   });
 }

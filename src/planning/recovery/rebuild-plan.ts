@@ -1,17 +1,10 @@
 /** Plans a rebuild after managers are lost: which survivor to rebuild from, and which nodes rejoin it. Pure. */
+import { RECOVER } from '../../hint.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
 import { noQuorum } from '../topology/quorum.ts';
-import {
-  compareViews,
-  hasQuorum,
-  isElecting,
-  restoreHint,
-  type Answer,
-  type RaftView,
-  type Survey,
-} from '../swarm/survey.ts';
+import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../swarm/survey.ts';
 
 /** A surviving manager and its Raft state. */
 export interface Survivor {
@@ -54,8 +47,6 @@ export interface RebuildInput {
   /** Machines to become managers in place of the lost ones. */
   readonly replacements: readonly string[];
   readonly force: boolean;
-  /** The drivers of the managers' machines, which decide the command that is suggested if none is left. */
-  readonly drivers?: readonly (string | undefined)[];
 }
 
 /**
@@ -131,17 +122,16 @@ function refuseWorkers({ answers, replacements }: RebuildInput): void {
 }
 
 /** Returns the chosen survivor, or the best. Throws `refused` if it is unreachable, and `failed` if all are. */
-function bestOf(survivors: readonly Survivor[], { from, survey, machines, drivers = [] }: RebuildInput): Survivor {
+function bestOf(survivors: readonly Survivor[], { from }: RebuildInput): Survivor {
   const best = from === null ? survivors[0] : survivors.find(({ machine }) => machine === from);
   if (best !== undefined) return best;
 
-  const existing = survey.voters.map(({ name }) => name).filter((name) => machines.has(name));
-  if (from === null) throw noSurvivorError(drivers, existing);
+  if (from === null) throw noSurvivorError();
   throw new BeltError('refused', `${from} is not a reachable manager`, {
     machine: from,
     hint:
       survivors.length === 0
-        ? noSurvivorError(drivers, existing).hint
+        ? noSurvivorError().hint
         : `Choose one of ${survivors.map(({ machine }) => machine).join(', ')}.`,
   });
 }
@@ -203,15 +193,9 @@ function needsRejoin(health: NonNullable<Answer['health']>, epoch: number, membe
   return health.session === null;
 }
 
-/** `existing` are the managers that still have a machine. */
-export function noSurvivorError(drivers: readonly (string | undefined)[], existing: readonly string[]): BeltError {
-  const canStart = existing.length > 0 && !drivers.includes('generic');
-  const start = canStart ? [cmd`belt start ${compressNames(existing)}`] : [];
+export function noSurvivorError(): BeltError {
   return new BeltError('failed', 'Cannot rebuild the swarm: no manager is reachable', {
     reason: 'no_survivor',
-    hint: {
-      commands: [...start, restoreHint(drivers)],
-      text: 'Start a manager, then rerun the command. If all managers are permanently lost, restore a backup.',
-    },
+    hint: { commands: [RECOVER], text: 'Start a manager, or restore a backup if all are lost.' },
   });
 }

@@ -4,10 +4,9 @@
  * is pure.
  */
 import { compareNames } from '../../range/compare-names.ts';
-import { startHint } from '../../machines/start-hint.ts';
 import { noQuorum, quorumOf } from '../topology/quorum.ts';
-import { BeltError, cmd, CONNECT_FAILURE, isSlowResponse, NO_SWARM, SILENT_BASTION } from '../../errors.ts';
-import type { Command, Hint } from '../../hint.ts';
+import { BeltError, cmd, CONNECT_FAILURE, isSlowResponse, NO_SWARM } from '../../errors.ts';
+import { type Command, type Hint, RECOVER } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Health, RaftView } from '../../schemas/shapes.ts';
 
@@ -202,8 +201,6 @@ export function isElecting(survey: Survey): boolean {
 /** What is known of managers' machines. */
 interface Machines {
   readonly driverOf: (name: string) => string | undefined;
-  /** The configured driver, for machines without a record. */
-  readonly driver?: string | undefined;
   /** Whether it is there yet, and may answer again. */
   readonly isThere: (manager: Pick<SeenManager, 'id' | 'name'>) => boolean;
 }
@@ -216,18 +213,6 @@ export const GUARDED: ReadonlySet<string | undefined> = new Set([
   'hetzner',
   'openstack',
 ]);
-const MOVED = ' If they are running, your own IP address may have changed.';
-
-/** The dry run that restores a cluster whose managers had these drivers. belt cannot create an own server. */
-export function restoreHint(drivers: readonly (string | undefined)[]): Command {
-  const machines = drivers.includes('generic') ? ['--onto', 'root@NEW_SERVER'] : ['--create'];
-  return cmd`belt backup restore latest ${machines} --dry-run`;
-}
-
-/** The dry run that rebuilds a swarm whose lost managers had these drivers. belt cannot create an own server. */
-function rebuildHint(drivers: readonly (string | undefined)[]): Command {
-  return cmd`belt swarm rebuild ${drivers.includes('generic') ? [] : ['--create']} --dry-run`;
-}
 
 /** How many managers' failures an error lists. */
 const CAUSES_MAX = 3;
@@ -263,18 +248,13 @@ export function quorumError(
   );
   if (completesQuorum(slow.length + refusing.length))
     return new BeltError('no_quorum', message, { hint: stoppedAgentsHint(refusing) });
-  if (silent.length > 0) return new BeltError('no_quorum', message, { hint: silentHint(survey, silent, machines) });
+  if (silent.length > 0) return new BeltError('no_quorum', message, { hint: RECOVER });
 
-  const rebuild = rebuildHint(missingDrivers(survey, machines));
-  if (left.length === 0) return new BeltError('no_quorum', counts, { hint: rebuild });
+  if (left.length === 0) return new BeltError('no_quorum', counts, { hint: RECOVER });
   const are = left.length === 1 ? 'is no longer a manager' : 'are no longer managers';
   return new BeltError('no_quorum', `${counts} (${compressNames(left)} ${are})`, {
-    hint: { commands: [rebuild, cmd`belt swarm leave --force ${compressNames(reachable)} --dry-run`] },
+    hint: { commands: [RECOVER, cmd`belt swarm leave --force ${compressNames(reachable)} --dry-run`] },
   });
-}
-
-function missingDrivers({ voters, reachable }: Survey, { driverOf, driver }: Machines): (string | undefined)[] {
-  return voters.filter(({ name }) => !reachable.includes(name)).map(({ name }) => driverOf(name) ?? driver);
 }
 
 /** These managers are running, so nothing suggests that the quorum is lost. */
@@ -289,38 +269,10 @@ function slowManagers(names: readonly string[], causes: readonly string[]): Belt
 }
 
 function stoppedAgentsHint(names: readonly string[]): Hint {
-  const range = compressNames(names);
   return {
-    commands: [cmd`belt exec ${range} -- systemctl status belt-agent`, cmd`belt bootstrap ${range}`],
+    commands: [RECOVER, cmd`belt exec ${compressNames(names)} -- systemctl status belt-agent`],
     text: 'The agent is not running, or a firewall rejects its port.',
   };
-}
-
-/** The cheap checks come first, and a rebuild or a restore last. */
-function silentHint(survey: Survey, silent: readonly string[], machines: Machines): Hint {
-  const { driverOf } = machines;
-  const commands = [...(startHint(silent, driverOf).commands ?? [])];
-  const ownServers = silent.filter((name) => driverOf(name) === 'generic');
-  let text = 'Start the unreachable managers.';
-  if (ownServers.length > 0) {
-    // `belt exec` cannot work on a server whose SSH port has just timed out.
-    const withSsh = ownServers.filter((name) => survey.failures?.get(name)?.reason !== SILENT_BASTION);
-    const checkAgents = cmd`belt exec ${compressNames(withSsh)} -- systemctl status belt-agent`;
-    commands.push(withSsh.length > 0 ? checkAgents : cmd`belt swarm status`);
-    const where = withSsh.length > 0 ? '' : " in your provider's console";
-    text = `Check the power, the network and the firewall of ${compressNames(ownServers)}${where}.`;
-  }
-  if (silent.length === survey.voters.length && silent.every((name) => GUARDED.has(driverOf(name)))) {
-    commands.push(cmd`belt cluster update allow_from=me && belt network apply`);
-    text += MOVED;
-  }
-
-  const drivers = missingDrivers(survey, machines);
-  const ifLost = `${text} If ${silent.length === 1 ? `${silent[0]} is` : 'they are'} permanently lost,`;
-  // A rebuild needs a surviving manager.
-  if (survey.reachable.length === 0)
-    return { commands: [...commands, restoreHint(drivers)], text: `${ifLost} restore a backup.` };
-  return { commands: [...commands, rebuildHint(drivers)], text: `${ifLost} rebuild the swarm.` };
 }
 
 /** Whether every manager was on a machine that the cluster has no more, so that none can ever answer. */
@@ -328,16 +280,13 @@ export function isLost({ voters, reachable }: Survey, isThere: Machines['isThere
   return voters.length > 0 && reachable.length === 0 && !voters.some(isThere);
 }
 
-/**
- * No manager is left to ask, and no start brings one back. `driver` is the configured one. `reset` starts a new swarm,
- * and is null if no machine is left for one.
- */
-export function lostSwarm({ voters }: Survey, driver: string | undefined, reset: Command | null): BeltError {
+/** No manager is left to ask, and no start brings one back. `reset` starts a new swarm, if a machine is left for one. */
+export function lostSwarm({ voters }: Survey, reset: Command | null): BeltError {
   const names = compressNames(voters.map(({ name }) => name));
   return new BeltError(
     'no_quorum',
     `The swarm has no managers left: ${names} ${voters.length === 1 ? 'was' : 'were'} removed`,
-    { hint: { commands: reset === null ? [restoreHint([driver])] : [restoreHint([driver]), reset] } },
+    { hint: { commands: reset === null ? [RECOVER] : [RECOVER, reset] } },
   );
 }
 

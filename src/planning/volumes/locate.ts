@@ -1,4 +1,5 @@
 /** Finds the nodes and services of named volumes. Pure. */
+import { RECOVER } from '../../hint.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { activeTasks, type DockerNode, type Service, type Workload } from '../tasks/workload.ts';
 import { type DataHost, servicesMounting } from './at-risk.ts';
@@ -25,7 +26,7 @@ export interface VolumeHost extends DataHost, CopyHost {
 /** The command that brings back hosts which Docker lists as down. On a running machine, it repairs Docker. */
 export function startCommand(hosts: readonly VolumeHost[]): Command {
   const range = compressNames(hosts.map(({ name }) => name));
-  return hosts.every(({ isRunning }) => isRunning) ? cmd`belt doctor --fix` : cmd`belt start ${range}`;
+  return hosts.every(({ isRunning }) => isRunning) ? RECOVER : cmd`belt start ${range}`;
 }
 
 /** The nodes with their data, what Swarm runs on them, and the up-to-date data record. */

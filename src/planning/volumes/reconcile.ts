@@ -122,12 +122,14 @@ function presentCopies({ sightings, backups, isNew }: Use, now: number): Candida
     // Earlier releases record their backups by node name only.
     const backup = backups.find(({ node, at }) => node === host.name && (isNew || at >= old.since));
     const existed = isNew ? backup !== undefined && content === 'absent' : old.created && !hasNewPin;
+    // A machine that was recreated under the node's name does not have its predecessor's copy.
+    const keepsMachine = old.machine !== null && !(isLive && content !== 'absent');
 
     const copy: DataCopy = {
       ...old,
       node: host.name,
       nodeId: host.nodeId,
-      machine: host.machine ?? old.machine,
+      machine: keepsMachine ? old.machine : (host.machine ?? old.machine),
       state: old.state === 'lost' && content === 'data' && isLive ? 'current' : old.state,
       // The row of a destroyed node can outlive its machine, so only an answer proves which machine has the copy.
       since: isLive ? sinceOn(host, old.since) : old.since,

@@ -198,8 +198,13 @@ function besideSiblings(volume: string, constraints: readonly string[], view: Vo
   return pins.flatMap((pin) => eligibleHosts([...constraints, pin], view));
 }
 
-/** Restores to a node that can run the volume's services, next to those of their volumes that are already back. */
-function restoreCommand(volume: string, view: VolumeView, planned: readonly string[] = []): Command | undefined {
+/** A node that can run the volume's services, next to those of their volumes that are already back. */
+function hostForRestore(
+  volume: string,
+  view: VolumeView,
+  planned: readonly string[],
+  former?: string,
+): VolumeHost | undefined {
   const constraints = servicesUsing(volume, view.workload).flatMap((service) => service.constraints);
   const own = constraints.filter((one) => !isPin(one));
   const eligible = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
@@ -208,7 +213,15 @@ function restoreCommand(volume: string, view: VolumeView, planned: readonly stri
   // A removed service's constraints are unknown, and most exclude the managers.
   const isDurableWorker = (host: VolumeHost): boolean => !host.isSpot && dockerNodeOf(host, view)?.role === 'worker';
   const worker = constraints.length === 0 ? hosts.find(isDurableWorker) : undefined;
-  const target = besideSiblings(volume, own, view)[0] ?? worker ?? hosts[0];
+  return besideSiblings(volume, own, view)[0] ?? hosts.find(({ name }) => name === former) ?? worker ?? hosts[0];
+}
+
+/** The node for a restore that nobody has to choose. Undefined if an interrupted move has left a copy, which may be newer. */
+export const restoreTarget = (volume: string, view: VolumeView, former: string): VolumeHost | undefined =>
+  moveTarget(volume, view) === undefined ? hostForRestore(volume, view, [], former) : undefined;
+
+function restoreCommand(volume: string, view: VolumeView, planned: readonly string[] = []): Command | undefined {
+  const target = hostForRestore(volume, view, planned);
   return (
     target &&
     cmd`belt backup restore --volume ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`

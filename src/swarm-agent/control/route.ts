@@ -3,6 +3,7 @@
  * quorum the caller is told within 3 s how many managers there are and how many it takes; managers that have one are
  * given the time of an election.
  */
+import { RECOVER } from '../../hint.ts';
 import { randomUUID } from 'node:crypto';
 
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
@@ -201,8 +202,7 @@ function withoutLeader({ managers, reachable, needed, unreachable }: Counted, un
     hint: isElecting
       ? { rerun: true }
       : {
-          commands: [cmd`belt start ${unreachable}`, cmd`belt swarm rebuild`],
-          text: 'Start the stopped managers. If they are permanently lost, rebuild the swarm.',
+          commands: [RECOVER, cmd`belt start ${unreachable}`],
         },
   });
 }

@@ -66,8 +66,6 @@ export interface SwarmOptions extends SurveyorOptions {
   readonly machines: Map<string, Machine>;
   /** Networks that meet by private addresses. */
   readonly peerings: Peerings;
-  /** The configured driver. */
-  readonly driver?: string | undefined;
   /** Whether `machines` may lack a machine that exists, so that a missing record does not prove a removal. */
   readonly mayLackMachines?: boolean | undefined;
   readonly route?: AgentClientOptions['route'];
@@ -149,11 +147,6 @@ export class Swarm {
 
   /** Of a machine that the inventory has. */
   readonly driverOf = (name: string): string | undefined => this.machine(name)?.driver;
-
-  /** The driver that would create the successor of a removed machine. */
-  get driver(): string | undefined {
-    return this.#options.driver;
-  }
 
   /** The command that replaces a lost swarm, or null if no machine is left to run one. */
   get resetCommand(): Command | null {
@@ -285,7 +278,7 @@ export class Swarm {
   async #requireQuorum(call: ClusterCall): Promise<Survey> {
     const survey = await (SECRET_CALLS.has(call) ? this.census() : this.survey());
     if (survey.voters.length === 0) throw noSwarm();
-    if (isLost(survey, this.isThere)) throw lostSwarm(survey, this.driver, this.resetCommand);
+    if (isLost(survey, this.isThere)) throw lostSwarm(survey, this.resetCommand);
     if (!hasQuorum(survey)) throw quorumError(survey, this);
     if (SECRET_CALLS.has(call) && !survey.agreed) throw notAgreed(survey);
     return survey;

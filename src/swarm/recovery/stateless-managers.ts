@@ -18,7 +18,7 @@ export interface StatelessManagers {
 
 /** Null unless that is certain of every manager that answers. */
 export async function findStatelessManagers(
-  access: SwarmAccess,
+  access: Pick<SwarmAccess, 'swarm' | 'signal'>,
   answers: readonly Answer[],
 ): Promise<StatelessManagers | null> {
   const names = answers.flatMap(({ machine, health }) => (health?.raft == null ? [] : machine));
@@ -29,7 +29,10 @@ export async function findStatelessManagers(
 
   const managers = observed.nodes.filter(({ name }) => names.includes(name));
   const { quorum, findings } = diagnoseEngines(observed);
-  if (quorum === 'healthy' || managers.length < names.length || !managers.every(lacksUsableState)) return null;
+  // A manager that belt has added meanwhile had no swarm to join.
+  const joined = managers.filter(({ dockerId, facts }) => dockerId !== null || facts?.info?.state !== 'inactive');
+  const isCertain = managers.length === names.length && joined.length > 0 && joined.every(lacksUsableState);
+  if (quorum === 'healthy' || !isCertain) return null;
   return { names, why: describeFindings(findings.filter(({ node }) => node !== null)) };
 }
 

@@ -10,6 +10,7 @@ const destroy = (...nodes) => nodes.map((node) => ({ do: 'destroy', node }));
 
 /** The database has two rows, and its backup has one. */
 const SITUATIONS = {
+  'One command': { cause: destroy('node1'), rows: 1 },
   'A node is dead': { cause: [{ do: 'power-off', node: 'node3' }], rows: 2 },
   'A node with data is dead': { cause: destroy('node1'), rows: 1 },
   'No quorum': { cause: destroy('mg0', 'mg1'), rows: 2 },

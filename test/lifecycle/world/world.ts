@@ -117,6 +117,7 @@ export class World {
   setPower(machine, isOn) {
     machine.isIsolated = false;
     if (isOn) delete machine.wasStopped;
+    if (!isOn && machine.engineFault === 'hanging') delete machine.engineFault;
     for (const container of isOn ? [] : machine.containers) {
       if (container.state === 'running') container.exitCode = 255;
       container.state = 'exited';

@@ -231,7 +231,7 @@ describe('without a quorum', () => {
     const batchOf = (observed) => nextBatch(diagnoseEngines(observed).findings, observed).findings;
     const stopped = batchOf(cluster(3, all(down), null));
     expect(describeFindings(stopped)).toContain('mg[0:2]');
-    expect(formatCommand(commandsFor(stopped)[0])).toBe('belt doctor --fix');
+    expect(formatCommand(commandsFor(stopped)[0])).toBe('belt recover');
 
     const hung = all((name) => down(name, { state: 'active' }, 'timeout'));
     expect(batchOf(cluster(3, hung, null))).toMatchObject([{ node: 'mg0', repair: 'restart' }]);

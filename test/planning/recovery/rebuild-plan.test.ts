@@ -125,14 +125,10 @@ describe('rebuild', () => {
     expect(thrownText(() => plan(answers, overrides))).toBe(message);
   });
 
-  test.each([
-    [['mg0', 'mg1', 'node1'], [['belt', 'start', 'mg[0:1]']]],
-    [['node1'], []],
-  ])('without a survivor, suggests starting only the managers among %j', (machines, starts) => {
+  test('without a survivor, suggests belt recover', () => {
     const answers = [unreachable('mg0'), answer('node1', null)];
-    const overrides = { survey: judgeSurvey(answers, members(NAMES)), machines: new Set(machines) };
-    const restore = ['belt', 'backup', 'restore', 'latest', '--create', '--dry-run'];
-    const hint = expect.objectContaining({ commands: [...starts, restore] });
-    expect(() => plan(answers, overrides)).toThrow(expect.objectContaining({ hint }));
+    const hint = expect.objectContaining({ commands: [['belt', 'recover']] });
+    const overrides = { survey: judgeSurvey(answers, members(NAMES)) };
+    expect(() => plan(answers, overrides)).toThrow(expect.objectContaining({ hint, reason: 'no_survivor' }));
   });
 });

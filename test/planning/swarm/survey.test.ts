@@ -1,7 +1,6 @@
 /** Combines the managers' health responses into a survey. */
 import { describe, expect, test } from 'vitest';
 
-import { BeltError, SILENT_BASTION } from '../../../src/errors.ts';
 import { compareViews, hasQuorum, isAllOf, judgeSurvey, quorumError } from '../../../src/planning/swarm/survey.ts';
 import { answer, id, members, unreachable, view } from '../../swarm/client/manager-answers.ts';
 
@@ -25,25 +24,8 @@ describe('a survey', () => {
     expect(quorumError(survey)).toMatchObject({
       code: 'no_quorum',
       message: 'No quorum: 2 of 5 managers reachable, 3 needed',
-      next: expect.stringContaining("belt start 'mg[2:4]'; belt swarm rebuild --create --dry-run;") as string,
+      next: 'belt recover',
     });
-    // The hint does not suggest starting destroyed machines.
-    const machines = { driverOf: () => 'local', isThere: ({ name }: { name: string }) => name === 'mg4' };
-    expect(quorumError(survey, machines).next).toMatch(/^belt start mg4; belt swarm rebuild/);
-    expect(quorumError(survey, { ...machines, isThere: () => false }).next).toMatch(/^belt swarm rebuild/);
-  });
-  test('suggests a check before a rebuild, and no --create, for own servers', () => {
-    const survey = judgeSurvey([answer('mg0', view()), ...['mg1', 'mg2', 'mg3', 'mg4'].map(unreachable)], []);
-    expect(quorumError(survey, { driverOf: () => 'generic', isThere: () => true }).next).toMatch(
-      /^belt exec 'mg\[1:4\]' -- systemctl status belt-agent; belt swarm rebuild --dry-run;/,
-    );
-  });
-  test('suggests no SSH command for a server whose SSH port has timed out', () => {
-    const failure = new BeltError('unreachable', 'timed out', { reason: SILENT_BASTION });
-    const survey = judgeSurvey([{ ...unreachable('mg0'), failure }], [{ name: 'mg0', id: id('mg0'), address: '' }]);
-    expect(quorumError(survey, { driverOf: () => 'generic', isThere: () => true }).next).toMatch(
-      /^belt swarm status; belt backup restore latest --onto .*provider's console/,
-    );
   });
   test('does not wait for quorum if the other managers left while one was off', () => {
     const alone = view({ members: members(['mg0', 'mg1', 'mg2']) });
@@ -53,7 +35,7 @@ describe('a survey', () => {
       message: expect.stringContaining(
         '1 of 3 managers reachable, 2 needed (mg[0,2] are no longer managers)',
       ) as string,
-      next: 'belt swarm rebuild --create --dry-run; belt swarm leave --force mg1 --dry-run',
+      next: 'belt recover; belt swarm leave --force mg1 --dry-run',
     });
   });
 

@@ -156,7 +156,7 @@ test('retries a manager that is off once for the whole command', async () => {
   for (let step = 0; step < 3; step += 1)
     expect(await settle(open().cluster('cluster.nodes', {}))).toMatchObject({
       code: 'no_quorum',
-      next: expect.stringContaining('belt backup restore latest --onto root@NEW_SERVER --dry-run'),
+      next: 'belt recover',
     });
   expect(elapsedMs()).toBeGreaterThan(3 * 1_500 + 3_500);
   expect(elapsedMs()).toBeLessThan(10_000);

@@ -91,7 +91,7 @@ test('a refusal names only what gets past it', async () => {
   const without =
     'would lose quorum: 1 of 2 managers reachable, 2 needed | belt start mg2; belt swarm leave mg2 --dry-run; Promote other nodes first.';
   expect(await refusal('leave', ['mg0', 'mg1'], ['mg0'])).toBe(`Removing mg0 ${without}`);
-  expect(await refusal('leave', ['mg0'], ['mg0'])).toMatch(`${alone} | belt start 'mg[1:2]'; belt swarm rebuild`);
+  expect(await refusal('leave', ['mg0'], ['mg0'])).toMatch(`${alone} | belt recover`);
   expect(await refusal('leave', ['mg0'], all)).toMatch(`${alone} | Pass --force`);
   expect(await refusal('leave', ['mg0'], all, true)).toBe('allowed');
   expect(await refusal('demote', all, all, true)).toMatch(/would leave no managers \| Promote other nodes first\.$/);

@@ -19,7 +19,6 @@ export interface RebuildChoice {
 export interface SeenManagers extends Pick<RebuildInput, 'answers' | 'survey' | 'known' | 'epoch'> {
   /** The recorded machines. */
   readonly names: readonly string[];
-  readonly drivers: readonly (string | undefined)[];
   /** The manager with the newest copy of Docker's state, if only Docker has lost its quorum. */
   readonly dockerSource: string | null;
 }
@@ -52,7 +51,7 @@ export interface NewManagers {
 export const NO_NEW_MANAGERS: NewManagers = { names: [], recreated: [], gone: [] };
 
 export function rebuildInput(seen: SeenManagers, choice: RebuildChoice, gone: readonly string[] = []): RebuildInput {
-  const { survey, known, epoch, drivers, dockerSource } = seen;
+  const { survey, known, epoch, dockerSource } = seen;
   const answers = seen.answers.filter(({ machine }) => !gone.includes(machine));
   // A machine that was recreated under the same name, or has left, is no longer that manager.
   const others = new Set([
@@ -65,7 +64,6 @@ export function rebuildInput(seen: SeenManagers, choice: RebuildChoice, gone: re
     survey,
     known,
     epoch,
-    drivers,
     machines: new Set(seen.names.filter((name) => !others.has(name))),
     from: dockerSource ?? choice.from ?? null,
     force: choice.force || dockerSource !== null,

@@ -56,8 +56,7 @@ async function observeManagers(
     dockerSource = earlier ? earlier.dockerSource : await findDockerLoss(ws, access, { survey, from });
 
   const known = new Set(remembered.map(({ id }) => id));
-  const drivers = remembered.map(({ name }) => swarm.driverOf(name) ?? swarm.driver);
-  return { names, answers, survey, known, epoch, drivers, dockerSource };
+  return { names, answers, survey, known, epoch, dockerSource };
 }
 
 /** Throws `unknown_machine`, `no_swarm`, and the refusals of `planRebuild()`. */

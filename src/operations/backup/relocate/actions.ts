@@ -130,11 +130,11 @@ export const replaceRegions = (context: Relocating): Promise<void> =>
   withManagers(context, (ws, swarm) => followRelocation(ws, swarm, context.move.relocation));
 
 /** A setup may mount the file systems that the data belongs on. */
-export function runGroupSetup(context: Relocating): Promise<void> {
-  return withManagers(context, async (ws, swarm) => {
-    if (Object.values((await GroupState.read(swarm)).current.groups).some(hasSetup)) await repeatGroupSetup(ws);
-  });
+export async function repeatSetupIfAny(ws: Workspace, swarm: Swarm): Promise<void> {
+  if (Object.values((await GroupState.read(swarm)).current.groups).some(hasSetup)) await repeatGroupSetup(ws);
 }
+
+export const runGroupSetup = (context: Relocating): Promise<void> => withManagers(context, repeatSetupIfAny);
 
 export async function bringBack(context: Relocating, { volume, node }: VolumeCopy): Promise<void> {
   const ws = context.ws.with({});

@@ -105,13 +105,9 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
   const { relocate: texts = [] } = request;
   const rules = parseRelocations(texts);
   return withSwarm(ws, ws.cluster(), async (swarm) => {
-    const { leader, reachable, voters } = await swarm.census();
+    const { leader, reachable } = await swarm.census();
     const manager = leader ?? reachable[0];
-    if (manager === undefined) {
-      const drivers = voters.map(({ name }) => swarm.driverOf(name));
-      const existing = voters.flatMap(({ name }) => (swarm.machine(name) === undefined ? [] : name));
-      throw noSurvivorError(drivers, existing);
-    }
+    if (manager === undefined) throw noSurvivorError();
 
     const records = leader === null ? lastKnownRecords(swarm) : swarm;
     if (leader !== null) await learnDeferred(ws, swarm);

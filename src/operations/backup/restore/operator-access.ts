@@ -50,6 +50,23 @@ export async function admitOperator(ws: Workspace, roles: PlannedRoles = {}): Pr
   );
 }
 
+/** This computer's address, if the firewalls of one of the drivers do not admit it. Null if they do, or if it is unknown. */
+export async function findBlockedAddress(ws: Workspace, drivers: readonly string[]): Promise<string | null> {
+  const settings = await ws.settings();
+  // Behind a bastion, the machines see the bastion's address.
+  if (settings.top.ssh_proxy !== undefined) return null;
+
+  const lists: string[][] = [];
+  for (const driver of drivers) {
+    const options = await ws.driverOptions(driver, settings);
+    if (options['firewall'] === true) lists.push(asList(options['allow_from']));
+  }
+  if (lists.every((sources) => sources.includes('anywhere'))) return null;
+
+  const own = await detectOwnAddress(ws, { asksAgents: false }).catch(failureIn);
+  return isBeltError(own) || lists.every((sources) => admits(sources, own.address)) ? null : own.address;
+}
+
 /**
  * Returns the plan's sentences about `allow_from`. Throws `refused` if it lacks this computer's address, unless
  * `isSettled`: a machine has answered, or the operator has passed `--allow-from`. The firewall may also be why the

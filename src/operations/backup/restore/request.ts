@@ -1,4 +1,8 @@
 /** The request for a cluster restore, and the arguments that repeat it. */
+import { parseArgs } from 'node:util';
+
+import { BeltError, cmd } from '../../../errors.ts';
+import { expandRange } from '../../../range/expand.ts';
 import { relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { BackupChoice } from '../../backup-store/list-backups.ts';
@@ -42,4 +46,39 @@ export function machineOptions({ create, managers, onto = [] }: RestoreRequest):
   if (managers.length > 0) words.push('--managers', compressNames(managers));
   for (const host of onto) words.push('--onto', host);
   return words;
+}
+
+const RESUME_OPTIONS = {
+  from: { type: 'string' },
+  create: { type: 'boolean' },
+  size: { type: 'string' },
+  managers: { type: 'string' },
+  onto: { type: 'string', multiple: true },
+  relocate: { type: 'string', multiple: true },
+  workers: { type: 'string' },
+  'without-services': { type: 'boolean' },
+  force: { type: 'boolean' },
+} as const;
+
+/** Reads the arguments that an unfinished restore has recorded. Throws `refused` for those of another command. */
+export function resumedRequest(resume: readonly string[]): Omit<RestoreRequest, 'timeoutMs'> {
+  const [noun, , ...args] = resume;
+  const refusal = new BeltError('refused', 'Only the command that began this restore can continue it', {
+    hint: { commands: [cmd`belt ${resume}`], verbatim: true },
+  });
+  if (noun !== 'backup') throw refusal;
+
+  try {
+    const { values, positionals } = parseArgs({ args, options: RESUME_OPTIONS, allowPositionals: true });
+    const { from: location, size, create = false, managers, onto, relocate, workers, force } = values;
+    return {
+      ...{ location, onto, relocate, workers, force },
+      id: positionals[0] ?? 'latest',
+      create: size ?? create,
+      managers: managers === undefined ? [] : expandRange(managers),
+      withoutServices: values['without-services'] === true,
+    };
+  } catch {
+    throw refusal;
+  }
 }

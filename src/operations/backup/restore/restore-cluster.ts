@@ -87,10 +87,11 @@ export async function restoreFolder(
 ): Promise<string> {
   const state = 'entry' in chosen ? await readRestoreInputs(ws, chosen, choice) : chosen;
   const { clusterName } = state.backup.agents;
-  endDryRun(ws, stepOn('restore', [clusterName], 'recreate the cluster folder'));
+  // A dry run in a temporary project continues with the folder (`withScratchFolder()`).
+  if (ws.choice.home === undefined) endDryRun(ws, stepOn('restore', [clusterName], 'recreate the cluster folder'));
 
   await recreateFolder(ws, state, choice);
-  if ('entry' in chosen) {
+  if ('entry' in chosen && ws.choice.dryRun !== true) {
     rememberLocation(ws, chosen.destination);
     await shareDestination(ws, chosen.destination);
   }

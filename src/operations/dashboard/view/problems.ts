@@ -1,7 +1,7 @@
 /** What is wrong with the cluster, the most severe first, each with commands to run. Pure. */
 import { type BeltError, cmd } from '../../../errors.ts';
 import { type Command, formatCommand, withoutDestructive, withoutPlaceholders } from '../../../hint.ts';
-import { startHint } from '../../../machines/start-hint.ts';
+import { RECOVER } from '../../../hint.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { counted } from '../../../range/counted.ts';
 import { hasQuorum } from '../../../planning/swarm/survey.ts';
@@ -121,15 +121,11 @@ function nodeProblems({ observed, nodes, quorum, errors, isReader }: Facts): Pro
       'node',
       (node) => node.role === role && node.state === 'down' && node.reason !== DOWN.engine,
       (label, range, names) => {
-        const machines = observed.machines?.machines ?? {};
-        const off = names.filter((name) => machines[name]?.status === 'off');
-        const start = startHint(off, (name) => machines[name]?.driver).commands ?? [];
         const noun = role === 'manager' ? 'Manager' : 'Worker';
         const who = label === range ? `${noun}${names.length > 1 ? 's' : ''} ${range}` : counted(names.length, role);
-        const inspect = off.length < names.length ? [cmd`belt doctor`] : [];
         return [
           `${who} ${names.length > 1 ? 'are' : 'is'} unreachable`,
-          [...start, ...inspect],
+          [RECOVER, cmd`belt doctor`],
           detail ?? (label === range ? null : range.slice(0, 300)),
         ];
       },

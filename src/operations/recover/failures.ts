@@ -1,0 +1,34 @@
+/** The errors with which `belt recover` ends. */
+import { BeltError, cmd } from '../../errors.ts';
+import { describeFaults } from '../../planning/recover/describe.ts';
+import type { RecoveryFacts } from '../../planning/recover/facts.ts';
+import type { Step } from '../../planning/steps/step.ts';
+
+export function noTargetError(facts: RecoveryFacts, places: readonly string[]): BeltError {
+  const hasAnswer = facts.nodes.some(({ condition }) => condition !== 'unreachable');
+  const cause = facts.outages[0]?.error.message;
+  const advice = hasAnswer
+    ? 'No other region has the sizes and the quota.'
+    : `No cloud answers either${cause ? ` (${cause})` : ''}, so check your own connection and credentials first.`;
+
+  return new BeltError('refused', describeFaults(facts, places), {
+    hint: {
+      commands: [cmd`belt doctor`],
+      text: `${advice} To choose a region or another cloud yourself, pass --relocate ${places.join()}=[DRIVER:]REGION.`,
+    },
+  });
+}
+
+/** Adds why the steps did not succeed. The error is `partly` once a step has run. */
+export function withFailures(
+  error: BeltError,
+  { steps, failures }: { readonly steps: readonly Step[]; readonly failures: readonly BeltError[] },
+): BeltError {
+  if (steps.length === 0) return error;
+
+  const lines = new Set([...failures.map(({ message }) => message), error.message]);
+  return new BeltError('partly', ['The cluster has not fully recovered.', ...lines].join('\n'), {
+    cause: error,
+    hint: error.hint,
+  });
+}

@@ -1,0 +1,98 @@
+/** Adds to a plan of `belt recover` what it costs and loses. */
+import { failureIn, isBeltError } from '../../errors.ts';
+import { describeFaults, stepsOfStage } from '../../planning/recover/describe.ts';
+import { nodesIn } from '../../planning/recover/facts.ts';
+import { placesIn, type Stage } from '../../planning/recover/plan.ts';
+import type { Step } from '../../planning/steps/step.ts';
+import { spanOf } from '../../range/counted.ts';
+import { completeListener, type WorkspaceEvent } from '../../workspace/listener.ts';
+import { DryRun } from '../../workspace/propose.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { findBackup } from '../backup-store/list-backups.ts';
+import { describeBackupAge } from '../backup/relocate/lost-data.ts';
+import { describeRecreation } from '../machines/recreate-machines.ts';
+import { planLostNodes } from './lost-workers.ts';
+import { runStage, type StageContext } from './run-stage.ts';
+
+export interface PresentedPlan {
+  /** What is wrong. */
+  readonly summary: string;
+  readonly steps: readonly Step[];
+  /** What the steps cost and lose, as sentences. */
+  readonly notes: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+type Details = Omit<PresentedPlan, 'summary'>;
+
+/** Throws if there is no backup, or its key or credentials are missing. */
+async function describeRestore(ws: Workspace, { request }: StageContext): Promise<string> {
+  const { takenAt } = await findBackup(ws, { ...request.backups, id: 'latest', purpose: 'open' });
+  return `The latest backup is ${spanOf(Math.max(0, ws.ports.now() - takenAt))} old. All changes since then are lost, except on volumes that a node still has.`;
+}
+
+async function notesOf(ws: Workspace, stage: Stage, context: StageContext): Promise<string[]> {
+  if (stage.kind === 'restore') return stage.resume === null ? [await describeRestore(ws, context)] : [];
+  if ('copies' in stage) return stage.copies.map((copy) => describeBackupAge(copy, ws.ports.now()));
+  if (stage.kind !== 'rebuild' && stage.kind !== 'workers') return [];
+
+  const notes: string[] = [];
+  if (stage.kind === 'rebuild' && stage.lacksQuorum)
+    notes.push('The last changes to services and settings are lost if no surviving manager has received them.');
+  if (nodesIn(stage, 'gone').length === 0) return notes;
+
+  // The stage reports what keeps it from creating them.
+  const recreation = await planLostNodes(ws, context.facts, stage.nodes).catch(failureIn);
+  const order = isBeltError(recreation) ? recreation : await describeRecreation(ws, recreation).catch(failureIn);
+  return isBeltError(order) ? notes : [...notes, `Order machines to ${order}.`];
+}
+
+/** The dry run of the stage's own operation, which also refuses as that would. Its events become the notes. */
+async function previewStage(ws: Workspace, stage: Stage, context: StageContext): Promise<Details | null> {
+  const events: WorkspaceEvent[] = [];
+  const listener = { ...completeListener(ws.listener), tell: (event: WorkspaceEvent) => void events.push(event) };
+  try {
+    await runStage(ws.with({ dryRun: true }, { listener }), stage, context);
+    return null;
+  } catch (error) {
+    if (!(error instanceof DryRun)) throw error;
+
+    const { steps, warnings = [] } = error.preview;
+    const messages = (level: WorkspaceEvent['level']): string[] =>
+      events.flatMap((event) => (event.level === level && event.code !== 'survivor' ? event.message : []));
+    return { steps, notes: messages('note'), warnings: [...messages('warning'), ...warnings] };
+  }
+}
+
+const HAS_PREVIEW: readonly Stage['kind'][] = ['rebuild', 'relocate', 'restore'];
+
+/**
+ * Only the first stage has a preview, because the others depend on it. `checksFirst` is false if no prompt precedes that
+ * stage, which then checks and reports the same itself.
+ */
+export async function presentPlan(
+  ws: Workspace,
+  stages: readonly Stage[],
+  context: StageContext,
+  { checksFirst }: { readonly checksFirst: boolean },
+): Promise<PresentedPlan> {
+  const details: Details[] = [];
+  for (const stage of stages) {
+    const isChecked = checksFirst && stage === stages[0] && HAS_PREVIEW.includes(stage.kind);
+    const preview = isChecked ? await previewStage(ws, stage, context) : null;
+    // A relocation reports its own notes, in its preview or before its first change.
+    const own = stage === stages[0] && stage.kind === 'relocate' ? [] : await notesOf(ws, stage, context);
+    details.push({
+      steps: preview?.steps.length ? preview.steps : stepsOfStage(stage, ws.clusterName),
+      notes: [...(preview?.notes ?? []), ...own],
+      warnings: preview?.warnings ?? [],
+    });
+  }
+
+  return {
+    summary: describeFaults(context.facts, placesIn(context.facts)),
+    steps: details.flatMap(({ steps }) => steps),
+    notes: [...new Set(details.flatMap(({ notes }) => notes))],
+    warnings: [...new Set(details.flatMap(({ warnings }) => warnings))],
+  };
+}

@@ -1,0 +1,88 @@
+/** Finds a region for each unreachable one that has the sizes and the quota for its nodes. It orders nothing. */
+import { within } from '../../concurrency/clock.ts';
+import { failureIn } from '../../errors.ts';
+import { driverIn } from '../../planning/groups/providers.ts';
+import { isDown } from '../../planning/machines/fleet.ts';
+import { namesOf, nodesIn } from '../../planning/recover/facts.ts';
+import { placesOfRules, rankTargets, type TargetInput, withTarget } from '../../planning/recover/targets.ts';
+import { proposedRegions } from '../../planning/topology/default-regions.ts';
+import { regionsOffering } from '../../provision/searched-regions.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { requireQuotas } from '../machines/create-quota.ts';
+import { batchesOfMoves, createRequestFor } from '../machines/recreate-machines.ts';
+import { placeParts, planRelocation } from '../machines/relocate-machines.ts';
+import type { ObservedRecovery } from './observe-recovery.ts';
+
+/** The limits of the search for one place. */
+const SEARCH = { candidates: 8, ms: 60_000 } as const;
+
+async function regionsOf(ws: Workspace, driver: string): Promise<readonly string[]> {
+  const listed = await (await ws.beside(driver, 'regions'))?.(ws.signal);
+  const known = listed ?? regionsOffering(await (await ws.driver(driver)).types(ws.signal));
+  return known?.length ? known : proposedRegions(driver, '');
+}
+
+/** Throws the reason why the relocation cannot follow `rules`, such as a missing size, quota or network. */
+async function checkRules(
+  ws: Workspace,
+  { members, isMesh, nodes }: ObservedRecovery,
+  rules: readonly string[],
+): Promise<void> {
+  const running = namesOf(nodesIn({ nodes }, 'ready'));
+  const relocation = await planRelocation(ws, {
+    rules,
+    nodes: members,
+    machines: [],
+    sizes: {},
+    isMesh,
+    hasJoined: () => false,
+    findRunning: (names) => Promise.resolve(names.filter((name) => running.includes(name))),
+  });
+  for (const batch of await batchesOfMoves(ws, relocation))
+    await requireQuotas(ws, await createRequestFor(ws, batch), batch.machines);
+}
+
+/** Returns the first candidate that `check` accepts. */
+async function findTarget(
+  origin: Workspace,
+  input: Omit<TargetInput, 'regions'>,
+  check: (ws: Workspace, target: string) => Promise<void>,
+): Promise<string | null> {
+  const { facts, place } = input;
+  const ws = origin.with({}, { signal: within(SEARCH.ms, origin.signal) });
+  const regions = await regionsOf(ws, driverIn(place) ?? '').catch(() => []);
+  const candidates = rankTargets({ ...input, regions }).filter((one) => !isDown(facts.outages, placeParts(one)));
+
+  for (const target of candidates.slice(0, SEARCH.candidates)) {
+    try {
+      await check(ws, target);
+      return target;
+    } catch (error) {
+      origin.signal.throwIfAborted();
+      if (ws.signal.aborted) break;
+      failureIn(error);
+    }
+  }
+  return null;
+}
+
+/** Returns the values of `--relocate` that give up `places` in addition to `rules`, or null if a place has no target. */
+export async function proposeRelocation(
+  ws: Workspace,
+  facts: ObservedRecovery,
+  { places, rules }: { readonly places: readonly string[]; readonly rules: readonly string[] },
+): Promise<readonly string[] | null> {
+  let proposed = rules;
+  for (const place of places) {
+    const earlier = proposed;
+    const { lost, chosen } = placesOfRules(earlier, driverIn(place) ?? '');
+    const input = { facts, place, lost: [...places, ...lost], chosen: chosen.filter((one) => !places.includes(one)) };
+    const check = (bounded: Workspace, target: string): Promise<void> =>
+      checkRules(bounded, facts, withTarget(earlier, place, target));
+
+    const target = await findTarget(ws, input, check);
+    if (target === null) return null;
+    proposed = withTarget(earlier, place, target);
+  }
+  return proposed;
+}
