@@ -19,7 +19,7 @@ const { values } = parseArgs({
 const PORT = 5062;
 const PEER_IMAGE = `127.0.0.1:${PORT}/belt-bench-layers`;
 const SERVICES = ['jobs', 'web', 'worker'];
-const TARGET = 1.3;
+const TARGET = 1.15;
 
 type Env = Record<string, string | undefined>;
 type Result = Record<'belt' | 'peer' | 'save' | 'memoryMb', number>;
@@ -127,8 +127,7 @@ try {
     const large = results.at(-1);
     if (small === undefined || large === undefined) continue;
 
-    const floor = (small.belt + large.save - small.save) / small.belt;
-    console.log(`${store}: ratio ${(large.belt / small.belt).toFixed(2)}, target ${TARGET}, floor ${floor.toFixed(2)}`);
+    console.log(`${store}: ratio ${(large.belt / small.belt).toFixed(2)}, target ${TARGET}`);
   }
   console.log(`load average: ${loadavg().join(', ')}`);
 } finally {

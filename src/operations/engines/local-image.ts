@@ -21,6 +21,7 @@ const Inspected = v.pipe(
   v.parseJson(),
   v.object({
     Id: Digest,
+    RepoTags: v.nullish(v.array(v.string()), []),
     RepoDigests: v.nullish(v.array(v.string()), []),
     Created: v.nullish(v.string()),
     RootFS: v.optional(v.unknown()),

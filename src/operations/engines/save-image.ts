@@ -1,6 +1,6 @@
 /**
- * Exports images with `docker save`, which always prints every layer. A large layer that this computer has exported
- * before is neither written nor hashed. If its content is required after all, the image is exported a second time.
+ * Exports images with `docker push`, or with `docker save`, which always prints every layer. A large layer that this
+ * computer has exported before is skipped. If its content is required after all, the image is exported a second time.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -23,6 +23,8 @@ import type { Ports } from '../../workspace/workspace.ts';
 import { type DockerRun, runDocker } from './run-docker.ts';
 import { readCacheEntry, writeCacheEntry } from '../../files/cache-entry.ts';
 import { type Blob, indexBlob, type LocalImage, manifestBlob } from './local-image.ts';
+import { blobFile } from './push-endpoint.ts';
+import { type ImageFiles, pushToFolder } from './push-image.ts';
 
 /** An image as blobs in a temporary folder. The manifest is the last blob. */
 export interface SavedImage extends Disposable {
@@ -56,6 +58,13 @@ interface Export {
   /** The temporary folder of all the image's platforms. */
   readonly parent: string;
   readonly skipsKnown: boolean;
+  readonly isStored: ExportOptions['isStored'];
+}
+
+export interface ExportOptions {
+  readonly skipsKnown?: boolean;
+  /** Whether the cluster has a blob. Without it, the image is exported with `docker save`. */
+  readonly isStored?: ((digest: string) => Promise<boolean>) | undefined;
 }
 
 const EXPORTS_MAX = 8;
@@ -70,12 +79,12 @@ export function exportsAtOnce(images: readonly (readonly LocalImage[])[]): numbe
   return Math.min(EXPORTS_MAX, Math.max(1, Math.floor((bavail * bsize) / 2 / largest)));
 }
 
-/** Exports an image with `docker save`, with an index if it has several platforms. The same image gives the same blobs. */
+/** Exports an image, with an index if it has several platforms. The same image gives the same blobs. */
 export async function saveLocalImage(
   ports: Ports,
   name: string,
   variants: readonly LocalImage[],
-  { skipsKnown = true }: { readonly skipsKnown?: boolean } = {},
+  { skipsKnown = true, isStored }: ExportOptions = {},
 ): Promise<SavedImage> {
   const folder = realpathSync(mkdtempSync(path.join(tmpdir(), 'belt-image-')));
   const remove = (): void => rmSync(folder, { recursive: true, force: true });
@@ -84,7 +93,7 @@ export async function saveLocalImage(
     for (const image of variants)
       images.push({
         platform: image.platform,
-        blobs: await saveVariant({ ports, name, image, parent: folder, skipsKnown }),
+        blobs: await exportVariant({ ports, name, image, parent: folder, skipsKnown, isStored }),
       });
     const index = images.length > 1 ? [indexBlob(images)] : [];
     return { blobs: [...images.flatMap(({ blobs }) => blobs), ...index], [Symbol.dispose]: remove };
@@ -111,19 +120,25 @@ async function unpack(
   try {
     return { ...(await runDocker(ports, args, { output: unpackTar(folder, { filter }) })), skipped };
   } catch (error) {
-    if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-    throw new BeltError('disk', `Failed to export image ${name}: the temporary directory ${tmpdir()} is full`, {
-      cause: error,
-      hint: {
-        commands: [cmd`df -h ${tmpdir()}`],
-        text: 'Its new layers are unpacked there. Free some space, or set TMPDIR to a larger directory.',
-        verbatim: true,
-      },
-    });
+    throw explainFullDisk(error, name);
   }
 }
 
-function onDemand(known: KnownLayer, name: string, exportAll: () => Promise<Blob[]>): Layer {
+function explainFullDisk(error: unknown, name: string): unknown {
+  if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) return error;
+  return new BeltError('disk', `Failed to export image ${name}: the temporary directory ${tmpdir()} is full`, {
+    cause: error,
+    hint: {
+      commands: [cmd`df -h ${tmpdir()}`],
+      text: 'Its new layers are unpacked there. Free some space, or set TMPDIR to a larger directory.',
+      verbatim: true,
+    },
+  });
+}
+
+function onDemand(known: KnownLayer | undefined, name: string, exportAll: () => Promise<Blob[]>): Layer | undefined {
+  if (known === undefined) return undefined;
+
   let written: Blob | undefined;
   return {
     ...known,
@@ -148,14 +163,54 @@ async function writtenLayer(folder: string, file: string): Promise<Layer> {
   return layer;
 }
 
+/** Returns a function that exports every layer, once. */
+function wholeExport(request: Export, run: (request: Export) => Promise<Blob[]>): () => Promise<Blob[]> {
+  let whole: Promise<Blob[]> | undefined;
+  return () => {
+    whole ??= run({ ...request, skipsKnown: false });
+    return whole;
+  };
+}
+
+async function blobsOf(
+  folder: string,
+  files: ImageFiles,
+  skippedLayer: (file: string) => Layer | undefined,
+): Promise<Blob[]> {
+  const config = await fileBlob(folder, files.config);
+  const layers: Layer[] = [];
+  for (const file of files.layers) layers.push(skippedLayer(file) ?? (await writtenLayer(folder, file)));
+  return [config, ...layers, manifestBlob(config, layers)];
+}
+
+async function exportVariant(request: Export): Promise<Blob[]> {
+  const { ports, name, image, parent, skipsKnown, isStored } = request;
+  if (isStored === undefined) return saveVariant(request);
+
+  const skipped = new Map<string, KnownLayer>();
+  const sizeIfKnown = async (digest: string): Promise<number | null> => {
+    const entry = skipsKnown ? cacheNameOf(blobFile(digest), SKIPPED_BYTES_MIN) : null;
+    const known = entry === null ? null : readCacheEntry(entry, KnownLayer);
+    if (known?.digest !== digest || !(await isStored(digest))) return null;
+    skipped.set(blobFile(digest), known);
+    return known.size;
+  };
+  const folder = mkdtempSync(path.join(parent, 'platform-'));
+  const files = await pushToFolder(ports, image, { folder, sizeIfKnown }).catch((error: unknown) =>
+    Promise.reject(explainFullDisk(error, name)),
+  );
+
+  // Docker does not push the layers that a license keeps from being distributed.
+  const has = (file: string): boolean => skipped.has(file) || existsSync(path.join(folder, file));
+  if (files === null || ![files.config, ...files.layers].every(has)) return saveVariant(request);
+  const exportAll = wholeExport(request, exportVariant);
+  return blobsOf(folder, files, (file) => onDemand(skipped.get(file), name, exportAll));
+}
+
 async function saveVariant(request: Export): Promise<Blob[]> {
   const { name, image, parent } = request;
   const { platform, isSelected, Descriptor } = image;
-  let whole: Promise<Blob[]> | undefined;
-  const exportAll = (): Promise<Blob[]> => {
-    whole ??= saveVariant({ ...request, skipsKnown: false });
-    return whole;
-  };
+  const exportAll = wholeExport(request, saveVariant);
 
   const folder = mkdtempSync(path.join(parent, 'platform-'));
   const { code, stderr, skipped } = await unpack(request, folder);
@@ -176,13 +231,7 @@ async function saveVariant(request: Export): Promise<Blob[]> {
   }
 
   const [{ Config, Layers }] = saved.output;
-  const config = await fileBlob(folder, Config);
-  const layers: Layer[] = [];
-  for (const file of Layers) {
-    const known = skipped.get(file);
-    layers.push(known === undefined ? await writtenLayer(folder, file) : onDemand(known, name, exportAll));
-  }
-  return [config, ...layers, manifestBlob(config, layers)];
+  return blobsOf(folder, { config: Config, layers: Layers }, (file) => onDemand(skipped.get(file), name, exportAll));
 }
 
 /** The first bytes of compressed layers, as the containerd image store exports them. */

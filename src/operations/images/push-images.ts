@@ -117,7 +117,10 @@ async function uploadMissing(
   await ws.during('copy', title, null, (report) => {
     const blobs = { done: 0, total: 0 };
     const upload = async ({ name, variants }: NamedImage): Promise<void> => {
-      using saved = await saveLocalImage(ws.ports, name, variants, options);
+      using saved = await saveLocalImage(ws.ports, name, variants, {
+        ...options,
+        isStored: (digest) => uploads.has(digest),
+      });
       await refuseImageWithKeys(ws, name, saved.blobs);
 
       blobs.total += saved.blobs.length;

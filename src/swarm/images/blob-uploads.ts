@@ -7,6 +7,7 @@ import type { ImageStore } from './store-client.ts';
 export interface UploadedBlob {
   readonly digest: string;
   readonly size: number;
+  readonly mediaType?: string;
   /** Precedes `open`, and can take longer than a request may be idle. */
   readonly load?: () => Promise<void>;
   open(): Readable;
@@ -22,11 +23,19 @@ export class BlobUploads {
   readonly #checks = createSlots(AT_ONCE.checks);
   readonly #tiny = createSlots(AT_ONCE.tiny);
   readonly #large = createSlots(AT_ONCE.large);
+  readonly #stored = new Map<string, Promise<boolean>>();
   readonly #begun = new Map<string, Promise<number>>();
 
   constructor(store: Pick<ImageStore, 'has' | 'upload'>, signal: AbortSignal) {
     this.#store = store;
     this.#signal = signal;
+  }
+
+  /** Whether the store had the blob when it was first asked. */
+  has(digest: string): Promise<boolean> {
+    const answer = this.#stored.get(digest) ?? this.#checks(() => this.#store.has(digest));
+    this.#stored.set(digest, answer);
+    return answer;
   }
 
   /** Resolves once the store has the blob, with the number of bytes that this call has sent. */
@@ -39,14 +48,14 @@ export class BlobUploads {
     return upload;
   }
 
-  async #uploadIfMissing({ digest, size, load, open }: UploadedBlob): Promise<number> {
-    if (await this.#checks(() => this.#store.has(digest))) return 0;
+  async #uploadIfMissing({ digest, size, mediaType = '', load, open }: UploadedBlob): Promise<number> {
+    if (await this.has(digest)) return 0;
     await load?.();
 
     const slots = size <= TINY_BYTES ? this.#tiny : this.#large;
     return slots(() => {
       this.#signal.throwIfAborted();
-      return this.#store.upload(digest, size, open());
+      return this.#store.upload(digest, size, open(), { isCompressed: /\+(gzip|zstd)$/.test(mediaType) });
     });
   }
 }

@@ -34,7 +34,7 @@ export class ImageStore {
   }
 
   /** Uploads a blob, compressed. Resolves with the number of bytes that were sent. */
-  async upload(digest: string, size: number, content: Readable): Promise<number> {
+  async upload(digest: string, size: number, content: Readable, { isCompressed = false } = {}): Promise<number> {
     const request = { method: 'PUT', path: `/blobs/${digest}`, headers: { 'x-blob-size': `${size}` } } as const;
     if (size <= RELAYED_BYTES.operator) {
       const compressed = gzipSync(
@@ -46,7 +46,7 @@ export class ImageStore {
 
     let sent = 0;
     // An error of `content` reaches the request through the destroyed gzip stream.
-    const body = pipeline(content, createGzip({ level: 1, chunkSize: 1 << 18 }), () => undefined);
+    const body = pipeline(content, createGzip({ level: isCompressed ? 0 : 1, chunkSize: 1 << 18 }), () => undefined);
     body.pause().on('data', (chunk: Buffer) => {
       sent += chunk.length;
     });
