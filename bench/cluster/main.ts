@@ -15,7 +15,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     parts: {
       type: 'string',
-      default: 'bare,image,image-docker,prepared,cloud,worker,restore,bootstrap,data,data-image',
+      default: 'bare,ranges,ranges-docker,image,image-docker,prepared,cloud,worker,restore,bootstrap,data,data-image',
     },
     mb: { type: 'string', default: '1000' },
     image: { type: 'string', default: 'debian-13' },
@@ -57,11 +57,28 @@ async function onBooted(project: Project, act: (hosts: Host[]) => Promise<Timing
   return await act(hosts);
 }
 
-async function againstPlaybook(layout: Layout, installs: boolean, own = layout): Promise<Pair> {
+function timePlaybook(layout: Layout, installs: boolean): Promise<Timing> {
   const side = installs ? 'installing playbook' : 'playbook';
+  return runOnce(side, layout, (project) => onBooted(project, (hosts) => runPlaybook(project, hosts, installs)));
+}
+
+async function againstPlaybook(layout: Layout, installs: boolean, own = layout): Promise<Pair> {
   return [
-    await runOnce(side, layout, (project) => onBooted(project, (hosts) => runPlaybook(project, hosts, installs))),
+    await timePlaybook(layout, installs),
     await runOnce('belt', own, (project) => onBooted(project, () => project.time('apply', '--yes'))),
+  ];
+}
+
+async function formAndJoin(project: Project, { workers }: Layout): Promise<Timing> {
+  const form = await project.time('swarm', 'form', '3/1', 'mg[0:2]', '--yes');
+  const join = await project.time('swarm', 'join', 'mg0', `node[1:${workers}]`, '--yes');
+  return { seconds: form.seconds + join.seconds, phases: { form: form.seconds, join: join.seconds } };
+}
+
+async function rangesAgainstPlaybook(layout: Layout, { installs }: { readonly installs: boolean }): Promise<Pair> {
+  return [
+    await timePlaybook(layout, installs),
+    await runOnce('ranges', layout, (project) => onBooted(project, () => formAndJoin(project, layout))),
   ];
 }
 
@@ -98,6 +115,14 @@ async function nextNewWorker(): Promise<Pair> {
 
 const PARTS: Readonly<Record<string, { readonly peer: string; readonly measure: () => Promise<Pair> }>> = {
   bare: { peer: 'playbook', measure: () => againstPlaybook(onDocker('debian-13', workers), true) },
+  ranges: {
+    peer: 'playbook',
+    measure: () => rangesAgainstPlaybook(onDocker('debian-13', workers), { installs: true }),
+  },
+  'ranges-docker': {
+    peer: 'playbook',
+    measure: () => rangesAgainstPlaybook(onDocker('debian-13-docker', workers), { installs: false }),
+  },
   image: { peer: 'playbook', measure: () => againstPlaybook(onDocker(values.image, workers), true, fromImage) },
   'image-docker': {
     peer: 'playbook',
