@@ -95,7 +95,7 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     await site.done(`kill --force ${leader === 'mg0' ? 'mg1' : 'mg0'}`);
     await textOf(card(page, 'Problems')).toContain('No quorum: 1 of 3');
     await textOf(page.locator('h1')).toMatch(/^The cluster has \d+ problems?$/);
-    await textOf(card(page, 'Problems')).toContain('belt swarm rebuild --create --dry-run');
+    await textOf(card(page, 'Problems')).toContain('belt recover');
     await open('nodes');
     await page.reload();
     await textOf(card(page, 'All nodes')).toMatch(/Stale[\s\S]*node1\s+responding/);

@@ -75,7 +75,7 @@ test('the hints of a folder whose only manager was taken over form no loop', { t
   for (const command of ['swarm status', 'certs renew a1'])
     expect((await belt(command)).stderr, command).toContain('next: belt bootstrap --reset a1\n');
   await site.done('bootstrap --reset a1 --yes');
-  expect((await belt('swarm status')).stderr).toContain('next: belt backup restore latest');
+  expect((await belt('swarm status')).stderr).toContain('next: belt recover');
 });
 
 test('the reset of a lost swarm checks the new manager, lists the nodes and asks', { timeout: 120_000 }, async () => {

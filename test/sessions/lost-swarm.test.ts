@@ -22,7 +22,7 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
   expect(await site.done('ls')).toMatch(/a1 .*active\na2 .*active\na3 .*active/);
 
   await site.done('rm --yes --force a1');
-  const hints = 'next: belt backup restore latest --create --dry-run\n  or: ';
+  const hints = 'next: belt recover\n  or: ';
   for (const [command, reset] of [
     ['swarm status', 'swarm init --reset a2'],
     ['swarm init a3', 'swarm init a3 --reset'],
@@ -31,9 +31,9 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
   ] as const)
     expect(await site.belt(command.split(' '))).toMatchObject({
       code: 5,
-      stderr: expect.stringContaining(
-        `The swarm has no managers left: a1 was removed\n${hints}belt ${reset}\n`,
-      ) as string,
+      stderr: expect.stringMatching(
+        `The swarm has no managers left: a1 was removed\n(No manager answers.*\n)?${hints}belt ${reset}\n`,
+      ),
     });
   // A new machine with the same name is not mistaken for a stopped manager.
   await site.done('create 512mb a1');

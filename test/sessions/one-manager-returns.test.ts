@@ -41,7 +41,7 @@ test('joins managers that the operator recreated with the same names', { timeout
   await site.done('create 512mb mg[0,2]');
   await site.done('bootstrap mg[0,2]');
   const { stderr } = await site.belt(['swarm', 'status']);
-  expect(stderr).toContain('mg[0,2] are no longer managers)\nnext: belt swarm rebuild --create --dry-run\n');
+  expect(stderr).toMatch(/mg\[0,2\] are no longer managers\)\n(.*\n)?next: belt recover\n/);
   await site.done('swarm rebuild --create --yes');
   expect(await nodes()).toBe('manager mg0!, manager mg1!, manager mg2!, worker node1!');
 });

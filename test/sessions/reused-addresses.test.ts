@@ -59,7 +59,9 @@ test('a rebuild and a restore succeed while another cluster answers at the old a
   await takeOver('mg[0:1]', 'x[0:1]', () => site.done('rm --yes --force mg[0:1]'));
   expect(await site.belt(['swarm', 'status'])).toMatchObject({
     code: 5,
-    stderr: 'belt: No quorum: 1 of 3 managers reachable, 2 needed\nnext: belt swarm rebuild --create --dry-run\n',
+    stderr: expect.stringMatching(
+      /^belt: No quorum: 1 of 3 managers reachable, 2 needed\n.*mg\[0:1\] no longer exist\.\nnext: belt recover\n$/,
+    ),
   });
   await site.done('swarm rebuild --create --yes');
   expect(await managersOf(site)).toBe(3);
