@@ -23,23 +23,11 @@ const env: Record<string, string | undefined> = {
 const began = performance.now();
 const seconds = (from: number): string => `${((performance.now() - from) / 1000).toFixed(1)} s`;
 
-interface Ran {
-  readonly code: number;
-  readonly stdout: string;
-}
-
-/** Runs a belt command. With `show`, its output goes to the terminal. */
-function run(words: readonly string[], show: boolean): Promise<Ran> {
+function run(words: readonly string[]): Promise<number> {
   return new Promise((resolve, reject) => {
-    const child = spawn(belt, words, {
-      cwd: folder,
-      env,
-      stdio: ['ignore', show ? 'inherit' : 'pipe', show ? 'inherit' : 'ignore'],
-    });
-    let stdout = '';
-    child.stdout?.setEncoding('utf8').on('data', (text: string) => (stdout += text));
+    const child = spawn(belt, words, { cwd: folder, env, stdio: ['ignore', 'inherit', 'inherit'] });
     child.once('error', reject);
-    child.once('close', (code) => resolve({ code: code ?? 1, stdout }));
+    child.once('close', (code) => resolve(code ?? 1));
   });
 }
 
@@ -49,64 +37,26 @@ async function step(...words: string[]): Promise<void> {
   const typed = words.map((word) => (/[[\]*?();&|<> ]/.test(word) ? `'${word}'` : word)).join(' ');
   console.log(`\n$ belt ${typed}`);
   const start = performance.now();
-  const { code } = await run(words, true);
+  const code = await run(words);
   stop.signal.throwIfAborted();
   if (code !== 0) throw new Error(`belt ${typed} exited with ${code}`);
   console.log(`  (${seconds(start)})`);
-}
-
-interface Status {
-  readonly leader: string | null;
-  readonly reachable: number;
-}
-
-/** Polls the swarm's status until it matches. */
-async function until(wanted: (status: Status) => boolean, what: string, seconds_: number): Promise<Status> {
-  const deadline = performance.now() + seconds_ * 1000;
-  for (;;) {
-    stop.signal.throwIfAborted();
-    const { code, stdout } = await run(['swarm', 'status', '--json'], false);
-    const status = code === 0 ? (JSON.parse(stdout) as Status) : null;
-    if (status !== null && wanted(status)) return status;
-    if (performance.now() > deadline) throw new Error(`Timed out waiting for ${what} after ${seconds_} s`);
-    await sleep(50);
-  }
 }
 
 async function show(): Promise<void> {
   console.log('Creating a simulated swarm of five managers in three datacenters and ten workers.');
   await step('create', '8gb', 'mg[0:4]', '--region', 'sgp1,nyc3,fra1');
   await step('create', '512mb', 'node[1:10]', '--region', 'sgp1,nyc3,fra1');
-  await step('bootstrap', 'mg[0:4],node[1:10]');
-  await step('topology', '5/3', '--datacenters', 'sgp1,nyc3,fra1');
   await step('swarm', 'form', '5/3', 'mg[0:4]');
   await step('swarm', 'join', 'mg0', 'node[1:10]');
+
+  console.log('\nDestroying three of the five managers, which ends the quorum.');
+  await step('rm', 'mg[0:2]', '--allow-quorum-loss', '--yes');
+  await step('recover', '--yes');
   await step('swarm', 'status');
 
-  const { leader } = await until(({ leader: one }) => one !== null, 'a leader', 10);
-  console.log(`\nPowering off the leader, ${leader}.`);
-  // Polls meanwhile, to measure the time from the old leader's last response to the new leader's first.
-  let answered = performance.now();
-  const watching = until(
-    (status) => {
-      if (status.leader === leader) answered = performance.now();
-      return status.leader !== null && status.leader !== leader;
-    },
-    'a new leader',
-    60,
-  );
-  watching.catch(() => undefined);
-  await step('kill', leader ?? '');
-  const next = await watching;
-  console.log(`\n${next.leader} became the leader within ${seconds(answered)}.`);
-  await until((status) => status.reachable === 4, `${leader} to be reported as unreachable`, 30);
-  await step('swarm', 'status');
-  await step('start', leader ?? '');
-  const back = await until((status) => status.reachable === 5, `${leader} to rejoin`, 30);
-  console.log(`\n${leader} is back: ${back.reachable} of 5 managers are reachable.`);
-  await step('swarm', 'nodes');
   console.log(`\nFinished in ${seconds(began)}. Cleaning up.`);
-  await step('cluster', 'rm', 'default', '--yes', '--force');
+  await step('destroy', '--yes');
 }
 
 /** Removes the directory, which makes the machines' processes exit, and waits for them. */
@@ -131,8 +81,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
 try {
   await show();
   console.log(`
-Next, try this in an empty directory:
-  belt create 512mb 'node[1:3]'        # simulated machines; add -d DRIVER for a cloud
+Next, try this in an empty directory. The machines are simulated, unless you add -d DRIVER for a cloud.
+  belt create 512mb 'node[1:3]'
   belt swarm init node1
   belt swarm join node1 'node[2:3]'
   belt --help

@@ -1,7 +1,7 @@
 /**
  * Renders stdin as an SVG of a terminal, with the commands highlighted:
  * `bin/node scripts/terminal-picture.ts < excerpt.txt > docs/quickstart.svg`. The README shows the part of
- * `npm run quickstart` from the first `swarm status` to the second.
+ * `npm run quickstart` from `belt recover` to the end of `swarm status`.
  */
 const COLUMN_WIDTH_PX = 7.8;
 const LINE_HEIGHT_PX = 17;

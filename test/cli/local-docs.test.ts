@@ -15,7 +15,7 @@ function between(text, from, to) {
 }
 
 test.each([
-  ['README.md', '**Build a fleet', '**Test**'],
+  ['README.md', 'Build a swarm, and', 'On a real cloud'],
   ['docs/tutorials/cluster.md', 'Choose a topology', 'Repeat it on a cloud'],
 ])(
   '%s creates a swarm and removes it',

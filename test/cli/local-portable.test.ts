@@ -33,16 +33,13 @@ test("the README's fleet example runs on one address without GNU tools", { timeo
   const belt = async (line) => (await promisify(execFile)(BELT, line.split(' '), { cwd, env })).stdout;
 
   const readme = readFileSync('README.md', 'utf8');
-  const example = /^belt create 512mb[^`]*/m
-    .exec(readme)[0]
-    .replaceAll(/^belt |'|^#.*\n/gm, '')
-    .trim()
-    .split('\n');
+  const [section] = /^## Build a swarm.*?^## /ms.exec(readme);
+  const example = section.match(/(?<=^belt ).*/gm).map((line) => line.replaceAll("'", ''));
   for (const line of example.slice(0, 2)) await belt(line);
   await expect(belt('swarm join mg7 node[1:3]')).rejects.toThrow(
     "next: belt create 512mb mg7 && belt swarm init mg7 && belt swarm join mg7 'node[1:3]'",
   );
-  for (const line of example.slice(2, -1)) await belt(`--yes ${line}`);
+  for (const line of example.slice(2, -1)) await belt(line);
   const machines = JSON.parse(await belt('ls --json'));
   expect(machines.map(({ publicIpv4 }) => publicIpv4)).toEqual(Array(15).fill('127.0.0.1'));
   expect(JSON.parse(await belt('swarm nodes --json')).map(({ status }) => status)).toEqual(Array(15).fill('ready'));
