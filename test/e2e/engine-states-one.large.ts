@@ -102,10 +102,10 @@ describe.skipIf(skipReason !== null)('one manager', { timeout: 900_000 }, () => 
     await site.writeRow();
     await site.inside('mg0', script);
     await site.reported('docker', message);
-    expect((await site.tried('swarm rebuild --yes')).stderr).toContain('belt backup restore latest');
+    expect((await site.tried('swarm rebuild --yes')).stderr).toContain('belt recover');
     expect((await site.tried('backup restore latest')).stderr).toMatch(/Confirmation required/);
 
-    expect((await site.repair('docker', message)).commands[0]).toBe('belt backup restore latest');
+    expect((await site.repair('docker', message)).commands[0]).toBe('belt recover');
     expect(await site.copiesOn('mg0')).toBeGreaterThan(0);
   });
 

@@ -99,6 +99,6 @@ describe.skipIf(skipReason !== null).each([
   test('a rebuild repairs two damaged logs from the third', async () => {
     for (const name of ['mg1', 'mg2']) await site.inside(name, BREAK.log);
     const { commands } = await site.repair('docker', /damaged.*lost its quorum/);
-    expect(commands[0]).toBe('belt swarm rebuild');
+    expect(commands[0]).toBe('belt recover');
   });
 });

@@ -167,7 +167,10 @@ export class EngineSite extends ProductionCluster {
   /** Runs the first command that status prints for the problem. */
   async repair(id, message) {
     const problem = await this.reported(id, message);
-    await this.belt(`${problem.commands[0].replace(/^belt /, '')} --yes`);
+    const { code, stderr } = await this.tried(`${problem.commands[0].replace(/^belt /, '')} --yes`);
+    // A restore requires one more flag, and belt prints that command.
+    if (code !== 0)
+      await this.belt(/^next: belt (recover --allow-data-loss --yes)$/m.exec(stderr)?.[1] ?? expect.fail(stderr));
     await this.expectIntact();
     return problem;
   }
