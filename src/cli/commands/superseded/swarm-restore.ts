@@ -44,7 +44,7 @@ export const command = defineCommand({
     'without-services': flag('Restore only nodes, labels and certificates, on any machines'),
     ...ALLOW_SPLIT_BRAIN,
     ...ACCEPT_UNPAUSED,
-    force: flag('Accept an unsigned backup (belt 0.2) or one signed under a previous CA'),
+    force: flag('Accept an unsigned backup, or one signed under a previous CA'),
   },
   examples: ['belt swarm restore latest --create', "belt swarm restore swarm2k.age 'mg[5:7]'"],
   async run(ctx, args) {
