@@ -6,7 +6,7 @@
  */
 import { type EngineFinding, isRunnable } from '../engines/findings.ts';
 import { unreachablePlaces } from '../recovery/outages.ts';
-import { isWithinPlace, parseRelocations, ruleFor } from '../recovery/relocate-regions.ts';
+import { isWithinPlace, parseRelocations, ruleFor, targetsFor } from '../recovery/relocate-regions.ts';
 import { type AffectedCopy, namesOf, nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
 
 export type Stage =
@@ -180,7 +180,14 @@ export function placesIn(facts: RecoveryFacts): string[] {
 
 function undecidedPlaces(facts: RecoveryFacts, rules: readonly string[]): string[] {
   const isDeclared = declaredBy(rules);
-  const open = nodesIn(facts, 'unreachable').filter((node) => !isDeclared(node));
+  // The new machines of an unfinished recovery may have no agent yet.
+  const targets = parseRelocations(facts.unfinishedRelocation);
+  const isNew = ({ datacenter, isInOutage }: RecoveryNode): boolean =>
+    !isInOutage &&
+    (facts.unfinishedRestore !== null ||
+      targets.some((rule) => targetsFor(rule, datacenter).some((place) => isWithinPlace(datacenter, place))));
+
+  const open = nodesIn(facts, 'unreachable').filter((node) => !isDeclared(node) && !isNew(node));
   return placesIn(facts).filter((place) => open.some(({ datacenter }) => isWithinPlace(datacenter, place)));
 }
 

@@ -63,6 +63,17 @@ test('only an operator gives up a region', () => {
   expect(kindsOf(planRecovery(facts, { relocate: ['eu-west-1=x'] }))).toEqual(['start', 'relocate']);
 });
 
+test('continues a relocation whose new machines have no agent yet, unless their API is down too', () => {
+  const unfinished = { unfinishedRelocation: ['us-west-1=eu-west-1'] };
+
+  expect(kindsOf(planRecovery(factsOf({ mg0: 'unreachable', node1: 'unreachable' }, unfinished), {}))).toEqual([
+    'relocate',
+  ]);
+  expect(planRecovery(factsOf({ mg0: 'unreachable!', node1: 'unreachable!' }, unfinished), {}).undecided).toHaveLength(
+    1,
+  );
+});
+
 test("suspects the operator's connection if only the cloud answers", () => {
   const facts = factsOf(all('unreachable'));
 
