@@ -97,7 +97,9 @@ export const GenericOptions = v.strictObject({
   /** Who logs in where the host does not say. */
   ssh_user: v.optional(SshUser, 'root'),
   /** The private key with which you log in to the hosts, if it is neither in your agent nor a default one. */
-  identity_file: v.optional(v.pipe(v.string(), v.nonEmpty())),
+  identity_file: v.optional(
+    v.pipe(v.string(), v.nonEmpty(), hasEffect({ first: 'tell', does: 'logs in to the hosts with the key in' })),
+  ),
   /** Folder that notes which cluster has which host. Default: `belt/generic` in the user's state folder. */
   home: v.optional(
     v.pipe(v.string(), v.nonEmpty(), hasEffect({ first: 'ask', does: 'records which cluster uses each host in' })),
