@@ -162,6 +162,18 @@ export const REGION_STORIES = {
     ok(REPLACE, 'Point the DNS records of shop.example.test', '!198.18.0.1\\b'),
     ok('domain ls', '!198.18.0.1\\b'),
   ],
+  'recover asks again before it gives up a region that fails after its prompt': [
+    BACKED_UP,
+    setUp({ do: 'destroy', node: 'node3' }, story.powerOff('node2')),
+    {
+      belt: 'recover',
+      prints: 'docker:a is unreachable',
+      answers: [{ agrees: true }, { agrees: false }],
+      during: { change: 2, step: { do: 'lose-regions', regions: ['a'] } },
+    },
+    setUp({ do: 'return-regions' }, wait(30), 'recover'),
+    rows(2),
+  ],
   'only a named region that is down is lost': [
     BACKED_UP,
     refused(REPLACE, 5, 'is not lost'),

@@ -5,7 +5,7 @@
  */
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { BeltError } from '../../errors.ts';
-import { formatCommand } from '../../hint.ts';
+import { type Command, formatCommand } from '../../hint.ts';
 import type { EngineFinding } from '../../planning/engines/findings.ts';
 import { stepsOfStage } from '../../planning/recover/describe.ts';
 import { obstacleIn } from '../../planning/recover/obstacle.ts';
@@ -56,6 +56,11 @@ class Progress {
   changedAt = Number.NEGATIVE_INFINITY;
   /** What the last stage has left, if it was the repair loop. A new diagnosis would begin with the same repairs. */
   remaining: readonly EngineFinding[] = [];
+
+  /** Whether an earlier answer is enough for the stage. */
+  covers(stage: Stage): boolean {
+    return subjectsOf(stage).every((one) => this.confirmed.has(one)) || (this.tried.size > 0 && isHarmless(stage));
+  }
 }
 
 interface Round {
@@ -91,7 +96,8 @@ function isOpen(ws: Workspace, { undecided }: Round, stage: Stage): boolean {
 const mayDecide = ({ listener }: Workspace, { isInteractive }: RecoverRequest): boolean =>
   isInteractive && listener.confirmsInAdvance !== true;
 
-const commandFor = ({ request, stages }: Round) => recoverCommand(request, { losesData: stages.some(usesBackup) });
+const commandFor = ({ request, stages }: Round): Command =>
+  recoverCommand(request, { losesData: stages.some(usesBackup) });
 
 function questionFor(ws: Workspace, round: Round): Question {
   const { undecided, stages } = round;
@@ -127,16 +133,17 @@ async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Pr
     const round = await planRound(ws, request, progress);
     const { stages } = round;
     const [first] = stages;
-    const isCovered = (stage: Stage): boolean =>
-      subjectsOf(stage).every((one) => progress.confirmed.has(one)) || (progress.tried.size > 0 && isHarmless(stage));
     if (first === undefined) return { round, question: null, acts: [] };
 
     const isBlocked = !mayDecide(ws, request) && isOpen(ws, round, first);
-    if (isCovered(first) && !isBlocked) return { round, question: null, acts: [] };
+    // No earlier answer has given up a region that has failed since.
+    const hasProposal = mayDecide(ws, request) && round.undecided.length > 0 && round.hasTargets;
+    const isCovered = progress.covers(first) && !hasProposal;
+    if (isCovered && !isBlocked) return { round, question: null, acts: [] };
 
     const terms = stages.flatMap(subjectsOf).join();
     const plan = await presentPlan(ws, stages, round, { checksFirst: isPrompted || isBlocked });
-    if (terms !== reported && !isCovered(first)) report(ws, plan);
+    if (terms !== reported && !isCovered) report(ws, plan);
     reported = terms;
     progress.summary ||= plan.summary;
     if (isBlocked) refuseOpenDecision(round);
