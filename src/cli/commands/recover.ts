@@ -67,7 +67,7 @@ function showPreview(ui: Ui, { summary, steps, notes, warnings, next }: Recovery
 }
 
 function showRecovered(ui: Ui, cluster: string, { steps, volumes, services }: Recovered): void {
-  ui.text(steps.length === 0 ? `Cluster ${cluster} is healthy. Nothing was changed.` : `Recovered cluster ${cluster}`);
+  ui.text(steps.length === 0 ? `Cluster ${cluster} is healthy. Nothing to recover.` : `Recovered cluster ${cluster}`);
   for (const { volume, node, status, takenAt } of volumes)
     if (status === 'restored') ui.text(`${volume} on ${node}: restored as of ${takenAt}`);
   showServices(ui, services);

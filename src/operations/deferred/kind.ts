@@ -21,7 +21,7 @@ async function runDuty(ws: Workspace): Promise<null> {
 }
 
 /** Asks the machines that belt has not stopped yet. */
-async function findRunningServices(ws: WorkspaceView, lost: readonly LostMachine[]): Promise<RunningServices> {
+export async function findRunningServices(ws: WorkspaceView, lost: readonly LostMachine[]): Promise<RunningServices> {
   const suspects = lost.filter(({ state }) => ['lost', 'unlisted', 'dormant', 'removing'].includes(state));
   if (suspects.length === 0) return new Map();
 

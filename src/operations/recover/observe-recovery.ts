@@ -25,7 +25,7 @@ import { findEngineFaults } from '../doctor/fix-engines.ts';
 import { datacenterOfNode } from '../machines/relocate-machines.ts';
 import { readAffectedCopies } from './affected-copies.ts';
 import { type Members, readMembers } from './members.ts';
-import { readUnfinished } from './unfinished-work.ts';
+import { readReturned, readUnfinished } from './unfinished-work.ts';
 
 /** The managers elect a leader, and notice that a node has failed or returned, within this time. */
 const SETTLE = { forMs: 30_000, everyMs: 2_000 } as const;
@@ -71,6 +71,15 @@ async function sightNodes(
 
   const listed = new Map<string, Machine>((fleet?.machines ?? Object.values(machines)).map((one) => [one.name, one]));
   for (const { name } of fleet?.missing ?? []) listed.delete(name);
+  // The list has no machine of a region that is down, so the fleet takes a successor elsewhere for the node itself.
+  const successors = new Map<string, string>();
+  for (const { name, datacenter } of fleet?.strangers ?? []) {
+    const recorded = machines[name];
+    if (recorded === undefined || !isDown(fleet?.down ?? [], recorded)) continue;
+    listed.set(name, { ...recorded, status: 'unknown' });
+    successors.set(name, datacenter);
+  }
+
   const answerOf = new Map(answers.map((answer) => [answer.machine, answer]));
   const isStopped = stoppedTest(stops);
   const now = new Date(ws.ports.now()).toISOString();
@@ -91,6 +100,7 @@ async function sightNodes(
       condition: conditionOf({ machine, answer, isConnected, runsEngine: showsLife(sign), now }),
       isInOutage: isDown(fleet?.down ?? [], place),
       isStopped: machine !== undefined && isStopped(machine),
+      successorPlace: successors.get(name),
       failure: answer?.wrong ?? answer?.failure,
     };
   });
@@ -148,6 +158,7 @@ export function observeRecovery(
         outages: fleet?.down ?? [],
         hasCloudLists: fleet !== null,
         engines,
+        returned: await readReturned(ws, fleet?.down ?? []),
         copies: await readAffectedCopies(ws, swarm, { ...seen, engines }),
         blockedAddress: isSilent && checksAddress ? await findBlockedAddress(ws, [...drivers]) : null,
       };

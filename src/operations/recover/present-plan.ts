@@ -11,6 +11,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { findBackup } from '../backup-store/list-backups.ts';
 import { describeBackupAge } from '../backup/relocate/lost-data.ts';
 import { describeRecreation } from '../machines/recreate-machines.ts';
+import { withFaults } from './failures.ts';
 import { planLostNodes } from './lost-workers.ts';
 import { runStage, type StageContext } from './run-stage.ts';
 
@@ -66,6 +67,24 @@ async function previewStage(ws: Workspace, stage: Stage, context: StageContext):
 
 const HAS_PREVIEW: readonly Stage['kind'][] = ['rebuild', 'relocate', 'restore'];
 
+interface PlaceInPlan {
+  readonly isFirst: boolean;
+  readonly checksFirst: boolean;
+}
+
+async function detailsOf(ws: Workspace, stage: Stage, context: StageContext, place: PlaceInPlan): Promise<Details> {
+  const isChecked = place.isFirst && place.checksFirst && HAS_PREVIEW.includes(stage.kind);
+  const preview = isChecked ? await previewStage(ws, stage, context) : null;
+  // A relocation reports its own notes, in its preview or before its first change.
+  const own = place.isFirst && stage.kind === 'relocate' ? [] : await notesOf(ws, stage, context);
+
+  return {
+    steps: preview?.steps.length ? preview.steps : stepsOfStage(stage, ws.clusterName),
+    notes: [...(preview?.notes ?? []), ...own],
+    warnings: preview?.warnings ?? [],
+  };
+}
+
 /**
  * Only the first stage has a preview, because the others depend on it. `checksFirst` is false if no prompt precedes that
  * stage, which then checks and reports the same itself.
@@ -76,21 +95,16 @@ export async function presentPlan(
   context: StageContext,
   { checksFirst }: { readonly checksFirst: boolean },
 ): Promise<PresentedPlan> {
+  const summary = describeFaults(context.facts, placesIn(context.facts));
   const details: Details[] = [];
   for (const stage of stages) {
-    const isChecked = checksFirst && stage === stages[0] && HAS_PREVIEW.includes(stage.kind);
-    const preview = isChecked ? await previewStage(ws, stage, context) : null;
-    // A relocation reports its own notes, in its preview or before its first change.
-    const own = stage === stages[0] && stage.kind === 'relocate' ? [] : await notesOf(ws, stage, context);
-    details.push({
-      steps: preview?.steps.length ? preview.steps : stepsOfStage(stage, ws.clusterName),
-      notes: [...(preview?.notes ?? []), ...own],
-      warnings: preview?.warnings ?? [],
-    });
+    const own = await detailsOf(ws, stage, context, { isFirst: stage === stages[0], checksFirst }).catch(failureIn);
+    if (isBeltError(own)) throw withFaults(own, summary);
+    details.push(own);
   }
 
   return {
-    summary: describeFaults(context.facts, placesIn(context.facts)),
+    summary,
     steps: details.flatMap(({ steps }) => steps),
     notes: [...new Set(details.flatMap(({ notes }) => notes))],
     warnings: [...new Set(details.flatMap(({ warnings }) => warnings))],

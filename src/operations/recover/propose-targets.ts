@@ -42,36 +42,38 @@ async function checkRules(
     await requireQuotas(ws, await createRequestFor(ws, batch), batch.machines);
 }
 
-/** Returns the first candidate that `check` accepts. */
+/** Returns the first candidate that `check` accepts, or else why it has rejected the first one. */
 async function findTarget(
   origin: Workspace,
   input: Omit<TargetInput, 'regions'>,
   check: (ws: Workspace, target: string) => Promise<void>,
-): Promise<string | null> {
+): Promise<{ readonly target?: string; readonly rejection?: string | undefined }> {
   const { facts, place } = input;
   const ws = origin.with({}, { signal: within(SEARCH.ms, origin.signal) });
   const regions = await regionsOf(ws, driverIn(place) ?? '').catch(() => []);
   const candidates = rankTargets({ ...input, regions }).filter((one) => !isDown(facts.outages, placeParts(one)));
 
+  let rejection: string | undefined;
   for (const target of candidates.slice(0, SEARCH.candidates)) {
     try {
       await check(ws, target);
-      return target;
+      return { target };
     } catch (error) {
       origin.signal.throwIfAborted();
       if (ws.signal.aborted) break;
-      failureIn(error);
+      const { message } = failureIn(error);
+      rejection ??= `Rejected ${target}: ${message}`;
     }
   }
-  return null;
+  return { rejection };
 }
 
-/** Returns the values of `--relocate` that give up `places` in addition to `rules`, or null if a place has no target. */
+/** Returns the values of `--relocate` that give up `places` in addition to `rules`, unless a place has no target. */
 export async function proposeRelocation(
   ws: Workspace,
   facts: ObservedRecovery,
   { places, rules }: { readonly places: readonly string[]; readonly rules: readonly string[] },
-): Promise<readonly string[] | null> {
+): Promise<{ readonly relocate?: readonly string[]; readonly rejection?: string | undefined }> {
   let proposed = rules;
   for (const place of places) {
     const earlier = proposed;
@@ -80,9 +82,9 @@ export async function proposeRelocation(
     const check = (bounded: Workspace, target: string): Promise<void> =>
       checkRules(bounded, facts, withTarget(earlier, place, target));
 
-    const target = await findTarget(ws, input, check);
-    if (target === null) return null;
+    const { target, rejection } = await findTarget(ws, input, check);
+    if (target === undefined) return { rejection };
     proposed = withTarget(earlier, place, target);
   }
-  return proposed;
+  return { relocate: proposed };
 }

@@ -4,7 +4,7 @@
  * One answer covers the whole plan. belt only asks again if a later observation requires a stage that the plan lacked.
  */
 import { monotonicMs } from '../../concurrency/clock.ts';
-import { BeltError } from '../../errors.ts';
+import { BeltError, failureIn } from '../../errors.ts';
 import { type Command, formatCommand } from '../../hint.ts';
 import type { EngineFinding } from '../../planning/engines/findings.ts';
 import { stepsOfStage } from '../../planning/recover/describe.ts';
@@ -71,6 +71,8 @@ interface Round {
   /** The places that belt proposes to give up, or for which it has found no target. */
   readonly undecided: readonly string[];
   readonly hasTargets: boolean;
+  /** Why belt has rejected the best target, if it has found none. */
+  readonly rejection?: string | undefined;
 }
 
 async function planRound(ws: Workspace, request: RecoverRequest, { tried, remaining }: Progress): Promise<Round> {
@@ -80,8 +82,8 @@ async function planRound(ws: Workspace, request: RecoverRequest, { tried, remain
   if (undecided.length === 0) return { facts, request, stages, undecided, hasTargets: true };
 
   const rules = request.relocate?.length ? request.relocate : facts.unfinishedRelocation;
-  const relocate = await proposeRelocation(ws, facts, { places: undecided, rules });
-  if (relocate === null) return { facts, request, stages, undecided, hasTargets: false };
+  const { relocate, rejection } = await proposeRelocation(ws, facts, { places: undecided, rules });
+  if (relocate === undefined) return { facts, request, stages, undecided, hasTargets: false, rejection };
 
   const proposed = { ...request, relocate };
   return { facts, request: proposed, stages: planRecovery(facts, proposed, tried).stages, undecided, hasTargets: true };
@@ -89,7 +91,7 @@ async function planRound(ws: Workspace, request: RecoverRequest, { tried, remain
 
 /** Whether the stage requires a decision that neither `--yes` nor a flag has made. */
 function isOpen(ws: Workspace, { undecided }: Round, stage: Stage): boolean {
-  const dependsOnPlace = undecided.length > 0 && !['access', 'start', 'agents', 'engines'].includes(stage.kind);
+  const dependsOnPlace = undecided.length > 0 && !['access', 'stop', 'start', 'agents', 'engines'].includes(stage.kind);
   return dependsOnPlace || (usesBackup(stage) && ws.choice.allowDataLoss !== true);
 }
 
@@ -180,15 +182,22 @@ async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Pro
   if (failure) progress.failures.push(failure);
 }
 
-const obstacleOf = ({ facts, undecided }: Round): BeltError | null =>
-  undecided.length > 0 ? noTargetError(facts, undecided) : obstacleIn(facts);
+const obstacleOf = ({ facts, undecided, rejection }: Round): BeltError | null =>
+  undecided.length > 0 ? noTargetError(facts, undecided, rejection) : obstacleIn(facts);
 
-/** Throws `protected` without consent, `refused` if nothing can be done, and `partly` if something remains afterwards. */
+/** Throws `protected` without consent, and `refused` if nothing can be done. After the first step, every error is `partly`. */
 export async function recoverCluster(origin: Workspace, given: RecoverRequest): Promise<Recovered> {
   parseRelocations(given.relocate ?? []);
   await requireFolder(origin, given);
-  const progress = new Progress();
 
+  const progress = new Progress();
+  return runRounds(origin, given, progress).catch((error: unknown) => {
+    origin.signal.throwIfAborted();
+    throw withFailures(failureIn(error), progress);
+  });
+}
+
+async function runRounds(origin: Workspace, given: RecoverRequest, progress: Progress): Promise<Recovered> {
   for (let request = given; ; origin.recent.clear()) {
     const round = await confirmRound(origin.with({}), request, progress);
     const [stage] = round.stages;
@@ -200,7 +209,7 @@ export async function recoverCluster(origin: Workspace, given: RecoverRequest): 
     }
 
     const obstacle = obstacleOf(round);
-    if (obstacle !== null) throw withFailures(obstacle, progress);
+    if (obstacle !== null) throw obstacle;
 
     const { summary, steps, volumes, failures, changedAt } = progress;
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));
@@ -208,7 +217,7 @@ export async function recoverCluster(origin: Workspace, given: RecoverRequest): 
 
     // The next round also finds a node or an engine that has failed meanwhile.
     const waits = mayPass && failures.length === 0 && monotonicMs() - changedAt < request.timeoutMs;
-    if (!waits) throw withFailures(failure, progress);
+    if (!waits) throw failure;
   }
 }
 

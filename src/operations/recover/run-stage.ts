@@ -12,6 +12,7 @@ import { addOperatorAccess, admitOperator } from '../backup/restore/operator-acc
 import { type RestoreRequest, resumedRequest } from '../backup/restore/request.ts';
 import { restoreFromBackup } from '../backup/restore/restore-cluster.ts';
 import { volumeFailure } from '../backup/restore/result.ts';
+import { finishDeferred } from '../deferred/finish-deferred.ts';
 import { LostMachineAccess } from '../deferred/open-lost.ts';
 import { fixEngines } from '../doctor/fix-engines.ts';
 import { bootstrapMachines, renewMachines } from '../machines/bootstrap-machines.ts';
@@ -86,6 +87,9 @@ export async function runStage(ws: Workspace, stage: Stage, context: StageContex
     case 'access':
       await addOperatorAccess(ws, stage.sources);
       await admitOperator(ws.with({}));
+      return {};
+    case 'stop':
+      await finishDeferred(ws, 'patient');
       return {};
     case 'start': {
       const outcomes = await powerMachines(ws, 'start', namesOf(stage.nodes), { force: false, drain: false });

@@ -1,5 +1,7 @@
 /** The recoveries that have begun and not ended. The managers' records count, and the folder's until they answer. */
-import { lostMachines } from '../../planning/machines/deferred.ts';
+import type { Outage } from '../../machines/outage.ts';
+import { deferredKey, lostMachines, lostNaming } from '../../planning/machines/deferred.ts';
+import { isDown } from '../../planning/machines/fleet.ts';
 import type { RecoveryFacts } from '../../planning/recover/facts.ts';
 import { readRestoreFile } from '../../state/restore-file.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -8,6 +10,7 @@ import { unfinishedIn } from '../../swarm/records/unfinished.ts';
 import { learnDeferred, readDeferred } from '../../workspace/deferred-work.ts';
 import { knownRestores } from '../../workspace/unfinished-restore.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { findRunningServices } from '../deferred/kind.ts';
 
 type Unfinished = Pick<RecoveryFacts, 'unfinishedRestore' | 'unfinishedRelocation' | 'unfinishedRejoins'>;
 
@@ -23,6 +26,16 @@ async function readRejoins(ws: Workspace, swarm: Swarm): Promise<string[]> {
     .filter(({ action }) => action === 'swarm replace')
     .map(namesOfEntry);
   return replacements.filter(({ length }) => length === 1).flat();
+}
+
+/** An unfinished relocation stops the old machines itself. A region whose API is down is not asked, which saves a timeout. */
+export async function readReturned(ws: Workspace, outages: readonly Outage[]): Promise<string[]> {
+  const lost = lostMachines(readDeferred(ws));
+  const suspects = lost.filter(
+    ({ machine, replacement }) => replacement?.isDone !== false && !isDown(outages, machine),
+  );
+  const services = await findRunningServices(ws, suspects);
+  return suspects.filter((one) => services.get(deferredKey(one))?.length).map(lostNaming(lost));
 }
 
 /** `swarm` is null without quorum. */

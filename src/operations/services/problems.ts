@@ -23,7 +23,11 @@ const serviceCheck: ProblemCheck = {
 
     const problems = services.flatMap(({ name, unhealthy }): Problem | [] => {
       if (unhealthy === null) return [];
-      const repairs = (data ?? []).filter((one) => one.services.includes(name)).map(({ next }) => shellLine(next));
+
+      // The repair of an engine keeps the newest data, so the service must not suggest a backup instead.
+      const hasEngineFault = causes.get(name)?.startsWith('engine/') === true;
+      const own = hasEngineFault ? [] : (data ?? []).filter((one) => one.services.includes(name));
+      const repairs = own.map(({ next }) => shellLine(next));
       if (unhealthy.isStuck) repairs.push(cmd`belt service restart ${name}`);
       return {
         id: `service/${name}`,

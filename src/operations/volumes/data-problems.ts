@@ -1,6 +1,13 @@
 import { formatCommand } from '../../hint.ts';
 import { homeOf, copiesIn, type DataEntry } from '../../planning/volumes/copies.ts';
-import { hostsRunning, namesOfSource, servicesUsing, type VolumeView, itemOn } from '../../planning/volumes/locate.ts';
+import {
+  hostsRunning,
+  namesOfSource,
+  nodesWithLostData,
+  servicesUsing,
+  type VolumeView,
+  itemOn,
+} from '../../planning/volumes/locate.ts';
 import { requiresPin } from '../../planning/volumes/pin-label.ts';
 import { type DataProblem, whyNoHome, whyUnmanaged } from '../../planning/volumes/rules.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -61,10 +68,18 @@ function unavailableData(view: VolumeView): ServiceDataProblem[] {
   });
 }
 
-/** Contacts only the managers. */
+/**
+ * Contacts only the managers, unless a node reports data that is recorded as lost, as after its disk was mounted again.
+ * Only a scan proves that the data is back. Without one, belt would suggest overwriting it with an older backup.
+ */
 export async function readDataProblems(swarm: Swarm, signal: AbortSignal): Promise<ServiceDataProblem[]> {
   const records = lastKnownRecords(swarm);
-  return dataProblemsIn(await readVolumeView({ swarm, signal }, { scan: () => false, records }));
+  const read = (scanned: readonly string[]): Promise<VolumeView> =>
+    readVolumeView({ swarm, signal }, { scan: ({ name }) => scanned.includes(name), records });
+
+  const reported = await read([]);
+  const returned = nodesWithLostData(reported);
+  return dataProblemsIn(returned.length === 0 ? reported : await read(returned));
 }
 
 /** Whether a service has data that it could be running without. Outside an outage, a pinned service is with its data. */

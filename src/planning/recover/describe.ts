@@ -53,11 +53,17 @@ export function describeFaults(facts: RecoveryFacts, places: readonly string[]):
     return `No machine answers, and the firewalls do not admit your address, ${blockedAddress}.`;
 
   const sentences = [[QUORUM[quorum] ?? [], nodeClauses(facts, places).join('; ') || []].flat().join(': ')];
+  const replaced = facts.nodes.filter(({ successorPlace }) => successorPlace !== undefined);
+  for (const [place, nodes] of Map.groupBy(replaced, ({ successorPlace }) => successorPlace))
+    sentences.push(`A recovery has already ordered ${rangeOf(nodes)} in ${place}`);
   if (engines.length > 0) sentences.push(describeFindings(engines));
   if (unfinishedRestore !== null) sentences.push('A restore of the cluster has not finished');
   if (unfinishedRelocation.length > 0) sentences.push('A relocation has not finished');
   if (unfinishedRejoins.length > 0)
     sentences.push(`The replacement of ${compressNames(unfinishedRejoins)} has not finished`);
+
+  if (facts.returned.length > 0)
+    sentences.push(`Tasks run outside the swarm on ${compressNames(facts.returned)}, which a relocation has replaced`);
 
   const lost = facts.copies.filter(({ isLost }) => isLost).map(({ volume }) => describeData(volume));
   if (lost.length > 0) sentences.push(`The data of ${listSome([...new Set(lost)])} is missing`);
@@ -78,6 +84,8 @@ export function stepsOfStage(stage: Stage, cluster: string): Step[] {
   switch (stage.kind) {
     case 'access':
       return step('open', [cluster], `admit ${stage.sources} in allow_from and the firewalls`);
+    case 'stop':
+      return step('stop', stage.machines, 'stop the tasks of the replaced machines, and keep their disks');
     case 'start': {
       const stopped = stage.nodes.filter(({ isStopped }) => isStopped);
       const others = stage.nodes.filter(({ isStopped }) => !isStopped);

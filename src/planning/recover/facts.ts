@@ -3,6 +3,7 @@ import { type BeltError, CONNECT_FAILURE } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Outage } from '../../machines/outage.ts';
 import type { EngineFinding } from '../engines/findings.ts';
+import { HOSTS_DRIVER } from '../groups/providers.ts';
 import type { PlacedNode } from '../recovery/relocate-regions.ts';
 import type { Answer } from '../swarm/survey.ts';
 
@@ -31,6 +32,8 @@ export interface RecoveryNode extends PlacedNode {
   readonly isInOutage: boolean;
   /** Whether an operator has stopped it with belt. */
   readonly isStopped: boolean;
+  /** The place of a machine that another folder has created to replace it. */
+  readonly successorPlace?: string | undefined;
   /** Why it has not answered. */
   readonly failure?: BeltError | undefined;
 }
@@ -66,6 +69,8 @@ export interface RecoveryFacts {
   readonly unfinishedRelocation: readonly string[];
   /** The workers whose replacement under the same name was interrupted. */
   readonly unfinishedRejoins: readonly string[];
+  /** The replaced machines that have returned and run tasks, such as `node1-lost`. */
+  readonly returned: readonly string[];
 }
 
 export interface NodeSigns {
@@ -90,7 +95,8 @@ export function conditionOf({ machine, answer, isConnected, runsEngine, now }: N
   }
 
   if (machine === undefined) return 'gone';
-  if (machine.status === 'off') return 'off';
+  // No cloud reports the power of the operator's own server. Its `off` only means that SSH does not answer.
+  if (machine.status === 'off' && machine.driver !== HOSTS_DRIVER) return 'off';
   if (isConnected === true) return 'ready';
   if (answer?.wrong !== undefined) return 'untrusted';
   return runsEngine || answer?.failure?.reason === CONNECT_FAILURE.refused ? 'no-agent' : 'unreachable';

@@ -8,14 +8,18 @@ import { nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
 
 const isOwnServer = ({ datacenter }: RecoveryNode): boolean => driverIn(datacenter) === HOSTS_DRIVER;
 
-function ownServerAdvice({ quorum }: RecoveryFacts, nodes: readonly RecoveryNode[]): Hint {
+/** `--onto` refuses while a former node answers. */
+function ontoAdvice(facts: RecoveryFacts): string {
+  const advice = 'If all managers are permanently lost, rerun the command with --onto USER@NEW_SERVER.';
+  const running = nodesIn(facts, 'ready', 'cut-off');
+  if (running.length === 0) return advice;
+  return `${advice} That replaces every node with its backup, so first copy any newer data from ${rangeOf(running)}, and shut down those servers.`;
+}
+
+function ownServerAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[]): Hint {
   const range = rangeOf(nodes);
   const check = `Check the power, the network and the firewall of ${range} in your provider's console.`;
-  if (quorum === 'none')
-    return {
-      commands: [cmd`belt network --check`],
-      text: `${check} If all managers are permanently lost, rerun the command with --onto USER@NEW_SERVER.`,
-    };
+  if (facts.quorum === 'none') return { commands: [cmd`belt network --check`], text: `${check} ${ontoAdvice(facts)}` };
   return {
     commands: [cmd`belt swarm remove ${range} --dry-run`],
     text: `${check} Remove a server that is permanently lost, and add a new one with belt swarm add.`,
@@ -72,6 +76,8 @@ function adviceFor(facts: RecoveryFacts): Hint | null {
     return { commands: [cmd`belt network --check`], text: 'A firewall or a network partition separates the nodes.' };
 
   if (facts.engines.length > 0) return { commands: manualCommandsFor(facts.engines) };
+
+  if (facts.returned.length > 0) return { commands: [cmd`belt network apply`] };
 
   const isWhole = facts.quorum === 'healthy' && facts.nodes.every(({ condition }) => condition === 'ready');
   const isFinished = facts.unfinishedRestore === null && facts.unfinishedRelocation.length === 0;

@@ -6,11 +6,12 @@
  */
 import { type EngineFinding, isRunnable } from '../engines/findings.ts';
 import { unreachablePlaces } from '../recovery/outages.ts';
-import { isWithinPlace, parseRelocations, ruleFor, targetsFor } from '../recovery/relocate-regions.ts';
+import { isWithinPlace, onDriver, parseRelocations, ruleFor, targetsFor } from '../recovery/relocate-regions.ts';
 import { type AffectedCopy, namesOf, nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
 
 export type Stage =
   | { readonly kind: 'access'; readonly sources: string }
+  | { readonly kind: 'stop'; readonly machines: readonly string[] }
   | { readonly kind: 'start'; readonly nodes: readonly RecoveryNode[] }
   | { readonly kind: 'agents'; readonly nodes: readonly RecoveryNode[] }
   | { readonly kind: 'engines'; readonly findings: readonly EngineFinding[] }
@@ -48,6 +49,8 @@ export function subjectsOf(stage: Stage): string[] {
     case 'access':
     case 'restore':
       return [stage.kind];
+    case 'stop':
+      return of(stage.machines);
     case 'engines':
       return of(stage.findings.map(({ node, dockerId, cause }) => `${node ?? dockerId} ${cause}`));
     case 'volumes':
@@ -71,7 +74,8 @@ export function usesBackup(stage: Stage): boolean {
 export function isHarmless(stage: Stage): boolean {
   if (stage.kind === 'engines') return stage.findings.every(({ isSafe }) => isSafe);
   if (stage.kind === 'start') return stage.nodes.every(({ isStopped }) => !isStopped);
-  return stage.kind === 'agents';
+  // The confirmed relocation is the consent to stop its former machines.
+  return stage.kind === 'agents' || stage.kind === 'stop';
 }
 
 /** The subjects of the stages that have run. */
@@ -80,13 +84,14 @@ export type Tried = ReadonlySet<string>;
 const isUntried = (stage: Stage, tried: Tried): boolean => subjectsOf(stage).some((subject) => !tried.has(subject));
 const isManager = ({ role }: RecoveryNode): boolean => role === 'manager';
 
-/** The stages that bring machines back as they were. */
+/** The stages that put each machine into the state that it should have. */
 function revivalStages(facts: RecoveryFacts, { allowFrom }: RecoveryChoice, tried: Tried): Stage[] {
   const stages: Stage[] = [];
   const isSilent = facts.quorum === 'none' || nodesIn(facts, 'unreachable').length > 0;
   const sources = allowFrom ?? facts.blockedAddress;
   if (isSilent && sources !== null) stages.push({ kind: 'access', sources });
 
+  stages.push({ kind: 'stop', machines: facts.returned });
   stages.push({ kind: 'start', nodes: nodesIn(facts, 'off').filter(({ name }) => !tried.has(`start ${name}`)) });
   stages.push({
     kind: 'agents',
@@ -191,12 +196,26 @@ function undecidedPlaces(facts: RecoveryFacts, rules: readonly string[]): string
   return placesIn(facts).filter((place) => open.some(({ datacenter }) => isWithinPlace(datacenter, place)));
 }
 
+/** The targets of an unfinished relocation whose API has failed before a replacement there has joined. */
+function failedTargets({ unfinishedRelocation, outages, nodes }: RecoveryFacts): string[] {
+  const targets = parseRelocations(unfinishedRelocation).flatMap(({ to }) => to);
+  const isInUse = (place: string): boolean =>
+    nodesIn({ nodes }, 'ready', 'cut-off', 'blank').some(({ datacenter }) => isWithinPlace(datacenter, place));
+
+  return outages.flatMap(({ driver, region }) => {
+    const place = `${driver}:${region}`;
+    const isTarget = region !== null && targets.some((target) => isWithinPlace(onDriver(target, driver), place));
+    return isTarget && !isInUse(place) ? place : [];
+  });
+}
+
 export function planRecovery(observed: RecoveryFacts, choice: RecoveryChoice, tried: Tried = new Set()): RecoveryPlan {
   const revival = revivalStages(observed, choice, tried);
   const facts = afterRevival(observed, revival);
   const rules = choice.relocate?.length ? choice.relocate : facts.unfinishedRelocation;
 
-  const undecided = undecidedPlaces(facts, rules);
+  const failed = choice.relocate?.length ? [] : failedTargets(facts);
+  const undecided = [...new Set([...undecidedPlaces(facts, rules), ...failed])];
   if (undecided.length > 0 || facts.quorum === 'electing') return { stages: revival, undecided };
 
   const lacksState = facts.quorum === 'none' || facts.engines.some(({ repair }) => repair === 'restore');

@@ -25,7 +25,8 @@ export interface TargetInput {
 
 /**
  * The candidates as `DRIVER:REGION[/ZONE]`, best first. Managers prefer a region without other managers, which keeps
- * the topology. A swarm without the mesh prefers its own private network.
+ * the topology. A swarm without the mesh prefers its own private network. The target of a colleague's relocation comes
+ * first, so that it is continued.
  */
 export function rankTargets({ facts, place, lost, regions, chosen }: TargetInput): string[] {
   const isLost = (one: string): boolean => lost.some((other) => isWithinPlace(one, other) || isWithinPlace(other, one));
@@ -42,11 +43,16 @@ export function rankTargets({ facts, place, lost, regions, chosen }: TargetInput
     .filter((one) => !isLost(one) && !inUse.some((other) => isWithinPlace(other, one)));
 
   const hasManagers = facts.nodes.some(
-    ({ role, datacenter }) => role === 'manager' && isWithinPlace(datacenter, place),
+    ({ role, datacenter, condition }) =>
+      // A manager whose replacement never joined is still recorded at its first place.
+      role === 'manager' && (isWithinPlace(datacenter, place) || (condition === 'gone' && isLost(datacenter))),
   );
   const isOneRegion = new Set(facts.nodes.map(({ datacenter }) => regionOf(datacenter))).size === 1;
   const mustShare = isOneRegion && !facts.isMesh;
-  return hasManagers && !mustShare ? [...fresh, ...used] : [...used, ...fresh];
+  const begun = facts.nodes.flatMap(({ datacenter, successorPlace }) =>
+    isWithinPlace(datacenter, place) ? (successorPlace ?? []) : [],
+  );
+  return [...new Set([...begun, ...(hasManagers && !mustShare ? [...fresh, ...used] : [...used, ...fresh])])];
 }
 
 /** The places that the rules give up, and their targets. `driver` completes those that name none. */

@@ -109,6 +109,16 @@ export function hasData(host: DataHost, volume: string): boolean {
   return item !== undefined && item.ignored !== 'empty' && item.ignored !== 'network';
 }
 
+/** The running nodes that report data in a copy that the record has as lost. */
+export function nodesWithLostData(view: VolumeView): string[] {
+  return [...view.record.values()].flatMap(({ name, copies }) =>
+    copies.flatMap((copy) => {
+      const host = copy.state === 'lost' ? hostOf(copy, view) : undefined;
+      return host?.isRunning && hasData(host, name) ? host.name : [];
+    }),
+  );
+}
+
 export const isPinned = ({ labels }: Pick<VolumeHost, 'labels'>, volume: string): boolean => pinLabel(volume) in labels;
 
 /** The hosts on which one of `services` has a task. */

@@ -7,6 +7,7 @@ import { drillStories } from '../drills.ts';
 import { TAKEOVER_STORIES } from '../takeovers.ts';
 import { BACKUP_STORIES } from './backups.ts';
 import { MORE_DISK_STORIES } from './disks.ts';
+import { RECOVER_STORIES, SERVER_RECOVER_STORIES } from './recover.ts';
 import { RELEASE_STORIES } from './releases.ts';
 import { REPORT_STORIES } from './reports.ts';
 import { QUORUM_STORIES, RESTORE_STORIES, SERVER_STORIES } from './restores.ts';
@@ -33,9 +34,9 @@ export const stories = () =>
     ...historiesOf(DATABASE_STORIES),
     ...historiesOf(CONSENT_STORIES),
     ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES }, { managers: 3 }),
-    ...historiesOf(REGION_STORIES, THREE_REGIONS),
+    ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES }, THREE_REGIONS),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),
-    ...historiesOf(SERVER_STORIES, { driver: 'generic' }),
+    ...historiesOf({ ...SERVER_STORIES, ...SERVER_RECOVER_STORIES }, { driver: 'generic' }),
     ...drillStories(),
   ].map(([name, history]) => [name, { ...history, isStory: true }]);
 

@@ -20,7 +20,7 @@ function factsOf(conditions, more = {}, driver = 'ec2') {
   const running = nodes.filter(({ role, condition }) => role === 'manager' && condition === 'ready').length;
   return {
     ...{ cluster: 'shop', nodes, isMesh: true, outages: [], hasCloudLists: true, engines: [], copies: [] },
-    ...{ blockedAddress: null, unfinishedRestore: null, unfinishedRelocation: [], unfinishedRejoins: [] },
+    ...{ blockedAddress: null, unfinishedRestore: null, unfinishedRelocation: [], unfinishedRejoins: [], returned: [] },
     quorum: ['none', 'lost', 'healthy', 'healthy'][running],
     ...more,
   };

@@ -50,7 +50,10 @@ function noteProgress(ws: Workspace, name: string, change: (pending: PendingRepl
       noteDeferred(ws, [{ ...entry, replacement: change(entry.replacement) }]);
 }
 
-export const openBackups = ({ ws }: Relocating): Promise<void> => requireBackups(ws);
+export function openBackups({ ws, move }: Relocating): Promise<void> {
+  const rules = new Set([...move.replacements.values()].flatMap((one) => one.rules));
+  return requireBackups(ws, [...rules]);
+}
 
 /** After a rebuild, the lost managers may be a majority that returns with its controller. */
 export async function startGeneration(context: Relocating): Promise<void> {

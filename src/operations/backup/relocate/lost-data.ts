@@ -4,6 +4,7 @@ import { whileFailing } from '../../../concurrency/poll.ts';
 import { asBeltError, BeltError, failureIn, isBeltError } from '../../../errors.ts';
 import { cmd, formatCommand } from '../../../hint.ts';
 import { holderOf, lostMachines, lostName } from '../../../planning/machines/deferred.ts';
+import { relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
 import { withoutCancelled } from '../../../planning/recovery/unfinished.ts';
 import type { Restores } from '../../../schemas/restores.ts';
 import type { LostMachine } from '../../../state/deferred-entry.ts';
@@ -99,32 +100,34 @@ async function findLatest(ws: Workspace): Promise<Opened> {
   return found;
 }
 
-function refuseUnopened(found: Opened): void {
+function refuseUnopened(found: Opened, rules: readonly string[]): void {
   if (!isBeltError(found)) return;
+
+  const replace = formatCommand(cmd`belt swarm rebuild --create ${relocateFlags(rules)} --without-backups`);
   throw new BeltError('refused', `Failed to open the backups, so nothing was declared lost: ${found.message}`, {
     cause: found,
     hint: {
       commands: [cmd`belt backup ls`],
-      text: 'To replace the nodes now, pass --without-backups. Services with data then wait for the backups or their old machines. belt swarm rebuild without --relocate regains a lost quorum.',
+      text: `To replace the nodes now, run ${replace}. Services with data then wait for the backups or their old machines. belt swarm rebuild without --relocate regains a lost quorum.`,
     },
   });
 }
 
 /** Throws `refused` if the destination is unavailable, or its key or credentials are missing. */
-export async function requireBackups(ws: Workspace): Promise<void> {
-  refuseUnopened(await findLatest(ws));
+export async function requireBackups(ws: Workspace, rules: readonly string[]): Promise<void> {
+  refuseUnopened(await findLatest(ws), rules);
 }
 
 /** Opens the destination, so that a missing key or credential is known before the prompt. */
 export async function describeLostData(
   ws: Workspace,
   copies: readonly LostCopy[],
-  { requiresBackups }: { readonly requiresBackups: boolean },
+  { requiresBackups, rules }: { readonly requiresBackups: boolean; readonly rules: readonly string[] },
 ): Promise<string[]> {
   if (copies.length === 0) return [];
 
   const found = await findLatest(ws);
-  if (requiresBackups) refuseUnopened(found);
+  if (requiresBackups) refuseUnopened(found, rules);
 
   const catalog = !isBeltError(found) && found.format === 'backup' ? found.catalog : null;
   const versions = catalog === null ? [] : currentLine(dataVersions(catalog.entries), catalog.history);

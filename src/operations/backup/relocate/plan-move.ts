@@ -168,7 +168,7 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
     const notes = describeRelocation(relocation);
     if (ws.choice.leased !== true && moving.size > 0)
       notes.push(
-        ...(await describeLostData(ws, copies, { requiresBackups })),
+        ...(await describeLostData(ws, copies, { requiresBackups, rules: texts })),
         ...(await describeSetAside(records, declared)),
         ...(await describeAddresses(ws, leader === null ? null : swarm, relocation)),
       );
