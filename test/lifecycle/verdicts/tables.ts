@@ -45,7 +45,7 @@ const OF_ONLY_MANAGER = [
   [
     engineState('mg0', 'dead member'),
     ['critical docker'],
-    [run('swarm status', 3, 'Run: belt swarm rebuild$'), FOLLOW],
+    [run('swarm status', 3, 'Run: belt recover$'), FOLLOW],
   ],
 ];
 
@@ -108,8 +108,9 @@ const OF_ONLY_ENGINE = [
     ['critical docker'],
     [
       run('swarm rebuild', 5, 'No manager has a usable'),
-      run('swarm status', 3, 'Run: belt backup restore latest$'),
-      FOLLOW,
+      run('swarm status', 3, 'Run: belt recover$'),
+      run('recover', 5, 'next: belt recover --allow-data-loss'),
+      ok('recover --allow-data-loss'),
       ok('apply'),
     ],
   ]),
