@@ -139,7 +139,7 @@ async function createFromImage(
   if (choice.rollback && isFirst) await requireQuotas(ws, request, request.ask.machines);
   else await warnAboutQuotas(ws, request, plan);
   await warnAboutScale(ws, request, Object.values(open.store.state.machines));
-  reportExisting(ws, plan, request.ask);
+  reportExisting(ws, plan, request);
   warnAboutDroppedRecords(ws, plan, deps);
   const created = await executePlan(ws, request, plan, deps);
   const failure = outcomeError(created, 'created');
@@ -194,13 +194,15 @@ function buildPlan(ws: WorkspaceView, { ask }: ResolvedRequest, deps: CreateDeps
   return ws.during('look', 'listing existing machines', null, () => prepareCreate(inOwnGeneration(ws, ask), deps));
 }
 
-function reportExisting(ws: WorkspaceView, plan: CreatePlan, request: ResolvedRequest['ask']): void {
+function reportExisting(ws: WorkspaceView, plan: CreatePlan, { ask, mayBeOrdered }: ResolvedRequest): void {
   const differenceOf = ({ size, driver }: Machine): string =>
-    (size === request.type ? '' : ` as ${size}`) + (driver === request.driver ? '' : ` on ${driver}`);
+    (size === ask.type ? '' : ` as ${size}`) + (driver === ask.driver ? '' : ` on ${driver}`);
   for (const [difference, group] of Map.groupBy(plan.existing, differenceOf)) {
     const names = compressNames(group.map((machine) => machine.name));
     ws.tell('there_already', `${names}: already created${difference}, skipping`);
   }
+  if (mayBeOrdered) return;
+
   for (const order of plan.orders.filter((one) => one.resumed)) {
     const names = compressNames(order.machines.map((machine) => machine.name));
     ws.tell('goes_on', `Resuming the create from ${order.askedAt}: ${names}`);

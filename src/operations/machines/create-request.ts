@@ -51,6 +51,8 @@ export interface ResolvedRequest {
   readonly ask: CreateAsk;
   /** Use a prepared image in place of `ask.image` where there is one. Such a request is never rolled back. */
   readonly usesPrepared?: boolean | undefined;
+  /** A relocation places its order in an earlier phase, so resuming that order is no sign of an interruption. */
+  readonly mayBeOrdered?: boolean | undefined;
   /** The requested amount of memory, MB. Null when the size is a type name. */
   readonly minMemoryMb?: number | null;
   /** Whether the type that a memory size resolves to depends on the cloud's stock. */

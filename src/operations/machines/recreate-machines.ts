@@ -212,7 +212,7 @@ export function startRecovery(
     const ordered: Machine[] = [];
     for (const batch of recreation?.batches ?? []) {
       // The groups are unknown until the swarm is restored, and the first machines predate their image.
-      const request = { ...(await createRequestFor(ws, batch)), usesPrepared: true };
+      const request = { ...(await createRequestFor(ws, batch)), usesPrepared: true, mayBeOrdered: true };
       const createBatch = () => createMachinesLocked(ws, open, request, { wait, rollback: false });
       const { machines: created, failure } = await withHooks(
         ws,

@@ -10,7 +10,11 @@ import type { RecoverRequest } from './request.ts';
 export async function requireFolder(ws: Workspace, { backups }: RecoverRequest): Promise<void> {
   if (clusterExists(ws.home, ws.clusterName)) return;
 
-  if (backups.location === undefined && backups.identity === undefined)
+  const hasNoBackup = backups.location === undefined && backups.identity === undefined;
+  // The CLI explains this error to the holder of a deploy token.
+  if (hasNoBackup && ws.ports.env['BELT_TOKEN'])
+    throw new BeltError('unknown_cluster', `Cluster ${ws.clusterName} not found`);
+  if (hasNoBackup)
     throw new BeltError('usage', `This directory has no folder of cluster ${ws.clusterName}`, {
       hint: {
         commands: [cmd`belt recover --help`],

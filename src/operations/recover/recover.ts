@@ -112,12 +112,14 @@ function questionFor(ws: Workspace, round: Round): Question {
 }
 
 function refuseOpenDecision(round: Round): never {
-  const { undecided } = round;
+  const { undecided, facts } = round;
+  const waits = undecided.length > 0 && facts.quorum === 'lost';
+  const text = waits ? 'While you wait, belt swarm rebuild regains quorum without it.' : undefined;
   const message =
     undecided.length > 0
       ? `Only you can decide to give up ${undecided.join(', ')}. Wait for it to return, or run this command.`
       : 'The next step replaces data with a backup, which requires --allow-data-loss.';
-  throw new BeltError('protected', message, { hint: { commands: [commandFor(round)], verbatim: true } });
+  throw new BeltError('protected', message, { hint: { commands: [commandFor(round)], text, verbatim: true } });
 }
 
 function report(ws: Workspace, { summary, steps, notes, warnings }: PresentedPlan): void {

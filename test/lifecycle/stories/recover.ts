@@ -1,4 +1,5 @@
 /** `belt recover` where its first way is closed. db has two rows on node1, and its backup has one. */
+import { PIPELINE } from '../tokens.ts';
 import * as story from './steps.ts';
 
 const { CREATE, DEPLOY, WRITE, assume, byBob, engineState, ok, refused, run, setUp, start, wait } = story;
@@ -60,6 +61,17 @@ export const RECOVER_STORIES = {
     refused('recover', 5, 'topology becomes 3/3', 'next: belt recover --relocate a=e --relocate docker:d=e'),
     setUp('recover --relocate a=e --relocate docker:d=e --allow-data-loss'),
     rows(1),
+  ],
+  'recover offers quorum to an operator who waits for a region': [
+    BACKED_UP,
+    loseRegions('b', 'c'),
+    refused('recover', 5, 'belt swarm rebuild regains quorum'),
+    setUp('swarm rebuild', { do: 'return-regions' }, wait(40), 'recover'),
+    rows(2),
+  ],
+  'recover refuses a deploy token': [
+    setUp({ do: 'issue-token' }),
+    { ...run('recover', 1, 'A deploy token cannot run belt recover'), by: PIPELINE },
   ],
   'recover explains why it has no target': [BACKED_UP, loseRegions('b'), refused(RELOCATE, 5, 'a is not lost')],
   'recover names the whole command that relocates without the backups': [
