@@ -55,7 +55,7 @@ test('EC2 tells what spot costs now, and nothing else', async () => {
         `limits: { price: 0.5 }\ngroups:\n  ${managers}, spot: ${spot} }\n`,
       );
     declare(true);
-    expect((await line.belt('plan')).stdout).toMatch(/, 0\.000 → 0\.001 per hour/);
+    expect((await line.belt('plan')).stdout).toMatch(/, 0\.000 → 0\.001 USD per hour/);
     declare(false);
     expect(await line.belt('plan')).toMatchObject({
       exit: 2,
