@@ -69,10 +69,13 @@ export class EngineClaims {
   async #rejectionReason(
     node: NodeRecord,
     dockerId: string,
-    { proof }: EngineReport,
+    { proof, tokens }: EngineReport,
     from: string | null,
   ): Promise<string | null> {
     const { group, clock, list } = this.#options;
+    // The list and the root certificates come from the leader's own engine, which may have founded another swarm.
+    if (tokens !== null && tokens.swarmId !== group.state.tables.swarm?.swarmId) return 'it manages another swarm';
+
     if (proof === null)
       return hasUniqueAddress(dockerId, from, list.nodes, node, [...group.state.tables.nodes.values()])
         ? null

@@ -195,6 +195,20 @@ test('nodes hear that the swarm is healthy only while every manager is', async (
   expect(Object.values(cluster.healthy)).not.toContain(true);
 });
 
+test("keeps the only manager's recorded ID when its engine founds another swarm", async () => {
+  const m0 = cluster.add('m0', 'manager');
+  cluster.lead('m0');
+  await cluster.run(120_000);
+  const recordedIds = () => [...cluster.state.tables.nodes.values()].map(({ dockerId }) => dockerId);
+  const { dockerId } = m0;
+  expect(recordedIds()).toEqual([dockerId]);
+
+  await m0.leave();
+  await m0.init({ advertise: 'm0', availability: 'active', forceNew: false });
+  await cluster.run(120_000);
+  expect(recordedIds()).toEqual([dockerId]);
+});
+
 test('only an engine that awaits its promotion gets the reachable managers', async () => {
   formed();
   await cluster.run(20_000);
