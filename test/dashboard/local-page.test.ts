@@ -74,21 +74,19 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     expect(await card(page, 'Details').locator('img, b').count()).toBe(0);
   });
 
-  test('shows a killed leader, with the command that starts it', async () => {
+  test('shows a killed leader, with the command that recovers it', async () => {
     await open('');
     leader = await vi.waitUntil(
       async () => JSON.parse((await site.belt(['swarm', 'status', '--json'])).stdout || '{}').leader,
       WAIT,
     );
     await site.done(`kill --force ${leader}`);
-    await textOf(card(page, 'Problems')).toMatch(
-      new RegExp(`Manager ${leader} is unreachable[^]*belt start ${leader}`),
-    );
+    await textOf(card(page, 'Problems')).toMatch(new RegExp(`Manager ${leader} is unreachable[^]*belt recover`));
     await textOf(card(page, 'Quorum')).toMatch(/2 of 3 managers\s+One failure loses quorum/);
     await expect.poll(() => page.title(), WAIT).toMatch(/^\(\d+\) default/);
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
-    await page.getByRole('button', { name: `Copy: belt start ${leader}` }).click();
-    await expect.poll(() => page.evaluate(() => navigator.clipboard.readText()), WAIT).toBe(`belt start ${leader}`);
+    await page.getByRole('button', { name: 'Copy: belt recover' }).first().click();
+    await expect.poll(() => page.evaluate(() => navigator.clipboard.readText()), WAIT).toBe('belt recover');
   });
 
   test('survives lost quorum, marks stale data, and recovers', async () => {

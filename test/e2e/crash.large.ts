@@ -169,7 +169,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
     try {
       await until('another manager leads', 2 * MINUTES, async () => ((await leader()) ?? cutOff) !== cutOff);
       await belt('swarm join mg0 node1');
-      expect((await session.tried('swarm status')).stderr).not.toContain('belt swarm rebuild');
+      expect((await session.tried('swarm status')).stderr).not.toMatch(/belt swarm rebuild|lost its quorum/);
     } finally {
       await session.on(cutOff, `iptables -D INPUT ${rule} && iptables -D OUTPUT ${rule}`);
     }

@@ -49,7 +49,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     const status = await site.tried('belt swarm status');
     expect(status.code).toBe(3);
     for (const { stdout, stderr } of [status, await site.tried('belt doctor'), await site.tried('belt stack ls')])
-      expect.soft(stderr + stdout).toMatch(/Docker is not running on vps0.*belt bootstrap vps0/s);
+      expect.soft(stderr + stdout).toMatch(/Docker is not running on vps0.*belt recover/s);
 
     await site.run('belt bootstrap vps0');
     await until('the service is back', 120_000, async () => /1 of 1 healthy/.test(await site.run('belt swarm status')));

@@ -157,7 +157,7 @@ describe('a swarm of five managers over three datacenters', { timeout: 120_000 }
     expect((await belt('swarm rebuild --create --yes')).stderr).toMatch(/did not respond\. .* run belt start /);
     await until('swarm status --json', ({ stdout }) => off.every((name) => stdout.includes(`"node/${name}"`)));
     expect((await belt('swarm status')).stderr).not.toContain('Unreachable workers');
-    expect((await belt('doctor --fail-on warning')).stdout).toContain('belt start');
+    expect((await belt('doctor --fail-on warning')).stdout).toContain('next: belt recover');
     await done('swarm label node1 since=rebuild');
     await done(`start ${off.join(' ')}`);
     await until(

@@ -69,7 +69,7 @@ test('a rebuild and a restore succeed while another cluster answers at the old a
   await takeOver('mg[0:2]', 'y[0:2]', () => destroyElsewhere(site, 'mg[0:2]'));
   expect(await site.belt(['swarm', 'status'])).toMatchObject({
     code: 5,
-    stderr: expect.stringMatching(/mg2 no longer has the address .*belt backup restore latest/s),
+    stderr: expect.stringMatching(/mg2 no longer has the address .*belt recover/s),
   });
   await site.done('swarm restore latest --create --yes');
   expect(await managersOf(site)).toBe(3);
