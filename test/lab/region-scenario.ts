@@ -97,6 +97,24 @@ async function expectExit(session, command, code, pattern) {
   assert.match(output.stdout + output.stderr, pattern);
 }
 
+/** The operator has another address, and only follows what `belt recover` prints. */
+async function recoverBlindly(session) {
+  await session.lab.fabric.moveOperator(NEW_OPERATOR);
+  const run = async (command) => {
+    const began = performance.now();
+    const { code, stdout, stderr } = await session.shell(`"${BELT}" ${command}`, {}, 1_200_000);
+    session.comment(
+      `belt ${command}: exit ${code}, ${((performance.now() - began) / 1000).toFixed(0)} s\n${stdout}${stderr}`,
+    );
+    return { code, stderr };
+  };
+
+  const { stderr } = await run('recover --yes');
+  const [, next] = /^next: belt (recover --relocate .* --allow-data-loss --yes)$/m.exec(stderr) ?? [];
+  assert.ok(next, stderr);
+  return run(next);
+}
+
 /** A restore and a relocation fail while the swarm has a quorum. Neither may leave a trace. */
 async function failWithoutTrace(session, application, { lost, script, relocate }) {
   const { lab, setup } = session;
@@ -160,7 +178,7 @@ async function relocateWithoutBackups(session, application, { lost, script, relo
   return outage;
 }
 
-/** `create` has the commands that build the cluster. node1 must be in one of the `lost` regions. */
+/** `create` has the commands that build the cluster. node1 must be in one of the `lost` regions. Without `script`, `belt recover` runs. */
 export async function loseRegion(session, { create, lost, script, groups, hasMoved = false, isDisturbed = false }) {
   const { lab } = session;
   const deferred = async () =>
@@ -178,14 +196,15 @@ export async function loseRegion(session, { create, lost, script, groups, hasMov
     await session.belt('backup create --to backups --yes');
     await application.insert(ROWS + 1, ROWS + 10);
 
-    const story = { lost, script, relocate: `--relocate ${lost}=${script.split(' ')[1]}` };
     let outage;
     if (isDisturbed) {
+      const story = { lost, script, relocate: `--relocate ${lost}=${script.split(' ')[1]}` };
       await failWithoutTrace(session, application, story);
       outage = await relocateWithoutBackups(session, application, story);
     } else {
       outage = await failRegions(session, lost);
-      assert.equal((await (hasMoved ? recoverElsewhere : runScript)(session, script)).code, 0);
+      const withScript = hasMoved ? recoverElsewhere : runScript;
+      assert.equal((await (script === undefined ? recoverBlindly : withScript)(session, script)).code, 0);
       await application.checkRows();
       assert.deepEqual(await deferred(), ['deferred/power']);
       if (groups) assert.deepEqual(JSON.parse(await session.belt('plan --json')).steps, []);

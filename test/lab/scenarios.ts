@@ -121,7 +121,7 @@ export const SCENARIOS = {
     "Azure as 3/3 loses its resource group's region",
     openAzure,
     'driver: azure\nregion: swedencentral,eastus,westeurope',
-    { create: formed('3/3'), lost: ['swedencentral'], script: 'datacenter-lost.sh northeurope swedencentral' },
+    { create: formed('3/3'), lost: ['swedencentral'] },
   ),
   'region-do': regionScenario(
     'a declared 3/3 on DigitalOcean loses a region, whose droplets stay listed as running',
@@ -134,7 +134,6 @@ export const SCENARIOS = {
 `,
       create: ['apply --yes'],
       lost: ['fra1'],
-      script: 'datacenter-lost.sh nyc3 fra1',
     },
   ),
   'region-down': regionScenario(

@@ -36,9 +36,8 @@ test('the hint of swarm status restores a backup that is newer than the file', L
   });
 
   const hint = suggested(await site.quick('swarm status'));
-  expect(await site.quick(hint)).toMatchObject(namesBackup);
-  const restored = JSON.parse(await site.done(hint.replace('--dry-run', '--yes --json')));
-  expect(restored).toMatchObject({ backup: { id }, already: false });
+  expect(await site.done(`${hint} --dry-run`)).toContain(`Using backup ${id}`);
+  await site.done(`${hint} --allow-data-loss --yes`);
   expect(await label()).toBe('backup');
 });
 

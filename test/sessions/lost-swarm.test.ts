@@ -47,5 +47,7 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
 
   // Without machines, nothing can be reset.
   await site.done('rm --yes --force a[1:3]');
-  expect((await site.belt(['swarm', 'status'])).stderr).toMatch(/removed\nnext: belt backup restore .*\n$/);
+  expect((await site.belt(['swarm', 'status'])).stderr).toMatch(
+    /removed\n.*a3 no longer exists\.\nnext: belt recover\n$/,
+  );
 });
