@@ -14,7 +14,7 @@ const TERMINALS: Readonly<Record<string, Terminal>> = {
   'a pipe': { redraws: false },
   'a terminal of 80 columns': { tty: { isTTY: true, columns: 80 }, redraws: true },
   'a terminal of 30 columns': { tty: { isTTY: true, columns: 30 }, redraws: true },
-  'a terminal that reports 0 columns': { tty: { isTTY: true, columns: 0 }, redraws: true },
+  'a terminal that reports 0 columns': { tty: { isTTY: true, columns: 0 }, redraws: false },
   'a terminal without a size': { tty: { isTTY: true }, redraws: true },
   'TERM=dumb': { tty: { isTTY: true, columns: 80 }, env: { TERM: 'dumb' }, redraws: false },
   CI: { tty: { isTTY: true, columns: 80 }, env: { CI: 'true' }, redraws: false },
