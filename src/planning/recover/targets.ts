@@ -5,11 +5,11 @@ import type { RecoveryFacts } from './facts.ts';
 
 const regionOf = (place: string): string => place.replace(/\/.*/, '');
 
-/** Clouds name neighbouring regions alike, as in eu-west-1 and eu-central-1. */
-function sharedPrefix(a: string, b: string): number {
-  let length = 0;
-  while (length < a.length && a[length] === b[length]) length += 1;
-  return length;
+/** The number of leading words that two names share. Some clouds name neighbours alike, as eu-west-1 and eu-central-1. */
+function sharedWords(a: string, b: string): number {
+  const others = b.split('-');
+  const differing = a.split('-').findIndex((word, at) => word !== others[at]);
+  return differing < 0 ? others.length : differing;
 }
 
 export interface TargetInput {
@@ -38,7 +38,7 @@ export function rankTargets({ facts, place, lost, regions, chosen }: TargetInput
   const used = [...new Set(inUse)].toSorted((a, b) => managersIn(a) - managersIn(b));
   const name = withoutDriver(place);
   const fresh = regions
-    .toSorted((a, b) => sharedPrefix(b, name) - sharedPrefix(a, name))
+    .toSorted((a, b) => sharedWords(b, name) - sharedWords(a, name))
     .map((region) => `${driverIn(place)}:${region}`)
     .filter((one) => !isLost(one) && !inUse.some((other) => isWithinPlace(other, one)));
 
