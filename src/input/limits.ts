@@ -12,7 +12,7 @@ export const LIMITS = {
   names: { max: 250_000, unit: 'machine names in all groups' },
   labels: { max: 256, unit: 'labels per group' },
   backupBytes: { max: 2_000_000_000, unit: 'bytes per backup' },
-  plainBackupBytes: { max: 100_000_000, unit: 'bytes per unencrypted backup of belt 0.2' },
+  plainBackupBytes: { max: 100_000_000, unit: 'bytes per unencrypted backup file' },
 } as const;
 export type Limit = keyof typeof LIMITS;
 

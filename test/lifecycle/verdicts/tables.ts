@@ -42,11 +42,7 @@ const ofNode = (node, outage) => [
 const OF_ONLY_MANAGER = [
   [set('mg0', { engineFault: 'stopped' }), ['critical docker'], FOLLOW],
   [set('mg0', { engineFault: 'hanging' }), ['critical docker'], FOLLOW],
-  [
-    engineState('mg0', 'dead member'),
-    ['critical docker'],
-    [run('swarm status', 3, 'Run: belt recover$'), FOLLOW],
-  ],
+  [engineState('mg0', 'dead member'), ['critical docker'], [run('swarm status', 3, 'Run: belt recover$'), FOLLOW]],
 ];
 
 const STUCK_TASK = [
