@@ -221,8 +221,8 @@ export async function loseRegion(session, { create, lost, script, groups, hasMov
     assert.deepEqual(await deferred(), ['deferred/disks']);
     await application.checkRows();
 
-    // The former cloud's firewall does not admit an operator who has moved since.
-    if (!hasMoved) {
+    // A lost machine's firewall does not admit an operator who has moved since.
+    if (!hasMoved && script !== undefined) {
       await application.insert(1_000, 1_000);
       await session.belt('backup restore --from-machine node1-lost --volume shop_data --overwrite --yes');
       application.rows = isDisturbed ? ROWS + 30 : ROWS + 10;

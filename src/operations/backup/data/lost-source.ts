@@ -22,7 +22,10 @@ export interface LostData {
 
 export const lostUnreachable = (entry: LostMachine): BeltError =>
   new BeltError('unreachable', `${lostName(entry)} is unreachable`, {
-    hint: { commands: [cmd`belt swarm status`], text: 'Rerun the command when its region is available.' },
+    hint: {
+      commands: [cmd`belt swarm status`],
+      text: 'Rerun the command when its region is available, from an address that its firewall admits.',
+    },
   });
 
 /**
