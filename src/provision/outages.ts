@@ -127,7 +127,7 @@ export async function listRegions<T>(
 
 /**
  * Returns the answer of the first region that has one. Throws the first failure if none has. Once that takes long, all
- * regions are asked together, so that several silent ones cost no more than one. A slow region keeps its precedence,
+ * regions are asked together, so that several unreachable ones cost no more than one. A slow region keeps its precedence,
  * unless the answer is the same everywhere.
  */
 export async function firstAnswer<T>(

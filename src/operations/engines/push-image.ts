@@ -69,7 +69,7 @@ export async function pushToFolder(
     const { code, stdout } = await runDocker(ports, ['push', tag]);
     if (code !== 0 && endpoint.failure() !== undefined) throw endpoint.failure();
 
-    // Only what this digest references is used, whoever else has reached the endpoint.
+    // Another process may have reached the endpoint, so belt uses only the blobs that this digest references.
     const [, digest] = /^latest: digest: (sha256:[0-9a-f]{64}) /m.exec(stdout) ?? [];
     return code === 0 && digest !== undefined ? filesOf(options.folder, digest, image.platform) : null;
   } finally {

@@ -107,9 +107,9 @@ async function sightNodes(
 
   const isDisputed = ({ name, condition }: RecoveryNode): boolean => {
     if (condition === 'cut-off') return true;
-    const isSilent =
+    const isUnreachable =
       answerOf.get(name)?.health == null && answerOf.get(name)?.failure?.reason !== CONNECT_FAILURE.refused;
-    return isSilent && showsLife(signs?.get(name));
+    return isUnreachable && showsLife(signs?.get(name));
   };
   return { members, isMesh, quorum, nodes, answers, isSettled: quorum !== 'electing' && !nodes.some(isDisputed) };
 }
@@ -148,7 +148,7 @@ export function observeRecovery(
       } = await pollUntil(sight, (one) => one.isSettled, SETTLE, ws.signal);
       const unfinished = await readUnfinished(ws, seen.quorum === 'healthy' ? swarm : null);
       const engines = await readEngineFaults(ws, swarm, { quorum: seen.quorum, answers });
-      const isSilent = nodesIn(seen, 'ready', 'cut-off', 'blank').length === 0;
+      const hasNoAnswer = nodesIn(seen, 'ready', 'cut-off', 'blank').length === 0;
       const drivers = new Set(Object.values(ws.cluster().state.machines).map(({ driver }) => driver));
 
       return {
@@ -160,7 +160,7 @@ export function observeRecovery(
         engines,
         returned: await readReturned(ws, fleet?.down ?? []),
         copies: await readAffectedCopies(ws, swarm, { ...seen, engines }),
-        blockedAddress: isSilent && checksAddress ? await findBlockedAddress(ws, [...drivers]) : null,
+        blockedAddress: hasNoAnswer && checksAddress ? await findBlockedAddress(ws, [...drivers]) : null,
       };
     });
   };

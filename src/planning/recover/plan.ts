@@ -87,9 +87,9 @@ const isManager = ({ role }: RecoveryNode): boolean => role === 'manager';
 /** The stages that put each machine into the state that it should have. */
 function revivalStages(facts: RecoveryFacts, { allowFrom }: RecoveryChoice, tried: Tried): Stage[] {
   const stages: Stage[] = [];
-  const isSilent = facts.quorum === 'none' || nodesIn(facts, 'unreachable').length > 0;
+  const mayBeBlocked = facts.quorum === 'none' || nodesIn(facts, 'unreachable').length > 0;
   const sources = allowFrom ?? facts.blockedAddress;
-  if (isSilent && sources !== null) stages.push({ kind: 'access', sources });
+  if (mayBeBlocked && sources !== null) stages.push({ kind: 'access', sources });
 
   stages.push({ kind: 'stop', machines: facts.returned });
   stages.push({ kind: 'start', nodes: nodesIn(facts, 'off').filter(({ name }) => !tried.has(`start ${name}`)) });

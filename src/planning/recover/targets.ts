@@ -1,9 +1,7 @@
 /** Ranks the places that could replace an unreachable region or zone. Pure. */
-import { driverIn, HOSTS_DRIVER, withoutDriver } from '../groups/providers.ts';
+import { driverIn, HOSTS_DRIVER, withoutDriver, withoutZone } from '../groups/providers.ts';
 import { isWithinPlace, onDriver, parseRelocations } from '../recovery/relocate-regions.ts';
 import type { RecoveryFacts } from './facts.ts';
-
-const regionOf = (place: string): string => place.replace(/\/.*/, '');
 
 /** The number of leading words that two names share. Some clouds name neighbours alike, as eu-west-1 and eu-central-1. */
 function sharedWords(a: string, b: string): number {
@@ -47,7 +45,7 @@ export function rankTargets({ facts, place, lost, regions, chosen }: TargetInput
       // A manager whose replacement never joined is still recorded at its first place.
       role === 'manager' && (isWithinPlace(datacenter, place) || (condition === 'gone' && isLost(datacenter))),
   );
-  const isOneRegion = new Set(facts.nodes.map(({ datacenter }) => regionOf(datacenter))).size === 1;
+  const isOneRegion = new Set(facts.nodes.map(({ datacenter }) => withoutZone(datacenter))).size === 1;
   const mustShare = isOneRegion && !facts.isMesh;
   const begun = facts.nodes.flatMap(({ datacenter, successorPlace }) =>
     isWithinPlace(datacenter, place) ? (successorPlace ?? []) : [],

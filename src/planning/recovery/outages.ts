@@ -1,7 +1,7 @@
 /** Finds the regions and zones in which every node is unreachable. Pure. */
 import { cmd, RECOVER } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
-import { driverIn, HOSTS_DRIVER } from '../groups/providers.ts';
+import { driverIn, HOSTS_DRIVER, withoutZone } from '../groups/providers.ts';
 import type { PlacedNode } from './relocate-regions.ts';
 import { type Problem, warning } from '../problems/problem.ts';
 
@@ -10,7 +10,7 @@ type Node = Pick<PlacedNode, 'name' | 'datacenter'>;
 /** One unreachable node says nothing about its datacenter. */
 const NODES_MIN = 2;
 
-const regionOf = ({ datacenter }: Node): string => datacenter.replace(/\/.*/, '');
+const regionOf = ({ datacenter }: Node): string => withoutZone(datacenter);
 
 /**
  * Returns the nodes of each such place. It has a zone only if another zone of its region answers. belt cannot relocate
