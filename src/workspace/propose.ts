@@ -1,5 +1,7 @@
 /** The point between an operation's checks and its first change. A dry run ends there. */
-import type { Act, Step } from '../planning/steps/step.ts';
+import type { Step } from '../planning/steps/step.ts';
+
+export { stepOn } from '../planning/steps/step.ts';
 
 interface Proposer {
   readonly choice: { readonly dryRun?: boolean | undefined; readonly proposed?: Step[] | undefined };
@@ -22,10 +24,6 @@ export class DryRun extends Error {
     this.preview = preview;
   }
 }
-
-/** A plan with one step, or with none if there is nothing to act on. */
-export const stepOn = (act: Act, on: readonly string[], why: string): Step[] =>
-  on.length === 0 ? [] : [{ do: act, on, why, before: null }];
 
 /** Throws {@link DryRun} in a dry run. For an operation that writes its own journal entries. */
 export function endDryRun({ choice }: Proposer, steps: readonly Step[]): void {

@@ -52,6 +52,3 @@ export function imageOn({ image }: MachineKeys, driver: string): string | undefi
   const own = typeof image === 'object' ? image[driver] : image;
   return own === undefined ? undefined : String(own);
 }
-
-/** A place without its zone. */
-export const withoutZone = (place: string): string => place.replace(/\/.*/, '');

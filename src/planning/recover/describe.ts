@@ -2,7 +2,7 @@
 import { compressNames } from '../../range/compress.ts';
 import { describeFindings, describeRepairs } from '../engines/describe.ts';
 import { isWithinPlace } from '../recovery/relocate-regions.ts';
-import type { Act, Step } from '../steps/step.ts';
+import { type Step, stepOn } from '../steps/step.ts';
 import { describeData } from '../volumes/copies.ts';
 import { listSome } from '../volumes/messages.ts';
 import { type NodeCondition, namesOf, nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
@@ -70,55 +70,52 @@ export function describeFaults(facts: RecoveryFacts, places: readonly string[]):
   return sentences.flatMap((sentence) => (sentence === '' ? [] : `${sentence}.`)).join(' ');
 }
 
-const step = (act: Act, on: readonly string[], why: string): Step[] =>
-  on.length === 0 ? [] : [{ do: act, on, why, before: null }];
-
 function nodeSteps(nodes: readonly RecoveryNode[], role: string): Step[] {
   return [
-    ...step('create', namesOf(nodesIn({ nodes }, 'gone')), `recreate the lost ${role}`),
-    ...step('rejoin', namesOf(nodes), 'join the swarm again, with the former role and labels'),
+    ...stepOn('create', namesOf(nodesIn({ nodes }, 'gone')), `recreate the lost ${role}`),
+    ...stepOn('rejoin', namesOf(nodes), 'join the swarm again, with the former role and labels'),
   ];
 }
 
 export function stepsOfStage(stage: Stage, cluster: string): Step[] {
   switch (stage.kind) {
     case 'access':
-      return step('open', [cluster], `admit ${stage.sources} in allow_from and the firewalls`);
+      return stepOn('open', [cluster], `admit ${stage.sources} in allow_from and the firewalls`);
     case 'stop':
-      return step('stop', stage.machines, 'stop the tasks of the replaced machines, and keep their disks');
+      return stepOn('stop', stage.machines, 'stop the tasks of the replaced machines, and keep their disks');
     case 'start': {
       const stopped = stage.nodes.filter(({ isStopped }) => isStopped);
       const others = stage.nodes.filter(({ isStopped }) => !isStopped);
       return [
-        ...step('start', namesOf(others), 'start the machines'),
-        ...step('start', namesOf(stopped), 'start the machines, which an operator had stopped'),
+        ...stepOn('start', namesOf(others), 'start the machines'),
+        ...stepOn('start', namesOf(stopped), 'start the machines, which an operator had stopped'),
       ];
     }
     case 'agents':
-      return step('bootstrap', namesOf(stage.nodes), 'repair and start the agents');
+      return stepOn('bootstrap', namesOf(stage.nodes), 'repair and start the agents');
     case 'engines':
       return [...Map.groupBy(stage.findings, ({ repair }) => repair).values()].flatMap((same) =>
-        step('update', [...new Set(same.map(({ node }) => node ?? cluster))], describeRepairs(same)),
+        stepOn('update', [...new Set(same.map(({ node }) => node ?? cluster))], describeRepairs(same)),
       );
     case 'rebuild':
       return [
-        ...step('rebuild', stage.lacksQuorum ? [cluster] : [], 'regain quorum from the most up-to-date manager'),
+        ...stepOn('rebuild', stage.lacksQuorum ? [cluster] : [], 'regain quorum from the most up-to-date manager'),
         ...nodeSteps(stage.nodes, 'managers'),
       ];
     case 'workers':
       return nodeSteps(stage.nodes, 'workers');
     case 'volumes':
       return stage.copies.flatMap(({ volume, node }) =>
-        step('copy', [node], `restore ${describeData(volume)} from its latest backup`),
+        stepOn('copy', [node], `restore ${describeData(volume)} from its latest backup`),
       );
     case 'relocate': {
       const on = stage.nodes.length === 0 ? [cluster] : namesOf(stage.nodes);
-      return step('replace', on, `relocate ${stage.rules.join(' ')}, and keep the old disks`);
+      return stepOn('replace', on, `relocate ${stage.rules.join(' ')}, and keep the old disks`);
     }
     case 'restore': {
       const moves = stage.rules.length === 0 ? '' : `, and relocate ${stage.rules.join(' ')}`;
       const what = stage.resume === null ? 'restore the cluster from its latest backup' : 'continue the restore';
-      return step('restore', [cluster], what + moves);
+      return stepOn('restore', [cluster], what + moves);
     }
   }
 }

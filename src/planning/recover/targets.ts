@@ -1,6 +1,7 @@
 /** Ranks the places that could replace an unreachable region or zone. Pure. */
-import { driverIn, HOSTS_DRIVER, withoutDriver, withoutZone } from '../groups/providers.ts';
+import { driverIn, HOSTS_DRIVER, withoutDriver } from '../groups/providers.ts';
 import { isWithinPlace, onDriver, parseRelocations } from '../recovery/relocate-regions.ts';
+import { withoutZone } from '../topology/zones.ts';
 import type { RecoveryFacts } from './facts.ts';
 
 /** The number of leading words that two names share. Some clouds name neighbours alike, as eu-west-1 and eu-central-1. */

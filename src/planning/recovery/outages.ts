@@ -1,7 +1,8 @@
 /** Finds the regions and zones in which every node is unreachable. Pure. */
 import { cmd, RECOVER } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
-import { driverIn, HOSTS_DRIVER, withoutZone } from '../groups/providers.ts';
+import { driverIn, HOSTS_DRIVER } from '../groups/providers.ts';
+import { withoutZone } from '../topology/zones.ts';
 import type { PlacedNode } from './relocate-regions.ts';
 import { type Problem, warning } from '../problems/problem.ts';
 

@@ -126,3 +126,7 @@ export class StepList {
 export type Action = (step: Step, reportFailure: (message: string) => void) => Promise<void>;
 /** One action for each kind of step in a plan. */
 export type Actions = Readonly<Partial<Record<Act, Action>>>;
+
+/** A plan with one step, or with none if there is nothing to act on. */
+export const stepOn = (act: Act, on: readonly string[], why: string): Step[] =>
+  on.length === 0 ? [] : [{ do: act, on, why, before: null }];
