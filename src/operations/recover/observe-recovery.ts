@@ -9,7 +9,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { isDown, type MachineFleet } from '../../planning/machines/fleet.ts';
 import { stoppedTest } from '../../planning/machines/stops.ts';
 import { isAgentReady, type NodeLiveness, showsLife } from '../../planning/nodes/liveness.ts';
-import { conditionOf, nodesIn, type RecoveryFacts, type RecoveryNode } from '../../planning/recover/facts.ts';
+import { conditionOf, reachesAnyMachine, type RecoveryFacts, type RecoveryNode } from '../../planning/recover/facts.ts';
 import { hasLeader } from '../../planning/recovery/rebuild-plan.ts';
 import { type Answer, isElecting, type Survey } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -148,7 +148,7 @@ export function observeRecovery(
       } = await pollUntil(sight, (one) => one.isSettled, SETTLE, ws.signal);
       const unfinished = await readUnfinished(ws, seen.quorum === 'healthy' ? swarm : null);
       const engines = await readEngineFaults(ws, swarm, { quorum: seen.quorum, answers });
-      const hasNoAnswer = nodesIn(seen, 'ready', 'cut-off', 'blank').length === 0;
+      const mayBeBlocked = checksAddress && !reachesAnyMachine(seen);
       const drivers = new Set(Object.values(ws.cluster().state.machines).map(({ driver }) => driver));
 
       return {
@@ -160,7 +160,7 @@ export function observeRecovery(
         engines,
         returned: await readReturned(ws, fleet?.down ?? []),
         copies: await readAffectedCopies(ws, swarm, { ...seen, engines }),
-        blockedAddress: hasNoAnswer && checksAddress ? await findBlockedAddress(ws, [...drivers]) : null,
+        blockedAddress: mayBeBlocked ? await findBlockedAddress(ws, [...drivers]) : null,
       };
     });
   };

@@ -106,3 +106,7 @@ export const namesOf = (nodes: readonly { readonly name: string }[]): string[] =
 
 export const nodesIn = ({ nodes }: Pick<RecoveryFacts, 'nodes'>, ...conditions: NodeCondition[]): RecoveryNode[] =>
   nodes.filter(({ condition }) => conditions.includes(condition));
+
+/** Whether the operator reaches any machine. A cloud's firewall drops packets, so a refused connection counts. */
+export const reachesAnyMachine = (facts: Pick<RecoveryFacts, 'nodes'>): boolean =>
+  nodesIn(facts, 'ready', 'cut-off', 'blank', 'no-agent', 'expired').length > 0;

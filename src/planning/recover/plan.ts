@@ -7,7 +7,14 @@
 import { type EngineFinding, isRunnable } from '../engines/findings.ts';
 import { unreachablePlaces } from '../recovery/outages.ts';
 import { isWithinPlace, onDriver, parseRelocations, ruleFor, targetsFor } from '../recovery/relocate-regions.ts';
-import { type AffectedCopy, namesOf, nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
+import {
+  type AffectedCopy,
+  namesOf,
+  nodesIn,
+  reachesAnyMachine,
+  type RecoveryFacts,
+  type RecoveryNode,
+} from './facts.ts';
 
 export type Stage =
   | { readonly kind: 'access'; readonly sources: string }
@@ -175,9 +182,8 @@ function repairStages(facts: RecoveryFacts, rules: readonly string[]): Stage[] {
  */
 export function placesIn(facts: RecoveryFacts): string[] {
   const unreachable = nodesIn(facts, 'unreachable');
-  const hasAnswer = nodesIn(facts, 'ready', 'cut-off', 'blank', 'no-agent', 'expired').length > 0;
   const withoutApi = new Set(namesOf(unreachable.filter(({ isInOutage }) => isInOutage)));
-  if (!hasAnswer && withoutApi.size === 0) return [];
+  if (!reachesAnyMachine(facts) && withoutApi.size === 0) return [];
 
   const existing = facts.nodes.filter(({ condition }) => condition !== 'gone');
   return [...unreachablePlaces(existing, new Set(namesOf(unreachable)), withoutApi).keys()];
