@@ -55,7 +55,9 @@ function giveUpDisk(name, ledger) {
 export function consentByWarning(process, text, ledger) {
   const { line, compose } = process;
   const isAccepted = /^(deploy|stack rollback) /.test(line) && (isForced(process) || compose.name !== STACK);
-  if (isAccepted || line.startsWith('cluster detach')) ledger.waive(({ source }) => source && mentions(text, source));
+  const givesUpDisk = line.startsWith('backup restore') && isForced(process) && text.includes('another data directory');
+  if (isAccepted || givesUpDisk || line.startsWith('cluster detach'))
+    ledger.waive(({ source }) => source && mentions(text, source));
 
   const fresh = /Volume [^_]+_(\S+) is new/.exec(text)?.[1];
   if (fresh !== undefined) ledger.waive((dataset) => isNewApplication(process, dataset, fresh));

@@ -122,20 +122,12 @@ function* faultSets() {
   }
 }
 
-/** Only the managers know that a node has lost its data directory. Without them, a restore takes it for an empty one. */
-function isUnknowable(faults, shape) {
-  const causes = faults.flatMap((name) => FAULTS[name](shape));
-  const isLost = (name) =>
-    causes.some(({ node, do: event, state }) => node === name && (event === 'destroy' || state !== undefined));
-  return faults.includes("the database's disk is not mounted") && managersOf(shape).every(isLost);
-}
-
 /** Every `stride`th history. */
 export function* recoverHistories(stride) {
   let index = 0;
   for (const [topology, shape] of Object.entries(TOPOLOGIES))
     for (const faults of faultSets()) {
-      if (index++ % stride !== 0 || isUnknowable(faults, shape)) continue;
+      if (index++ % stride !== 0) continue;
 
       const steps = [
         ...start('db'),

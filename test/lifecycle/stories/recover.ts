@@ -19,6 +19,20 @@ export const RECOVER_STORIES = {
     ok('recover', 'is healthy', '!--overwrite'),
     rows(2),
   ],
+  'a cluster restore waits for a disk that is not mounted': [
+    BACKED_UP,
+    setUp(engineState('node1', 'empty disk'), destroy('mg0', 'mg1', 'mg2')),
+    refused('recover --allow-data-loss', 5, 'node1 runs with another data directory', 'shop_data'),
+    setUp(engineState('node1', 'disk back'), wait(15), 'recover --allow-data-loss'),
+    rows(2),
+  ],
+  'a cluster restore uses the backup of a disk that is lost': [
+    BACKED_UP,
+    setUp(engineState('node1', 'empty disk'), destroy('mg0', 'mg1', 'mg2')),
+    refused('backup restore latest --create', 5, 'If the disk is lost, run belt backup restore .* --allow-data-loss'),
+    ok('backup restore latest --create --allow-data-loss', 'shop_data on node1: restored'),
+    rows(1),
+  ],
   'recover exits with 3 if it stops after some steps': [
     BACKED_UP,
     destroy('node1'),

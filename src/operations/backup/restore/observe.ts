@@ -1,11 +1,13 @@
 /** Reads what the plan of a cluster restore depends on: the clouds, the machines and the witnesses. It changes nothing. */
 import { monotonicMs } from '../../../concurrency/clock.ts';
+import { eachOf } from '../../../concurrency/fan-out.ts';
 import { BeltError, cmd, failureIn, isBeltError, STILL_RUNNING, UNVERIFIED_PEER } from '../../../errors.ts';
 import { generationOf } from '../../../machines/generation.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { ClusterRestore } from '../../../schemas/restores.ts';
 import type { FullBackup } from '../../../swarm/recovery/backup-archive.ts';
 import type { Machine } from '../../../machines/machine.ts';
+import type { MissingVolumes } from '../../../planning/recovery/missing-volumes.ts';
 import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
 import {
   type MachinePlan,
@@ -18,6 +20,7 @@ import { NO_RESTORES, restoreRefusal, unfinishedRestores } from '../../../planni
 import { readRestoreFile } from '../../../state/restore-file.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { readFacts } from '../../../swarm/engines/read-engines.ts';
 import { readRestores } from '../../../swarm/records/restores.ts';
 import { findTakenOver, needSameRestore } from '../../../swarm/recovery/restore.ts';
 import { awaitMachinesUp } from '../../../workspace/booting-machines.ts';
@@ -54,6 +57,7 @@ export interface Observation extends ObservedRestore {
   readonly order: string | null;
   /** The plan's sentences about a relocation and about `allow_from`. */
   readonly notes: readonly string[];
+  readonly missingVolumes: MissingVolumes;
 }
 
 /** What does not depend on the machines. */
@@ -125,7 +129,9 @@ export async function observeRestore(
       survey.leader === null || stateless !== null ? saved.agents : await swarm.cluster('cluster.nodes', {});
     const nodeIds = new Map(nodes.map(({ name, id }) => [name, id]));
 
-    return { machines, verdict, nodeIds, takenOver, stateless, isRerun: readRestoreFile(files) !== null };
+    const missingVolumes = await readMissingVolumes(access, source.copies.length > 0 ? answers : []);
+    const isRerun = readRestoreFile(files) !== null;
+    return { machines, verdict, nodeIds, takenOver, stateless, missingVolumes, isRerun };
   });
 
   const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
@@ -139,6 +145,17 @@ export async function observeRestore(
   const known = recreation?.fleet ?? fleet;
   const listed = known === null ? [] : [...known.machines, ...known.doubles];
   return { ...observed, ...surroundings, recreation, listed, order, notes };
+}
+
+/** Asks the workers that have answered. One that fails now is handled like any node that fails during a restore. */
+async function readMissingVolumes(access: SwarmAccess, answers: Probe['answers']): Promise<MissingVolumes> {
+  const workers = answers.flatMap(({ machine, health }) => (health?.role === 'worker' ? machine : []));
+  const missing = new Map<string, readonly string[]>();
+  await eachOf(workers, async (name) => {
+    const facts = await readFacts(access, name).catch(failureIn);
+    if (!isBeltError(facts)) missing.set(name, facts?.missingVolumes ?? []);
+  });
+  return missing;
 }
 
 /** An unfinished restore can only resume on its first manager. Without that one, its other managers are in the way. */
@@ -273,5 +290,6 @@ export function forecastOnto(
     listed: [],
     order: null,
     notes: [],
+    missingVolumes: new Map(),
   };
 }

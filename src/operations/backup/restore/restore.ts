@@ -1,6 +1,7 @@
 /** Restores a cluster that has lost all its managers: observe, plan, ask, and run the stages of phases.ts. */
 import { assert, BeltError } from '../../../errors.ts';
 import type { Report } from '../../../machines/progress.ts';
+import { guardMissingVolumes } from '../../../planning/recovery/missing-volumes.ts';
 import { parseRelocations } from '../../../planning/recovery/relocate-regions.ts';
 import { planRestore } from '../../../planning/recovery/restore-plan.ts';
 import type { Actions } from '../../../planning/steps/step.ts';
@@ -108,7 +109,8 @@ async function open(origin: Workspace, state: Backup, request: RestoreRequest): 
 }
 
 function planned(ws: Workspace, { request, source, onto }: Opened, observed: Observation): Restore {
-  const plan = planRestore(source, observed);
+  const choice = { allowDataLoss: ws.choice.allowDataLoss === true, resume: source.record.resume };
+  const plan = guardMissingVolumes(planRestore(source, observed), observed.missingVolumes, choice);
   const progress = { data: new DataProgress(), findings: new Findings(), lostMachines: new LostMachineAccess(ws) };
   return { ws, request, source, onto, observed, plan, ...progress };
 }
