@@ -121,6 +121,9 @@ export const NO_SWARM = 'no swarm';
 /** The `reason` of a refused recovery whose machines or swarm are not lost. */
 export const STILL_RUNNING = 'still running';
 
+/** The `reason` of a relocation whose target lacks the quota or capacity for its machines. */
+export const TARGET_FULL = 'target full';
+
 /** The `reason` of an error about a bastion that did not accept the TCP connection in time, and may be off. */
 export const SILENT_BASTION = 'silent bastion';
 

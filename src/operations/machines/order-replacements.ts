@@ -4,7 +4,7 @@
  * The folder stores only the order, so the inventory leaves the new machines out, as after an interrupted `create`. The
  * recovery resumes that order once the old machines are declared lost. Until then the cluster is as it was.
  */
-import { BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError, TARGET_FULL } from '../../errors.ts';
 import { newLostMachine } from '../../planning/machines/deferred.ts';
 import { type Reservation, reservationsIn } from '../../planning/recovery/relocate-orders.ts';
 import { sweep } from '../../provision/fleet.ts';
@@ -64,16 +64,19 @@ export async function orderReplacements(origin: Workspace, relocation: RegionMov
           'machines_billed',
           `The replacements of ${compressNames(created)} are billed. A rerun uses or destroys them.`,
         );
-      throw orderFailure(failure, refused.length > 0 ? refused.map(({ name }) => name) : request.names);
+      const isFull = refused.some(({ error }) => ['driver_capacity', 'driver_quota'].includes(error.code));
+      throw orderFailure(failure, refused.length > 0 ? refused.map(({ name }) => name) : request.names, { isFull });
     }
   });
 }
 
-function orderFailure(cause: BeltError, names: readonly string[]): BeltError {
+function orderFailure(cause: BeltError, names: readonly string[], { isFull }: { readonly isFull: boolean }): BeltError {
   const text = `Nothing was declared lost. Rerun the command, with another target if this one cannot take the machines.`;
+  const advice = cause.hint?.rerun ? undefined : cause.hint?.text;
   return new BeltError(cause.code, `Failed to recreate ${compressNames(names)}: ${cause.message}`, {
     cause,
-    hint: { rerun: true, text: [cause.hint?.text ?? [], text].flat().join(' ') },
+    reason: isFull ? TARGET_FULL : undefined,
+    hint: { rerun: true, text: [advice ?? [], text].flat().join(' ') },
   });
 }
 

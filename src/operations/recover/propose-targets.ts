@@ -5,6 +5,7 @@ import { driverIn } from '../../planning/groups/providers.ts';
 import { isDown } from '../../planning/machines/fleet.ts';
 import { namesOf, nodesIn } from '../../planning/recover/facts.ts';
 import { placesOfRules, rankTargets, type TargetInput, withTarget } from '../../planning/recover/targets.ts';
+import { isWithinPlace } from '../../planning/recovery/relocate-regions.ts';
 import { proposedRegions } from '../../planning/topology/default-regions.ts';
 import { regionsOffering } from '../../provision/searched-regions.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -42,16 +43,22 @@ async function checkRules(
     await requireQuotas(ws, await createRequestFor(ws, batch), batch.machines);
 }
 
+interface TargetSearch extends Omit<TargetInput, 'regions'> {
+  readonly excluded: readonly string[];
+}
+
 /** Returns the first candidate that `check` accepts, or else why it has rejected the first one. */
 async function findTarget(
   origin: Workspace,
-  input: Omit<TargetInput, 'regions'>,
+  { excluded, ...input }: TargetSearch,
   check: (ws: Workspace, target: string) => Promise<void>,
 ): Promise<{ readonly target?: string; readonly rejection?: string | undefined }> {
   const { facts, place } = input;
   const ws = origin.with({}, { signal: within(SEARCH.ms, origin.signal) });
   const regions = await regionsOf(ws, driverIn(place) ?? '').catch(() => []);
-  const candidates = rankTargets({ ...input, regions }).filter((one) => !isDown(facts.outages, placeParts(one)));
+  const candidates = rankTargets({ ...input, regions }).filter(
+    (one) => !isDown(facts.outages, placeParts(one)) && !excluded.some((other) => isWithinPlace(one, other)),
+  );
 
   let rejection: string | undefined;
   for (const target of candidates.slice(0, SEARCH.candidates)) {
@@ -68,11 +75,18 @@ async function findTarget(
   return { rejection };
 }
 
+interface ProposalInput {
+  readonly places: readonly string[];
+  readonly rules: readonly string[];
+  /** Rules whose targets have refused the machines, and are not proposed again. */
+  readonly failed?: readonly string[];
+}
+
 /** Returns the values of `--relocate` that give up `places` in addition to `rules`, unless a place has no target. */
 export async function proposeRelocation(
   ws: Workspace,
   facts: ObservedRecovery,
-  { places, rules }: { readonly places: readonly string[]; readonly rules: readonly string[] },
+  { places, rules, failed = [] }: ProposalInput,
 ): Promise<{ readonly relocate?: readonly string[]; readonly rejection?: string | undefined }> {
   let proposed = rules;
   for (const place of places) {
@@ -82,7 +96,8 @@ export async function proposeRelocation(
     const check = (bounded: Workspace, target: string): Promise<void> =>
       checkRules(bounded, facts, withTarget(earlier, place, target));
 
-    const { target, rejection } = await findTarget(ws, input, check);
+    const excluded = placesOfRules(failed, driverIn(place) ?? '').chosen;
+    const { target, rejection } = await findTarget(ws, { ...input, excluded }, check);
     if (target === undefined) return { rejection };
     proposed = withTarget(earlier, place, target);
   }

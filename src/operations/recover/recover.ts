@@ -4,12 +4,12 @@
  * One answer covers the whole plan. belt only asks again if a later observation requires a stage that the plan lacked.
  */
 import { monotonicMs } from '../../concurrency/clock.ts';
-import { BeltError, failureIn } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError, TARGET_FULL } from '../../errors.ts';
 import { type Command, formatCommand } from '../../hint.ts';
 import type { EngineFinding } from '../../planning/engines/findings.ts';
 import { stepsOfStage } from '../../planning/recover/describe.ts';
 import { obstacleIn } from '../../planning/recover/obstacle.ts';
-import { isHarmless, planRecovery, type Stage, subjectsOf, usesBackup } from '../../planning/recover/plan.ts';
+import { isHarmless, placesIn, planRecovery, type Stage, subjectsOf, usesBackup } from '../../planning/recover/plan.ts';
 import { parseRelocations } from '../../planning/recovery/relocate-regions.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
@@ -173,9 +173,27 @@ function asConfirmed(ws: Workspace): Workspace {
   return ws.with({ allowDataLoss: false }, { listener });
 }
 
+/** Throws `error`. A rerun would choose a target without quota or capacity again, so the hint gets the next best one. */
+async function adviseOtherTarget(ws: Workspace, stage: Stage, round: Round, error: unknown): Promise<never> {
+  const places = placesIn(round.facts);
+  if (!isBeltError(error) || error.reason !== TARGET_FULL || !('rules' in stage) || places.length === 0) throw error;
+
+  const { relocate } = await proposeRelocation(ws, round.facts, { places, rules: [], failed: stage.rules });
+  if (relocate === undefined) throw error;
+
+  const command = commandFor({ ...round, request: { ...round.request, relocate } });
+  throw new BeltError(error.code, error.message, {
+    cause: error,
+    hint: { commands: [command], text: error.hint?.text, verbatim: true },
+  });
+}
+
 async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Progress): Promise<void> {
   for (const subject of subjectsOf(stage)) progress.tried.add(subject);
-  const { failure, volumes = [], remaining = [] } = await runStage(asConfirmed(ws), stage, round);
+  const result = await runStage(asConfirmed(ws), stage, round).catch((error: unknown) =>
+    adviseOtherTarget(ws.with({}), stage, round, error),
+  );
+  const { failure, volumes = [], remaining = [] } = result;
 
   progress.steps.push(...stepsOfStage(stage, ws.clusterName));
   progress.volumes.push(...volumes);

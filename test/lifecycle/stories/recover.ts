@@ -33,6 +33,22 @@ export const RECOVER_STORIES = {
     ok('backup restore latest --create --allow-data-loss', 'shop_data on node1: restored'),
     rows(1),
   ],
+  'recover proposes another target if one has no quota': [
+    BACKED_UP,
+    loseRegions('a'),
+    assume({ fullRegion: 'd' }),
+    run(RELOCATE, 1, 'No quota in d', 'next: belt recover --relocate docker:a=e --allow-data-loss --yes'),
+    setUp('recover --relocate docker:a=e --allow-data-loss'),
+    rows(1),
+  ],
+  'recover proposes other targets if a restore has no quota': [
+    BACKED_UP,
+    loseRegions('a', 'b', 'c'),
+    assume({ fullRegion: 'd' }),
+    run('recover --relocate a,b,c=d --allow-data-loss', 1, 'No quota in d', 'next: belt recover .*=e', '!next: .*=d'),
+    setUp('recover --relocate a,b,c=e --allow-data-loss'),
+    rows(1),
+  ],
   'recover exits with 3 if it stops after some steps': [
     BACKED_UP,
     destroy('node1'),
