@@ -124,7 +124,7 @@ async function stoppedProblems({ ws, swarm, status }: CheckContext, names: reado
     severity: 'notice',
     subject: null,
     message: `An operator stopped ${range} with belt. A stopped machine stays off until you start it, or replace it with ${formatCommand(replace)}`,
-    commands: [cmd`belt start ${range}`, replace],
+    commands: [RECOVER, replace],
   });
 
   const problems = machines.filter(isManager).map(({ name }) => describe(name, name, cmd`belt swarm replace ${name}`));

@@ -1,4 +1,5 @@
 /** Links each consequence to its cause, so that a report asks for one repair. Pure. */
+import { cmd, formatCommand, RECOVER } from '../../hint.ts';
 import { isInScope, type Problem } from './problem.ts';
 
 /** The scopes of consequences, and the IDs that explain them. `*` is the name of the problem's subject. */
@@ -40,6 +41,17 @@ function ofDatacenter(problem: Problem, { id, subject, commands }: Problem): Pro
   return { ...problem, message, commands, cause: id };
 }
 
+/** The advice for an unreachable node is `belt recover`, which also starts it. Its consequences must not compete. */
+function ofNode(problem: Problem, { id, subject }: Problem): Problem {
+  const start = formatCommand(cmd`belt start ${subject?.name ?? ''}`);
+  return {
+    ...problem,
+    message: problem.message.replace(`${start} `, `${formatCommand(RECOVER)} `),
+    commands: problem.commands.map((command) => (formatCommand(command) === start ? RECOVER : command)),
+    cause: id,
+  };
+}
+
 /** Sets `cause` to the open problem at the root of each chain. A cause that a check has suggested comes first. */
 export function withCauses(problems: readonly Problem[]): Problem[] {
   const open = new Map(problems.map((problem) => [problem.id, problem]));
@@ -52,6 +64,7 @@ export function withCauses(problems: readonly Problem[]): Problem[] {
     const { cause: _suggested, ...own } = problem;
     const root = open.get(rootOf(problem)) as Problem;
     if (root.id === problem.id) return own;
-    return isInScope(root.id, ['datacenter']) ? ofDatacenter(own, root) : { ...own, cause: root.id };
+    if (isInScope(root.id, ['datacenter'])) return ofDatacenter(own, root);
+    return isInScope(root.id, ['node']) ? ofNode(own, root) : { ...own, cause: root.id };
   });
 }

@@ -58,7 +58,7 @@ export const CONSENT_STORIES = {
     setUp(remember, byBob(ok('stop node2 node3')), wait(900)),
     ok(KEEP, '!heal.breaker'),
     run(APPLY, 5, 'node2 was stopped with belt', 'next: belt start node2'),
-    ok('swarm status', 'stays off', 'Run: belt start', 'belt rm'),
+    ok('swarm status', 'stays off.*Run: belt recover', '!belt start', 'belt rm'),
     expectMachines('mg0 node1 node2 node3'),
     setUp('start node2 node3', wait(30), powerOff('node2'), wait(400)),
     ok(KEEP),

@@ -41,7 +41,8 @@ export const REPORT_STORIES = {
     ok(
       'swarm status',
       'on node1, which is down',
-      'belt start node1',
+      'belt recover keeps the newer writes',
+      '!belt start',
       'backup restore --volume shop_data --node node2$',
     ),
     refused('rm node1', 5, 'only copy', 'last report'),
