@@ -9,8 +9,8 @@ import { until } from './until.ts';
 
 const ROOT = path.dirname(import.meta.dirname);
 const BLOCK = /^```(\w+)\n([\s\S]*?)^```$/gm;
-/** A command of a `console` block with the name of its prompt, and the output up to the next prompt. */
-const EXCHANGE = /^(\w*)\$ (.*)\n((?:(?!\w*\$ ).*\n)*)/gm;
+/** A command of a `console` block with its comment and the name of its prompt, and the output up to the next command. */
+const EXCHANGE = /^(?:# (.*)\n)?(\w*)\$ (.*)\n((?:(?!(?:# .*\n)?\w*\$ ).*\n)*)/gm;
 
 /** Returns the text of a page by its `##` headings. The text before the first one has the heading ''. */
 export function sectionsOf(page) {
@@ -56,7 +56,7 @@ function commandsIn(block) {
  *
  * - `sh`: commands that succeed.
  * - `console`: commands and some lines of their output, in order. The prompt `NAME$` selects another terminal. A command
- *   fails only if it ends with the comment `# exits with CODE`. `# after a few seconds` waits for the output.
+ *   fails only if it follows the line `# Exits with CODE`. `# After a few seconds` waits for the output.
  * - `diff`: an edit of the file in its `+++` line.
  * - Any other block is a file if its first line is a comment with the file's name.
  */
@@ -76,20 +76,21 @@ export class Reader {
     for (const [, language, body] of text.matchAll(BLOCK)) {
       if (language === 'sh') for (const command of commandsIn(body)) await this.#run('', command, '');
       else if (language === 'console')
-        for (const [, prompt, command, shown] of body.matchAll(EXCHANGE)) await this.#run(prompt, command, shown);
+        for (const [, comment, prompt, command, shown] of body.matchAll(EXCHANGE))
+          await this.#run(prompt, command, shown, comment);
       else if (language === 'diff') this.#edit(this.adapt(body));
       else this.#write(this.adapt(body));
     }
   }
 
-  async #run(prompt, command, shown) {
+  async #run(prompt, command, shown, comment = '') {
     const attempt = async () => {
       const { code, output } = await this.terminals[prompt].run(this.adapt(command));
       const exchange = `${prompt}$ ${command}\n${output}`;
       this.transcript += output;
       this.log(exchange);
 
-      expect(code, exchange).toBe(Number(/# exits with (\d+)$/.exec(command)?.[1] ?? 0));
+      expect(code, exchange).toBe(Number(/^Exits with (\d+)$/.exec(comment)?.[1] ?? 0));
       let remaining = this.#comparable(output);
       for (const line of this.#comparable(this.adapt(shown))) {
         expect(remaining, exchange).toContain(line);
@@ -97,7 +98,7 @@ export class Reader {
       }
       return true;
     };
-    await (command.endsWith('# after a few seconds') ? until(command, 60_000, attempt) : attempt());
+    await (comment === 'After a few seconds' ? until(command, 60_000, attempt) : attempt());
   }
 
   #comparable(output) {

@@ -58,12 +58,23 @@ test('belt parses the commands of every page', async () => {
   expect(parsed).toContain('backup restore');
 });
 
-test('interactive zsh, which has no comments, does not pass one to a command or run a part of it', () => {
-  const isHarmful = (line) => (/^\s*#/.test(line) ? /['`;&|<>$]/.test(line) : /\s# /.test(line));
-  const problems = globSync('docs/**/*.md', { cwd: ROOT }).flatMap((page) =>
+/** Interactive zsh has no comments, and refuses a pattern that matches no file. Both shells redirect at `<NAME>`. */
+function failsWhenPasted(line) {
+  if (/^\s*#/.test(line)) return /['"`;&|<>$()[\]*?!]/.test(line);
+
+  const unquoted = line.replaceAll(/'[^']*'|"[^"]*"/g, 'quoted');
+  return /\s#|[[\]?]|<[\w-]+>|\w\([^)]/.test(unquoted);
+}
+
+test('every command block can be pasted into bash and interactive zsh', () => {
+  const linesOf = ([, language, body]) => {
+    if (language === 'console') return body.match(/(?<=^\w*\$ ).*/gm);
+    return language === 'sh' ? body.split('\n') : [];
+  };
+  const problems = [...PAGES, 'CONTRIBUTING.md'].flatMap((page) =>
     [...readFileSync(path.join(ROOT, page), 'utf8').matchAll(BLOCK)]
-      .flatMap(([, language, body]) => (language === 'sh' ? body.split('\n') : []))
-      .filter(isHarmful)
+      .flatMap(linesOf)
+      .filter(failsWhenPasted)
       .map((line) => `${page}: ${line}`),
   );
   expect(problems).toEqual([]);
