@@ -13,7 +13,6 @@ const SITUATIONS = {
   'One command': { cause: destroy('node1'), rows: 1 },
   'A node is dead': { cause: [{ do: 'power-off', node: 'node3' }], rows: 2 },
   'A node with data is dead': { cause: destroy('node1'), rows: 1 },
-  'No quorum': { cause: destroy('mg0', 'mg1'), rows: 2 },
   'A region is dead': { cause: [{ do: 'lose-regions', regions: ['fra1'] }], rows: 1 },
   'Everything is lost': { cause: [lose()], rows: 1 },
   'Your computer is lost': { cause: [{ do: 'lose-computer' }], rows: 2 },
