@@ -18,7 +18,7 @@ function ontoAdvice(facts: RecoveryFacts): string {
 
 function ownServerAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[]): Hint {
   const range = rangeOf(nodes);
-  const check = `Check the power, the network and the firewall of ${range} in your provider's console.`;
+  const check = `Check the power, the network and the firewall of ${range} in your provider's console. If an address has changed, correct it in generic.hosts.`;
   if (facts.quorum === 'none') return { commands: [cmd`belt network --check`], text: `${check} ${ontoAdvice(facts)}` };
   return {
     commands: [cmd`belt swarm remove ${range} --dry-run`],

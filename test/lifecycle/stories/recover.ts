@@ -139,7 +139,7 @@ export const SERVER_RECOVER_STORIES = {
   'recover does not try to start an own server': [
     BACKED_UP,
     destroy('node1'),
-    refused('recover', 5, 'node1 is unreachable', 'next: belt swarm remove node1', '!belt start'),
+    refused('recover', 5, 'node1 is unreachable.*generic.hosts', 'next: belt swarm remove node1', '!belt start'),
     setUp('swarm remove node1 --allow-data-loss'),
     refused('recover', 5, 'next: belt backup restore --volume shop_data --node node2'),
     setUp('backup restore --volume shop_data --node node2', ok('recover', 'is healthy')),
