@@ -7,7 +7,7 @@ import { BeltError, cmd } from '../errors.ts';
 import { eraseState, type Grants } from '../planning/steps/grants.ts';
 import type { Conversation, Remote } from './conversation.ts';
 import { parseFacts, unreadable, type Facts } from './facts.ts';
-import { openShell } from './login.ts';
+import { openSecondShell, openShell } from './login.ts';
 import { versionWarnings } from './evaluate-engine.ts';
 import type { HostFacts } from './host-facts.ts';
 import { describeHost, requireSuitableHost, hostWarnings, skippedConfigKeys } from './preflight.ts';
@@ -137,7 +137,7 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     const early = scripted.length < steps.length ? overlappingSteps(scripted, facts, wanted) : [];
     const run = (some: readonly BootstrapStep[]) => act(conversation, some, scripted, facts, wanted, job);
     const exchangeAll = async (): Promise<void> => {
-      if (early.length > 0) side = await openSecondShell(job);
+      if (early.length > 0) side = await openSecondShell({ stream: job.open }, machine, signal);
       for (const { step, exchange } of exchanges) {
         if (exchange === null) continue;
         if (early.length === 0) job.onStep?.(step.id);
@@ -171,12 +171,6 @@ function overlappingSteps(steps: readonly BootstrapStep[], facts: Facts, wanted:
   const end = steps.findIndex((step) => step.usesRuntime?.(facts, wanted) === true);
   const early = steps.slice(0, end < 0 ? steps.length : end);
   return early.some(({ id }) => id === 'engine') ? early : [];
-}
-
-async function openSecondShell({ open, machine, signal }: MachineJob): Promise<Conversation> {
-  const conversation = await openShell({ stream: open }, machine, signal);
-  await conversation.send(`${renderShell('bootstrap/second-shell.sh')}${renderShell('bootstrap/act.sh')}`);
-  return conversation;
 }
 
 /**

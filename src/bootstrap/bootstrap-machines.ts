@@ -8,6 +8,7 @@ import type { Report } from '../machines/progress.ts';
 import { loginText } from '../net/addresses.ts';
 import { operatorAddress } from '../planning/network/reach.ts';
 import { Grants } from '../planning/steps/grants.ts';
+import { monotonicMs } from '../concurrency/clock.ts';
 import { runAll } from '../concurrency/run-all.ts';
 import { agentBundle } from '../swarm-agent/bundle.ts';
 import { bootstrapMachine, type Bootstrapped, type MachineJob } from './bootstrap-machine.ts';
@@ -162,6 +163,9 @@ function meetHost(
   return twin ?? null;
 }
 
+/** Starting a command takes two round trips. From this time on, in ms, one channel carries less than 50 MB/s. */
+const DISTANT_MS = 80;
+
 /** Runs a command on the machine; its connection ends with it. */
 async function openStream(
   machine: Machine,
@@ -170,12 +174,14 @@ async function openStream(
 ): Promise<Remote> {
   const connection = await connect(machine, signal);
   try {
+    const openedAt = monotonicMs();
     const { stdin, stdout, stderr, exit, close } = await connection.stream(command);
+    const extraChannels = monotonicMs() - openedAt >= DISTANT_MS ? connection : undefined;
     const closeBoth = (): void => {
       close();
       void connection.close();
     };
-    return { stdin, stdout, stderr, exit, close: closeBoth };
+    return { stdin, stdout, stderr, exit, extraChannels, close: closeBoth };
   } catch (error) {
     await connection.close();
     throw error;

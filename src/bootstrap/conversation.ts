@@ -16,6 +16,8 @@ export interface Remote {
   readonly stderr: Readable;
   /** How the command ended; rejects where the connection was lost first. */
   readonly exit?: Promise<{ readonly code: number | null }> | undefined;
+  /** Runs further commands on the same connection. Only set where one channel is too slow for a large upload. */
+  readonly extraChannels?: { stream(command: string): Promise<Remote> } | undefined;
   /** Ends the command, whatever it does. */
   close(): void;
 }
@@ -92,6 +94,10 @@ export class Conversation {
     };
     remote.stdout.once('close', closed).once('end', closed);
     remote.exit?.catch(() => {});
+  }
+
+  get extraChannels(): Remote['extraChannels'] {
+    return this.#remote.extraChannels;
   }
 
   /**

@@ -3,7 +3,6 @@
  * be the seed itself.
  */
 import { randomBytes } from 'node:crypto';
-import { createReadStream } from 'node:fs';
 
 import { joinHostPort } from '../net/addresses.ts';
 import { GOSSIP_PORT, SWARM_PORT } from '../net/ports.ts';
@@ -11,9 +10,12 @@ import type { Conversation } from './conversation.ts';
 import { readTemplate, renderShell } from '../files/template.ts';
 import type { RuntimeArchive } from './runtime.ts';
 import type { Seed, Seeds } from './seeds.ts';
+import type { Login } from './login.ts';
+import { TRANSFER_MS, uploadParts } from './upload-parts.ts';
 
 export interface Delivery {
   readonly archive: RuntimeArchive;
+  readonly machine: Login;
   /** Machines of one place get it from one seed. */
   readonly place: string;
   /** Where the machine's neighbours reach it; null: it cannot be a seed. */
@@ -21,8 +23,6 @@ export interface Delivery {
   readonly signal: AbortSignal;
 }
 
-/** Milliseconds a transfer of the runtime may take. */
-const TRANSFER_MS = 900_000;
 /** Ports that are open between members anyway: Docker's own, which are free before the swarm is formed; else any. */
 const SEED_PORTS = `${SWARM_PORT} ${GOSSIP_PORT} 0`;
 
@@ -43,57 +43,56 @@ export async function deliverRuntime(conversation: Conversation, seeds: Seeds, d
       format: archive.format,
     });
     const download = conversation.send(script).then(() => until(conversation, ['done', 'unfetched'], signal));
-    if ((await seeds.downloading(place, download)) === 'unfetched') await upload(conversation, archive, signal);
+    if ((await seeds.downloading(place, download)) === 'unfetched') await uploadForItself(conversation, delivery);
     return false;
   }
   let seed: Seed | null = null;
   try {
     const address = source.share ? delivery.address : null;
-    await upload(conversation, archive, signal, address !== null);
-    if (address !== null) seed = await serve(conversation, archive, address, signal);
+    if (address === null) await uploadForItself(conversation, delivery);
+    else seed = await uploadAndServe(conversation, delivery, address);
     return seed !== null;
   } finally {
     seeds.opened(place, seed);
   }
 }
 
+/** Sends the archive and the script that installs it, and does not wait for the result. */
 async function upload(
   conversation: Conversation,
-  archive: RuntimeArchive,
-  signal: AbortSignal,
-  isSeed = false,
+  { archive, machine, signal }: Delivery,
+  { isSeed }: { readonly isSeed: boolean },
 ): Promise<void> {
-  const { bytes, archiveSha256, sha256, format, size } = archive;
-  const seeds = isSeed ? 'yes' : '';
+  const { path, bytes, archiveSha256, sha256, format, size } = archive;
+  const parts = await uploadParts(conversation, { path, bytes, machine, signal });
   await conversation.send(
     renderShell('bootstrap/runtime-upload.sh', {
-      length: bytes,
+      parts,
       archive_sha256: archiveSha256,
       sha256,
       format,
       size,
-      seeds,
+      seeds: isSeed ? 'yes' : '',
     }),
   );
-  for await (const chunk of createReadStream(archive.path, { highWaterMark: 262_144 })) {
-    signal.throwIfAborted();
-    await conversation.raw(chunk as Buffer);
-  }
-  await until(conversation, ['done'], signal);
 }
 
-async function serve(
-  conversation: Conversation,
-  { format }: RuntimeArchive,
-  host: string,
-  signal: AbortSignal,
-): Promise<Seed | null> {
+async function uploadForItself(conversation: Conversation, delivery: Delivery): Promise<void> {
+  await upload(conversation, delivery, { isSeed: false });
+  await until(conversation, ['done'], delivery.signal);
+}
+
+/** Returns null if the machine has the runtime, but cannot serve it. */
+async function uploadAndServe(conversation: Conversation, delivery: Delivery, host: string): Promise<Seed | null> {
+  const { archive, signal } = delivery;
+  await upload(conversation, delivery, { isSeed: true });
+
   const path = randomBytes(16).toString('hex');
   const program = Buffer.from(readTemplate('bootstrap/seed.mjs'));
-  await conversation.send(
-    renderShell('bootstrap/seed.sh', { length: program.length, path, address: host, ports: SEED_PORTS, format }),
-    [program],
-  );
+  const variables = { length: program.length, path, address: host, ports: SEED_PORTS, format: archive.format };
+  await conversation.send(renderShell('bootstrap/seed.sh', variables), [program]);
+
+  await until(conversation, ['done'], signal);
   const said = await conversation.until(['seeding', 'unseeded'], 30_000, signal);
   return said.word === 'seeding' ? { address: joinHostPort(host, Number(said.rest)), path } : null;
 }

@@ -57,6 +57,13 @@ export async function openShell(
   }
 }
 
+/** Opens a root shell that can run bootstrap's steps without gathering facts. Throws as {@link openShell} does. */
+export async function openSecondShell(connection: Streams, login: Login, signal: AbortSignal): Promise<Conversation> {
+  const conversation = await openShell(connection, login, signal);
+  await conversation.send(`${renderShell('bootstrap/second-shell.sh')}${renderShell('bootstrap/act.sh')}`);
+  return conversation;
+}
+
 /** Login waits, ms. A profile that reads stdin gets up to `lines` empty lines: after `initialMs`, then each `intervalMs`. */
 interface LoginTimeouts {
   readonly initialMs: number;

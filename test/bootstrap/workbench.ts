@@ -122,14 +122,14 @@ export class Workbench {
       signal: AbortSignal.timeout(180_000),
       now: () => this.nowMs(),
       connect: async (machine) => ({
-        stream: async (command) => this.#shell(machine.name, command),
+        stream: async (command) => this.shell(machine.name, command),
         close: async () => undefined,
       }),
       ...more,
     });
   }
 
-  #shell(name: string, command: string) {
+  shell(name: string, command: string) {
     const child = spawn('sh', ['-c', command], {
       env: { PATH: this.#path(), HOME: this.root(name), BELT_ROOT: this.root(name) },
       stdio: 'pipe',

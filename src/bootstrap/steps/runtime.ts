@@ -25,6 +25,7 @@ export const runtime: BootstrapStep = {
           const archive = await archiveOf(facts);
           const isSeed = await deliverRuntime(conversation, seeds, {
             archive,
+            machine,
             place,
             address: ownAddress(machine),
             signal,

@@ -1,5 +1,6 @@
 /** Joins machines to the swarm in bulk. Machines without an agent are bootstrapped first. */
 import { BeltError, type Outcome, cmd, NO_SWARM, isBeltError } from '../../errors.ts';
+import { together } from '../../concurrency/together.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
@@ -109,17 +110,28 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       };
       return runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
     });
-    if (hasEngines(access, machines)) {
+    if (!hasEngines(access, machines)) return joined;
+
+    const warn = async (): Promise<void> => {
       if (request.joiningManagers === undefined) await warnAfterJoin(ws, swarm, request.names);
       await warnOfJoinerConflicts(ws, swarm, machines);
-    }
-    if (!hasEngines(access, machines)) return joined;
-    if (request.role !== 'manager') return confirmEngines(ws, access, joined, { hasManagers: false });
-    return ws.during('check', "waiting for Docker's managers", null, (report) =>
-      confirmEngines(ws, access, joined, { report, hasManagers: true }),
-    );
+    };
+    const [confirmed] = await together(confirmJoined(ws, access, joined, request.role), warn());
+    return confirmed;
   };
   return withSwarmAccess(ws, action, ws.choice.dryRun ? [] : request.names);
+}
+
+function confirmJoined(
+  ws: Workspace,
+  access: SwarmAccess,
+  joined: readonly Outcome<Joined>[],
+  role: NodeRole,
+): Promise<Outcome<Joined>[]> {
+  if (role !== 'manager') return confirmEngines(ws, access, joined, { hasManagers: false });
+  return ws.during('check', "waiting for Docker's managers", null, (report) =>
+    confirmEngines(ws, access, joined, { report, hasManagers: true }),
+  );
 }
 
 /** Returns the actions for the join steps. Each machine's outcome is appended to `joined`. */

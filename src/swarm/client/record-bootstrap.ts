@@ -2,6 +2,7 @@
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import type { Outcome } from '../../errors.ts';
 import { runAll } from '../../concurrency/run-all.ts';
+import { together } from '../../concurrency/together.ts';
 import { recordCertificates } from './record-certificates.ts';
 import type { SwarmAccess } from './access.ts';
 
@@ -31,14 +32,16 @@ export async function recordBootstrapped(
   );
   swarm.cache.learnAgents(agents);
   const signed = outcomes.flatMap((one) => (one.ok && one.value.signed !== null ? [one.value.signed] : []));
-  if (signed.length > 0 && mayHaveSwarm) await recordCertificates(access, signed);
-  // A machine outside the swarm receives the revocation list with any call.
-  if (signed.length > 0 && swarm.cache.revoked.length > 0) await swarm.healths(agents.map(({ machine }) => machine));
-  if (!dryRun)
-    await recordReleases(
-      access,
-      outcomes.flatMap((one) => (one.ok && one.value.planned.some(({ step }) => step === 'agent') ? [one.name] : [])),
-    );
+  const recordSigned = async (): Promise<void> => {
+    if (signed.length === 0) return;
+    if (mayHaveSwarm) await recordCertificates(access, signed);
+    // A machine outside the swarm receives the revocation list with any call.
+    if (swarm.cache.revoked.length > 0) await swarm.healths(agents.map(({ machine }) => machine));
+  };
+  const updated = outcomes.flatMap((one) =>
+    one.ok && one.value.planned.some(({ step }) => step === 'agent') ? [one.name] : [],
+  );
+  await together(recordSigned(), dryRun ? null : recordReleases(access, updated));
 }
 
 /** Records the versions of updated agents. If the cluster cannot accept writes, the next update records them. */

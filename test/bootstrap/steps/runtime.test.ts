@@ -53,6 +53,12 @@ test('formats the address of an IPv6-only seed with brackets, as in URLs', async
   } as unknown as Conversation;
   const archive = { format: 'gz', path: import.meta.filename, bytes: 1, size: 1, archiveSha256: 'x', sha256: 'x' };
   const signal = AbortSignal.timeout(180_000);
-  await deliverRuntime(conversation, seeds, { archive, place: 'a', address: '2001:db8::7', signal });
+  await deliverRuntime(conversation, seeds, {
+    archive,
+    machine: { name: 'a1' },
+    place: 'a',
+    address: '2001:db8::7',
+    signal,
+  });
   expect(await seeds.claim('a')).toMatchObject({ from: 'seed', seed: { address: '[2001:db8::7]:2377' } });
 });
