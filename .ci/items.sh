@@ -42,6 +42,10 @@ prepare_queued() {
     step tools 900 sh -c '.ci/moto && .ci/compose && .ci/traefik && .ci/minio' || return
     step images 2400 bin/node test/e2e/setup.ts || return
   fi
+  if queued lab; then
+    step package 600 scripts/install-package.sh "$results/package" || return
+    export BELT=$results/package/bin/belt
+  fi
   if queued 'deferred|large'; then step node 600 .ci/node; fi
   if queued large; then step restic 600 .ci/restic; fi
   return 0

@@ -26,7 +26,7 @@ services:
 volumes: { data: {} }
 `;
 
-function database(session) {
+export function database(session) {
   let release = 0;
   const address = async () => (await session.belt('ip node1')).trim();
   mkdirSync(path.join(session.folder, 'db'));

@@ -14,7 +14,7 @@ import { relaySocket, relayTo } from './relay.ts';
 import { BELT } from './session.ts';
 
 /** The last release whose controller knows no generations. */
-const RELEASED = '6212358b';
+export const RELEASED = '6212358b';
 const [LOST, TARGET] = ['eu-west-1', 'eu-central-1'];
 /** A controller destroys a duplicate once it has listed it for 30 s. */
 const WATCH_MS = 75_000;
@@ -29,7 +29,7 @@ const CLUSTER_FILE = `groups:
 `;
 
 /** Gives every machine the APIs on the host's loopback, as soon as it runs. `requests()` counts what they send. */
-function relayApis(lab, urls) {
+export function relayApis(lab, urls) {
   const ports = urls.map((url) => Number(new URL(url).port));
   let requests = 0;
   const servers = ports.map((port) =>

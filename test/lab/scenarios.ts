@@ -13,6 +13,7 @@ import { OPERATOR, PublicAddresses, OUTSIDER } from './model.ts';
 import { openProviders, playProviders } from './providers-scenario.ts';
 import { loseRegion } from './region-scenario.ts';
 import { CREDENTIALS, returnWithController, STORE_URL } from './returning-scenario.ts';
+import { upgradeDuringRelocation } from './upgrade-scenario.ts';
 import { failRegion } from '../fakes/region-outage.ts';
 
 export interface Scenario {
@@ -156,6 +157,13 @@ export const SCENARIOS = {
   'back-new-s3': returningScenario({ isReleased: false, isScheduled: true }),
   'back-old': returningScenario({ isReleased: true, isScheduled: false }),
   'back-old-s3': returningScenario({ isReleased: true, isScheduled: true }),
+  upgrade: {
+    description: 'a cluster of 0.7.0 with a controller and an unfinished relocation follows the upgrade guide',
+    create: [],
+    topology: '',
+    open: async (lab) => ({ ...(await openAllOfEc2(lab)), config: `driver: ec2\nregion: us-east-1\n${ALLOWED}` }),
+    run: upgradeDuringRelocation,
+  },
   'other-cloud': regionScenario(
     'all of EC2 is lost, and an operator at a new address restores on DigitalOcean',
     openEc2AndDigitalOcean,

@@ -44,6 +44,8 @@ export class LabSession {
   readonly setup: CloudSetup;
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
+  /** The executable. A test of an upgrade starts with an earlier release. */
+  program = BELT;
   /** Logs commands and their output. */
   readonly #log: (text: string) => void;
   readonly #cli: ReturnType<typeof commandLine>;
@@ -108,7 +110,7 @@ export class LabSession {
 
   /** Runs a belt command without logging it or checking its exit code. */
   beltQuietly(command: string, more: Readonly<Record<string, string>> = {}): Promise<Said> {
-    return this.shell(`"${BELT}" ${command}`, more);
+    return this.shell(`"${this.program}" ${command}`, more);
   }
 
   /** Runs and logs a belt command without checking its exit code. */
