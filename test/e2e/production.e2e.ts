@@ -40,6 +40,7 @@ const CHAPTERS = {
 describe.skipIf(skipReason !== null)('production', { timeout: 900_000 }, () => {
   const cluster = new ProductionCluster(process.env['BELT_E2E_KEEP']);
   asOneSession();
+  cluster.failOnTimeouts();
   beforeAll(() => cluster.open());
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics()));
   afterAll(() => cluster.close());

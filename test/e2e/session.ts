@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { expect } from 'vitest';
+import { beforeEach, expect } from 'vitest';
 
 import type { ClusterTag } from '../../src/machines/machine.ts';
 import { BELT } from '../program.ts';
@@ -33,13 +33,25 @@ export class Session {
   readonly cluster: string;
   /** The executable. A test of an upgrade starts with an earlier release. */
   program = BELT;
-  /** Whether {@link belt} fails for a timeout that it reports. A test clears this while it breaks the cluster. */
-  failsOnTimeouts = false;
+  #failsOnTimeouts = false;
 
   constructor(cluster: string, folder?: string) {
     this.cluster = cluster;
     this.folder = folder || mkdtempSync(path.join(tmpdir(), 'belt-session-'));
     this.env = { ...process.env, HOME: this.folder, ...SHARED_CACHE, SHELL: '/bin/bash', DOCKER_API_VERSION: '1.41' };
+  }
+
+  /** Makes each test of the suite fail if {@link belt} reaches a timeout, even one that a retry hides. */
+  failOnTimeouts(): void {
+    this.#failsOnTimeouts = true;
+    beforeEach(() => {
+      this.#failsOnTimeouts = true;
+    });
+  }
+
+  /** Allows timeouts for the rest of this test, because it makes a part of the cluster unreachable. */
+  expectOutage(): void {
+    this.#failsOnTimeouts = false;
   }
 
   /** A line of shell in the session's folder. */
@@ -66,7 +78,7 @@ export class Session {
     );
     for (const timeout of timeouts) console.log(`TIMEOUT REACHED by belt ${line}: ${timeout}`);
     expect(said.code, said.stderr).toBe(0);
-    if (this.failsOnTimeouts) expect(timeouts, `Timeouts of belt ${line}`).toEqual([]);
+    if (this.#failsOnTimeouts) expect(timeouts, `Timeouts of belt ${line}`).toEqual([]);
     return said.stdout;
   }
 

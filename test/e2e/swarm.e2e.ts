@@ -79,6 +79,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   }
 
   asOneSession();
+  user.failOnTimeouts();
   beforeAll(async () => {
     registry = await startRegistry();
     installed = await user.timed('pack and install', () => installPackage(user, registry));
@@ -187,6 +188,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   });
 
   test('a rebooted manager returns by itself', async () => {
+    user.expectOutage();
     await user.belt('restart mg2 --yes');
     // The other managers take a moment to notice that it was away.
     await user.shown('mg2', 3, 5);

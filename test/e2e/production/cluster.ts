@@ -93,6 +93,7 @@ export class ProductionCluster extends Session {
 
   /** Destroys machines and their disks behind belt's back. */
   async destroy(...names) {
+    this.expectOutage();
     const args = ['rm', '-fv', ...names.map((name) => this.container(name))];
     expect(await sh('docker', args, { timeoutMs: 300_000 })).toMatchObject({ code: 0 });
   }

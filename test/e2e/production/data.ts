@@ -82,6 +82,7 @@ export function data(cluster) {
   test('a dead node leads to the backup, and its copy is set aside when it returns', async () => {
     await cluster.belt('volume backup ledger_rows');
     await append('db', 'x');
+    cluster.expectOutage();
     await cluster.belt(`kill ${home}`);
     const restore = `backup restore --volume ledger_rows --node ${other}`;
     await eventually('status names the backup', async () =>

@@ -165,6 +165,7 @@ export function monitoring(cluster) {
 
   test('lost managers fire alerts that reach the webhook, and workers are still scraped without quorum', async () => {
     await hasResults('up == 1', 1 + NODES.length);
+    cluster.expectOutage();
     await sh('docker', ['kill', cluster.container('mg0'), cluster.container('mg1')]);
     const down = await alertArrives('ManagerDown', { node: 'mg0' });
     expect(down.annotations).toEqual({ summary: 'Manager mg0 is unreachable', command: 'belt swarm status' });

@@ -189,6 +189,7 @@ export function stacks(cluster) {
     await cluster.belt('group scale workers=2 --yes');
     const { shop_db: db, shop_web: web } = await tasks();
     const spare = ['mg1', 'mg2', 'mg0'].find((name) => name !== db.node && name !== web.node);
+    cluster.expectOutage();
     await cluster.belt(`exec ${spare} -- systemctl stop belt-agent </dev/null`);
     await cluster.belt(
       `docker service create -q --name late --constraint node.hostname==node1 ${web.image} </dev/null`,

@@ -9,6 +9,7 @@ export function upgrades(cluster) {
 
   test('a rolling reboot of all workers fails no request and loses no row', async () => {
     const { address } = await balancer(cluster);
+    cluster.expectOutage();
     await underLoad(`swarm upgrade --reboot --yes --healthy-for 1s ${(await cluster.workers()).join(' ')}`);
     expect(await balancer(cluster)).toMatchObject({ address, members: [{ health: 'healthy' }, { health: 'healthy' }] });
   });
