@@ -15,7 +15,8 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     parts: {
       type: 'string',
-      default: 'bare,ranges,ranges-docker,image,image-docker,prepared,cloud,worker,restore,bootstrap,data,data-image',
+      default:
+        'bare,ranges,ranges-docker,join-trips,image,image-docker,prepared,cloud,worker,restore,bootstrap,data,data-image',
     },
     mb: { type: 'string', default: '1000' },
     image: { type: 'string', default: 'debian-13' },
@@ -48,12 +49,14 @@ async function runOnce(side: string, layout: Layout, act: (project: Project) => 
   return timing;
 }
 
+const addressesOf = (hosts: readonly Host[]): string[] =>
+  hosts.flatMap(({ publicIpv4, privateIpv4 }) => publicIpv4 ?? privateIpv4 ?? []);
+
 /** Runs `act` with `--delay` between this computer and the booted machines. */
 async function onBooted(project: Project, act: (hosts: Host[]) => Promise<Timing>): Promise<Timing> {
   const hosts = await bootedMachines(project);
   const delayMs = Number(values.delay);
-  const addresses = hosts.flatMap(({ publicIpv4, privateIpv4 }) => publicIpv4 ?? privateIpv4 ?? []);
-  await using _link = delayMs > 0 ? await SlowLink.to(addresses, delayMs) : null;
+  await using _link = delayMs > 0 ? await SlowLink.to(addressesOf(hosts), delayMs) : null;
   return await act(hosts);
 }
 
@@ -79,6 +82,22 @@ async function rangesAgainstPlaybook(layout: Layout, { installs }: { readonly in
   return [
     await timePlaybook(layout, installs),
     await runOnce('ranges', layout, (project) => onBooted(project, () => formAndJoin(project, layout))),
+  ];
+}
+
+/** Returns one round trip, and the time that it adds to a join of two workers. Their ratio counts the round trips. */
+async function joinFromAfar(project: Project): Promise<Pair> {
+  const roundTripMs = 200;
+  const hosts = await bootedMachines(project);
+  await project.belt('swarm', 'form', '3/1', 'mg[0:2]', '--yes');
+  await using link = await SlowLink.to(addressesOf(hosts), 0);
+
+  const near = await project.time('swarm', 'join', 'mg0', 'node[1:2]', '--yes');
+  link.roundTripMs = roundTripMs;
+  const far = await project.time('swarm', 'join', 'mg0', 'node[3:4]', '--yes');
+  return [
+    { seconds: roundTripMs / 1000 },
+    { seconds: far.seconds - near.seconds, phases: { near: near.seconds, far: far.seconds } },
   ];
 }
 
@@ -123,6 +142,7 @@ const PARTS: Readonly<Record<string, { readonly peer: string; readonly measure: 
     peer: 'playbook',
     measure: () => rangesAgainstPlaybook(onDocker('debian-13-docker', workers), { installs: false }),
   },
+  'join-trips': { peer: 'round trip', measure: () => inProject(onDocker('debian-13-docker', 4), joinFromAfar) },
   image: { peer: 'playbook', measure: () => againstPlaybook(onDocker(values.image, workers), true, fromImage) },
   'image-docker': {
     peer: 'playbook',

@@ -13,7 +13,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     sizes: { type: 'string', default: '60,600' },
     stores: { type: 'string', default: 'classic,containerd' },
-    belt: { type: 'string', default: path.join(import.meta.dirname, '../../dist/belt.cjs') },
+    belt: { type: 'string', default: process.env['BELT'] ?? path.join(import.meta.dirname, '../../dist/belt.cjs') },
   },
 });
 const PORT = 5062;
@@ -34,7 +34,7 @@ const ENGINES: Record<string, Env> = {
 const registries: ChildProcess[] = [];
 
 function shell(command: string, folder: string, env: Env = process.env): string {
-  const script = `belt() { '${process.execPath}' -r '${at('peak.cjs')}' '${values.belt}' "$@"; }; ${command}`;
+  const script = `belt() { $ENTER_NETWORK '${process.execPath}' -r '${at('peak.cjs')}' '${values.belt}' "$@"; }; ${command}`;
   return execFileSync('sh', ['-ec', script], { cwd: at(folder), env, encoding: 'utf8', stdio: 'pipe' }).trim();
 }
 
@@ -52,6 +52,17 @@ function createServer(): void {
   copyFileSync(at('provider/.belt/layers/ssh_key.pub'), `${operator.keyFile}.pub`);
   shell('for _ in 1 2 3 4 5 6; do belt exec vps -- systemctl start docker && exit; done; false', 'provider');
   shell(`belt swarm adopt --yes root@${publicIpv4}`, 'project', operator.env);
+}
+
+/** On a user's computer, belt and the engine share a loopback. So belt runs in the network of the engine's container. */
+function shareLoopback(): void {
+  const [{ id }] = JSON.parse(shell('belt ls --json', 'provider'));
+  const container = path.basename(operator.home);
+  const network = shell(`docker inspect -f '{{.HostConfig.NetworkMode}}' ${id}`, 'provider');
+  shell(`docker network disconnect none ${container}; docker network connect ${network} ${container}`, 'provider');
+
+  const pid = shell(`docker inspect -f '{{.State.Pid}}' ${container}`, 'provider');
+  ENGINES['containerd'] = { ...operator.env, ENTER_NETWORK: `nsenter -t ${pid} -n` };
 }
 
 /** Engines use plain HTTP only for a loopback address, so each gets its own registry on the same files. */
@@ -120,6 +131,7 @@ writeFileSync(
 );
 try {
   createServer();
+  shareLoopback();
   startRegistries();
   for (const store of values.stores.split(',')) {
     const results = values.sizes.split(',').map((size) => measure(store, Number(size)));
@@ -133,6 +145,7 @@ try {
 } finally {
   for (const registry of registries) registry.kill();
   const own = 'docker images -q --filter label=com.docker.compose.project=belt-layers';
+  shell(`docker kill ${path.basename(operator.home)} || :`, 'provider');
   shell(
     `docker rmi -f $(${own}; docker images -q ${PEER_IMAGE}) || :; belt cluster rm layers --yes --force || :`,
     'provider',

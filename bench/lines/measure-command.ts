@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /** The published program, built by `npm run build`. */
-export const PROGRAM = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
+export const PROGRAM = process.env['BELT'] ?? fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
 /** The sampling interval, in ms. */
 const SAMPLE_MS = 10;
 
