@@ -208,6 +208,10 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     },
   },
   'clouds:crash': { args: ['test/clouds/crash-main.ts'] },
+  'clouds:outages': {
+    args: [VITEST, '--built', '--reporter=verbose', 'test/clouds/lost-regions'],
+    env: { BELT_ALL_OUTAGES: '1' },
+  },
   'clouds:progress': { args: ['test/clouds/progress-main.ts'] },
   'faults:agents': { args: ['test/faults/agents.ts'] },
   faults: { args: ['test/faults/main.ts'] },

@@ -7,6 +7,18 @@ import { continueAfterRecovery } from '../after-recovery.ts';
 import { OUTAGES } from '../fakes/region-outage.ts';
 import { openCloud, REGIONS } from './regional-cloud.ts';
 
+/**
+ * The release gate has time for one outage on each cloud. `applyDuringOutage` has the sixth kind.
+ * `npm run suite -- clouds:outages` runs every pair.
+ */
+const GATED_OUTAGES = {
+  ec2: 'throttles',
+  azure: 'has a bad gateway',
+  openstack: 'hangs',
+  digitalocean: 'lists dead machines',
+  hetzner: 'refuses',
+};
+
 /** `region` is healthy, and has the manager mg1. */
 async function runDailyCommands(belt, region) {
   expect(await belt('ls')).toContain('mg1');
@@ -144,7 +156,8 @@ groups:
 /** Each cloud has its own file, because these tests mostly wait, and only one can run in a process. */
 export function testLostRegions(name) {
   const options = { timeout: 1_800_000 };
-  test.for(OUTAGES)(`${name} recovers from a region that %s`, options, (outage) => recoverThreeTimes(name, outage));
+  const outages = process.env.BELT_ALL_OUTAGES ? OUTAGES : [GATED_OUTAGES[name]];
+  test.for(outages)(`${name} recovers from a region that %s`, options, (outage) => recoverThreeTimes(name, outage));
   // The others list a dead region's machines, so `apply` waits for `heal.after` there.
   if (['ec2', 'azure', 'openstack'].includes(name))
     test(`${name} applies what it can while a region is down`, options, () => applyDuringOutage(name));
