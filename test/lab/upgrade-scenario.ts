@@ -30,7 +30,7 @@ const BYSTANDER = `services:
     deploy: { mode: global, endpoint_mode: dnsrr }
 `;
 
-const status = async (session) => JSON.parse((await session.beltQuietly('swarm status --json')).stdout);
+const readJson = async (session, command) => JSON.parse((await session.beltQuietly(command)).stdout);
 
 async function build(session) {
   writeFileSync(path.join(session.folder, 'belt.cluster.yml'), CLUSTER_FILE);
@@ -70,19 +70,19 @@ async function followGuide(session) {
 }
 
 async function expectUpgraded(session) {
-  const nodes = JSON.parse(await session.belt('swarm nodes --json'));
+  const nodes = await readJson(session, 'swarm nodes --json');
   assert.deepEqual(
     nodes.map(({ name, status, agentStatus }) => `${name} ${status} ${agentStatus}`),
     ['mg0', 'mg1', 'mg2', 'node1'].map((name) => `${name} ready current`),
   );
   for (const { name, agentVersion } of nodes.filter(({ role }) => role === 'manager')) {
-    const { version } = JSON.parse(await session.belt(`exec ${name} -- sudo cat /opt/belt/controller/package.json`));
+    const { version } = await readJson(session, `exec ${name} -- sudo cat /opt/belt/controller/package.json`);
     assert.equal(version, agentVersion);
   }
 
   const since = Date.now();
   await until('the controller has checked the groups', 180_000, async () => {
-    const { checkedAt } = (await status(session)).controller;
+    const { checkedAt } = (await readJson(session, 'swarm status --json')).controller;
     return Date.parse(checkedAt) > since;
   });
   assert.deepEqual(JSON.parse(await session.belt('plan --json')).steps, []);
@@ -95,7 +95,7 @@ export async function upgradeDuringRelocation(session) {
   try {
     session.program = released;
     const application = await build(session);
-    const machines = JSON.parse(await session.belt('ls --json'));
+    const machines = await readJson(session, 'ls --json');
     const survivors = machines.flatMap(({ name, region }) => (region === LOST ? [] : name));
     const readTasks = async () => {
       const containers = await session.belt(`exec ${survivors} -- sudo docker ps -q -f name=shop_idle`);
