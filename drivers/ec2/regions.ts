@@ -53,8 +53,13 @@ export class Regions {
    */
   async askAll<T>(question: (region: Ec2Region) => Promise<readonly T[]>, signal: AbortSignal): Promise<Answers<T>> {
     const { region: home, regions, recorded = [] } = this.#options;
+    const look = (region: Ec2Region): Promise<readonly T[]> => question(region.look());
+    // The list of regions is slow if it comes from one that is down, so the cluster's regions do not wait for it.
+    const early = new Map(regions === undefined ? recorded.map((name) => [name, this.open(name).then(look)]) : []);
+    for (const answer of early.values()) answer.catch(() => undefined);
+
     const searched = await this.#searched(signal);
-    const { found, down } = await this.ask(searched, (region) => question(region.look()));
+    const { found, down } = await this.ask(searched, (region) => early.get(region.name) ?? look(region));
     const used = new Set([...(regions ?? []), ...recorded]);
     const isOpen = ([name, { reason }]: [string, BeltError]): boolean => {
       if (reason === DENIED_BY_ORGANIZATION) return used.has(name) || down.size === searched.length;

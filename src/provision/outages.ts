@@ -25,6 +25,7 @@ export class Outages {
   readonly #failures = new Map<string | null, Failure>();
   readonly #failedChanges = new Map<string, Failure>();
   readonly #answeredAt = new Map<string, number>();
+  readonly #abandoned = new Map<string, { readonly waitedMs: number; readonly at: number }>();
 
   /** The recent failure of a region of the provider, or with null of the whole provider. */
   of(region: string | null): BeltError | undefined {
@@ -54,6 +55,18 @@ export class Outages {
   noteAnswer(region: string): void {
     this.end(region);
     this.#answeredAt.set(region, monotonicMs());
+  }
+
+  /** Records a query that its caller gave up before the region had answered, or had reached its deadline. */
+  noteAbandoned(region: string, beganMs: number): void {
+    const at = monotonicMs();
+    this.#abandoned.set(region, { waitedMs: Math.max(at - beganMs, this.waitedMs(region)), at });
+  }
+
+  /** How long a recent query has waited in vain for a region that has not answered since. */
+  waitedMs(region: string): number {
+    const { waitedMs = 0, at = 0 } = this.#abandoned.get(region) ?? {};
+    return monotonicMs() - at > ANSWER_MS || this.hasAnsweredSince(region, at - waitedMs) ? 0 : waitedMs;
   }
 
   hasAnsweredSince(region: string, sinceMs: number): boolean {

@@ -81,6 +81,8 @@ async function look<T>(api: RegionApi, call: Call<T>, signal: AbortSignal, retry
   try {
     return await untilAborted(run().catch(runAgain), down.signal);
   } catch (error) {
+    if (signal.aborted && !progress.isAlive && progress.lastError === undefined)
+      api.options.outages?.noteAbandoned(api.region, progress.beganMs);
     throw down.signal.aborted ? down.signal.reason : error;
   } finally {
     ended.abort();
@@ -90,13 +92,16 @@ async function look<T>(api: RegionApi, call: Call<T>, signal: AbortSignal, retry
 /** Resolves with the outage when the deadline has passed, or with null if the region has answered anything. */
 async function awaitOutage(api: RegionApi, progress: Progress, signal: AbortSignal): Promise<BeltError | null> {
   const { cloud, region, options, login, ping } = api;
-  await idle(DEADLINE_MS.unused / 2, signal);
+  const { recorded = [], outages } = options;
+  // An abandoned query shortens the wait before the ping. The ping always gets its whole time.
+  const waitedMs = outages?.waitedMs(region) ?? 0;
+  const beforeLoginMs = Math.max(0, DEADLINE_MS.unused / 2 - waitedMs);
+  await idle(beforeLoginMs, signal);
   await login?.(signal);
 
-  const { recorded = [], outages } = options;
   const isUsed = recorded.length === 0 || region === options.region || recorded.includes(region);
   const limitMs = isUsed ? DEADLINE_MS.used : DEADLINE_MS.unused;
-  await idle((limitMs - DEADLINE_MS.unused) / 2, signal);
+  await idle(limitMs / 2 - waitedMs - beforeLoginMs, signal);
 
   // A role may lack the right to the ping, but a refusal also shows that the region is not silent.
   const note = (error?: unknown): void => {

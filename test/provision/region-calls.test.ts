@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 
-import { realPace } from '../../src/concurrency/clock.ts';
+import { realPace, untilAborted, within } from '../../src/concurrency/clock.ts';
 import { CLOUD_RETRY, LOOK_RETRY, withRetry } from '../../src/concurrency/retry.ts';
 import { BeltError } from '../../src/errors.ts';
 import { firstAnswer, Outages } from '../../src/provision/outages.ts';
@@ -40,6 +40,16 @@ test.each([
 
   await vi.advanceTimersByTimeAsync(120_000);
   expect(await ask(answerAfter(0))).toEqual(['answer', 0]);
+});
+
+test.each([
+  [3_000, 7],
+  [9_000, 5],
+])('counts %d ms of an abandoned query toward the deadline, and leaves the ping its time', async (ms, seconds) => {
+  const api = { cloud: 'EC2', region: 'used', options: { recorded: ['used'], outages: new Outages() }, ping: hang };
+  const ask = (until) => settle(callRegion(api, () => untilAborted(hang(), until), until, { policy: LOOK_RETRY }));
+  await ask(within(ms, signal));
+  expect(await ask(signal)).toEqual(['EC2 in used did not respond within 10s', seconds]);
 });
 
 test('retries no call to a region that has refused, until it answers one', async () => {
