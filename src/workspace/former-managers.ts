@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 
+import { eachOf } from '../concurrency/fan-out.ts';
 import { failureIn, isBeltError } from '../errors.ts';
 import { type ClusterFiles, clusterPublicKey } from '../state/cluster.ts';
 import type { ClusterState, MachineRecord } from '../state/state.ts';
@@ -52,9 +53,17 @@ export async function recordDepartures(
   await revokeFormerControllers(client, managers);
   const { files, state } = ws.cluster();
   const keys = { ca: keyIdsOf(files).cas[0] ?? '', hadController: state.hasController === true };
-  for (const machine of machines.filter(({ name }) => gone.includes(name))) {
-    const former = { ...keys, name: machine.name, driver: machine.driver, machine: identityOf(machine) };
-    if (!diskExists(former, state) || (await isReachable(ws, machine))) continue;
+  const departures = machines
+    .filter(({ name }) => gone.includes(name))
+    .map((machine) => ({
+      machine,
+      former: { ...keys, name: machine.name, driver: machine.driver, machine: identityOf(machine) },
+    }))
+    .filter(({ former }) => diskExists(former, state));
+  const reachable = new Set<MachineRecord>();
+  await eachOf(departures, async ({ machine }) => (await isReachable(ws, machine)) && reachable.add(machine));
+
+  for (const { machine, former } of departures.filter((one) => !reachable.has(one.machine))) {
     await keysRecord.update(client, (record) => {
       const others = record.former.filter((one) => one.machine !== former.machine && diskExists(one, state));
       return { ...record, former: [...others, { ...former, ssh: record.ssh }].slice(-FORMER_MAX) };
