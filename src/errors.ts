@@ -144,6 +144,10 @@ export function isSlowResponse(error: unknown): boolean {
   return isBeltError(error) && (error.code === 'timeout' || error.reason === CONNECT_FAILURE.slow);
 }
 
+/** Whether a machine's address did not react. Asking again at once would only repeat the wait. */
+export const isSilence = ({ code, reason }: BeltError): boolean =>
+  code === 'timeout' || (code === 'unreachable' && reason !== CONNECT_FAILURE.refused);
+
 /** The `reason` of the error about a host that is a manager of another cluster. */
 export const FOREIGN_MANAGER = 'manager of another cluster';
 

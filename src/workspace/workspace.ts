@@ -40,6 +40,7 @@ import type { Snapshots } from '../provision/snapshots.ts';
 import type { Report } from '../machines/progress.ts';
 import { noCluster } from './no-cluster.ts';
 import type { SharedLock } from '../state/shared-lock.ts';
+import type { Inventory } from './inventory/needs.ts';
 import { openWithWait } from './open-with-wait.ts';
 import { settingsReader } from './read-settings.ts';
 import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } from './listener.ts';
@@ -110,6 +111,21 @@ export interface Selection {
   readonly file?: string | undefined;
 }
 
+/** What a recovery knows about its unreachable machines. `silence-watch.ts` has the design. */
+export interface SilenceWatch {
+  /** Refreshes the inventory with the clouds' lists. The first call also asks the machines. */
+  refresh(ws: WorkspaceView): Promise<Inventory>;
+  /** The error to use instead of asking the agent. `record` is the machine that has the name now. */
+  failureOf(name: string, record: Machine | undefined): BeltError | undefined;
+  /** Waits for the second attempts at the machines that were declared lost. Later steps ask them again. */
+  settle(): Promise<void>;
+  readonly isSettled: boolean;
+  /** Whether `settle()` would wait for an agent that accepts connections without answering. */
+  readonly awaitsSlowAgent: boolean;
+  /** The machines that have answered after a step treated them as unreachable. */
+  readonly lateAnswers: readonly string[];
+}
+
 /** What stands above the configuration for one line or program. */
 export interface Choice {
   readonly cluster?: string | undefined;
@@ -152,6 +168,8 @@ export interface Choice {
   readonly prepared?: Map<string, boolean> | undefined;
   /** Shares connections to managers and their answers between the steps of a command. */
   readonly link?: AgentClientOptions['link'];
+  /** Spares the steps of a recovery their own waits for machines that are presumed lost. */
+  readonly silence?: SilenceWatch | undefined;
   /** Keeps one SSH login for each machine. Only for a command that neither restarts machines nor changes their keys. */
   readonly sharesLogins?: boolean | undefined;
   /** Authorizes the cluster's key on a host, and returns true, if the confirmed plan says so. */

@@ -79,10 +79,10 @@ export const REGION_EVENTS = {
   },
 };
 
-const rows = (count) => setUp(wait(10), { do: 'expect-rows', count });
-const loseRegions = (...regions) => [{ do: 'lose-regions', regions }, wait(30)];
+export const rows = (count) => setUp(wait(10), { do: 'expect-rows', count });
+export const loseRegions = (...regions) => [{ do: 'lose-regions', regions }, wait(30)];
 /** The backup has one of two rows. */
-const BACKED_UP = [...start('db'), ...setUp(CREATE, WRITE)];
+export const BACKED_UP = [...start('db'), ...setUp(CREATE, WRITE)];
 const REPLACE = 'swarm replace --relocate a=d';
 const FORMER_FILE = '--file belt.cluster.yml.before-relocate';
 const TOKEN_CERTIFICATE = { role: 'operator', name: 'token.ci', serial: '01', notAfter: '2100-01-01', revokedAt: null };

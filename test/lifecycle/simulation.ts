@@ -42,7 +42,9 @@ import { Transcript } from './stories/transcript.ts';
 import { VERDICT_EVENTS } from './verdicts/events.ts';
 import './prompts.ts';
 import { RECOVER_EVENTS } from './recover.ts';
+import { responseTimes } from '../../src/swarm/client/response-times.ts';
 import { REGION_EVENTS } from './lost-regions.ts';
+import { SILENCE_EVENTS } from './silent-machines.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -66,6 +68,7 @@ const EVENTS = {
   ...RECOVERY_EVENTS,
   ...RECOVER_EVENTS,
   ...REGION_EVENTS,
+  ...SILENCE_EVENTS,
   ...ADVICE_EVENTS,
   ...DISASTER_EVENTS,
   ...DISK_EVENTS,
@@ -273,6 +276,7 @@ class Simulation {
         onEnd?.(exit);
       },
     };
+    responseTimes.clear();
     process.io = new ProcessIo(this.world, process);
     this.#running.add(process.pid);
     return process;

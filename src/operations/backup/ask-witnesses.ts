@@ -16,7 +16,7 @@ import { SILENT } from '../../workspace/listener.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { cachedDestination, openDestination } from '../backup-store/destination.ts';
 import type { RegionMove } from '../machines/relocate-machines.ts';
-import { ANSWER_MS } from './probe-machines.ts';
+import { ANSWER_MS } from '../../workspace/silence-watch.ts';
 
 /** The destination can only cause a warning, so it must not hold up a recovery for long, ms. */
 const DESTINATION_MS = 5_000;

@@ -6,14 +6,9 @@ import type { Machine } from '../../machines/machine.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { Answer, Survey } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { ANSWER_MS, VALID_MS } from '../../workspace/silence-watch.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-
-/** How long a machine may take to answer, and how long a probe stays valid, ms. */
-export const ANSWER_MS = 2_000;
-export const VALID_MS = 5_000;
-/** A cloud whose regions all answer has usually listed its machines by then, ms. */
-const SLOW_LIST_MS = 2_000;
 
 type Machines = Readonly<Record<string, Machine>>;
 
@@ -34,23 +29,6 @@ export async function probeMachines(swarm: Swarm, machines: Machines): Promise<P
 export function probeEarly(ws: Workspace): Promise<Probe | null> {
   const cluster = ws.cluster();
   return withSwarm(ws, cluster, (swarm) => probeMachines(swarm, cluster.state.machines)).catch(() => null);
-}
-
-/**
- * Waits for `listing`, which asks the clouds. If that is slow, the machines are probed meanwhile. The command remembers
- * the regions and machines that were silent, so its later steps do not wait for them one after another.
- */
-export async function withOneWait<T>(ws: Workspace, listing: Promise<T>): Promise<T> {
-  let probing: Promise<Probe | null> | undefined;
-  const timer = setTimeout(() => {
-    probing = probeEarly(ws);
-  }, SLOW_LIST_MS);
-  try {
-    return await listing;
-  } finally {
-    clearTimeout(timer);
-    await probing;
-  }
 }
 
 /** Whether a probe is recent, covers these machines, and found no manager that another operator could be using. */

@@ -14,8 +14,8 @@ import { hasLeader } from '../../planning/recovery/rebuild-plan.ts';
 import { type Answer, isElecting, type Survey } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { livenessIn, readFleet } from '../../swarm/nodes/read-fleet.ts';
-import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { readStops } from '../../workspace/planned-stops.ts';
+import { refreshAndProbe } from '../../workspace/silence-watch.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { probeMachines } from '../backup/probe-machines.ts';
@@ -136,7 +136,7 @@ export function observeRecovery(
   { backups = {}, checksAddress = true }: ObserveOptions = {},
 ): Promise<ObservedRecovery> {
   const observe = async (): Promise<ObservedRecovery> => {
-    const { fleet } = await refreshInventory(origin, 'verified');
+    const { fleet } = await refreshAndProbe(origin);
     const ws = origin.with({});
 
     return withSwarm(ws, ws.cluster(), async (swarm) => {

@@ -16,6 +16,7 @@ import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { compressNames } from '../../range/compress.ts';
 import { confirmPlan, type Confirmation } from '../../workspace/confirm-plan.ts';
 import { completeListener, type Listener, type Question } from '../../workspace/listener.ts';
+import { withSilenceWatch } from '../../workspace/silence-watch.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { VolumeOutcome } from '../backup/restore/context.ts';
 import { noTargetError, withFailures } from './failures.ts';
@@ -189,12 +190,14 @@ async function adviseOtherTarget(ws: Workspace, stage: Stage, round: Round, erro
 }
 
 async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Progress): Promise<void> {
-  for (const subject of subjectsOf(stage)) progress.tried.add(subject);
+  // These two wait for slow machines themselves, while their new machines boot.
+  if (stage.kind !== 'relocate' && stage.kind !== 'restore') await ws.choice.silence?.settle();
   const result = await runStage(asConfirmed(ws), stage, round).catch((error: unknown) =>
     adviseOtherTarget(ws.with({}), stage, round, error),
   );
   const { failure, volumes = [], remaining = [] } = result;
 
+  for (const subject of subjectsOf(stage)) progress.tried.add(subject);
   progress.steps.push(...stepsOfStage(stage, ws.clusterName));
   progress.volumes.push(...volumes);
   progress.remaining = remaining;
@@ -217,19 +220,30 @@ export async function recoverCluster(origin: Workspace, given: RecoverRequest): 
   });
 }
 
-async function runRounds(origin: Workspace, given: RecoverRequest, progress: Progress): Promise<Recovered> {
-  for (let request = given; ; origin.recent.clear()) {
-    const round = await confirmRound(origin.with({}), request, progress);
+/** Observes, asks, and runs the first stage if there is one. The stage's operation shares the round's wait for machines. */
+function runRound(origin: Workspace, request: RecoverRequest, progress: Progress): Promise<Round> {
+  return withSilenceWatch(origin, request.relocate, async (ws) => {
+    const round = await confirmRound(ws.with({}), request, progress);
     const [stage] = round.stages;
     if (stage !== undefined) {
-      // An answer at the prompt has also decided for the later rounds.
-      if (mayDecide(origin, request)) request = round.request;
-      await runFirst(origin.with({}), stage, round, progress);
-      continue;
+      await runFirst(ws.with({}), stage, round, progress);
+      return round;
     }
 
     const obstacle = obstacleOf(round);
     if (obstacle !== null) throw obstacle;
+    return round;
+  });
+}
+
+async function runRounds(origin: Workspace, given: RecoverRequest, progress: Progress): Promise<Recovered> {
+  for (let request = given; ; origin.recent.clear()) {
+    const round = await runRound(origin, request, progress);
+    if (round.stages.length > 0) {
+      // An answer at the prompt has also decided for the later rounds.
+      if (mayDecide(origin, request)) request = round.request;
+      continue;
+    }
 
     const { summary, steps, volumes, failures, changedAt } = progress;
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));

@@ -116,15 +116,23 @@ function driversListingCluster(fleet: Witnesses['fleet'], spares: readonly strin
   return new Set(listed?.map(({ driver }) => driver));
 }
 
+/** The generic driver lists only the hosts that this computer has claimed, and any unreachable one as off. */
+const unlistedIn = (fleet: Witnesses['fleet']): MachineFleet['missing'] =>
+  fleet?.missing.filter(({ driver }) => driver !== 'generic') ?? [];
+
+/** The names of the machines that do not run, according to a cloud that lists the cluster. */
+export function goneOrOff(fleet: Witnesses['fleet'], spares: readonly string[]): string[] {
+  const confirmed = driversListingCluster(fleet, spares);
+  const gone = unlistedIn(fleet).filter(({ driver }) => confirmed.has(driver));
+  const off = fleet?.machines.filter(({ status, driver }) => status === 'off' && driver !== 'generic') ?? [];
+  return [...gone, ...off].map(({ name }) => name);
+}
+
 /** What no witness could confirm. Any machine may have been promoted since the managers were last seen. */
 function doubtsOf({ answers, fleet }: Witnesses, { spares }: RecoveryScope): string[] {
   const clouds = fleet === null ? ['the cloud'] : fleet.down.map(nameOfDown);
-  // The generic driver lists only the hosts that this computer has claimed, and any unreachable one as off.
-  const unlisted = fleet?.missing.filter(({ driver }) => driver !== 'generic') ?? [];
-  const confirmed = driversListingCluster(fleet, spares);
-  const gone = unlisted.filter(({ driver }) => confirmed.has(driver));
-  const off = fleet?.machines.filter(({ status, driver }) => status === 'off' && driver !== 'generic') ?? [];
-  const settled = new Set([...spares, ...[...gone, ...off].map(({ name }) => name)]);
+  const unlisted = unlistedIn(fleet);
+  const settled = new Set([...spares, ...goneOrOff(fleet, spares)]);
   const unreachable = answers.flatMap(({ machine, health }) =>
     health !== null || settled.has(machine) ? [] : machine,
   );

@@ -48,6 +48,12 @@ class ResponseTimes {
     return Math.max(baseMs, Math.min(Math.ceil(MARGIN * slowestMs), MEASURED.maxWaitMs));
   }
 
+  /** For a process that runs commands as if each had its own. */
+  clear(): void {
+    this.#slowest.clear();
+    this.#failures.clear();
+  }
+
   #slowestMs(agent: Agent): number {
     const slowest = this.#slowest.get(keyOf(agent));
     return slowest !== undefined && slowest.until > monotonicMs() ? slowest.ms : 0;

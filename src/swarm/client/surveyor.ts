@@ -27,6 +27,8 @@ export interface SurveyorOptions {
   readonly findVacated?: ((managers: readonly AgentEndpoint[]) => Promise<readonly string[]>) | undefined;
   /** Reach a manager where the other managers list it, if it does not answer at its recorded address. */
   readonly followsManagers?: boolean | undefined;
+  /** Returns the failure of an agent that is not to be asked again. `record` is the machine that has its name. */
+  readonly knownFailure?: ((name: string, record: Machine | undefined) => BeltError | undefined) | undefined;
   /** Shared by the steps of one command. */
   readonly link?: AgentClientOptions['link'];
 }
@@ -143,7 +145,14 @@ export class Surveyor {
     return this.#revocations;
   }
 
+  #knownFailure(name: string): BeltError | undefined {
+    return this.#options.knownFailure?.(name, this.#options.machines.get(name));
+  }
+
   async #node<N extends 'node.health' | 'node.cluster'>(name: string, call: N, waits: Waits): Promise<CallResult<N>> {
+    const failure = this.#knownFailure(name);
+    if (failure !== undefined) throw failure;
+
     const agent = this.#endpoint(name);
     const timeoutMs = responseTimes.timeoutFor([agent], waits.timeoutMs);
     const options = { signal: this.#options.signal, connectMs: waits.connectMs, timeoutMs };
@@ -161,8 +170,8 @@ export class Surveyor {
   async healths(names: readonly string[], timeoutMs?: number): Promise<Answer[]> {
     const { signal } = this.#options;
     const query = async (name: string): Promise<Answer> => {
-      const answer = await this.#healthOf(name, { timeoutMs: timeoutMs ?? HEALTH_MS });
-      return timeoutMs !== undefined && isSlowResponse(answer.failure) ? this.#retry(answer) : answer;
+      const answer = await this.askOnce(name, timeoutMs ?? HEALTH_MS);
+      return timeoutMs !== undefined && isSlowResponse(answer.failure) ? this.askAgain(answer) : answer;
     };
     const outcomes = await runAll(names, query, { limit: 50, signal, nameOf: (name) => name });
     return outcomes.map((outcome) => (outcome.ok ? outcome.value : failedAnswer(outcome.name, outcome.error)));
@@ -278,17 +287,24 @@ export class Surveyor {
     until: 'enough' | 'all',
     known: readonly KnownManager[],
   ): Promise<Answer[]> {
-    const ask = async (name: string): Promise<Answer> => this.#note(await this.#healthOf(name, { timeoutMs: BUSY_MS }));
+    const ask = async (name: string): Promise<Answer> => this.#note(await this.askOnce(name, BUSY_MS));
     const answers = await collectAnswers(names.map(ask), until, known);
     if (hasQuorum(judgeSurvey(answers, known))) return answers;
 
     const destroyed = known.filter(({ id }) => this.#options.cache.isDestroyed(id)).map(({ name }) => name);
     const askAgain = async (answer: Answer): Promise<Answer> =>
-      isWorthRetrying(answer) && !destroyed.includes(answer.machine) ? this.#note(await this.#retry(answer)) : answer;
+      isWorthRetrying(answer) && !destroyed.includes(answer.machine) ? this.#note(await this.askAgain(answer)) : answer;
     return collectAnswers(answers.map(askAgain), until, known);
   }
 
-  async #retry({ machine, failure }: Answer): Promise<Answer> {
+  askOnce(name: string, timeoutMs: number): Promise<Answer> {
+    return this.#healthOf(name, { timeoutMs });
+  }
+
+  /** The second, longer attempt at a machine that has not answered. A command makes it once. */
+  async askAgain({ machine, failure }: Answer): Promise<Answer> {
+    if (this.#knownFailure(machine) !== undefined) return failedAnswer(machine, failure);
+
     const agent = this.#endpoint(machine);
     const recent = responseTimes.failedRetry(agent);
     if (recent !== undefined && isSlowResponse(recent) === isSlowResponse(failure))

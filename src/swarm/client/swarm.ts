@@ -432,6 +432,16 @@ export class Swarm {
     return this.#surveyor.healths(names, timeoutMs);
   }
 
+  /** The first of the two attempts that {@link healths} makes. */
+  askOnce(name: string, timeoutMs: number): Promise<Answer> {
+    return this.#surveyor.askOnce(name, timeoutMs);
+  }
+
+  /** See {@link Surveyor.askAgain}. */
+  askAgain(answer: Answer): Promise<Answer> {
+    return this.#surveyor.askAgain(answer);
+  }
+
   /** See {@link Surveyor.giveUp}. */
   giveUpManagers(names: readonly string[]): void {
     this.#surveyor.giveUp(names);

@@ -14,7 +14,7 @@
  *    recorded removal or a successor ends a record, because a machine that a cloud does not list may still run.
  * 4. The result is stored in the folder. If that is locked or read-only, it holds for the command.
  */
-import { type BeltError, failureIn } from '../../errors.ts';
+import { type BeltError, failureIn, isSilence } from '../../errors.ts';
 import { mergeFleet } from '../../planning/machines/fleet.ts';
 import type { Reconciliation } from '../../planning/machines/inventory.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -64,10 +64,6 @@ function isBlank({ hostKeys, orders }: Readonly<ClusterState>): boolean {
 }
 
 const isWithheld = ({ code }: BeltError): boolean => code === 'forbidden' || code === 'bad_request';
-
-/** Whether a manager's address did not react. Asking again would only repeat the wait. */
-const isSilence = ({ code, reason }: BeltError): boolean =>
-  code === 'timeout' || (code === 'unreachable' && reason !== 'ECONNREFUSED');
 
 class Refresh {
   readonly #ws: Workspace;

@@ -69,6 +69,9 @@ export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): 
   });
 
   const ask = async (manager: KnownManager): Promise<string> => {
+    const silence = ws.choice.silence?.failureOf(manager.name, state.machines[manager.name]);
+    if (silence !== undefined) throw silence;
+
     if (manager.name !== cache.leader) await realPace.sleep(HEAD_START_MS, signal);
     const agent = { ...endpointOf(manager, state), pinnedKey: cache.keyOf(manager.name) };
     return versionAt(client, agent, { timeoutMs: wait.answerMs, signal });

@@ -17,6 +17,7 @@ import { UPDATE_STORIES } from './updates.ts';
 import { VOLUME_STORIES } from './volumes.ts';
 import { SWITCH_STORIES } from './switches.ts';
 import { REGION_STORIES, THREE_REGIONS } from '../lost-regions.ts';
+import { SILENCE_STORIES } from '../silent-machines.ts';
 import { RUNBOOK_CLUSTER, RUNBOOK_STORIES } from './runbook.ts';
 import { CONSENT_STORIES, MANAGER_CONSENT_STORIES } from './consent.ts';
 
@@ -34,7 +35,7 @@ export const stories = () =>
     ...historiesOf(DATABASE_STORIES),
     ...historiesOf(CONSENT_STORIES),
     ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES }, { managers: 3 }),
-    ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES }, THREE_REGIONS),
+    ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),
     ...historiesOf({ ...SERVER_STORIES, ...SERVER_RECOVER_STORIES }, { driver: 'generic' }),
     ...drillStories(),

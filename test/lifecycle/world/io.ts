@@ -29,6 +29,7 @@ import { ENGINE_STOPPED, ANSWER_LOST } from '../../../src/swarm/client/engine-ca
 import { checkMachineLoss, checkVolumeScript } from '../grants.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
+const IRREVERSIBLE_CALLS = new Set(['node.reform', 'node.restore', 'nodes.remove']);
 const READ_ONLY_SHELL = new Set([
   'describe_node',
   'describe',
@@ -137,6 +138,7 @@ export class ProcessIo {
 
   /** The way of a request to its receiver. A history can inject a fault before each request that changes something. */
   async call({ changes = false, signal, ms = LATENCY_MS.call }) {
+    this.world.state.timerStartedAt ??= clock.now;
     if (changes) this.process.beforeChange();
     await clock.sleep(ms);
     if (signal?.aborted) throw interruption(signal);
@@ -150,9 +152,20 @@ export class ProcessIo {
     return this.world.machines.find(({ listed, isOn, isCutOff }) => isOn && !isCutOff && listed.privateIpv4 === ip);
   }
 
+  async #awaitStalledAgent(name, address, { timeoutMs, signal = new AbortController().signal }) {
+    const { stalledUntil = 0 } =
+      this.world.machines.find(({ listed }) => address.startsWith(`${listed.privateIpv4}:`)) ?? {};
+    const stalledMs = stalledUntil - clock.now;
+    if (stalledMs <= 0) return;
+
+    await untilAborted(clock.sleep(Math.min(stalledMs, timeoutMs)), signal);
+    if (stalledMs > timeoutMs) throw new BeltError('timeout', `${name} did not answer in time`, { machine: name });
+  }
+
   /** Calls `act` with the machine at `address`, or rejects with `unreachable`. */
   async #on({ machine: name, address, anyMachine }, options, act) {
     await this.call(options);
+    if (options.timeoutMs !== undefined) await this.#awaitStalledAgent(name, address, options);
     const machine = this.#at(address);
     if (machine?.hasAgent && !options.isSsh && !anyMachine && machine.name !== name)
       throw new BeltError('certificate', `The certificate at the address of ${name} is for another machine`, {
@@ -168,32 +181,37 @@ export class ProcessIo {
   agentClient(credentials, options) {
     const { clusterId } = credentials;
     const { world } = this;
-    const call = (agent, name, params, { signal } = {}) =>
-      this.#on(agent, { signal, changes: CALLS[name].write || /^node\.(join|leave)$/.test(name) }, (machine) => {
-        if (machine.clusterId !== undefined && machine.clusterId !== clusterId)
-          throw new BeltError('certificate', `The certificate of ${machine.name} is from another CA`, {
-            machine: machine.name,
-            reason: UNVERIFIED_PEER,
-          });
-        if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked && !machine.isStranger)
-          throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
-            machine: machine.name,
-          });
-        if (CALLS[name].plane === 'cluster' && !world.leader)
-          throw new BeltError('no_quorum', 'The swarm has no leader');
-        world.failIfBroken(`${machine.name} agent ${name}`, agentError);
-        if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
-        if (name === 'node.leave' && machine.nodeId !== null)
-          checkMachineLoss(world, this.process, machine, 'erased the Swarm state of');
-        if (name === 'nodes.label') checkPinChange(world, this.process, params);
-        const isToken = this.process.operator === PIPELINE;
-        if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
-          throw new BeltError('forbidden', `${name} is not allowed`);
-        const handlerOf = (inner) => async (given) =>
-          (AGENT_CALLS[inner] ?? this.unsupported(`the agent call ${inner}`))(world, given, machine);
-        const checked = v.parse(CALLS[name].params, params);
-        return isToken ? this.#asToken(handlerOf, name, checked) : handlerOf(name)(checked);
-      });
+    const call = (agent, name, params, { signal, timeoutMs } = {}) =>
+      this.#on(
+        agent,
+        { signal, timeoutMs, changes: CALLS[name].write || /^node\.(join|leave)$/.test(name) },
+        (machine) => {
+          if (machine.clusterId !== undefined && machine.clusterId !== clusterId)
+            throw new BeltError('certificate', `The certificate of ${machine.name} is from another CA`, {
+              machine: machine.name,
+              reason: UNVERIFIED_PEER,
+            });
+          if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked && !machine.isStranger)
+            throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
+              machine: machine.name,
+            });
+          if (CALLS[name].plane === 'cluster' && !world.leader)
+            throw new BeltError('no_quorum', 'The swarm has no leader');
+          world.failIfBroken(`${machine.name} agent ${name}`, agentError);
+          if (IRREVERSIBLE_CALLS.has(name)) world.state.firstIrreversibleAt ??= clock.now;
+          if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
+          if (name === 'node.leave' && machine.nodeId !== null)
+            checkMachineLoss(world, this.process, machine, 'erased the Swarm state of');
+          if (name === 'nodes.label') checkPinChange(world, this.process, params);
+          const isToken = this.process.operator === PIPELINE;
+          if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
+            throw new BeltError('forbidden', `${name} is not allowed`);
+          const handlerOf = (inner) => async (given) =>
+            (AGENT_CALLS[inner] ?? this.unsupported(`the agent call ${inner}`))(world, given, machine);
+          const checked = v.parse(CALLS[name].params, params);
+          return isToken ? this.#asToken(handlerOf, name, checked) : handlerOf(name)(checked);
+        },
+      );
     const identityOf = ({ address }) => {
       const machine = world.machines.find(({ listed }) => address.startsWith(`${listed.privateIpv4}:`));
       const node = machine && !machine.isDetached && nodeOn(world, machine);

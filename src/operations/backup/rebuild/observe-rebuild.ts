@@ -9,14 +9,13 @@ import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import { readLostManagers, recordedManagers } from '../../../swarm/records/lost-managers.ts';
 import { readFormerMachines } from '../former-machines.ts';
 import { requireMachines } from '../../../workspace/machines.ts';
+import { ANSWER_MS } from '../../../workspace/silence-watch.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { type ObservedRebuild, type RebuildChoice, rebuildInput, type SeenManagers } from './decide-rebuild.ts';
 import { findDockerLoss } from './docker-loss.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
 const POLL = { everyMs: 500, maxAttempts: 6 } as const;
-/** How long a machine may take to answer, ms. */
-const RESPONSE_TIMEOUT_MS = 2_000;
 
 async function settledSurvey({ swarm, signal }: SwarmAccess, { force }: RebuildChoice): Promise<Survey> {
   let survey = await swarm.census();
@@ -46,7 +45,8 @@ async function observeManagers(
 
   // Read before any agent is asked, so that an answer cannot influence who is trusted.
   const { managers: remembered, epoch } = swarm.cache;
-  const answers = nameMembers(await swarm.healths(names, RESPONSE_TIMEOUT_MS), remembered);
+  const [healths] = await Promise.all([swarm.healths(names, ANSWER_MS), swarm.census()]);
+  const answers = nameMembers(healths, remembered);
   const survey = await settledSurvey(access, choice);
   const isUntouched = swarm.cache.bootstrapped.length === 0 && Object.keys(state.hostKeys).length === 0;
   if (survey.voters.length === 0 && isUntouched) throw noSwarm();

@@ -7,7 +7,7 @@ import { forget } from '../../../state/machine-records.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import { RebuildWork, type Rebuilt } from '../../../swarm/recovery/rebuild.ts';
-import { type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
+import { hasLeader, type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
 import type { IrreversibleAct } from '../../../planning/steps/grants.ts';
 import { type MovingWorkers, rebuildActs } from '../../../planning/recovery/steps.ts';
 import { noteFirewalls } from '../../../workspace/deferred-work.ts';
@@ -24,12 +24,11 @@ import {
   describeRecreation,
   withUsableImage,
 } from '../../machines/recreate-machines.ts';
-import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
 import type { RecoveryVerdict } from '../../../planning/recovery/witnesses.ts';
 import type { MachineFleet } from '../../../planning/machines/fleet.ts';
 import { monotonicMs } from '../../../concurrency/clock.ts';
 import { askWitnesses } from '../ask-witnesses.ts';
-import { VALID_MS } from '../probe-machines.ts';
+import { refreshAndProbe, VALID_MS } from '../../../workspace/silence-watch.ts';
 import { quoted } from '../../../hint.ts';
 import { runPlan } from '../../../workspace/run-plan.ts';
 import { endWithPreview } from '../../preview.ts';
@@ -51,6 +50,11 @@ export interface RebuildRequest extends RebuildChoice {
   readonly move?: { readonly relocation: RegionMove; readonly workers: MovingWorkers };
   /** The caller has asked, with the acts of {@link previewRebuild}. Any other act stops the rebuild. */
   readonly isConfirmed?: boolean;
+  /**
+   * Runs once the agents have a quorum, before the wait for Docker's. The cluster is locked meanwhile, so it requires a
+   * `sharedLock` to change it.
+   */
+  readonly whileDockerRecovers?: ((ws: Workspace) => Promise<void>) | undefined;
 }
 
 interface PlannedRebuild extends DecidedRebuild {
@@ -71,7 +75,23 @@ interface RebuildPreview extends Pick<PlannedRebuild, 'steps'>, Pick<Replacement
   readonly acts: readonly IrreversibleAct[];
 }
 
-const isOutdated = ({ at }: ObservedRebuild): boolean => monotonicMs() - at > VALID_MS;
+/** The clouds' lists, and when they had arrived, in monotonic ms. */
+type Listed = Pick<Replacements, 'fleet'> & Pick<ObservedRebuild, 'at'>;
+
+/** A colleague may have replaced the lost managers already. */
+async function listMachines(ws: Workspace): Promise<Listed> {
+  const { fleet } = await refreshAndProbe(ws);
+  return { fleet, at: monotonicMs() };
+}
+
+function checkRequest({ create, managers }: RebuildRequest): void {
+  if (create !== false && managers.length > 0)
+    throw new BeltError('usage', '--managers and --create cannot be combined', {
+      hint: cmd`belt swarm rebuild --create`,
+    });
+}
+
+const isOutdated = ({ at }: Pick<ObservedRebuild, 'at'>): boolean => monotonicMs() - at > VALID_MS;
 
 /** Plans from the observation. If the plan replaces the leader, the nodes are asked whether that leader still runs. */
 async function planFrom(
@@ -96,15 +116,9 @@ async function planFrom(
 async function withRebuildPlan<T>(
   ws: Workspace,
   request: RebuildRequest,
+  { fleet }: Listed,
   act: (planned: PlannedRebuild, session: Session) => Promise<T>,
 ): Promise<T> {
-  if (request.create !== false && request.managers.length > 0)
-    throw new BeltError('usage', '--managers and --create cannot be combined', {
-      hint: cmd`belt swarm rebuild --create`,
-    });
-
-  // A colleague may have replaced the lost managers already.
-  const { fleet } = await refreshInventory(ws, 'verified');
   const none = { names: [], recreation: null, order: null, fleet };
   const observe = (access: SwarmAccess, { store }: LockedCluster, earlier: ObservedRebuild | null = null) =>
     observeRebuild(ws, { access, state: store.state, choice: request, earlier });
@@ -120,8 +134,9 @@ async function withRebuildPlan<T>(
 }
 
 /** Throws `unknown_machine`, `no_swarm`, `refused`, `no_survivor`. */
-export function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<RebuildPreview> {
-  return withRebuildPlan(ws, request, ({ plan, steps, verdict, replacements }, { open }) => {
+export async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<RebuildPreview> {
+  checkRequest(request);
+  return withRebuildPlan(ws, request, await listMachines(ws), ({ plan, steps, verdict, replacements }, { open }) => {
     if (request.move === undefined) reportSurvivors(ws, plan);
     const acts = rebuildActs(plan, Object.values(open.store.state.machines));
     return Promise.resolve({ steps, warnings: verdict?.warnings ?? [], order: replacements.order, acts });
@@ -135,11 +150,17 @@ export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Prom
     endWithPreview(ws, { steps, warnings });
   }
 
-  const rebuild = (leased: Workspace): Promise<Rebuilt> =>
-    withRebuildPlan(leased, request, async (planned, session) => {
+  checkRequest(request);
+  // The request for the lease would otherwise wait for the lost managers first, and the clouds' lists after it.
+  const listed = await listMachines(ws);
+  const rebuild = async (leased: Workspace): Promise<Rebuilt> => {
+    await leased.choice.silence?.settle();
+    const current = isOutdated(listed) ? await listMachines(leased) : listed;
+    return withRebuildPlan(leased, request, current, async (planned, session) => {
       await confirmRebuild(leased, request, planned, session);
       return runSteps(leased, request, planned, session);
     });
+  };
   return withLease(ws, rebuild, { allowWithoutQuorum: true, restoresQuorum: true });
 }
 
@@ -174,7 +195,7 @@ async function confirmRebuild(
 async function runSteps(
   ws: Workspace,
   request: RebuildRequest,
-  { plan, steps, replacements }: PlannedRebuild,
+  { plan, steps, replacements, observed }: PlannedRebuild,
   { access, open }: Session,
 ): Promise<Rebuilt> {
   const { store } = open;
@@ -207,6 +228,8 @@ async function runSteps(
     };
     await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));
     const unstarted = await recovery.finish(actions);
+    // Managers without a leader have granted no lease.
+    await request.whileDockerRecovers?.(ws.with({ leased: hasLeader(observed.survey) }));
     const rebuilt = await job.end(context);
     return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
   });

@@ -55,18 +55,23 @@ export function openBackups({ ws, move }: Relocating): Promise<void> {
   return requireBackups(ws, [...rules]);
 }
 
-/** After a rebuild, the lost managers may be a majority that returns with its controller. */
-export async function startGeneration(context: Relocating): Promise<void> {
-  const { moves, misplaced } = context.move.relocation;
-  const reserved = reservationsIn(context.ws.cluster().state.orders);
+/** Raises the folder's generation. It works without quorum. */
+export async function noteNextGeneration({ ws, move }: Relocating): Promise<void> {
+  const { moves, misplaced } = move.relocation;
+  const reserved = reservationsIn(ws.cluster().state.orders);
   // A rerun keeps the generation of its orders.
-  if (misplaced.length === 0 && reserved.some(({ name }) => moves.some((move) => move.name === name))) return;
+  if (misplaced.length === 0 && reserved.some(({ name }) => moves.some((one) => one.name === name))) return;
 
-  await withManagers(context, async (ws, swarm) => {
+  await requireNewestGeneration(ws, { signal: ws.signal });
+  noteGeneration(ws, nextGeneration(establishedGeneration(ws), ws.ports.now(), { hasAliases: true }));
+}
+
+/** After a rebuild, the lost managers may be a majority that returns with its controller. */
+export function startGeneration(context: Relocating): Promise<void> {
+  return withManagers(context, async (ws, swarm) => {
     if ((await swarm.survey()).epoch === 0) return;
 
-    await requireNewestGeneration(ws, { signal: ws.signal });
-    noteGeneration(ws, nextGeneration(establishedGeneration(ws), ws.ports.now(), { hasAliases: true }));
+    await noteNextGeneration({ ...context, ws });
     await publishFacts(ws, swarm);
   });
 }

@@ -1,8 +1,8 @@
 /**
  * The plan of a relocation in a swarm that has a surviving manager. Pure.
  *
- * The stages run in order, after a plain rebuild has regained quorum. `prepare` can be refused, and ends with the
- * declaration. The rebuild's steps then replace the nodes. `settle` moves the settings and the data to them.
+ * The stages run in order. `order` can be undone, so it overlaps with the plain rebuild that regains quorum. `declare`
+ * can be refused. The rebuild's steps then replace the nodes. `settle` moves the settings and the data to them.
  */
 import type { IrreversibleAct } from '../../../planning/steps/grants.ts';
 import type { Step } from '../../../planning/steps/step.ts';
@@ -12,7 +12,7 @@ import { type Phase, stepsOf } from '../../../workspace/run-plan.ts';
 import * as act from './actions.ts';
 import type { Relocating } from './actions.ts';
 import type { ObservedRelocation, SwarmMove } from './plan-move.ts';
-import { lostRegionPhases, optional, orderedFirst, REGIONS_TITLE } from './shared-phases.ts';
+import { declarationPhases, optional, orderedFirst, orderPhases, REGIONS_TITLE } from './shared-phases.ts';
 
 export interface RelocationPlan extends Pick<ObservedRelocation, 'move'> {
   /** The manager to rebuild the swarm from first. Null if it has a quorum. */
@@ -28,7 +28,11 @@ export interface RelocationPlan extends Pick<ObservedRelocation, 'move'> {
   readonly acts: readonly IrreversibleAct[];
 }
 
-export function preparePhases({ relocation, requiresBackups }: SwarmMove, cluster: string): Phase<Relocating>[] {
+/** With `precedesRebuild`, the managers have no quorum yet. */
+export function orderStage(
+  { relocation, requiresBackups }: SwarmMove,
+  { precedesRebuild = false } = {},
+): Phase<Relocating>[] {
   const managers = relocation.moves.filter(({ role }) => role === 'manager');
   const ordered = orderedFirst(relocation);
 
@@ -38,9 +42,17 @@ export function preparePhases({ relocation, requiresBackups }: SwarmMove, cluste
       id: 'generation',
       title: 'starting a generation',
       isNeeded: managers.some(({ name }) => ordered.includes(name)),
-      run: act.startGeneration,
+      run: precedesRebuild ? act.noteNextGeneration : act.startGeneration,
     },
-    ...lostRegionPhases(relocation, { findRunning: act.findReturned, declare: act.declareNodesLost }),
+    ...orderPhases<Relocating>(relocation),
+  ];
+}
+
+export function declareStage({ relocation }: SwarmMove, cluster: string): Phase<Relocating>[] {
+  const managers = relocation.moves.filter(({ role }) => role === 'manager');
+
+  return [
+    ...declarationPhases(relocation, { findRunning: act.findReturned, declare: act.declareNodesLost }),
     { id: 'share', title: 'recording the relocation', run: act.shareProgress },
     { id: 'lead', title: 'checking the leader', isNeeded: managers.length > 0, run: act.leadElsewhere },
     {
@@ -53,7 +65,7 @@ export function preparePhases({ relocation, requiresBackups }: SwarmMove, cluste
   ];
 }
 
-export function settlePhases({ replacements }: SwarmMove, cluster: string): Phase<Relocating>[] {
+export function settleStage({ replacements }: SwarmMove, cluster: string): Phase<Relocating>[] {
   if (replacements.size === 0) return [];
 
   const update = { do: 'update', on: [cluster] } as const;
@@ -96,7 +108,7 @@ export function settlePhases({ replacements }: SwarmMove, cluster: string): Phas
   ];
 }
 
-/** The rebuild's `create` only records the machines that `prepare` has ordered. */
+/** The rebuild's `create` only records the machines that the stage `order` has created. */
 function withoutOrdered(steps: readonly Step[], ordered: readonly string[]): Step[] {
   return steps
     .map((step) => (step.do === 'create' ? { ...step, on: step.on.filter((name) => !ordered.includes(name)) } : step))
@@ -112,9 +124,10 @@ export function planSwarmRelocation({ move, rebuild, cluster }: ObservedRelocati
   const isEmpty = rebuild.steps.length + move.replacements.size + relocation.lost.length === 0;
   const steps = [
     ...quorum,
-    ...stepsOf(preparePhases(move, cluster)),
+    ...stepsOf(orderStage(move)),
+    ...stepsOf(declareStage(move, cluster)),
     ...withoutOrdered(nodes, orderedFirst(relocation)),
-    ...stepsOf(settlePhases(move, cluster)),
+    ...stepsOf(settleStage(move, cluster)),
   ];
 
   const notes = [...move.notes];

@@ -14,7 +14,7 @@ import { readLostManagers, recordedState } from '../../../swarm/records/lost-man
 import { readFormerMachines } from '../former-machines.ts';
 import { lastKnownRecords } from '../../../swarm/volumes/data-record.ts';
 import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts';
-import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
+import { ANSWER_MS, refreshAndProbe } from '../../../workspace/silence-watch.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import {
@@ -23,7 +23,6 @@ import {
   planRelocation,
   type RegionMove,
 } from '../../machines/relocate-machines.ts';
-import { ANSWER_MS, withOneWait } from '../probe-machines.ts';
 import { previewRebuild, type RebuildRequest } from '../rebuild/rebuild-swarm.ts';
 import { describeAddresses } from './follow-relocation.ts';
 import { copiesOn, describeLostData, describeSetAside } from './lost-data.ts';
@@ -94,8 +93,7 @@ function unfinishedNodes(ws: Workspace, rules: readonly RelocationRule[]) {
 
 /** Throws as {@link planSwarmMove} and {@link previewRebuild} do. */
 export async function observeRelocation(ws: Workspace, request: RelocatingRequest): Promise<ObservedRelocation> {
-  parseRelocations(request.relocate ?? []);
-  await withOneWait(ws, refreshInventory(ws, 'verified'));
+  await refreshAndProbe(ws);
   const move = await planSwarmMove(ws, request);
   return { cluster: ws.clusterName, move, rebuild: await previewRebuild(ws, { ...request, move }) };
 }

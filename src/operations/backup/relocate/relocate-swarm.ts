@@ -2,18 +2,18 @@
 import { whileFailing } from '../../../concurrency/poll.ts';
 import type { LostMachine } from '../../../state/deferred-entry.ts';
 import { stopReturned } from '../../deferred/finish-deferred.ts';
-import { BeltError, isBeltError, STILL_RUNNING } from '../../../errors.ts';
+import { BeltError, isBeltError } from '../../../errors.ts';
 import { cmd } from '../../../hint.ts';
 import { relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
+import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { cancelUnneeded } from '../../machines/order-replacements.ts';
 import { endWithPreview } from '../../preview.ts';
 import { rebuildFailure, rebuildSwarm } from '../rebuild/rebuild-swarm.ts';
 import { addOperatorAccess, admitOperator } from '../restore/operator-access.ts';
 import { volumeFailure } from '../restore/result.ts';
 import { planSwarmRelocation, type RelocationPlan } from './phases.ts';
 import { type ObservedRelocation, observeRelocation, type RelocatingRequest } from './plan-move.ts';
-import { type Relocated, runRelocation } from './run-relocation.ts';
+import { cancelIfReturned, type Relocated, runRelocation } from './run-relocation.ts';
 
 export type { Relocated, RelocatingRequest };
 
@@ -32,13 +32,16 @@ export async function rebuildAndRelocate(origin: Workspace, request: RelocatingR
     await admitOperator(origin.with({}));
   }
   const ws = allowFrom === undefined ? origin : origin.with({});
-  if (rules.length === 0) return { ...(await rebuildSwarm(ws, request)), volumes: [], problems: [] };
+  return withSilenceWatch(ws, rules, async (watched) =>
+    rules.length === 0
+      ? { ...(await rebuildSwarm(watched, request)), volumes: [], problems: [] }
+      : relocate(watched, request),
+  );
+}
 
-  const observed = await observeWithoutReturned(ws, request).catch(async (error: unknown) => {
-    // An interrupted run may have ordered machines.
-    if (isBeltError(error) && error.reason === STILL_RUNNING) await cancelUnneeded(ws);
-    throw error;
-  });
+async function relocate(ws: Workspace, request: RelocatingRequest): Promise<Relocated> {
+  // An interrupted run may have ordered machines.
+  const observed = await observeWithoutReturned(ws, request).catch((error: unknown) => cancelIfReturned(ws, error));
   const plan = planSwarmRelocation(observed);
   await confirm(ws, request, plan);
   return runRelocation(ws, request, plan);
@@ -55,6 +58,7 @@ async function observeWithoutReturned(ws: Workspace, request: RelocatingRequest)
   } catch (error) {
     if (!isBeltError(error, 'no_quorum') || ws.choice.dryRun) throw error;
 
+    await ws.choice.silence?.settle();
     const isPendingManager = ({ replacement }: LostMachine): boolean =>
       replacement?.role === 'manager' && !replacement.isDone;
     if ((await stopReturned(ws, isPendingManager)) === 0) throw error;

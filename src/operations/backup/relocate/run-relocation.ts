@@ -1,18 +1,21 @@
 /** Runs the stages of a confirmed relocation in a swarm that has a surviving manager. */
-import { BeltError } from '../../../errors.ts';
+import { BeltError, failureIn, isBeltError, STILL_RUNNING } from '../../../errors.ts';
 import { isSameMachine } from '../../../machines/identity.ts';
+import { SharedLock } from '../../../state/shared-lock.ts';
 import type { Rebuilt } from '../../../swarm/recovery/rebuild.ts';
+import { publishFacts } from '../../../workspace/facts/publish.ts';
 import { completeListener, type Listener } from '../../../workspace/listener.ts';
 import { type Phase, runPlan } from '../../../workspace/run-plan.ts';
-import { DEPLOYMENT_WAIT_MS, withLease } from '../../../workspace/with-lease.ts';
+import { DEPLOYMENT_WAIT_MS, withLease, withLeasedSwarm } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { LostMachineAccess } from '../../deferred/open-lost.ts';
+import { cancelUnneeded } from '../../machines/order-replacements.ts';
 import { followData } from '../../volumes/sync-data.ts';
 import { rebuildSwarm } from '../rebuild/rebuild-swarm.ts';
 import { awaitApplication } from '../restore/await-application.ts';
 import { Findings, type VolumeOutcome } from '../restore/context.ts';
 import type { Relocating } from './actions.ts';
-import { preparePhases, type RelocationPlan, settlePhases } from './phases.ts';
+import { declareStage, orderStage, type RelocationPlan, settleStage } from './phases.ts';
 import { planSwarmMove, type RelocatingRequest, type SwarmMove } from './plan-move.ts';
 
 /** The wait for the services, and the wait if some of them lack their data, ms. */
@@ -32,10 +35,10 @@ export async function runRelocation(
 ): Promise<Relocated> {
   const ask: Listener['ask'] = async (question) => question.code === 'restore' || ws.listener.ask(question);
   const confirmed = ws.with({}, { listener: { ...completeListener(ws.listener), ask } });
-  const first =
-    plan.survivor === null ? null : await rebuildSwarm(confirmed, { ...request, create: false, isConfirmed: true });
+  const first = plan.survivor === null ? null : await regainQuorum(confirmed, request, plan.move);
 
-  const replace = (leased: Workspace): Promise<Relocated> => runStages(leased, request, plan.move);
+  const replace = (leased: Workspace): Promise<Relocated> =>
+    runStages(leased, request, { confirmed: plan.move, isOrdered: first?.isOrdered ?? false });
   const result = await withLease(confirmed, replace, { waitMs: DEPLOYMENT_WAIT_MS });
   const problems = [...result.problems, ...(await awaitServices(ws.with({}), result))];
   if (first === null) return { ...result, problems };
@@ -50,18 +53,82 @@ export async function runRelocation(
   };
 }
 
-async function runStages(ws: Workspace, request: RelocatingRequest, confirmed: SwarmMove): Promise<Relocated> {
+const beginProgress = (ws: Workspace): Omit<Relocating, 'move'> => ({
+  ws,
+  findings: new Findings(),
+  lostMachines: new LostMachineAccess(ws),
+  volumes: [],
+});
+
+/** Destroys the replacements if the error shows that their predecessors stay. Throws `error`. */
+export async function cancelIfReturned(ws: Workspace, error: unknown): Promise<never> {
+  if (isBeltError(error) && error.reason === STILL_RUNNING) await cancelUnneeded(ws);
+  throw error;
+}
+
+/** Returns whether the machines were ordered. A failure must not stop the rebuild, so the later attempt reports it. */
+async function tryOrdering(ws: Workspace, move: SwarmMove, { precedesRebuild = false } = {}): Promise<boolean> {
+  const phases = orderStage(move, { precedesRebuild });
+  const order = (leased: Workspace): Promise<void> =>
+    runPlan(leased, { phases, context: { ...beginProgress(leased), move }, managers: null });
+  return (await withLease(ws, order, { allowWithoutQuorum: precedesRebuild }).catch(failureIn)) === undefined;
+}
+
+/**
+ * Rebuilds the swarm, and orders the replacements during its first long wait. That is usually the one for Docker. If a
+ * lost machine accepts connections without answering, the rebuild itself has to wait, and the order precedes it.
+ */
+async function regainQuorum(
+  origin: Workspace,
+  request: RelocatingRequest,
+  move: SwarmMove,
+): Promise<Rebuilt & { readonly isOrdered: boolean }> {
+  const ws = origin.with({ sharedLock: new SharedLock() });
+  const ordersFirst = ws.choice.silence?.awaitsSlowAgent === true;
+  let isOrdered = ordersFirst && (await tryOrdering(ws, move, { precedesRebuild: true }));
+
+  const whileDockerRecovers = async (rebuilt: Workspace): Promise<void> => {
+    // The survivors must know the generation of the new machines, or their controller would count as replaced.
+    if (ordersFirst) await withLeasedSwarm(rebuilt, publishFacts).catch(failureIn);
+    else isOrdered = await tryOrdering(rebuilt, move);
+  };
+  const rebuilt = await rebuildSwarm(ws, { ...request, create: false, isConfirmed: true, whileDockerRecovers }).catch(
+    (error: unknown) => cancelIfReturned(origin, error),
+  );
+  return { ...rebuilt, isOrdered };
+}
+
+/** Plans again, because machines may have returned or failed since the prompt. */
+async function currentMove(ws: Workspace, request: RelocatingRequest, confirmed: SwarmMove): Promise<SwarmMove> {
   // The record may lack the volumes of services that Docker has created.
   await followData(ws);
-  // Machines may have returned or failed since the prompt.
-  const move = await planSwarmMove(ws, request);
-  if (move.relocation.lost.some((one) => !confirmed.relocation.lost.some((other) => isSameMachine(one, other))))
+  const move = await planSwarmMove(ws, request).catch((error: unknown) => cancelIfReturned(ws, error));
+  const { lost, running } = move.relocation;
+  if (lost.some((one) => !confirmed.relocation.lost.some((other) => isSameMachine(one, other))))
     throw new BeltError('locked', 'More machines have failed since the plan was confirmed', { hint: { rerun: true } });
 
-  const progress = { ws, findings: new Findings(), lostMachines: new LostMachineAccess(ws), volumes: [] };
+  await cancelUnneeded(
+    ws,
+    running.map(({ name }) => name),
+  );
+  return move;
+}
+
+const targetsOf = ({ relocation }: SwarmMove): string => relocation.moves.map(({ name, to }) => `${name} ${to}`).join();
+
+async function runStages(
+  ws: Workspace,
+  request: RelocatingRequest,
+  { confirmed, isOrdered }: { readonly confirmed: SwarmMove; readonly isOrdered: boolean },
+): Promise<Relocated> {
+  const move = await currentMove(ws, request, confirmed);
+  const progress = beginProgress(ws);
   const runStage = (phases: readonly Phase<Relocating>[], current: SwarmMove): Promise<void> =>
     runPlan(ws, { phases, context: { ...progress, move: current }, managers: null });
-  await runStage(preparePhases(move, ws.clusterName), move);
+
+  const isRepeated = isOrdered && targetsOf(move) === targetsOf(confirmed);
+  const ordering = orderStage(move).filter(({ id }) => !(isRepeated && id === 'order'));
+  await runStage([...ordering, ...declareStage(move, ws.clusterName)], move);
 
   const rebuilt = await rebuildSwarm(ws.with({}), {
     ...request,
@@ -72,7 +139,7 @@ async function runStages(ws: Workspace, request: RelocatingRequest, confirmed: S
   });
   const failed = new Set(rebuilt.replaced.flatMap(({ name, ok }) => (ok ? [] : name)));
   const joined = { ...move, replacements: new Map([...move.replacements].filter(([name]) => !failed.has(name))) };
-  await runStage(settlePhases(joined, ws.clusterName), joined);
+  await runStage(settleStage(joined, ws.clusterName), joined);
   return { ...rebuilt, volumes: progress.volumes, problems: progress.findings.failures };
 }
 

@@ -38,47 +38,57 @@ interface Declaration<Context> {
 export const orderedFirst = ({ moves, lost }: RegionMove): string[] =>
   moves.flatMap(({ name }) => (lost.some((one) => one.name === name) ? name : []));
 
-/** Whatever can fail for lack of quota, or find that the region is back, precedes the declaration. */
-export function lostRegionPhases<Context extends RecoveryContext>(
+/** Whatever can fail for lack of quota precedes the declaration. These phases can be undone. */
+export const orderPhases = <Context extends RecoveryContext>(relocation: RegionMove): Phase<Context>[] => [
+  {
+    id: 'cancel',
+    title: 'machines that were ordered for an earlier target, and never used',
+    step: { do: 'destroy', on: relocation.misplaced.map(({ name }) => name) },
+    run: ({ ws }) => cancelReplacements(ws, relocation.misplaced),
+  },
+  {
+    id: 'order',
+    title: 'order the replacements in their new regions',
+    step: { do: 'create', on: orderedFirst(relocation) },
+    run: ({ ws }) => orderReplacements(ws, relocation),
+  },
+];
+
+async function refuseRunning(ws: Workspace, running: readonly string[]): Promise<void> {
+  if (running.length === 0) return;
+
+  await cancelUnneeded(ws, running);
+  const message = `Nothing was declared lost, because these machines are back: ${compressNames(running)}`;
+  throw new BeltError('refused', message, {
+    reason: STILL_RUNNING,
+    hint: { commands: [cmd`belt swarm status`], text: 'If other machines stay unreachable, rerun the command.' },
+  });
+}
+
+/** The plan is void if it has counted a machine as unreachable that was only slow. */
+async function awaitSlowMachines({ ws }: RecoveryContext): Promise<void> {
+  const { silence } = ws.choice;
+  if (silence === undefined || silence.isSettled) return;
+
+  await silence.settle();
+  await refuseRunning(ws, silence.lateAnswers);
+}
+
+/** Whatever can find that the region is back precedes the declaration. The new machines boot meanwhile. */
+export function declarationPhases<Context extends RecoveryContext>(
   relocation: RegionMove,
   { findRunning, declare }: Declaration<Context>,
 ): Phase<Context>[] {
-  const { lost, superseded, misplaced } = relocation;
+  const { lost, superseded } = relocation;
   const suspects = lost.filter((one) => !superseded.includes(one)).map(({ name }) => name);
 
-  const requireStillLost = async (context: Context): Promise<void> => {
-    const running = await findRunning(context, suspects);
-    if (running.length === 0) return;
-
-    await cancelUnneeded(context.ws, running);
-    throw new BeltError(
-      'refused',
-      `Nothing was declared lost, because these machines are back: ${compressNames(running)}`,
-      {
-        reason: STILL_RUNNING,
-        hint: { commands: [cmd`belt swarm status`], text: 'If other machines stay unreachable, rerun the command.' },
-      },
-    );
-  };
-
   return [
-    {
-      id: 'cancel',
-      title: 'machines that were ordered for an earlier target, and never used',
-      step: { do: 'destroy', on: misplaced.map(({ name }) => name) },
-      run: ({ ws }) => cancelReplacements(ws, misplaced),
-    },
-    {
-      id: 'order',
-      title: 'order the replacements in their new regions',
-      step: { do: 'create', on: orderedFirst(relocation) },
-      run: ({ ws }) => orderReplacements(ws, relocation),
-    },
+    { id: 'slow machines', title: 'waiting for slow machines', run: awaitSlowMachines },
     {
       id: 'still unreachable',
       title: 'check that the old machines are still unreachable',
       step: { do: 'verify', on: suspects },
-      run: requireStillLost,
+      run: async (context) => refuseRunning(context.ws, await findRunning(context, suspects)),
     },
     {
       id: 'declare',

@@ -28,7 +28,7 @@ import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';
 import { LACK, OPEN } from '../../../planning/swarm/steps.ts';
 import { type Phase, stepOf } from '../../../workspace/run-plan.ts';
 import { declareLost, type RegionMove } from '../../machines/relocate-machines.ts';
-import { lostRegionPhases, optional, orderedFirst, REGIONS_TITLE } from '../relocate/shared-phases.ts';
+import { declarationPhases, optional, orderedFirst, orderPhases, REGIONS_TITLE } from '../relocate/shared-phases.ts';
 import type { DataStage, Restore, SwarmStage } from './context.ts';
 import { answeringMachines } from './observe.ts';
 import * as begin from './phases/begin.ts';
@@ -77,10 +77,13 @@ function beginPhases(restore: Planned): Phase<Restore>[] {
   const { plan, request } = restore;
   const relocation = relocationOf(restore);
   const lostRegions = relocation
-    ? lostRegionPhases<Restore>(relocation, {
-        findRunning: ({ ws }, names) => answeringMachines(ws, names),
-        declare: ({ ws }) => declareLost(ws, relocation),
-      })
+    ? [
+        ...orderPhases<Restore>(relocation),
+        ...declarationPhases<Restore>(relocation, {
+          findRunning: ({ ws }, names) => answeringMachines(ws, names),
+          declare: ({ ws }) => declareLost(ws, relocation),
+        }),
+      ]
     : [];
 
   return [

@@ -20,7 +20,7 @@ import { proxyFor, requireConnected, withSharedAddresses } from '../../hosts/fre
 import { describeTunnel } from '../../hosts/routes.ts';
 import { inspectTargets, type NewHost, refuseTaken } from '../../hosts/new-hosts.ts';
 import { askWitnesses } from '../ask-witnesses.ts';
-import { ANSWER_MS } from '../probe-machines.ts';
+import { ANSWER_MS } from '../../../workspace/silence-watch.ts';
 import type { RestoreRequest } from './request.ts';
 import type { RestoreInputs } from './restore-inputs.ts';
 import { parseSetup } from '../../controller/setup.ts';

@@ -21,7 +21,7 @@ import { shareDestination } from '../../backup-schedules/write-destination.ts';
 import { recreateFolder } from './cluster-from-backup.ts';
 import type { Findings, VolumeOutcome } from './context.ts';
 import { commonOptions, machineOptions, type RestoreRequest } from './request.ts';
-import { restoreCluster } from './restore.ts';
+import { restoreCluster, withLostManagers } from './restore.ts';
 import { readRestoreInputs } from './restore-inputs.ts';
 import { resultOf } from './result.ts';
 import type { StateFile } from './source.ts';
@@ -58,7 +58,11 @@ async function stateFileOf(ws: Workspace, found: ChosenFile, request: RestoreReq
 }
 
 /** Throws as `chooseBackup()` refuses, and as {@link restoreCluster} does. */
-export async function restoreFromBackup(ws: Workspace, request: RestoreRequest): Promise<RestoredCluster> {
+export function restoreFromBackup(origin: Workspace, request: RestoreRequest): Promise<RestoredCluster> {
+  return withLostManagers(origin, request, (ws) => findAndRestore(ws, request));
+}
+
+async function findAndRestore(ws: Workspace, request: RestoreRequest): Promise<RestoredCluster> {
   const found = await findBackup(ws, { ...request, purpose: 'restore', machines: machineOptions(request) });
   const chosen = found.format === 'backup' ? found : await stateFileOf(ws, found, request);
   const restore = await restoreCluster(ws, chosen, request);

@@ -11,7 +11,7 @@ import { cacheFacts } from '../../../workspace/facts/learn.ts';
 import { withoutGeneration } from '../../../workspace/generation/own-generation.ts';
 import { propose } from '../../../workspace/propose.ts';
 import { type Phase, runPlan, stepsOf } from '../../../workspace/run-plan.ts';
-import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
+import { refreshAndProbe, withSilenceWatch } from '../../../workspace/silence-watch.ts';
 import { withSwarmAccess } from '../../../workspace/swarm-session.ts';
 import { withLease } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
@@ -31,7 +31,7 @@ import { addOperatorAccess } from './operator-access.ts';
 import { restoreStages } from './phases.ts';
 import { currentRecord } from './phases/generation.ts';
 import { planOnto } from './plan-onto.ts';
-import { probeEarly, withOneWait } from '../probe-machines.ts';
+import { probeEarly } from '../probe-machines.ts';
 import type { RestoreRequest } from './request.ts';
 import { readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { endIfRefused } from './restore-record.ts';
@@ -41,6 +41,18 @@ type Backup = RestoreInputs | StateFile;
 
 /** Everything that is read before the machines are. */
 type Opened = Pick<Restore, 'request' | 'source' | 'onto'> & { readonly surroundings: Surroundings };
+
+/** Runs a restore that first looks for its backup. That search asks the lost managers, so it shares their one wait. */
+export function withLostManagers<T>(
+  origin: Workspace,
+  { create, relocate }: Pick<RestoreRequest, 'create' | 'relocate'>,
+  restore: (ws: Workspace) => Promise<T>,
+): Promise<T> {
+  return withSilenceWatch(origin, relocate, async (ws) => {
+    if (create !== false && relocate?.length) await refreshAndProbe(ws);
+    return restore(ws);
+  });
+}
 
 /**
  * Restores the cluster after confirmation, and returns what the phases have found. Throws `refused` while a manager of
@@ -55,6 +67,15 @@ export async function restoreCluster(
     throw new BeltError('usage', '--create cannot be used with --managers');
   if (parseRelocations(request.relocate ?? []).length > 0 && request.create === false)
     throw new BeltError('usage', '--relocate requires --create');
+
+  return withSilenceWatch(origin, request.relocate, (ws) => runRestore(ws, chosen, request));
+}
+
+async function runRestore(
+  origin: Workspace,
+  chosen: ChosenBackup | StateFile,
+  request: RestoreRequest,
+): Promise<Restore> {
   if (origin.choice.dryRun)
     endWithPreview(origin, await withScratchFolder(origin, (scratch) => preview(scratch, chosen, request)));
 
@@ -99,7 +120,9 @@ async function readBackup(
 
 async function open(origin: Workspace, state: Backup, request: RestoreRequest): Promise<Opened> {
   const ws = origin.with({});
-  if (request.relocate?.length) await withOneWait(ws, refreshInventory(ws, 'verified'));
+  if (request.create !== false) await refreshAndProbe(ws);
+  // Only a relocation asks the machines again before its first irreversible step.
+  if (!request.relocate?.length) await ws.choice.silence?.settle();
 
   const onto = 'entry' in state && request.onto !== undefined ? await planOnto(ws, request, state) : null;
   const source = await ('entry' in state

@@ -10,7 +10,7 @@ import { readBackup } from '../../backup-store/backup-files.ts';
 import { type ChosenFull, findBackup } from '../../backup-store/list-backups.ts';
 import { isStoreUrl } from '../../backup-store/store-access.ts';
 import { commonOptions, type RestoreRequest } from './request.ts';
-import { restoreCluster } from './restore.ts';
+import { restoreCluster, withLostManagers } from './restore.ts';
 import { restoreFolder } from './restore-cluster.ts';
 import { type RestoreResult, resultOf } from './result.ts';
 import type { StateFile } from './source.ts';
@@ -76,6 +76,10 @@ export async function restoreSwarm(ws: Workspace, request: SwarmRestoreRequest):
       { hint: cmd`belt backup restore latest --create --dry-run` },
     );
 
+  return withLostManagers(ws, request, (watched) => findAndRestore(watched, request));
+}
+
+async function findAndRestore(ws: Workspace, request: SwarmRestoreRequest): Promise<RestoredSwarm> {
   const chosen = await choose(ws, request);
   const { failure, ...restored } = resultOf(await restoreCluster(ws, chosen, requestFor(request, chosen)));
   if (!('entry' in chosen)) return { restored, file: chosen.file, takenAt: chosen.backup.agents.takenAt, failure };

@@ -11,7 +11,7 @@ import { rememberLocation } from '../../../backup-store/destination.ts';
 import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
 import { stopReturned } from '../../../deferred/finish-deferred.ts';
 import { askWitnesses } from '../../ask-witnesses.ts';
-import { ANSWER_MS } from '../../probe-machines.ts';
+import { ANSWER_MS } from '../../../../workspace/silence-watch.ts';
 import type { Restore } from '../context.ts';
 import { admitOperator } from '../operator-access.ts';
 
@@ -26,6 +26,7 @@ export async function askFormerSwarm(
   const known = [...formerManagers(agents.nodes), ...plan.workers].map(({ name }) => name);
   const names = [...known, ...plan.unanswered].filter((name) => !gone.includes(name) && swarm.machine(name));
 
+  await ws.choice.silence?.settle();
   const answers = await swarm.healths([...new Set(names)], ANSWER_MS);
   refuseReturnedManagers(answers, plan.epoch);
   await askWitnesses(ws, swarm, { answers, fleet, newestBackupAt: Date.parse(agents.takenAt) }, plan.scope);
