@@ -1,9 +1,9 @@
 /** belt as a user installs it: packed by npm, run by the newest Node.js, with an empty cache. Requires `.ci/node`. */
+import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createReadStream, existsSync } from 'node:fs';
 import { createServer } from 'node:http';
 import path from 'node:path';
-import { expect } from 'vitest';
 
 import { lockedRuntimes } from '../../src/bootstrap/runtime-program.ts';
 import { ROOT } from '../install/context.ts';
@@ -56,7 +56,7 @@ export async function installPackage(session, registry) {
     (cd clone && npm pack --loglevel=error --pack-destination ..)
     rm -rf clone
     npm install --global --prefix '${prefix}' --offline --no-audit ./swarmbelt-*.tgz`);
-  expect(code, stderr).toBe(0);
+  assert.equal(code, 0, stderr);
 
   session.program = `${prefix}/bin/belt`;
   return `${prefix}/lib/node_modules/swarmbelt`;

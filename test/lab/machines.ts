@@ -21,6 +21,7 @@ export interface FirstBoot {
 
 const LABEL = 'belt.lab';
 const name = (machine: string): string => `belt-lab-${machine}`;
+export { name as containerName };
 
 const SNAPSHOTS = 'belt-lab-snapshot';
 /** Repeats the first boot on a copied disk. Like a cloud, it leaves the machine ID and all other files alone. */

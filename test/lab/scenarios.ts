@@ -386,6 +386,7 @@ function regionScenario(description, open, settings, story) {
     topology: '',
     open: async (lab) => ({ ...(await open(lab)), config: `${settings}\n${ALLOWED}` }),
     run: (session) => loseRegion(session, story),
+    story,
   };
 }
 
