@@ -201,3 +201,18 @@ test('repairs a corrupt epoch record, and --force overrides a false epoch from a
     await own.close();
   }
 });
+
+test('a late answer to the group from before a rebuild leaves the new epoch on disk', async () => {
+  const own = new Harness();
+  const {
+    managers: [mg0],
+  } = await own.cluster(1);
+  try {
+    const former = mg0.agent.manager.group;
+    await own.client.call(mg0.endpoint, 'node.reform', { epoch: 1 });
+    former.observeEpoch(1);
+    expect(readEpochs(mg0.files.paths.raft)).toEqual({ epoch: 1, newer: null });
+  } finally {
+    await own.close();
+  }
+});

@@ -88,6 +88,8 @@ interface NewerEpochs {
   newer(): number | null;
   /** Believes a newer epoch, stops for it, and writes it down, so that a restart changes nothing. */
   observe(seen: number): void;
+  /** Ignores later reports. After a rebuild, the folder belongs to a group with that newer epoch. */
+  stop(): void;
 }
 
 function newerEpochs(
@@ -97,10 +99,15 @@ function newerEpochs(
   stopFor: (seen: number) => void,
 ): NewerEpochs {
   let newer = known;
+  let isStopped = false;
   if (known !== null) stopFor(known);
   return {
     newer: () => newer,
+    stop: () => {
+      isStopped = true;
+    },
     observe: (seen) => {
+      if (isStopped) return;
       if (seen <= Math.max(epoch, newer ?? 0) || !isPlausibleEpoch(epoch, seen)) return;
       newer = seen;
       stopFor(seen);
@@ -156,6 +163,7 @@ function running(options: GroupOptions, parts: Parts): RunningGroup {
     renewed: () => links.renewed(),
     cut: (revoked) => links.disconnectRevoked(revoked),
     stop: async () => {
+      epochs.stop();
       await member.stop();
       memory.write(member.status().applied);
       disk.close();
