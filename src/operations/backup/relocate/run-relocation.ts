@@ -114,7 +114,11 @@ async function currentMove(ws: Workspace, request: RelocatingRequest, confirmed:
   return move;
 }
 
-const targetsOf = ({ relocation }: SwarmMove): string => relocation.moves.map(({ name, to }) => `${name} ${to}`).join();
+const targetsOf = ({ relocation }: SwarmMove): string =>
+  relocation.moves
+    .map(({ name, to }) => `${name} ${to}`)
+    .sort()
+    .join();
 
 async function runStages(
   ws: Workspace,
