@@ -1,10 +1,10 @@
 /** The package as a user installs it, and its commands in a session of the network lab. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 import { quoted } from '../../src/hint.ts';
-import { installPackage, startRegistry } from '../../test/e2e/installed-package.ts';
+import { installPackage, startRegistry, usePackage } from '../../test/e2e/installed-package.ts';
 import { sh } from '../../test/e2e/stage.ts';
 import type { LabSession } from '../../test/lab/session.ts';
 import type { Timing } from '../cluster/project.ts';
@@ -19,28 +19,27 @@ type Env = Readonly<Record<string, string>>;
 
 export interface InstalledPackage extends Disposable {
   readonly folder: string;
+  readonly program: string;
   /** Puts its `belt` on the PATH. */
   readonly env: Env;
 }
 
-export async function install(): Promise<InstalledPackage> {
-  const home = mkdtempSync(path.join(tmpdir(), 'belt-bench-package-'));
-  const registry = await startRegistry();
-  const dispose = (): void => {
-    registry.close();
-    rmSync(home, { recursive: true, force: true });
-  };
+/** With `keepIn`, the package stays in that folder, and one that is there already is used as it is. */
+export async function install(keepIn: string | undefined): Promise<InstalledPackage> {
+  const home = keepIn === undefined ? mkdtempSync(path.join(tmpdir(), 'belt-bench-package-')) : path.resolve(keepIn);
+  mkdirSync(home, { recursive: true });
+  if (keepIn === undefined) process.once('exit', () => rmSync(home, { recursive: true, force: true }));
 
+  const registry = await startRegistry();
   const all = { ...process.env, HOME: home } as Record<string, string>;
   const shell = (line: string) => sh('bash', ['-c', line], { cwd: home, env: all, timeoutMs: TIMEOUT_MS });
-  const folder = await installPackage({ folder: home, env: all, shell }, registry).catch((error: unknown) => {
-    dispose();
-    throw error;
-  });
+  const session = { folder: home, env: all, shell, program: '' };
+  const isInstalled = existsSync(path.join(home, 'prefix/bin/belt'));
+  const folder = isInstalled ? usePackage(session, registry) : await installPackage(session, registry);
 
   // The sessions keep the tests' cache, so that no timed command compresses the servers' runtime.
   const env = Object.entries(all).filter(([name]) => /^(PATH|DOCKER_HOST|BELT_DEBUG|npm_config_.*)$/.test(name));
-  return { folder, env: Object.fromEntries(env), [Symbol.dispose]: dispose };
+  return { folder, program: session.program, env: Object.fromEntries(env), [Symbol.dispose]: registry.close };
 }
 
 export class LabCommands implements Commands {

@@ -39,6 +39,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     scripts: { type: 'string', default: Object.keys(RECOVERIES).join() },
+    package: { type: 'string' },
     mb: { type: 'string', default: '100' },
   },
 });
@@ -94,7 +95,7 @@ async function measure(session: LabSession, installed: InstalledPackage, recover
   await commands.time('backup', 'create', '--to', 'backups', '--yes');
   await commands.run('sh', ['-c', 'cp .belt/*/backup.key . && sync']);
 
-  const { names } = await failRegions(session, lost, path.join(installed.folder, '../../../bin/belt'));
+  const { names } = await failRegions(session, lost, installed.program);
   const expected = recovery.whole.filter((region) => lost.includes(region)).length + 1;
   if (names.length !== expected) throw new Error(`The outage has hit ${names.length} machines instead of ${expected}`);
 
@@ -135,7 +136,7 @@ const selected = values.scripts.split(',').map((name) => {
   return { name, recovery, rounds: [] as Round[] };
 });
 
-using installed = await install();
+using installed = await install(values.package);
 for (let number = 1; number <= Number(values.rounds); number += 1)
   for (const { name, recovery, rounds } of selected) {
     const round = await runRound(installed, recovery);

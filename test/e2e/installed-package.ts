@@ -30,8 +30,8 @@ export async function startRegistry() {
   return registry;
 }
 
-/** Installs the package into the session's folder, and makes it the session's belt. Returns the package's folder. */
-export async function installPackage(session, registry) {
+/** Makes the package in the session's folder the session's belt. Returns the package's folder. */
+export function usePackage(session, registry) {
   if (![NEWEST_NODE, PINNED_FILE].every(existsSync)) throw new Error('The newest Node.js is missing. Run .ci/node.');
   const { folder, env } = session;
   const prefix = path.join(folder, 'prefix');
@@ -48,6 +48,14 @@ export async function installPackage(session, registry) {
     npm_config_update_notifier: 'false',
   });
 
+  session.program = `${prefix}/bin/belt`;
+  return `${prefix}/lib/node_modules/swarmbelt`;
+}
+
+/** Installs the package for {@link usePackage}, and returns its folder. */
+export async function installPackage(session, registry) {
+  const installed = usePackage(session, registry);
+
   // A build replaces `dist/`, which other tests read, so it runs in a clone with the working tree's files.
   const { code, stderr } = await session.shell(`set -eo pipefail
     git -c safe.directory='*' clone -q --shared --no-checkout '${ROOT}' clone
@@ -55,9 +63,7 @@ export async function installPackage(session, registry) {
     cp -al '${ROOT}/node_modules/.' clone/node_modules 2>/dev/null || cp -a '${ROOT}/node_modules/.' clone/node_modules
     (cd clone && npm pack --loglevel=error --pack-destination ..)
     rm -rf clone
-    npm install --global --prefix '${prefix}' --offline --no-audit ./swarmbelt-*.tgz`);
+    npm install --global --prefix '${session.folder}/prefix' --offline --no-audit ./swarmbelt-*.tgz`);
   assert.equal(code, 0, stderr);
-
-  session.program = `${prefix}/bin/belt`;
-  return `${prefix}/lib/node_modules/swarmbelt`;
+  return installed;
 }
