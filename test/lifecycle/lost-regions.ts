@@ -130,6 +130,19 @@ export const REGION_STORIES = {
     ok('swarm rebuild --create --relocate a=d'),
     AFTERWARDS,
   ],
+  'recover restores again if the first manager dies before Docker has another': [
+    BACKED_UP,
+    loseRegions('a', 'b', 'c'),
+    setUp(
+      {
+        belt: 'backup restore latest --create --relocate all=d,e,f',
+        during: { change: 30, step: { do: 'lose-regions', regions: ['a', 'b', 'c', 'd'] } },
+      },
+      wait(130),
+    ),
+    ok('recover --relocate all=g,e,f --allow-data-loss', 'No manager has a usable Swarm state'),
+    rows(1),
+  ],
   'status leads to a relocation, which apply does not undo': [
     BACKED_UP,
     loseRegions('a'),

@@ -1,7 +1,7 @@
 /** Reads the facts of `belt recover` from the clouds, the machines and the managers. It changes nothing. */
 import { compareNames } from '../../range/compare-names.ts';
 import { NO_STATE } from '../../planning/engines/diagnose.ts';
-import type { EngineFinding } from '../../planning/engines/findings.ts';
+import type { Cause, EngineFinding } from '../../planning/engines/findings.ts';
 import { findStatelessManagers } from '../../swarm/recovery/stateless-managers.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { CONNECT_FAILURE, failureIn, isBeltError } from '../../errors.ts';
@@ -114,14 +114,20 @@ async function sightNodes(
   return { members, isMesh, quorum, nodes, answers, isSettled: quorum !== 'electing' && !nodes.some(isDisputed) };
 }
 
+const LEADERLESS: readonly Cause[] = ['no-leader', 'no-quorum'];
+
 /** Without quorum, it only matters whether a survivor has a Swarm state to rebuild from. */
 async function readEngineFaults(
   ws: Workspace,
   swarm: Swarm,
   { quorum, answers }: Pick<Sighting, 'quorum' | 'answers'>,
 ): Promise<EngineFinding[]> {
-  if (quorum === 'healthy') return findEngineFaults(ws, []);
-  return (await findStatelessManagers({ swarm, signal: ws.signal }, answers)) === null ? [] : [NO_STATE];
+  const faults = quorum === 'healthy' ? await findEngineFaults(ws, []) : [];
+  const hasDockerLeader = quorum === 'healthy' && !faults.some(({ cause }) => LEADERLESS.includes(cause));
+  if (hasDockerLeader) return faults;
+
+  // The diagnosis counts on an unreachable manager's state, which a recovery cannot use.
+  return (await findStatelessManagers({ swarm, signal: ws.signal }, answers)) === null ? faults : [NO_STATE];
 }
 
 interface ObserveOptions {

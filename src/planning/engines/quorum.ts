@@ -29,6 +29,9 @@ export function lacksUsableState({ dockerId, facts }: ObservedNode): boolean {
   const { info, stored } = facts;
   if (info.state === 'error') return info.fault !== 'expired';
   if (info.state === 'inactive') return stored !== undefined && !(stored.hasLog && stored.nodeId === dockerId);
+  // Docker promotes a node some time after belt does, and its only manager may fail before then.
+  const isWorker = !info.isManager && stored?.nodeId === dockerId && !stored.hasLog;
+  if (isWorker && info.state !== 'locked') return true;
   return info.state === 'active' && info.nodeId !== null && info.nodeId !== dockerId;
 }
 

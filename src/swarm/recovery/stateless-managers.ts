@@ -31,7 +31,9 @@ export async function findStatelessManagers(
   const { quorum, findings } = diagnoseEngines(observed);
   // A manager that belt has added meanwhile had no swarm to join.
   const joined = managers.filter(({ dockerId, facts }) => dockerId !== null || facts?.info?.state !== 'inactive');
-  const isCertain = managers.length === names.length && joined.length > 0 && joined.every(lacksUsableState);
+  // The only manager that Docker had may have failed before the others joined.
+  const hadSwarm = joined.length > 0 || observed.nodes.some(({ role, dockerId }) => role === 'manager' && dockerId);
+  const isCertain = managers.length === names.length && hadSwarm && joined.every(lacksUsableState);
   if (quorum === 'healthy' || !isCertain) return null;
   return { names, why: describeFindings(findings.filter(({ node }) => node !== null)) };
 }

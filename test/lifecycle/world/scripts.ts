@@ -22,7 +22,7 @@ const SCRIPTS = {
   },
   'adoption/unlabel.sh': () => '',
   'engine/set-swarm-aside.sh': () => '',
-  'engine/log-position.sh': () => 'belt: log running 1 1\n',
+  'engine/log-position.sh': ({ machine }) => `belt: log running ${machine.engine.isManager ? '1 1' : '0 0'}\n`,
   'engine/control.sh': controlDocker,
   'engine/leave-swarm.sh': ({ world, machine }) => {
     leaveSwarm(world, machine);

@@ -198,6 +198,12 @@ describe('without a quorum', () => {
       'lost',
       ['mg0 left: none', '- no-state: restore'],
     ],
+    [
+      'a manager that Docker has not promoted',
+      cluster(1, { mg0: facts('mg0', { ControlAvailable: false }, { stored: { hasLog: false } }) }, null),
+      'electing',
+      ['- no-leader: wait', '- no-state: restore'],
+    ],
     ['an only manager of another swarm', otherList, 'lost', ['mg0 other-swarm: none', '- no-state: restore']],
     [
       'an unknown error of the only manager',
