@@ -7,13 +7,13 @@ import { Lab } from '../../test/lab/lab.ts';
 import { containerName } from '../../test/lab/machines.ts';
 import { OUTSIDER } from '../../test/lab/model.ts';
 import { namespacePath, serve } from '../../test/lab/namespaces.ts';
-import { failRegions } from '../../test/lab/region-scenario.ts';
+import { failRegions, SCRIPTS } from '../../test/lab/region-scenario.ts';
 import { SCENARIOS, withScenario } from '../../test/lab/scenarios.ts';
 import { ECHO_PORT, type LabSession } from '../../test/lab/session.ts';
 import type { Host, Timing } from '../cluster/project.ts';
 import { DataService } from '../cluster/restore-data.ts';
 import { describeRatios, median } from '../ratios.ts';
-import { type InstalledPackage, install, LabCommands } from './installed.ts';
+import { LabCommands } from './lab-commands.ts';
 
 /** The managers' regions. node1 is in the first, which is always lost. */
 type Layout = readonly string[];
@@ -39,7 +39,6 @@ const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     scripts: { type: 'string', default: Object.keys(RECOVERIES).join() },
-    package: { type: 'string' },
     mb: { type: 'string', default: '100' },
   },
 });
@@ -76,10 +75,10 @@ async function withFirstOrder<T>(lab: Lab, act: () => Promise<T>): Promise<{ res
   return { result, firstOrder };
 }
 
-async function measure(session: LabSession, installed: InstalledPackage, recovery: Recovery): Promise<Round> {
+async function measure(session: LabSession, recovery: Recovery): Promise<Round> {
   const { lab, folder } = session;
   const { lost, script } = SCENARIOS[recovery.scenario].story;
-  const commands = new LabCommands(session, installed);
+  const commands = new LabCommands(session);
   const containerOf = ({ publicIpv4 }: Host): string =>
     containerName(lab.hosts().find((host) => host.publicIpv4 === publicIpv4)?.name ?? '');
   const service = new DataService(commands, containerOf);
@@ -95,22 +94,22 @@ async function measure(session: LabSession, installed: InstalledPackage, recover
   await commands.time('backup', 'create', '--to', 'backups', '--yes');
   await commands.run('sh', ['-c', 'cp .belt/*/backup.key . && sync']);
 
-  const { names } = await failRegions(session, lost, installed.program);
+  const { names } = await failRegions(session, lost);
   const expected = recovery.whole.filter((region) => lost.includes(region)).length + 1;
   if (names.length !== expected) throw new Error(`The outage has hit ${names.length} machines instead of ${expected}`);
 
-  const run = (): Promise<Timing> => commands.timeShell(`sh ${installed.folder}/examples/recovery/${script}`);
+  const run = (): Promise<Timing> => commands.timeShell(`sh ${SCRIPTS}/${script}`);
   const { result, firstOrder } = await withFirstOrder(lab, run);
   const status = await commands.timeShell('belt swarm status && belt swarm nodes');
   if ((await service.checksum()) !== before) throw new Error('The restored data differs');
   return { peer, firstOrder, total: result.seconds, status: status.seconds };
 }
 
-async function runRound(installed: InstalledPackage, recovery: Recovery): Promise<Round> {
+async function runRound(recovery: Recovery): Promise<Round> {
   const round = Promise.withResolvers<Round>();
   await withScenario(SCENARIOS[recovery.scenario], await Lab.open(), async (session: LabSession) => {
     const stopEcho = await serve(namespacePath('internet'), 'echo.ts', OUTSIDER, ECHO_PORT);
-    round.resolve(await measure(session, installed, recovery).finally(stopEcho));
+    round.resolve(await measure(session, recovery).finally(stopEcho));
   });
   return round.promise;
 }
@@ -136,10 +135,9 @@ const selected = values.scripts.split(',').map((name) => {
   return { name, recovery, rounds: [] as Round[] };
 });
 
-using installed = await install(values.package);
 for (let number = 1; number <= Number(values.rounds); number += 1)
   for (const { name, recovery, rounds } of selected) {
-    const round = await runRound(installed, recovery);
+    const round = await runRound(recovery);
     rounds.push(round);
     console.log(`${name}, round ${number}: ${describeRounds([round])}`);
   }

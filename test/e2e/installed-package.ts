@@ -1,9 +1,9 @@
 /** belt as a user installs it: packed by npm, run by the newest Node.js, with an empty cache. Requires `.ci/node`. */
-import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createReadStream, existsSync } from 'node:fs';
 import { createServer } from 'node:http';
 import path from 'node:path';
+import { expect } from 'vitest';
 
 import { lockedRuntimes } from '../../src/bootstrap/runtime-program.ts';
 import { ROOT } from '../install/context.ts';
@@ -30,8 +30,8 @@ export async function startRegistry() {
   return registry;
 }
 
-/** Makes the package in the session's folder the session's belt. Returns the package's folder. */
-export function usePackage(session, registry) {
+/** Installs the package into the session's folder, and makes it the session's belt. Returns the package's folder. */
+export async function installPackage(session, registry) {
   if (![NEWEST_NODE, PINNED_FILE].every(existsSync)) throw new Error('The newest Node.js is missing. Run .ci/node.');
   const { folder, env } = session;
   const prefix = path.join(folder, 'prefix');
@@ -48,14 +48,6 @@ export function usePackage(session, registry) {
     npm_config_update_notifier: 'false',
   });
 
-  session.program = `${prefix}/bin/belt`;
-  return `${prefix}/lib/node_modules/swarmbelt`;
-}
-
-/** Installs the package for {@link usePackage}, and returns its folder. */
-export async function installPackage(session, registry) {
-  const installed = usePackage(session, registry);
-
   // A build replaces `dist/`, which other tests read, so it runs in a clone with the working tree's files.
   const { code, stderr } = await session.shell(`set -eo pipefail
     git -c safe.directory='*' clone -q --shared --no-checkout '${ROOT}' clone
@@ -63,7 +55,9 @@ export async function installPackage(session, registry) {
     cp -al '${ROOT}/node_modules/.' clone/node_modules 2>/dev/null || cp -a '${ROOT}/node_modules/.' clone/node_modules
     (cd clone && npm pack --loglevel=error --pack-destination ..)
     rm -rf clone
-    npm install --global --prefix '${session.folder}/prefix' --offline --no-audit ./swarmbelt-*.tgz`);
-  assert.equal(code, 0, stderr);
-  return installed;
+    npm install --global --prefix '${prefix}' --offline --no-audit ./swarmbelt-*.tgz`);
+  expect(code, stderr).toBe(0);
+
+  session.program = `${prefix}/bin/belt`;
+  return `${prefix}/lib/node_modules/swarmbelt`;
 }

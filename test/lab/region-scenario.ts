@@ -13,7 +13,7 @@ import { BELT, ECHO_PORT } from './session.ts';
 const ROWS = 100;
 const NEW_OPERATOR = '198.51.100.252';
 /** The scripts of the belt under test, which may be an installed package. */
-const SCRIPTS = path.join(realpathSync(BELT), '../../examples/recovery');
+export const SCRIPTS = path.join(realpathSync(BELT), '../../examples/recovery');
 
 const COMPOSE = `name: shop
 services:
