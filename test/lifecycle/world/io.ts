@@ -4,7 +4,7 @@ import { PassThrough, Readable } from 'node:stream';
 import * as v from 'valibot';
 
 import { interruption, untilAborted } from '../../../src/concurrency/clock.ts';
-import { BeltError, UNVERIFIED_PEER } from '../../../src/errors.ts';
+import { BeltError, CONNECT_FAILURE, UNVERIFIED_PEER } from '../../../src/errors.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
@@ -174,6 +174,11 @@ export class ProcessIo {
       });
     const runsAgent = machine?.hasAgent && this.world.state.stoppedAgent !== machine.name;
     if (machine && (runsAgent || options.isSsh)) return act(machine);
+    if (machine && !machine.hasAgent)
+      throw new BeltError('unreachable', `${name} refused the connection`, {
+        machine: name,
+        reason: CONNECT_FAILURE.refused,
+      });
     if (!this.world.state.refusesConnections) await clock.sleep(LATENCY_MS.unreachable);
     throw unreachable(name);
   }
