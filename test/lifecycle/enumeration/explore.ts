@@ -30,6 +30,13 @@ const startsOf = (mount) =>
 
 /** A killed command's lease lasts for less than this. */
 const AFTER_KILL = [wait(130), WRITE];
+
+/** After a killed restore, belt may know too little about a disk. The operator then finishes that restore, as advised. */
+async function runEnding(simulation, before, command) {
+  const result = await runSteps(simulation, [...before, { belt: command }]);
+  const [, resume] = /Finish the cluster's restore first\.\nnext: belt (.*)/.exec(result?.output ?? '') ?? [];
+  return resume === undefined ? result : runSteps(simulation, [{ belt: resume }, { belt: command }]);
+}
 const commandOf = ({ command }) => (typeof command === 'string' ? { belt: command, exit: 0 } : command);
 
 class Explorer {
@@ -122,7 +129,7 @@ class Explorer {
       const { before, command, accepted } = planEnding(simulation, currents) || {};
       if (command === undefined) continue;
 
-      const { exit } = (await runSteps(simulation, [...before, { belt: command }])) ?? {};
+      const { exit } = (await runEnding(simulation, before, command)) ?? {};
       await runSteps(simulation, [wait(20)]);
       const found = database(simulation);
       const isBack = found !== undefined && exit === 0 && accepted.some((rows) => rows && isSame(rows, found.rows));
