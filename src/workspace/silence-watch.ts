@@ -11,6 +11,7 @@
 import { monotonicMs } from '../concurrency/clock.ts';
 import { runAll } from '../concurrency/run-all.ts';
 import { allowManyListeners } from '../concurrency/shared-signal.ts';
+import { waitingFor } from '../concurrency/trace.ts';
 import { BeltError, isBeltError, isSilence, isSlowResponse } from '../errors.ts';
 import { isSameMachine } from '../machines/identity.ts';
 import type { Machine } from '../machines/machine.ts';
@@ -140,7 +141,7 @@ class Watch implements SilenceWatch, AsyncDisposable {
   }
 
   async settle(): Promise<void> {
-    for (const { last } of this.#declared) await last.promise;
+    for (const { machine, last } of this.#declared) await waitingFor(`an answer of ${machine.name}`, last.promise);
     this.#isSettled = true;
   }
 
@@ -151,6 +152,7 @@ class Watch implements SilenceWatch, AsyncDisposable {
 
   async #presume(ws: WorkspaceView, { machines, fleet }: Inventory): Promise<void> {
     const presumed = presumeLost(Object.values(machines), this.#rules, fleet);
+    const declared = presumeLost(Object.values(machines), this.#rules, null);
     this.#ask(
       ws,
       Object.values(machines).filter(({ name }) => presumed.has(name)),
@@ -158,13 +160,15 @@ class Watch implements SilenceWatch, AsyncDisposable {
 
     const awaitProbe = async (probe: Probe): Promise<void> => {
       await probe.first.promise;
-      const presumption = presumed.get(probe.machine.name);
-      // A machine that accepts connections contradicts its cloud. No check follows a dry run.
-      if (presumption === 'gone' && !isSlowResponse(probe.silence)) return;
-      if (presumption === 'declared' && ws.choice.dryRun !== true) return;
-      await probe.last.promise;
+      const { name } = probe.machine;
+      // A machine that accepts connections contradicts its cloud, so only a declaration counts for it.
+      if (presumed.get(name) === 'gone' && !isSlowResponse(probe.silence)) return;
+      if (declared.has(name)) presumed.set(name, 'declared');
+      // No check follows a dry run.
+      if (!declared.has(name) || ws.choice.dryRun === true) await probe.last.promise;
     };
-    for (const probe of this.#probes.values()) await awaitProbe(probe);
+    for (const probe of this.#probes.values())
+      await waitingFor(`an answer of ${probe.machine.name}`, awaitProbe(probe));
 
     for (const [name, presumption] of presumed) {
       const probe = this.#probes.get(name);

@@ -75,6 +75,21 @@ export const SILENCE_STORIES = {
     setUp({ do: 'destroy', node: 'mg0' }, { do: 'destroy', node: 'mg1' }, wait(30)),
     timed('swarm rebuild --create', { ordersWithin: 3, commitsWithin: 3 }),
   ],
+  'a replacement orders its machines while it waits for paused ones': [
+    setUp({ do: 'power-off', node: 'mg0' }, { do: 'power-off', node: 'node1' }, wait(30)),
+    stall(['a']),
+    timed('swarm replace --relocate a=d', { ordersWithin: 10, commitsAfter: ALLOWANCE }),
+  ],
+  'recover destroys the replacements for a region that has returned': [
+    BACKED_UP,
+    loseRegions('a'),
+    stall(['a'], 60),
+    setUp({ belt: 'swarm replace --relocate a=d', killedAfter: 20 }),
+    setUp({ do: 'expect-machine-count', count: 8 }, { do: 'return-regions' }, wait(100)),
+    ok('recover', 'were never used'),
+    { do: 'expect-machine-count', count: 6 },
+    rows(2),
+  ],
   'a majority that answers late keeps its swarm': [
     BACKED_UP,
     loseRegions('a', 'b'),

@@ -110,7 +110,11 @@ export async function cancelReplacements(origin: Workspace, unused: readonly Res
     const names = compressNames(same.map(({ name }) => name));
     ws.tell('left_behind', `An earlier attempt may have created ${names} in ${place}. Run belt doctor to find out.`);
   }
-  if (found.length > 0) await finishDeferred(ws, 'brief');
+  if (found.length === 0) return;
+
+  const names = compressNames(found.map(({ name }) => name));
+  ws.tell('relocation', `The replacements of ${names} were never used. belt destroys them under the names NAME-lost.`);
+  await finishDeferred(ws, 'brief');
 }
 
 /** Cancels the replacements of `names`, or of all machines, because their predecessors stay. Only warns if it fails. */

@@ -19,6 +19,7 @@ import { completeListener, type Listener, type Question } from '../../workspace/
 import { withSilenceWatch } from '../../workspace/silence-watch.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { VolumeOutcome } from '../backup/restore/context.ts';
+import { cancelUnneeded } from '../machines/order-replacements.ts';
 import { noTargetError, withFailures } from './failures.ts';
 import { type ObservedRecovery, observeRecovery } from './observe-recovery.ts';
 import { previewFolder, requireFolder } from './own-folder.ts';
@@ -244,6 +245,9 @@ async function runRounds(origin: Workspace, given: RecoverRequest, progress: Pro
       if (mayDecide(origin, request)) request = round.request;
       continue;
     }
+
+    // An interrupted relocation may have ordered machines for a region that has returned since.
+    await cancelUnneeded(origin.with({}));
 
     const { summary, steps, volumes, failures, changedAt } = progress;
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));
