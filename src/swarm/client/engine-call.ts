@@ -9,6 +9,7 @@ import { connect, type TLSSocket } from 'node:tls';
 import { currentTracer, waitingFor } from '../../concurrency/trace.ts';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
+import { RECOVER } from '../../hint.ts';
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import { shownAddress } from './shown-address.ts';
 import type { AgentClientOptions, AgentEndpoint, OperatorCredentials } from './agent-client.ts';
@@ -267,7 +268,7 @@ function read(text: string, status: number, machine: string, exact: boolean): un
       machine,
       reason: ENGINE_STOPPED,
       retryable: true,
-      hint: { commands: [cmd`belt bootstrap ${machine}`, cmd`belt logs --unit engine ${machine}`], text: 'Start it.' },
+      hint: { commands: [RECOVER, cmd`belt logs --unit engine ${machine}`] },
     });
   throw new BeltError('engine', `Docker on ${machine} reported: ${typeof message === 'string' ? message : status}`, {
     machine,

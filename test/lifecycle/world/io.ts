@@ -5,6 +5,7 @@ import * as v from 'valibot';
 
 import { interruption, untilAborted } from '../../../src/concurrency/clock.ts';
 import { BeltError, CONNECT_FAILURE, UNVERIFIED_PEER } from '../../../src/errors.ts';
+import { RECOVER } from '../../../src/hint.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
@@ -66,7 +67,7 @@ async function failEngine({ name: machine, engineFault }, signal) {
       machine,
       reason: ENGINE_STOPPED,
       retryable: true,
-      hint: { commands: [['belt', 'bootstrap', machine]] },
+      hint: { commands: [RECOVER] },
     });
   await untilAborted(clock.sleep(30_000), signal ?? new AbortController().signal);
   throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${machine}`, { machine });

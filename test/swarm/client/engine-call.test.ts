@@ -50,4 +50,5 @@ test.each([
   onRequest = (_request, response) => response.writeHead(503).end(JSON.stringify({ message }));
   const error = await engine({ method: 'GET', path: '/tasks' }).catch((thrown) => thrown);
   expect([error.code, error.retryable, error.reason]).toEqual(['engine', true, reason]);
+  if (reason === ENGINE_STOPPED) expect(error.hint.commands[0]).toEqual(['belt', 'recover']);
 });
