@@ -51,7 +51,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     for (const { stdout, stderr } of [status, await site.tried('belt doctor'), await site.tried('belt stack ls')])
       expect.soft(stderr + stdout).toMatch(/Docker is not running on vps0.*belt recover/s);
 
-    await site.run('belt bootstrap vps0');
+    await site.run('belt recover --yes');
     await until('the service is back', 120_000, async () => /1 of 1 healthy/.test(await site.run('belt swarm status')));
   });
 
@@ -105,7 +105,10 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
       expect.soft(code, command).toBe(5);
       expect.soft(stderr, command).toContain(`vps0 (${site.servers.addressOf(0)}:22)`);
       expect.soft(stderr, command).not.toMatch(/Bastion|belt exec/);
-      expect.soft(stderr, command).toContain('--onto');
+      expect.soft(stderr, command).toContain('belt recover');
     }
+
+    for (const command of ['swarm status', 'recover'])
+      expect.soft((await site.tried(`belt ${command}`)).stderr, command).toContain('--onto');
   });
 });
