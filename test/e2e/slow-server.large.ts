@@ -109,6 +109,6 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     }
 
     for (const command of ['swarm status', 'recover'])
-      expect.soft((await site.tried(`belt ${command}`)).stderr, command).toContain('--onto');
+      expect.soft((await site.tried(`belt ${command}`)).stderr, command).toContain('belt recover with --onto');
   });
 });

@@ -10,7 +10,7 @@ const isOwnServer = ({ datacenter }: RecoveryNode): boolean => driverIn(datacent
 
 /** `--onto` refuses while a former node answers. */
 function ontoAdvice(facts: RecoveryFacts): string {
-  const advice = 'If all managers are permanently lost, rerun the command with --onto USER@NEW_SERVER.';
+  const advice = 'If all managers are permanently lost, run belt recover with --onto USER@NEW_SERVER.';
   const running = nodesIn(facts, 'ready', 'cut-off');
   if (running.length === 0) return advice;
   return `${advice} That replaces every node with its backup, so first copy any newer data from ${rangeOf(running)}, and shut down those servers.`;
@@ -40,7 +40,7 @@ function unreachableAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[])
   if (facts.quorum === 'none')
     return {
       commands: [cmd`belt network --check`],
-      text: `The cloud lists ${rangeOf(nodes)} as running, so check your own connection. If your address has changed, pass --allow-from. If the region has failed, pass --relocate.`,
+      text: `The cloud lists ${rangeOf(nodes)} as running, so check your own connection. Run belt recover with --allow-from if your address has changed, or with --relocate if the region has failed.`,
     };
 
   const range = rangeOf(nodes.filter((node) => !isOwnServer(node)));
