@@ -179,10 +179,9 @@ function refuseHealthy(
   for (const [rule, machines] of Map.groupBy(running, ({ datacenter }) => ruleFor(rules, datacenter))) {
     if (lost.some(({ datacenter }) => ruleFor(rules, datacenter) === rule)) continue;
     const names = compressNames(machines.map(({ name }) => name));
-    const text =
-      lost.length > 0
-        ? `To relocate only the other places, rerun the command without ${rule?.from} in --relocate.`
-        : 'To move a running node with its data, use belt swarm replace OLD NEW --move-volumes.';
+    const text = lost.some(({ datacenter }) => ruleFor(rules, datacenter) !== undefined)
+      ? `To relocate only the other places, rerun the command without ${rule?.from} in --relocate.`
+      : 'To move a running node with its data, use belt swarm replace OLD NEW --move-volumes.';
     throw new BeltError('refused', `${rule?.from} is not lost, because all its nodes are running: ${names}`, {
       reason: STILL_RUNNING,
       hint: { commands: [cmd`belt swarm nodes`], text },
