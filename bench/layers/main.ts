@@ -58,7 +58,8 @@ function createServer(): void {
 function shareLoopback(): void {
   const [{ id }] = JSON.parse(shell('belt ls --json', 'provider'));
   const container = path.basename(operator.home);
-  const network = shell(`docker inspect -f '{{.HostConfig.NetworkMode}}' ${id}`, 'provider');
+  const networks = shell(`docker inspect -f '{{json .NetworkSettings.Networks}}' ${id}`, 'provider');
+  const [network] = Object.keys(JSON.parse(networks));
   shell(`docker network disconnect none ${container}; docker network connect ${network} ${container}`, 'provider');
 
   const pid = shell(`docker inspect -f '{{.State.Pid}}' ${container}`, 'provider');
