@@ -246,8 +246,8 @@ async function runRounds(origin: Workspace, given: RecoverRequest, progress: Pro
       continue;
     }
 
-    // An interrupted relocation may have ordered machines for a region that has returned since.
-    await cancelUnneeded(origin.with({}));
+    // The rerun of an interrupted relocation gives up its machines if the region has returned. No plan names them here.
+    if (given.relocate?.length) await cancelUnneeded(origin.with({}));
 
     const { summary, steps, volumes, failures, changedAt } = progress;
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));
