@@ -66,6 +66,10 @@ export const REGION_EVENTS = {
       await simulation.step(ok(`swarm rebuild --create --relocate ${lost}=g`));
     }
   },
+  'expect-routes-first': ({ world, ledger }) => {
+    const early = world.machines.filter(({ hadProxyWithoutRoutes }) => hadProxyWithoutRoutes).map(({ name }) => name);
+    if (early.length > 0) ledger.fail('wrong-machine', `The proxy started without routes on ${early}`);
+  },
   'power-off-lost': ({ world }) => {
     for (const machine of world.machines.filter(({ wasInLostRegion }) => wasInLostRegion))
       world.setPower(machine, false);
@@ -174,6 +178,12 @@ export const REGION_STORIES = {
     loseRegions('a'),
     ok(REPLACE, 'Point the DNS records of shop.example.test', '!198.18.0.1\\b'),
     ok('domain ls', '!198.18.0.1\\b'),
+  ],
+  'a restored node gets the proxy only after its routes': [
+    setUp(edit('web', { domain: 'shop.example.test' }), edit('db'), DEPLOY, WRITE, CREATE),
+    loseRegions('a', 'b', 'c'),
+    ok('backup restore latest --create --relocate all=d,e,f', 'Services: 3 of 3 healthy'),
+    { do: 'expect-routes-first' },
   ],
   'recover asks again before it gives up a region that fails after its prompt': [
     BACKED_UP,

@@ -94,7 +94,8 @@ export async function syncProxies(
       const { config } = await rendered;
       if (status.digest !== config.digest) await swarm.node(name, 'node.proxy-configure', { config }, CALL);
     }
-    if (!(PROXY_LABEL in labels)) await swarm.cluster('nodes.label', { node: name, set: { [PROXY_LABEL]: 'true' } });
+    if (labels[PROXY_LABEL] !== 'true')
+      await swarm.cluster('nodes.label', { node: name, set: { [PROXY_LABEL]: 'true' } });
     return status.loaded !== null && availability !== 'drain';
   };
 

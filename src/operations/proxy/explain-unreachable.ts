@@ -1,7 +1,8 @@
 /** Names the cause when the proxy cannot connect to a service whose tasks run. */
 import { failureIn, isBeltError } from '../../errors.ts';
+import { cmd, formatCommand } from '../../hint.ts';
 import type { DomainHealth } from '../../planning/domains/health.ts';
-import { explainListeners } from '../../planning/domains/listeners.ts';
+import { explainListeners, type TaskListeners } from '../../planning/domains/listeners.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readLiveServices, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { describeDomainProblem } from '../domains/problems.ts';
@@ -20,20 +21,32 @@ export async function findRunningTask(
   return task === undefined || node === undefined ? null : { task, node };
 }
 
-async function findCause(swarm: Swarm, { stack, service, port }: Backend): Promise<string | null> {
-  const running = await findRunningTask(swarm, { stack, service });
-  if (running === null) return null;
+/** Null if no task runs, or if its sockets cannot be read, as with an agent of an earlier release. */
+async function readListeners(swarm: Swarm, { stack, service }: Backend): Promise<TaskListeners | null> {
+  const read = async (): Promise<TaskListeners | null> => {
+    const running = await findRunningTask(swarm, { stack, service });
+    if (running === null) return null;
+    return (await swarm.node(running.node, 'node.task-listeners', { stack, service })).listeners;
+  };
 
-  const { listeners } = await swarm.node(running.node, 'node.task-listeners', { stack, service });
-  return listeners && explainListeners(listeners, port);
+  const listeners = await read().catch(failureIn);
+  return isBeltError(listeners) ? null : listeners;
 }
 
-/** Null if the service listens on its port, or if its sockets cannot be read, as with an agent of an earlier release. */
+function describeListeners({ url, service, port }: Backend, listeners: TaskListeners | null): string | null {
+  const cause = listeners && explainListeners(listeners, port);
+  return cause && `${url}: service ${service} does not answer HTTP on port ${port}: ${cause}`;
+}
+
+/** Null if the service listens on its port, or if that is unknown. */
 export async function whyNotListening(swarm: Swarm, backend: Backend): Promise<string | null> {
-  const cause = await findCause(swarm, backend).catch(failureIn);
-  if (cause === null || isBeltError(cause)) return null;
-  return `${backend.url}: service ${backend.service} does not answer HTTP on port ${backend.port}: ${cause}`;
+  return describeListeners(backend, await readListeners(swarm, backend));
 }
 
-export const explainUnreachable = async (swarm: Swarm, domain: DomainHealth): Promise<string> =>
-  (await whyNotListening(swarm, domain)) ?? describeDomainProblem(domain);
+export async function explainUnreachable(swarm: Swarm, domain: DomainHealth): Promise<string> {
+  const listeners = await readListeners(swarm, domain);
+  if (listeners?.proxied !== null) return describeListeners(domain, listeners) ?? describeDomainProblem(domain);
+
+  const restart = formatCommand(cmd`belt service restart ${domain.service}`);
+  return `${domain.url}: a task of service ${domain.service} has no address on the proxy's network. Restart it: ${restart}`;
+}

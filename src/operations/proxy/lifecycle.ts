@@ -23,7 +23,11 @@ import { syncProxies } from '../domains/sync-proxies.ts';
 import { checkDomains } from '../domains/check-domains.ts';
 import type { Conflict } from '../declaration/declared.ts';
 import type { Declared } from '../declaration/declared.ts';
+import { explainUnreachable } from './explain-unreachable.ts';
 import { closedProxyPorts } from './proxy-ports.ts';
+
+/** Each explanation takes several requests, and a restore asks every second. */
+const EXPLAINED_MAX = 3;
 
 async function declaredSettings(
   { ws, sections, folder }: KindInput,
@@ -119,5 +123,8 @@ export async function unservedDomains(ws: Workspace, swarm: Swarm): Promise<stri
   if (!(await proxyRecord.value(swarm)).isEnabled) return [];
 
   const domains = await checkDomains(ws, swarm, (await readRouteTable(swarm)).routes);
-  return domains.filter(({ status }) => status === 'unrouted' || status === 'unreachable').map(describeDomainProblem);
+  const problems = domains.filter(({ status }) => status === 'unrouted').map(describeDomainProblem);
+  for (const [at, domain] of domains.filter(({ status }) => status === 'unreachable').entries())
+    problems.push(at < EXPLAINED_MAX ? await explainUnreachable(swarm, domain) : describeDomainProblem(domain));
+  return problems;
 }

@@ -52,6 +52,11 @@ export const RELEASE_STORIES = {
     edit('web', { environment: { LISTEN: '80' } }),
     ok(DEPLOY, 'moves to web-renamed:80'),
   ],
+  'a task that has lost its network is not blamed on its port': [
+    SITE,
+    edit('web', { environment: { LISTEN: '80', DISCONNECTED: '1', STATUS: '502' } }),
+    run(DEPLOY, 1, "no address on the proxy's network", 'belt service restart shop_web', '!Check the port'),
+  ],
   'stored variables survive a killed change, and the removal of their stack': [
     start('web'),
     ok(`${ENV} set A=0 B=kept`, 'Added: A, B'),

@@ -66,6 +66,7 @@ export function createContainer(world, machine, task, service) {
     },
   );
   const name = `${service.Spec.Name}.${task.Slot ?? task.NodeID}.${task.ID}`;
+  if (service.Spec.Name === 'belt-proxy_traefik' && !machine.proxy) machine.hadProxyWithoutRoutes = true;
   machine.containers.unshift({
     id: world.id(64),
     name,

@@ -34,7 +34,8 @@ export const PROXY_HANDLERS = {
   'node.task-listeners': (_world, { service }, machine) => {
     const running = machine.containers.filter((one) => one.service === service && one.state === 'running');
     const port = numberIn(running, 'LISTEN');
-    return { listeners: port === undefined ? null : { sockets: [{ address: '0.0.0.0', port }], proxied: null } };
+    const proxied = numberIn(running, 'DISCONNECTED') === undefined ? '10.0.1.5' : null;
+    return { listeners: port === undefined ? null : { sockets: [{ address: '0.0.0.0', port }], proxied } };
   },
   'node.proxy-status': (_world, _params, machine) => ({
     digest: machine.proxy?.digest ?? null,

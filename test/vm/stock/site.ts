@@ -111,8 +111,10 @@ export class StockSite {
   }
 
   async printLogs(at) {
-    const script =
-      'journalctl -q -n 80 -u belt-agent -u belt-controller | cut -c1-250; journalctl -q -t sshd-session | grep -v pam_ | tail -30; docker ps -a';
+    const script = `journalctl -q -n 80 -u belt-agent -u belt-controller | cut -c1-250
+journalctl -q -t sshd-session | grep -v pam_ | tail -15
+journalctl -q -u docker -o cat | grep level=error | grep -v 'kernel parameter' | tail -15 | cut -c1-250
+docker ps -a --format '{{.Names}} {{.Status}} {{.Networks}}'`;
     console.log(
       await this.servers.run(at, script).catch((error) => `${error}\n${this.servers.console(at).slice(-3000)}`),
     );
