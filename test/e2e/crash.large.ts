@@ -121,7 +121,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
         ).stdout,
       );
     expect(killed.code, `${victim.unit} of ${machine} was not there to be killed`).toBe(0);
-    await repair?.();
+    await repair?.(first);
     await belt(line);
   }
 
@@ -234,11 +234,18 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       for (const command of commands) await belt(`${command.replace(/^belt /, '')} --yes`);
     }
 
+    /** An engine that dies while it joins Raft can restart with an empty log, and then waits for another restart. */
+    async function repairEmptyLog({ code }) {
+      if (code === 0) return;
+      expect((await session.tried('swarm status')).stderr).toMatch(/Docker Engine is down on node1.*Run: belt recover/);
+      await belt('recover --yes');
+    }
+
     test.each([
       ['dockerd of the node', 'its engine manages', DOCKERD, MOMENT.manages, MOMENT.worksOnly],
       ['the agent of the node', 'it manages', AGENT, MOMENT.agentManages, MOMENT.worksOnly],
     ])('%s is killed when %s, and on the way back', async (_what, _when, victim, up, down) => {
-      await killedDuring('swarm promote node1', 'node1', victim, up);
+      await killedDuring('swarm promote node1', 'node1', victim, up, victim === DOCKERD ? repairEmptyLog : undefined);
       await agreed([...MANAGERS, 'node1'], []);
       // A demotion cannot finish while Docker still counts the engine, so the repair comes before the rerun.
       const repair = victim === DOCKERD ? repairLeftoverMember : undefined;
