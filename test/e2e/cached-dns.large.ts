@@ -128,8 +128,9 @@ describe.skipIf(skipReason !== null)('a stock server behind a caching resolver',
   });
 
   test('a server that listens on $HOSTNAME is told the address and the remedy', async () => {
-    // Docker lists the addresses by the names of their networks.
-    const command = ['sh', '-c', 'httpd -f -p $$(hostname -i | cut -d" " -f1):8080 -h /www'];
+    // Docker lists the addresses in any order. The stack's network is newer than the proxy's, so its subnet is higher.
+    const own = '$$(hostname -i | tr " " "\\n" | sort | tail -1)';
+    const command = ['sh', '-c', `httpd -f -p ${own}:8080 -h /www`];
     declare({ 'belt.domain': `app.${ZONE}:8080` }, { command, stop_grace_period: '1s' });
     const { code, stderr } = await site.tried(`${DEPLOY} app`);
     expect([code, stderr]).toEqual([
