@@ -109,7 +109,8 @@ const ROOT = [
 
 /** Integration files that `.ci/run` leaves to the release gate. */
 const GATED = [
-  ...filesMatching(['test/clouds/lost-regions/{azure,digitalocean,ec2,hetzner,openstack}.test.ts']),
+  // The gate's lab scenarios lose regions on EC2's fake, and recover on DigitalOcean's.
+  'test/clouds/lost-regions/hetzner.test.ts',
   // Real processes that are killed at seeded moments. CI's simulator kills the commands of its histories, but does not
   // replace these files for `cluster new`, `cluster import`, `bootstrap` and `swarm form`.
   ...filesMatching(['test/crash/{create,recovery,swarm}.test.ts']),
@@ -119,6 +120,7 @@ const GATED = [
 const NIGHTLY = [
   ...filesMatching(['test/**/*.nightly.test.ts']),
   // Long scenarios on each cloud's fake. CI runs the drivers' own tests, conformance, faults and the firewall rules.
+  ...filesMatching(['test/clouds/lost-regions/{azure,digitalocean,ec2,openstack}.test.ts']),
   'test/clouds/azure-first-run.test.ts',
   'test/clouds/new-accounts.test.ts',
   'test/clouds/first-hour.test.ts',
@@ -208,10 +210,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     },
   },
   'clouds:crash': { args: ['test/clouds/crash-main.ts'] },
-  'clouds:outages': {
-    args: [VITEST, '--built', '--reporter=verbose', 'test/clouds/lost-regions'],
-    env: { BELT_ALL_OUTAGES: '1' },
-  },
   'clouds:progress': { args: ['test/clouds/progress-main.ts'] },
   'faults:agents': { args: ['test/faults/agents.ts'] },
   faults: { args: ['test/faults/main.ts'] },

@@ -7,17 +7,20 @@ import { continueAfterRecovery } from '../after-recovery.ts';
 import { OUTAGES } from '../fakes/region-outage.ts';
 import { openCloud, REGIONS } from './regional-cloud.ts';
 
-/**
- * The release gate has time for one outage on each cloud. `applyDuringOutage` has the sixth kind.
- * `npm run suite -- clouds:outages` runs every pair.
- */
-const GATED_OUTAGES = {
+/** A run has time for one outage on each cloud. `applyDuringOutage` has the sixth kind. */
+const OUTAGE_BY_CLOUD = {
   ec2: 'throttles',
   azure: 'has a bad gateway',
   openstack: 'hangs',
   digitalocean: 'lists dead machines',
   hetzner: 'refuses',
 };
+
+/** `BELT_OUTAGE_SEED` shifts the kinds, so that the nightly runs meet every pair of cloud and outage. */
+function outageOn(cloud) {
+  const shift = Number(process.env.BELT_OUTAGE_SEED ?? 0);
+  return OUTAGES[(OUTAGES.indexOf(OUTAGE_BY_CLOUD[cloud]) + shift) % OUTAGES.length];
+}
 
 /** `region` is healthy, and has the manager mg1. */
 async function runDailyCommands(belt, region) {
@@ -156,8 +159,8 @@ groups:
 /** Each cloud has its own file, because these tests mostly wait, and only one can run in a process. */
 export function testLostRegions(name) {
   const options = { timeout: 1_800_000 };
-  const outages = process.env.BELT_ALL_OUTAGES ? OUTAGES : [GATED_OUTAGES[name]];
-  test.for(outages)(`${name} recovers from a region that %s`, options, (outage) => recoverThreeTimes(name, outage));
+  const outage = outageOn(name);
+  test(`${name} recovers from a region that ${outage}`, options, () => recoverThreeTimes(name, outage));
   // The others list a dead region's machines, so `apply` waits for `heal.after` there.
   if (['ec2', 'azure', 'openstack'].includes(name))
     test(`${name} applies what it can while a region is down`, options, () => applyDuringOutage(name));
