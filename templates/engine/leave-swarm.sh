@@ -2,6 +2,8 @@
 # The state and node ID that belt has seen. Empty if the daemon did not answer.
 seen={{seen}}
 current=$(swarm_info '{{.Swarm.LocalNodeState}}:{{.Swarm.NodeID}}') || current=
+# belt counts an engine that has recovered from an error as active, but Docker still reports the error.
+case $seen in active:?*) [ "$current" != "error:${seen#active:}" ] || current=$seen ;; esac
 # The agent may have been faster.
 [ "$current" = "$seen" ] || exit 0
 keep_copy left

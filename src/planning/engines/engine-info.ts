@@ -30,8 +30,17 @@ const FAULTS = [
 export const errorLine = (text: string): string | null =>
   text.replace(/\s+/g, ' ').trim().slice(-FACT_LIMITS.error) || null;
 
+/**
+ * Once the daemon has restarted its Swarm node, as after a failed promotion, it reports `error` for as long as it runs.
+ * It clears only the error's text when the node is ready again (moby's daemon/cluster/noderunner.go).
+ */
+export function localStateOf(swarm: NonNullable<ApiEngineInfo['Swarm']>): InfoFacts['state'] {
+  if (swarm.LocalNodeState === 'error' && swarm.NodeID && !swarm.Error) return 'active';
+  return STATES.find((one) => one === swarm.LocalNodeState) ?? 'error';
+}
+
 export function infoFacts({ Swarm: swarm = {}, ContainersRunning }: ApiEngineInfo): InfoFacts {
-  const state = STATES.find((one) => one === swarm.LocalNodeState) ?? 'error';
+  const state = localStateOf(swarm);
   const error = swarm.Error ?? '';
   const [fault = null] = FAULTS.find(([, pattern]) => state === 'error' && pattern.test(error)) ?? [];
   return {

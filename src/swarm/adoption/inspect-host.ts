@@ -1,5 +1,6 @@
 /** Reads a host's place in a swarm over SSH, without an agent (templates/adoption/inspect.sh). */
 import * as v from 'valibot';
+import { localStateOf } from '../../planning/engines/engine-info.ts';
 import { BeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import { isIpv4, parseAddress } from '../../net/addresses.ts';
@@ -21,6 +22,7 @@ const Info = v.object({
     NodeID: text,
     NodeAddr: text,
     LocalNodeState: v.picklist(['inactive', 'pending', 'active', 'locked', 'error']),
+    Error: v.optional(v.string(), ''),
     ControlAvailable: v.optional(v.boolean(), false),
     RemoteManagers: v.nullish(v.array(v.object({ Addr: text })), []),
     Cluster: v.nullish(
@@ -122,7 +124,7 @@ export async function inspectHost(
   return {
     hostname: asHostName(facts.get('hostname') ?? ''),
     instance: facts.get('instance') ?? '',
-    state: swarm?.LocalNodeState ?? (facts.has('info') ? 'unavailable' : 'absent'),
+    state: (swarm && localStateOf(swarm)) ?? (facts.has('info') ? 'unavailable' : 'absent'),
     swarm,
     engineVersion: /^[\w.+~-]{1,64}$/.exec(json('info', Info)?.ServerVersion ?? '')?.[0] ?? null,
     cluster: facts.get('cluster') || null,

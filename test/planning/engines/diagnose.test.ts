@@ -98,6 +98,7 @@ describe('with a quorum', () => {
     ],
     ['a slow engine that sends its heartbeats', onWorker(down('node1', { state: 'active' }, 'timeout'), {}), []],
     ['an unreachable agent', onWorker(null), []],
+    ['an engine that has recovered from an error', onWorker(facts('node1', { LocalNodeState: 'error' }), {}), []],
     ['an expired certificate', onWorker(expired('node1')), ['node1 expired: wait rejoin!']],
     ['an unknown error', onWorker(failing('node1', 'odd')), ['node1 error: restart rejoin! wait none']],
     [
