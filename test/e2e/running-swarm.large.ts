@@ -166,7 +166,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     const dead = (await namesOf('manager')).find((name) => name !== 'mg0') ?? '';
     await belt(`kill ${dead}`);
     await until('the manager is reported as unreachable', MINUTES, async () =>
-      (await session.tried('swarm status')).stderr.includes(`${dead} is unreachable`),
+      new RegExp(`^${dead} +unreachable`, 'm').test((await session.tried('swarm status')).stdout),
     );
     const peaks: number[] = [];
     const watch = setInterval(() => {
