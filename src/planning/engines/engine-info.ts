@@ -34,7 +34,7 @@ export const errorLine = (text: string): string | null =>
  * Once the daemon has restarted its Swarm node, as after a failed promotion, it reports `error` for as long as it runs.
  * It clears only the error's text when the node is ready again (moby's daemon/cluster/noderunner.go).
  */
-export function localStateOf(swarm: NonNullable<ApiEngineInfo['Swarm']>): InfoFacts['state'] {
+export function localStateOf(swarm: Omit<NonNullable<ApiEngineInfo['Swarm']>, 'Cluster'>): InfoFacts['state'] {
   if (swarm.LocalNodeState === 'error' && swarm.NodeID && !swarm.Error) return 'active';
   return STATES.find((one) => one === swarm.LocalNodeState) ?? 'error';
 }
