@@ -108,6 +108,7 @@ export const EVENTS = {
   hook_unknown: 'warning',
   hook_failed: 'warning',
   sizes_differ: 'warning',
+  group_full: 'warning',
   domain_note: 'note',
   domain_problem: 'warning',
   stack_note: 'note',

@@ -7,7 +7,8 @@ import { CLUSTER_FILE, needOwnHome } from '../../state/home.ts';
 import { clusterNamedIn, configOf, type Declaration, placeOfKey, readClusterFile } from '../../config/cluster-file.ts';
 import { reportGroupImages } from '../../workspace/consent.ts';
 import { readConfig } from '../../workspace/read-config.ts';
-import { clusterExists } from '../../state/cluster.ts';
+import { clusterExists, clusterFiles } from '../../state/cluster.ts';
+import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { configData } from '../../config/config-file.ts';
 import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
@@ -33,6 +34,10 @@ export type Edit = (content: string) => string;
 
 const unchanged: Edit = (content) => content;
 
+/** Whether this folder has met the managers of its cluster. */
+const knowsSwarm = ({ home, clusterName }: Workspace): boolean =>
+  clusterExists(home, clusterName) && agentCacheIn(clusterFiles(home, clusterName).folder).managers.length > 0;
+
 /**
  * Reads the named cluster file, or else `belt.cluster.yml` in this or the nearest parent directory, and applies `edit`
  * to its text. Throws `config` with all its errors, and `failed` if there is no file.
@@ -57,7 +62,7 @@ export async function readDeclared(
     throw new BeltError(
       'failed',
       fileArg === undefined ? `No ${CLUSTER_FILE} found in this or any parent directory` : `${fileArg} not found`,
-      { hint: cmd`belt init` },
+      { hint: knowsSwarm(ws) ? cmd`belt init --from-cluster` : cmd`belt init` },
     );
   needOwnHome({ folder: ws.home.folder, projectFile: found });
   // Syntax errors are reported with the file's name before anything is edited.

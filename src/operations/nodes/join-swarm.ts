@@ -35,6 +35,7 @@ import { readSettledFleet } from '../../swarm/nodes/read-fleet.ts';
 import { confirmEngines } from '../engines/repair-engines.ts';
 import { refuseLockout, warnOfJoinerConflicts } from '../servers/ongoing-conflicts.ts';
 import { endWithPreview } from '../preview.ts';
+import { warnOfFullGroups } from './full-groups.ts';
 import { isAgentDown, isAgentUnknown } from '../../planning/nodes/liveness.ts';
 
 export interface JoinSwarmRequest {
@@ -186,7 +187,12 @@ async function planFor(
   const survey = await swarm.census();
   requireManager(ws, survey, by.name, names);
   if (hasEngines(access, machines))
-    await Promise.all([guardJoiners(ws, swarm, machines), refuseLockout(swarm, machines)]);
+    await Promise.all([
+      guardJoiners(ws, swarm, machines),
+      refuseLockout(swarm, machines),
+      // Only an operator's own join has no reason, and an heir replaces a node.
+      why === undefined && heirOf === undefined ? warnOfFullGroups(ws, swarm, names) : undefined,
+    ]);
   if (heirOf !== undefined) await requireAddressTakeover(access, names, heirOf);
 
   const bare = joinersToBootstrap(access, machines).map(({ name }) => name);

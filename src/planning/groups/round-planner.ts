@@ -220,7 +220,7 @@ export class RoundPlanner {
       group,
       `${riskOf(observedMember)} Move the data first (see belt volume move --help), or pass --allow-data-loss to destroy it anyway.`,
       null,
-      'belt apply --allow-data-loss',
+      isAgentReady(observedMember.node) ? 'belt volume ls' : 'belt apply --allow-data-loss',
     );
     return false;
   }

@@ -195,6 +195,10 @@ export const VOLUME_STORIES = {
     refused('volume rm shop_data --node node1', 5),
     ok('volume rm shop_data.superseded --node node1 --allow-data-loss'),
   ],
+  'a join warns if its group is full': [
+    setUp('create 1gb node4'),
+    ok('swarm join mg0 node4', 'Group workers will have 4 nodes, but the cluster file allows 3'),
+  ],
   'scaling down moves data first, or waits': [
     start('db', 'wiki', 'files'),
     declare({ workers: 2 }),
