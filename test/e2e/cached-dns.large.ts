@@ -128,8 +128,8 @@ describe.skipIf(skipReason !== null)('a stock server behind a caching resolver',
   });
 
   test('a server that listens on $HOSTNAME is told the address and the remedy', async () => {
-    // Docker lists the addresses in any order. The stack's network is newer than the proxy's, so its subnet is higher.
-    const own = '$$(hostname -i | tr " " "\\n" | sort | tail -1)';
+    // The host name resolves to either address. The stack's network is newer than the proxy's, so its subnet is higher.
+    const own = '$$(ip -o -4 address | grep -o "inet 10[.][0-9.]*" | cut -c6- | sort | tail -1)';
     const command = ['sh', '-c', `httpd -f -p ${own}:8080 -h /www`];
     declare({ 'belt.domain': `app.${ZONE}:8080` }, { command, stop_grace_period: '1s' });
     const { code, stderr } = await site.tried(`${DEPLOY} app`);
