@@ -182,7 +182,7 @@ export async function shrink(history, stillFails) {
   };
   for (let before = null; before !== best; ) {
     before = best;
-    if (best.managers > 1) await attempt({ managers: 1 });
+    if (best.managers > 1 && best.regions === undefined) await attempt({ managers: 1 });
     if (best.isHarsh) await attempt({ isHarsh: false });
     for (const size of [8, 3, 2, 1])
       for (let at = best.steps.length - size; at >= 0; at -= size)

@@ -48,7 +48,9 @@ const SCRIPTS = {
   'system/stop-node.sh': ({ world, machine }) => {
     for (const container of machine.containers) container.state = 'exited';
     Object.assign(machine, { hasAgent: false, isReplaced: true, engineFault: 'stopped' });
-    if (world.managers.every((node) => !world.hostOf(node))) world.forgetSwarm();
+    // A killed restore may have put Docker's state on a new machine, before the agents have a manager.
+    const hasRestoredState = world.managers.length === 0 && world.machines.some(({ restoredSwarm }) => restoredSwarm);
+    if (!hasRestoredState && world.managers.every((node) => !world.hostOf(node))) world.forgetSwarm();
     return '';
   },
   'system/running-tasks.sh': ({ machine }) =>
