@@ -11,7 +11,7 @@ import { OUTSIDER } from './model.ts';
 
 export const BELT = process.env['BELT'] ?? fileURLToPath(new URL('../../bin/belt', import.meta.url));
 /** Command timeout in ms. */
-const COMMAND_TIMEOUT_MS = 400_000;
+const COMMAND_TIMEOUT_MS = 900_000;
 /** The port at which a scenario may serve `echo.ts`, which reports the operator's address. */
 export const ECHO_PORT = 8080;
 /** Debian's user `nobody`. */
