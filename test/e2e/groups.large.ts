@@ -80,9 +80,12 @@ groups:
     await waitForAllNodes();
     expect(await belt('plan')).toBe('Cluster shop matches the cluster file\n');
     serving = serveImages(session, () => isDone);
-    await session.docker('mg0', 'network create -d overlay --attachable n');
+    await session.docker('mg0', 'network create -d overlay --attachable web-net');
     const create = 'service create --detach --no-resolve-image --constraint node.labels.tier==web --restart-delay 1s';
-    await session.docker('mg0', `${create} --endpoint-mode dnsrr --network n --name web --replicas 4 ${WEB_SERVER}`);
+    await session.docker(
+      'mg0',
+      `${create} --endpoint-mode dnsrr --network web-net --name web --replicas 4 ${WEB_SERVER}`,
+    );
     await session.docker('mg0', `${create} --name everywhere --mode global web:1 sleep 100000`);
     await until('both services run', 3 * MINUTES, async () => {
       const running = await Promise.all(['web', 'everywhere'].map((service) => taskNodes(session, service)));

@@ -37,8 +37,8 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await session.belt("swarm join mg0 'node[1:3]'");
     delete session.env['BELT_TEST_AGENT'];
     await session.shown('mg0', 3, 6);
-    await session.docker('mg0', 'network create -d overlay --attachable n');
-    const create = 'service create --detach --no-resolve-image --endpoint-mode dnsrr --network n --name web';
+    await session.docker('mg0', 'network create -d overlay --attachable web-net');
+    const create = 'service create --detach --no-resolve-image --endpoint-mode dnsrr --network web-net --name web';
     await session.docker('mg0', `${create} --replicas 2 ${WEB_SERVER}`);
     await until('web runs', 2 * MINUTES, async () => (await taskNodes(session, 'web')).length === 2);
     await client.start();

@@ -114,8 +114,8 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     await belt(`swarm form ${TOPOLOGY} ${MG.join(' ')}`);
     await belt(`swarm join mg0 ${NODES.join(' ')} eye`);
     await addUpgradeRepository(session, [...MG, ...NODES]);
-    await session.docker('mg0', 'network create -d overlay --attachable n');
-    const create = 'service create --detach --no-resolve-image --endpoint-mode dnsrr --network n';
+    await session.docker('mg0', 'network create -d overlay --attachable web-net');
+    const create = 'service create --detach --no-resolve-image --endpoint-mode dnsrr --network web-net';
     const serve = `--constraint node.hostname!=eye ${WEB_SERVER}`;
     await session.docker('mg0', `${create} --name web --replicas 2 ${serve}`);
     await session.docker('mg0', `${create} --name everywhere --mode global ${serve}`);

@@ -68,7 +68,10 @@ export class Client {
 
   async start(): Promise<void> {
     const script = REQUEST_LOOP.replace('SERVICE', this.#service).replaceAll("'", "'\\''");
-    await this.#session.docker(this.#node, `run -d --name ask-${this.#service} --network n web:1 sh -c '${script}'`);
+    await this.#session.docker(
+      this.#node,
+      `run -d --name ask-${this.#service} --network web-net web:1 sh -c '${script}'`,
+    );
   }
 
   /** Returns one line per request since the last call: `ok` or the error. */
