@@ -9,7 +9,7 @@ jobs:
   search:
     strategy:
       fail-fast: false
-      matrix: { part: [lifecycle, backups, enumeration, sim, deferred, stress, large, lab, openstack, vm, bench] }
+      matrix: { part: [lifecycle, backups, enumeration, sim, deferred, stress, large, lab, installs, openstack, vm, bench] }
     uses: ./.github/workflows/debian.yml
     with: { command: '.ci/search ${{ matrix.part }}', minutes: 360 }
   audit:
