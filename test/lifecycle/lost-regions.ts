@@ -110,6 +110,20 @@ const RECOVERIES = {
   },
 };
 
+/** The operations, other than a restore, that give a new node the labels of a former one. */
+const SUCCESSIONS = {
+  relocated: [loseRegions('a'), REPLACE],
+  rebuilt: [{ do: 'destroy', node: 'mg0' }, { do: 'destroy', node: 'mg1' }, wait(20), 'swarm rebuild --create'],
+  replaced: ['swarm replace mg1'],
+  recreated: [
+    'create 1gb --region a spare1',
+    'swarm join mg0 spare1',
+    'proxy config --nodes mg0,spare1',
+    // The next node must not stop before this one serves, and the simulated controller only runs as a step.
+    run('swarm upgrade --image debian-13 spare1 --healthy-for 1s', 4, 'spare1 is waiting for the controller'),
+  ],
+};
+
 const AFTERWARDS = [
   ...rows(1),
   ...setUp(WRITE, edit('db', { version: 2 }), DEPLOY, CREATE),
@@ -185,6 +199,17 @@ export const REGION_STORIES = {
     ok('backup restore latest --create --relocate all=d,e,f', 'Services: 3 of 3 healthy'),
     { do: 'expect-routes-first' },
   ],
+  ...Object.fromEntries(
+    Object.entries(SUCCESSIONS).map(([kind, steps]) => [
+      `a ${kind} node gets the proxy only after its routes`,
+      [
+        setUp(edit('web', { domain: 'shop.example.test' }), DEPLOY, ...steps),
+        { do: 'expect-routes-first' },
+        setUp('keep --once'),
+        ok('service ls', 'belt-proxy_traefik .* healthy'),
+      ],
+    ]),
+  ),
   'recover asks again before it gives up a region that fails after its prompt': [
     BACKED_UP,
     setUp({ do: 'destroy', node: 'node3' }, story.powerOff('node2')),

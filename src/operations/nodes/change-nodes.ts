@@ -6,6 +6,7 @@ import type { Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { DRAIN_MS, createDrainJob } from '../../swarm/tasks/drain.ts';
 import { type DrainPlan, planDrain } from '../../planning/swarm/drain-plan.ts';
+import { inheritLabels } from '../../swarm/nodes/inherit-labels.ts';
 import { joinMachines } from '../../swarm/nodes/join.ts';
 import { journalOf, type JournaledOperation, withJournalEntry } from '../../swarm/records/journal.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
@@ -372,7 +373,7 @@ function nodeActions(
     label: async ({ on }) => {
       if (inheritedSettings === undefined) return;
       for (const node of on) {
-        await swarm.cluster('nodes.label', { node, set: await withOwnPins(access, node, inheritedSettings.labels) });
+        await inheritLabels(swarm, node, await withOwnPins(access, node, inheritedSettings.labels));
         await swarm.cluster('nodes.availability', { node, availability: inheritedSettings.availability });
       }
       await syncServicePorts(ws, store);

@@ -9,6 +9,7 @@ import { throwFailure } from '../../machines/outcome-error.ts';
 import type { AbsentNode } from '../../planning/steps/roll.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
+import { inheritLabels } from '../../swarm/nodes/inherit-labels.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
 import { savePlacements, type Placement, type Placements } from '../../swarm/records/placements.ts';
 import { forExplicitImage, ProblemCollector } from '../../workspace/hints/problems.ts';
@@ -142,8 +143,7 @@ export function recreateActions(context: RecreateContext): Actions {
       await recreateMachines(context, places);
     },
     label: async ({ on }) => {
-      for (const node of on)
-        await swarm.cluster('nodes.label', { node, set: withoutPins(placements.get(node)?.labels ?? {}) });
+      for (const node of on) await inheritLabels(swarm, node, withoutPins(placements.get(node)?.labels ?? {}));
     },
   };
 }

@@ -162,7 +162,7 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     'belt.datacenter': "The machine's datacenter",
     'belt.region': "The machine's region",
     'belt.size': "The machine's size",
-    'belt.proxy': 'The node runs the proxy, or awaits its routes after a restore',
+    'belt.proxy': 'The node runs the proxy, or is new and awaits its routes',
     'belt.spot': 'Marks a spot machine',
     'belt.evicted': 'The time of the eviction notice',
     'belt.refresh': "Makes the engine apply the node's configuration again",

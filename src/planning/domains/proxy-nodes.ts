@@ -4,7 +4,7 @@ import * as v from 'valibot';
 /** The node label that places the proxy. belt sets it once the node has the routes and certificates. */
 export const PROXY_LABEL = 'belt.proxy';
 /**
- * The label's value on a restored node without routes. The node stays chosen, but Docker places no proxy on it. A proxy
+ * The label's value on a new node without routes. The node stays chosen, but Docker places no proxy on it. A proxy
  * would fail every few seconds, and Docker deletes the network each time. A task that starts then can lose its network.
  */
 export const AWAITS_ROUTES = 'pending';

@@ -2,6 +2,8 @@
 import { interruption, type Pace, realPace } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
+import { PROXY_SERVICE } from '../../planning/domains/label.ts';
+import { AWAITS_ROUTES, PROXY_LABEL } from '../../planning/domains/proxy-nodes.ts';
 import type { Service, Workload } from '../../planning/tasks/workload.ts';
 import { activeTasks } from '../../planning/tasks/workload.ts';
 import { unschedulableReason } from '../../planning/tasks/place.ts';
@@ -37,6 +39,12 @@ export function healthProblem(
   if (!node.ready) return 'is down in Docker';
   if (node.availability !== row.availability) return `is not ${AVAILABILITY_LABELS[row.availability]} in Docker yet`;
   if (row.availability !== 'active') return null;
+
+  // Docker does not place the proxy before then, so its task would not count as missing.
+  const hasProxy = workload.services.some((service) => service.name === PROXY_SERVICE);
+  if (hasProxy && row.labels[PROXY_LABEL] === AWAITS_ROUTES)
+    return "is waiting for the controller to send the proxy's routes";
+
   const missing = workload.services.find(
     (service) => ignored?.get(service.name)?.has(name) !== true && lacksTask(service, row.dockerId ?? '', workload),
   );

@@ -13,6 +13,7 @@ import type { Actions } from '../../planning/steps/step.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
 import { agentAddress } from '../client/agent-address.ts';
+import { inheritLabels } from '../nodes/inherit-labels.ts';
 import { joinMachines } from '../nodes/join.ts';
 import { updateLostManagers, readLostManagers, recordedManagers, stillLost } from '../records/lost-managers.ts';
 import type { Report } from '../../machines/progress.ts';
@@ -244,8 +245,7 @@ async function rememberManagers(swarm: Swarm, survivor: string, gone: readonly s
 async function giveLabels(swarm: Swarm, heirs: readonly Machine[]): Promise<string[]> {
   const { lost } = await readLostManagers(swarm);
   for (const { name: node, labels } of lost)
-    if (heirs.some(({ name }) => name === node) && Object.keys(labels).length > 0)
-      await swarm.cluster('nodes.label', { node, set: labels });
+    if (heirs.some(({ name }) => name === node)) await inheritLabels(swarm, node, labels);
   return (await updateLostManagers(swarm, (now) => stillLost(now, heirs))).map(({ name }) => name);
 }
 

@@ -1,7 +1,6 @@
-import { failureIn, isBeltError } from '../../errors.ts';
-import { AWAITS_ROUTES, PROXY_LABEL } from '../../planning/domains/proxy-nodes.ts';
 import type { Backup } from '../../schemas/backup-state.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { inheritLabels } from '../nodes/inherit-labels.ts';
 import { isPinLabel } from '../../planning/volumes/pin-label.ts';
 
 /**
@@ -20,21 +19,13 @@ async function movedPins(swarm: Swarm, backup: Backup): Promise<Set<string>> {
   );
 }
 
-/** Only a rerun finds routes on a new node. */
-async function hasRoutes(swarm: Swarm, node: string): Promise<boolean> {
-  const status = await swarm.node(node, 'node.proxy-status', {}).catch(failureIn);
-  return !isBeltError(status) && status.digest !== null;
-}
-
 /** Gives new nodes the labels and availability that the backup has for their names. */
 export async function restoreNodeSettings(swarm: Swarm, backup: Backup, names: readonly string[]): Promise<void> {
   const moved = await movedPins(swarm, backup);
   for (const { name: node, labels: saved, availability } of backup.nodes) {
     if (!names.includes(node)) continue;
     const labels = Object.fromEntries(Object.entries(saved).filter(([key]) => !moved.has(key)));
-    if (PROXY_LABEL in labels && !(await hasRoutes(swarm, node))) labels[PROXY_LABEL] = AWAITS_ROUTES;
-
-    if (Object.keys(labels).length > 0) await swarm.cluster('nodes.label', { node, set: labels });
+    await inheritLabels(swarm, node, labels);
     if (availability !== 'active') await swarm.cluster('nodes.availability', { node, availability });
   }
 }

@@ -10,6 +10,7 @@ import type { PendingReplacement } from '../../../state/deferred-entry.ts';
 import { claimDestination } from '../../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { inheritLabels } from '../../../swarm/nodes/inherit-labels.ts';
 import { noteDeferred, readDeferred, shareDeferred } from '../../../workspace/deferred-work.ts';
 import { publishFacts } from '../../../workspace/facts/publish.ts';
 import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
@@ -128,7 +129,7 @@ async function claimBackups(ws: Workspace, swarm: Swarm): Promise<void> {
 export function restoreLabels(context: Relocating): Promise<void> {
   return withManagers(context, async (_ws, swarm) => {
     for (const [node, { labels, availability }] of context.move.replacements) {
-      if (Object.keys(labels).length > 0) await swarm.cluster('nodes.label', { node, set: labels });
+      await inheritLabels(swarm, node, labels);
       if (availability !== 'active') await swarm.cluster('nodes.availability', { node, availability });
     }
   });
