@@ -165,6 +165,24 @@ describe.skipIf(skipReason !== null)('domains', () => {
     await answersEverywhere(3);
   });
 
+  test('starts the proxy on a recreated node only after its routes', async () => {
+    await cluster.belt('create 1gb --region a spare1');
+    await cluster.belt('swarm join mg0 spare1');
+    await cluster.belt("proxy config --yes --nodes 'mg[0:2],spare1'");
+    await answersEverywhere(4);
+
+    await cluster.belt('swarm upgrade --yes --image debian-13 --healthy-for 1s spare1');
+    const errors = await cluster.docker('mg0', "service ps belt-proxy_traefik --no-trunc --format '{{.Error}}'");
+    expect(errors).not.toContain('bind source path does not exist');
+    expect(await cluster.inside('spare1', 'docker ps --format {{.Names}}')).toContain('belt-proxy_traefik');
+    await answersEverywhere(4);
+
+    await cluster.belt("proxy config --yes --nodes ''");
+    await cluster.belt('swarm leave --yes spare1');
+    await cluster.belt('rm --yes spare1');
+    await answersEverywhere(3);
+  });
+
   test('answers without quorum', async () => {
     const [target] = await targets();
     const frozen = ['mg1', 'mg2'].map((name) => cluster.container(name));
