@@ -21,6 +21,7 @@ import { clusterFromBackup } from '../restore/cluster-from-backup.ts';
 import { rebuildFailure, rebuildSwarm } from '../rebuild/rebuild-swarm.ts';
 import { removeCluster } from '../../cluster/remove-cluster.ts';
 import { restoreCluster } from '../restore/restore.ts';
+import { PROXY_LABEL } from '../../../planning/domains/proxy-nodes.ts';
 import { isAgentReady } from '../../../planning/nodes/liveness.ts';
 
 /** What the copy loses: all managers, the datacenter with the most managers, or all machines. */
@@ -232,7 +233,10 @@ function differences(expected: FullBackup['agents']['nodes'], nodes: readonly No
   return expected.flatMap(({ name, role, labels }) => {
     const node = nodes.find((one) => one.name === name);
     if (node === undefined) return [`${name} was not restored`];
-    const same = Object.entries(labels).every(([key, value]) => node.labels[key] === value);
+    // The value of the proxy's label only shows whether the node has its routes yet.
+    const same = Object.entries(labels).every(([key, value]) =>
+      key === PROXY_LABEL ? key in node.labels : node.labels[key] === value,
+    );
     return [
       ...(node.role === role ? [] : [`${name} is a ${node.role}, but was a ${role}`]),
       ...(same ? [] : [`${name} is missing labels`]),
