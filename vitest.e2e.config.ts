@@ -8,7 +8,7 @@ const results = process.env['BELT_TEST_RESULTS'];
 const isLarge = process.env['BELT_E2E'] === 'large';
 
 /** The longest files start first, so that both lanes end at about the same time. */
-const LONGEST = ['production', 'stock-server', 'swarm', 'data-safety', 'volumes', 'book', 'released-json', 'hosts'];
+const LONGEST = ['production', 'stock-server', 'swarm', 'data-safety', 'volumes', 'book', 'hosts'];
 
 function rank({ moduleId }: TestSpecification): number {
   const index = LONGEST.indexOf(path.basename(moduleId, '.e2e.ts'));

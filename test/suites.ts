@@ -61,7 +61,6 @@ const SIMULATORS = [
   'test/{lifecycle,sim}/*.test.ts',
   'test/planning/volumes/{reachable-records,sequences}.test.ts',
   'test/planning/steps/interrupted-plans.test.ts',
-  'test/release/released-types.test.ts',
 ];
 
 /** A file belongs to the first tier that matches it. `npm test` runs `fast`, and `npm run test:slow` the others. */

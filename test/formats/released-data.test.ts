@@ -13,8 +13,7 @@ import { ReplicatedState } from '../../src/swarm-agent/store/state.ts';
 import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';
 import { readArchive } from '../../src/swarm/recovery/backup-archive.ts';
 import { readIdentities } from '../../src/swarm/recovery/backup-keys.ts';
-import { RELEASES } from '../interfaces/surface.ts';
-import { releasedData } from './released.ts';
+import { RELEASES, releasedData } from './released.ts';
 
 const text = (...parts: string[]) => readFileSync(path.join(...parts), 'utf8');
 const NODES = [

@@ -12,9 +12,6 @@ import { continueAfterRecovery } from '../after-recovery.ts';
 
 const example = (name: string): string => fileURLToPath(new URL(`../../examples/recovery/${name}.sh`, import.meta.url));
 
-/** An operator's copy of a script of belt 0.6.0. */
-const released = (name: string): string => path.join(import.meta.dirname, `scripts-0.6.0/${name}.sh`);
-
 const site = new CrashSite();
 const other = new CrashSite(site);
 const last = new CrashSite(site);
@@ -60,7 +57,7 @@ test('managers are lost: all but one, then all', { timeout: 300_000 }, async () 
 
   // The rebuild recreates these names, so advice to remove them afterwards would cost two healthy managers.
   expect(await advice('mg[0:1]')).toMatch(/Run belt recover\.$/);
-  script(site, released('managers-lost'));
+  script(site, example('managers-lost'));
   expect(await nodes(site)).toEqual(ALL_NODES);
   expect(await images()).toEqual(['hardened']);
   expect(await advice('mg[0:2]')).not.toMatch(/swarm (leave|rebuild)/);
@@ -96,7 +93,7 @@ test('a datacenter is lost', { timeout: 300_000 }, async () => {
 
 test('everything is lost, and the folder too', { timeout: 300_000 }, async () => {
   await site.done('swarm backup');
-  const printed = await site.done('cluster export --script');
+  const printed = await site.done('backup script');
   const machines = JSON.parse(await site.done('ls --json')) as { name: string }[];
   const before = await nodes(site);
   await site.done(`rm --yes --force ${machines.map(({ name }) => name).join(',')}`);
@@ -115,14 +112,14 @@ test('everything is lost, and is restored on another cloud', { timeout: 300_000 
   const backups = path.join(site.folder, '.belt/default/backups');
   const mixed = await otherSite.belt(['swarm', 'restore', backups, '--folder-only', '--create']);
   expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('cannot be combined') });
-  script(otherSite, released('another-cloud'), backups, path.join(other.folder, 'my.key'), 'local', 'z');
+  script(otherSite, example('another-cloud'), backups, path.join(other.folder, 'my.key'), 'local', 'r,s,t');
   expect(await nodes(otherSite)).toEqual([
-    ...['mg5 manager', 'mg6 manager', 'mg7 manager', 'node4 worker', 'node5 worker ssd', 'node6 worker'],
+    ...['mg0 manager', 'mg1 manager', 'mg3 manager', 'node1 worker ssd', 'node2 worker', 'node4 worker'],
   ]);
 
   await otherSite.done('backup create --to moved --yes');
   const before = await nodes(otherSite);
-  await otherSite.done('kill --yes --allow-quorum-loss mg[5:7],node[5:6]');
+  await otherSite.done('kill --yes --allow-quorum-loss mg[0:1],mg3,node[1:2]');
   script(otherSite, example('another-cloud'), 'moved', path.join(other.folder, 'my.key'), 'local', 'w,x,y');
   expect(await nodes(otherSite)).toEqual(before);
   await continueAfterRecovery((command) => otherSite.done(command), { backups: 'moved' });

@@ -5,8 +5,7 @@ import { BeltError } from '../../src/errors.ts';
 import { openChannel } from '../../src/operations/notify/channel.ts';
 import { QuorumWatch } from '../../src/operations/notify/quorum-watch.ts';
 import { readScaling } from '../../src/swarm/autoscaling/record.ts';
-import { releasedData, releasedRecords } from '../formats/released.ts';
-import { recorded } from './surface.ts';
+import { releasedData, releasedRecords } from './released.ts';
 import { observe } from '../operations/status/checked-cluster.ts';
 
 vi.mock('../../src/workspace/cluster-credentials.ts', async (real) => ({
@@ -39,5 +38,14 @@ test('each problem keeps its released ID', async () => {
   const watch = new QuorumWatch({ ports: { env: {}, now: () => (now += 60_000) } });
   for (let check = 0; check < 2; check += 1) await watch.observe(new BeltError('no_quorum', 'No quorum'));
 
-  expect([...new Set(ids)].sort()).toEqual(recorded('d74d8bfe.notices.txt'));
+  expect([...new Set(ids)].sort()).toEqual([
+    'autoscale/group/web',
+    'autoscale/service/shop_web',
+    'data/shop_data',
+    'docker',
+    'group/web',
+    'node/node1',
+    'quorum',
+    'service/shop_db',
+  ]);
 });
