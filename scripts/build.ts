@@ -21,7 +21,7 @@ import { buildCommandLine } from './command-line.ts';
 import { manPage } from './reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-/** With this argument, only the command line is built, into that directory: `belt keep --install` ships it. */
+/** With this argument, only the command line is built, into that directory: `belt controller install` ships it. */
 const [, , elsewhere] = process.argv;
 const at = (name: string): string => path.join(name.startsWith('dist') ? (elsewhere ?? root) : root, name);
 

@@ -10,7 +10,6 @@ export type {
   Preference,
   Question,
   LongTask,
-  LongTask as Task,
   WorkspaceEvent,
 } from './workspace/listener.ts';
 export type { Names, Workplace } from './library/workplace.ts';

@@ -52,7 +52,7 @@ try {
   await run('cluster update docker.share_socket=true');
   await run('cluster config --trust --yes');
   await run('apply --yes');
-  await run('keep --install --yes', { BELT_NOTIFY_HEARTBEAT: `http://${(await run('ip node1')).trim()}:8080/` });
+  await run('controller install --yes', { BELT_NOTIFY_HEARTBEAT: `http://${(await run('ip node1')).trim()}:8080/` });
   const [began, totalMs] = [performance.now(), Number(values.minutes) * 60_000];
   let tick = 0;
   for (; performance.now() - began < totalMs; tick += 1) {

@@ -15,8 +15,8 @@ const REST: Readonly<Record<string, CommandEntry['rest']>> = {
 };
 
 /**
- * Each row is `PATH SYNOPSIS`, two spaces, and a summary. The path is the lower-case words. A row without a summary is
- * a hidden alias. The summary of a superseded command ends with `(superseded by PATH)`.
+ * Each row is `PATH SYNOPSIS`, two spaces, and a summary. The path is the lower-case words.
+ * The summary of a superseded command ends with `(superseded by PATH)`.
  */
 export function commandGroup(title: string, rows: Readonly<Record<string, Load>>): CommandGroup<Command> {
   const entries = Object.entries(rows).map(([row, load]): CommandEntry<Command> => {

@@ -24,10 +24,6 @@ export const oneOf = <const C extends string>(choices: readonly C[], describe: s
 
 export const DRY_RUN = { 'dry-run': flag('Show the steps without changing anything') } as const;
 
-/** `--reset`, and its old name `--anew`. */
-export const resetFlags = (describe: string) =>
-  ({ reset: flag(describe), anew: { ...flag(describe), hidden: true } }) as const;
-
 /** For commands that create managers. By default, belt decides by the number of workers. */
 export const DRAIN_MANAGERS = {
   drain: {

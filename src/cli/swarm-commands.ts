@@ -10,14 +10,14 @@ export const SWARM_COMMANDS = commandGroup('Swarm', {
   'bootstrap RANGE…  Install Docker, the agent and certificates on machines': () => import('./commands/bootstrap.ts'),
   'swarm adopt MANAGER  Manage an existing swarm or server with your SSH login': () =>
     import('./commands/swarm-adopt.ts'),
-  'swarm init NAME  Create a swarm with one manager (superseded by swarm form)': form('init'),
+  'swarm init NAME  Create a swarm with one manager': form('init'),
   'swarm form TOPOLOGY RANGE…  Create a swarm with several managers, such as 5/3': form('command'),
   'swarm add HOST…  Join existing servers using your SSH login, and update the cluster file': () =>
     import('./commands/swarm-add.ts'),
   'swarm invite  Print a command that joins any machine as a worker': () => import('./commands/swarm-invite.ts'),
   'swarm invitations  List invitations and their machines': () => import('./commands/swarm-invitations.ts'),
   'swarm join MANAGER RANGE…  Join machines to the swarm': () => import('./commands/swarm-join.ts'),
-  'swarm leave RANGE…  Make nodes leave the swarm (superseded by swarm remove)': () =>
+  'swarm leave RANGE…  Remove nodes at once, even without quorum, and keep their machines': () =>
     import('./commands/swarm-leave.ts'),
   'swarm nodes  List nodes': () => import('./commands/swarm-nodes.ts'),
   'swarm status  Show the leader, quorum, service health and backups': () => import('./commands/swarm-status.ts'),
@@ -27,7 +27,7 @@ export const SWARM_COMMANDS = commandGroup('Swarm', {
   'swarm availability active|pause|drain RANGE…  Set whether nodes receive tasks': roles('availability'),
   'swarm drain RANGE…  Move tasks off nodes and wait until they run elsewhere': drain('command'),
   'swarm activate RANGE…  Let drained or paused nodes receive tasks again': drain('activate'),
-  'swarm remove RANGE…  Drain, demote and remove nodes safely': remove('command'),
+  'swarm remove RANGE…  Drain, demote and remove nodes safely, and keep their machines': remove('command'),
   'swarm replace [OLD] [NEW]  Replace a running or failed node, or all nodes of a lost region': remove('replace'),
   'swarm rebalance [SERVICE…]  Spread tasks evenly over the nodes': () => import('./commands/swarm-rebalance.ts'),
   'swarm upgrade RANGE…  Upgrade, reboot or resize nodes in a rolling update': () =>

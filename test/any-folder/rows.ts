@@ -59,7 +59,6 @@ export const ROWS = {
   'group pause': plan('workers'),
   'group resume': plan('workers'),
   'group unmanage': plan('workers'),
-  'group free': plan('workers'),
   'group rm': plan('workers --force'),
   'group history': run('workers'),
 

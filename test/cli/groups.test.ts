@@ -177,13 +177,13 @@ test('commands that use the last apply target the cluster named in the file', as
   });
 });
 
-test('keep --policy uses the cloud of the cluster file', async () => {
+test('controller policy uses the cloud of the cluster file', async () => {
   using cli = withClusterFile(stage(), `driver: ec2\n${FILE}`);
   await cli.belt('cluster', 'new', 'other', '--define', 'driver=digitalocean');
-  expect(await cli.belt('keep', '--policy')).toMatchObject({
+  expect(await cli.belt('controller', 'policy')).toMatchObject({
     exit: 0,
     stdout: expect.stringContaining('ec2:') as string,
   });
-  const other = await cli.belt('keep', '--policy', '--cluster', 'other');
+  const other = await cli.belt('controller', 'policy', '--cluster', 'other');
   expect(other).toMatchObject({ exit: 0, stdout: expect.stringContaining('droplet') as string });
 });

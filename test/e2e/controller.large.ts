@@ -59,7 +59,7 @@ groups:
     await session.belt('cluster update driver=docker docker.share_socket=true');
     await session.belt('apply --yes --timeout 15m');
     state.prefix = session.container('');
-    await session.belt('keep --install --yes --every 5s');
+    await session.belt('controller install --yes --every 5s');
     const { active, standby } = await until('a first check', 3 * MINUTES, async () => {
       const now = await controller();
       return now.checkedAt !== null && now.problem === null && now;
@@ -127,7 +127,7 @@ groups:
     await session.belt('group pause managers');
     await session.belt('swarm demote mg2 --force');
     await until('mg2 has no controller', 2 * MINUTES, async () => (await left('mg2')) === '');
-    await session.belt('keep --uninstall');
+    await session.belt('controller uninstall');
     expect([await left('mg0'), await left('mg1'), await controller()]).toEqual(['', '', null]);
   });
 });

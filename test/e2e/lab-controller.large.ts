@@ -47,11 +47,11 @@ test.skipIf(skipReason !== null).for(CLOUDS)(
       const relay = relayTo(() => connect(port, '127.0.0.1')).listen(relaySocket(port));
       const stopRelay = await serve(await namespaceOf('mg0'), './relay.ts', '127.0.0.1', port);
       try {
-        await stage.belt('keep --install --yes --every 5s');
+        await stage.belt('controller install --yes --every 5s');
         expect([await reaches('mg0', 'far1'), await reaches('mg0', 'near1')]).toEqual([['open'], ['open']]);
         expect(await reaches('near1', 'far1')).toEqual(['silent']);
 
-        setup.enforce?.((await stage.beltQuietly('keep --policy')).stdout);
+        setup.enforce?.((await stage.beltQuietly('controller policy')).stdout);
         const [{ id }] = await json('ls far1');
         setup.destroy?.('far1');
         await until('far1 is replaced', 600_000, async () => {
@@ -60,7 +60,7 @@ test.skipIf(skipReason !== null).for(CLOUDS)(
         }).finally(() => stage.tryBelt('exec mg0 -- sudo journalctl -u belt-controller -n 40 -o cat'));
         expect((await stage.tryBelt('ssh far1 true')).stderr).not.toMatch(/pinned/i);
 
-        await stage.belt('keep --uninstall');
+        await stage.belt('controller uninstall');
         expect(await reaches('mg0', 'far1')).toEqual(['silent']);
       } finally {
         stopRelay();

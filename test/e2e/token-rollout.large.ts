@@ -49,7 +49,7 @@ test.skipIf(skipReason !== null)('a token updates a host-port service without a 
 
   ci.env.VERSION = '2';
   expect((await ci.tried('deploy shop --dry-run')).stderr).toContain('belt controller install');
-  await cluster.belt('keep --install --yes --every 5s');
+  await cluster.belt('controller install --yes --every 5s');
   await eventually('a controller is active', async () => (await cluster.read('swarm status')).controller?.active);
   await withRequests(cluster, () => ci.belt('deploy shop --healthy-for 1s'));
   expect(await cluster.inside('node1', 'docker inspect $(docker ps -q)')).toContain('VERSION=2');

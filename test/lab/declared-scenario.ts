@@ -38,7 +38,7 @@ async function replaceDestroyed(session: LabSession): Promise<void> {
     const [{ status }] = JSON.parse((await session.beltQuietly('ls web2 --json')).stdout);
     return status === 'unknown' && !(await readyNodes(session)).includes('web2');
   });
-  enforce?.((await session.beltQuietly('keep --policy')).stdout);
+  enforce?.((await session.beltQuietly('controller policy')).stdout);
   await session.belt('keep --once');
   assert.notEqual(await createdAt(session, 'web2'), before);
   await expectWorkers(session, ['web1', 'web2']);

@@ -40,5 +40,5 @@ export async function scrapeFromInside(session: LabSession): Promise<void> {
   if (/^belt_collector_success.* 0$|^belt_mesh_peers_connected 0$/m.test(text))
     throw new Error(`a collector failed:\n${text.match(/^belt_(collector|mesh).*/gm)?.join('\n')}`);
   session.comment(text.match(/^belt_mesh_peers_connected.*/gm)?.join(', ') ?? 'no mesh');
-  await session.belt('monitor --remove --yes');
+  await session.belt('monitor rm --yes');
 }

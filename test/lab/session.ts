@@ -33,7 +33,7 @@ export interface CloudSetup {
   readonly failRegion?: (region: string) => () => void;
   /** Sells out the types of the existing machines. Returns the function that ends the shortage. */
   readonly sellOut?: () => () => void;
-  /** From now on the cloud allows only what this output of `belt keep --policy` grants. */
+  /** From now on the cloud allows only what this output of `belt controller policy` grants. */
   readonly enforce?: (policy: string) => void;
   /** Stops the cloud's API server. */
   close(): Promise<void>;

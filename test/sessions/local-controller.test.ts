@@ -103,12 +103,12 @@ test('is installed on the managers after a prompt that lists what it stores', TI
   writeFileSync(file('.belt/hooks/pre-create'), hook, { mode: 0o700 });
   await site.quick('cluster config --trust --yes');
 
-  const declined = await site.quick('keep --install --env TOKEN', { TOKEN: SECRET });
+  const declined = await site.quick('controller install --env TOKEN', { TOKEN: SECRET });
   expect(declined.code).toBe(5);
   for (const item of ['SSH key', '$TOKEN', 'hooks/pre-create']) expect(declined.stderr).toContain(item);
   expect((await machines()).filter(hasController)).toEqual([]);
 
-  const installed = await site.belt('keep --install --env TOKEN --every 1s --yes'.split(' '), { TOKEN: SECRET });
+  const installed = await site.belt('controller install --env TOKEN --every 1s --yes'.split(' '), { TOKEN: SECRET });
   expect(installed).toMatchObject({ code: 0, stdout: expect.stringContaining('mg[0:2]') });
   expect(declined.stderr + installed.stderr).not.toContain(SECRET);
   await site.quick(`certs operator watcher --out ${watcher.folder}/.belt/default`);
@@ -187,7 +187,7 @@ test('leaves a demoted manager, and every manager when it is uninstalled', TIMEO
   const demoted = await named(active);
   await until('the demoted manager has no controller', 60_000, async () => !hasController(demoted));
 
-  await site.done('keep --uninstall');
+  await site.done('controller uninstall');
   for (const machine of await machines()) expect([hasController(machine), controllerMb(machine)]).toEqual([false, 0]);
   expect((await status(site)).controller).toBeNull();
 });

@@ -69,8 +69,8 @@ describe('a swarm of five managers over three datacenters', { timeout: 120_000 }
     const own = (JSON.parse(await done('certs ls --json')) as { role: string; name: string; serial: string }[]).find(
       ({ role }) => role === 'operator',
     );
-    expect((await belt(`certs operator --revoke ${own?.name}`)).code).toBe(5);
-    expect(await done(`certs operator --revoke ${own?.name} --yes`)).toBe(`${own?.name}: revoked ${own?.serial}\n`);
+    expect((await belt(`certs revoke ${own?.name}`)).code).toBe(5);
+    expect(await done(`certs revoke ${own?.name} --yes`)).toBe(`${own?.name}: revoked ${own?.serial}\n`);
     expect(await belt('swarm nodes')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('is revoked') as string,

@@ -153,7 +153,7 @@ describe('a swarm of three', { timeout: 120_000 }, () => {
     expect(await done('certs ls')).toMatch(/^node1 +machine .* valid/m);
     // Once the operator's side has heard whose certificates are revoked.
     await done('certs operator bob');
-    expect((await belt('certs operator bob --revoke')).stderr).toBe('');
+    expect((await belt('certs revoke bob')).stderr).toBe('');
     expect((await belt('network --check')).code).toBe(0);
     await done('swarm join mg0 node1');
     await done('stop node1');

@@ -60,7 +60,7 @@ test('the managers send a test, and no output has the URL', TIMEOUT, async () =>
   await site.done('swarm join mg0 node1');
   expect((await site.quick('notify enable')).code).toBe(2);
   const declined = await site.quick(
-    `keep --install --no-heal --env TOKEN=hunter2 --hook ${env.BELT_NOTIFY_WEBHOOK}`,
+    `controller install --no-heal --env TOKEN=hunter2 --hook ${env.BELT_NOTIFY_WEBHOOK}`,
     env,
   );
   expect([declined.code, declined.stderr]).toEqual([5, expect.stringContaining('The webhook URL')]);

@@ -4,7 +4,6 @@ import { posix } from 'node:path';
 import { expect, test } from 'vitest';
 
 import { generatedFiles } from '../../scripts/reference.ts';
-import MOVED from '../../scripts/site/moved.json' with { type: 'json' };
 import { SECTIONS } from '../../scripts/site/sections.ts';
 
 const generated = await generatedFiles();
@@ -39,12 +38,4 @@ test('every link points to an existing file and heading', () => {
     }),
   );
   expect(dead).toEqual([]);
-});
-
-test("the site's redirects lead from a place that is gone to one that exists", () => {
-  const exists = (place: string): boolean => {
-    const [file = '', anchor] = place.split('#');
-    return existsSync(file) && (anchor === undefined || anchors(file).includes(anchor));
-  };
-  expect(Object.entries(MOVED).filter(([from, to]) => exists(from) || !exists(to))).toEqual([]);
 });

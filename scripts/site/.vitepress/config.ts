@@ -3,7 +3,6 @@ import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { defineConfig } from 'vitepress';
 
-import { redirectScript, writeRedirectPages } from '../redirects.ts';
 import { SECTIONS } from '../sections.ts';
 
 // Links to these files are downloads, not pages.
@@ -24,12 +23,10 @@ export default defineConfig({
   markdown: { html: false, attrs: { disable: true } },
   head: [
     ['link', { rel: 'icon', href: 'data:,' }],
-    ['script', {}, redirectScript(base)],
     ['style', {}, '.vp-doc td:first-child code { white-space: nowrap }'],
   ],
   buildEnd({ srcDir, outDir }) {
     cpSync(path.join(srcDir, 'examples/recovery'), path.join(outDir, 'examples/recovery'), { recursive: true });
-    writeRedirectPages(outDir, base);
   },
   themeConfig: {
     search: { provider: 'local' },

@@ -28,8 +28,6 @@ export interface CommandSpec<P extends PositionalSpecs = PositionalSpecs, O exte
   readonly positionals: P;
   /** yargs option definitions, each with a `describe`. `GLOBAL_OPTIONS` are added to them. */
   readonly options: O;
-  /** Whether all required arguments are present, for a command whose requirements depend on its flags. */
-  readonly hasRequiredArgs?: (given: Readonly<Record<string, unknown>>, args: readonly unknown[]) => boolean;
   /** Example commands for the help. */
   readonly examples?: readonly string[];
 }
@@ -55,5 +53,5 @@ export interface CommandGroup<Own extends CommandSpec = CommandSpec> {
   readonly entries: readonly CommandEntry<Own>[];
 }
 
-/** Whether a command is listed in the help and in completions. Old names and superseded commands work, but are not. */
-export const isListed = ({ summary, successor }: CommandEntry): boolean => successor === undefined && summary !== '';
+/** Whether a command is listed in the help and in completions. Superseded commands work, but are not. */
+export const isListed = ({ successor }: CommandEntry): boolean => successor === undefined;

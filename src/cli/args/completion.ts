@@ -42,9 +42,7 @@ function flagValues(
 }
 
 const flagsIn = (specs: OptionSpecs): Completion[] =>
-  Object.entries(specs).flatMap(([name, { describe = '', hidden }]) =>
-    hidden ? [] : completion(`--${name}`, describe),
-  );
+  Object.entries(specs).map(([name, { describe = '' }]) => completion(`--${name}`, describe));
 
 const SELECTOR_VALUES: Readonly<Record<string, readonly string[]>> = {
   role: ['manager', 'worker', 'machine'],

@@ -74,11 +74,10 @@ function inColumns(rows: readonly HelpRow[], columns: number | null): string[] {
 const entryRows = (entries: readonly CommandEntry[]): HelpRow[] =>
   entries.filter(isListed).map(({ path, synopsis, summary }) => [`${path} ${synopsis}`.trim(), summary]);
 
-/** Each option as it is typed, with its description and default. Old names are left out. */
+/** Each option as it is typed, with its description and default. */
 export function optionRows(options: OptionSpecs): HelpRow[] {
   return Object.entries(options).flatMap(([name, option]): HelpRow[] => {
-    const { type, alias, choices, default: otherwise, describe = '', hidden } = option;
-    if (hidden === true) return [];
+    const { type, alias, choices, default: otherwise, describe = '' } = option;
     const letter = [alias ?? []].flat().map((one) => `-${one}, `)[0] ?? '';
     if (type === 'boolean') return [[`${letter}--${otherwise === true ? '[no-]' : ''}${name}`, describe]];
     const value = choices === undefined ? (type === 'number' ? 'NUMBER' : 'VALUE') : choices.join('|');
@@ -160,7 +159,7 @@ export function commandHelp(
   return [
     `Usage: belt ${path} ${synopsis}`.trim(),
     '',
-    summary || 'An old name that still works. See the help of its group for the current name.',
+    summary,
     ...section('Commands', entryRows(entries.filter((entry) => entry.path.startsWith(`${path} `))), columns),
     ...section('Options', optionRows(options), columns),
     ...section('Global options', optionRows(GLOBAL_OPTIONS), columns),

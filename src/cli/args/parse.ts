@@ -263,9 +263,9 @@ function camel(name: string): string {
 }
 
 /** Whether words are missing besides, so that the line would be wrong with its flags put right. */
-function lacks({ positionals, hasRequiredArgs: isWhole }: CommandSpec, given: Words): boolean {
+function lacks({ positionals }: CommandSpec, given: Words): boolean {
   const needed = Object.values(positionals).filter((kind) => kind === 'one' || kind === 'many').length;
-  return given._.length < needed || isWhole?.(given, given._) === false;
+  return given._.length < needed;
 }
 
 /** Words to positionals, in order, and the first that is too many. Throws `usage` for one that is missing. */

@@ -12,7 +12,6 @@ export const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set([
   'remove',
   'revoke',
   'rotate',
-  'anew',
   'reset',
   'dissolve',
   'allow-data-loss',

@@ -3,7 +3,7 @@ import { outcomeError } from '../../machines/outcome-error.ts';
 import { bootstrapDocument, bootstrapMachines } from '../../operations/machines/bootstrap-machines.ts';
 import { grouped } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
-import { flag, resetFlags, text } from '../options.ts';
+import { flag, text } from '../options.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
 export const command = defineCommand({
@@ -11,7 +11,7 @@ export const command = defineCommand({
   options: {
     'dry-run': flag('Show the steps without changing anything'),
     'accept-new-host-key': flag('Replace the pinned SSH host keys of these machines'),
-    ...resetFlags('Erase the identity and Swarm state of another machine or cluster. Asks first on a manager'),
+    reset: flag('Erase the identity and Swarm state of another machine or cluster. Asks first on a manager'),
     'restart-engine': flag('Restart Docker Engine, one machine at a time, if engine_config changed'),
     runtime: text("npm tarball of the agent's Node.js runtime, for use without a registry"),
   },
@@ -19,7 +19,7 @@ export const command = defineCommand({
   async run(ctx, args) {
     const { 'dry-run': dryRun, runtime } = args;
     const choice = {
-      anew: args.reset || args.anew,
+      anew: args.reset,
       runtime,
       restartEngine: args['restart-engine'],
       acceptNewHostKey: args['accept-new-host-key'],

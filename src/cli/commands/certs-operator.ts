@@ -1,25 +1,19 @@
-/** `belt certs operator [NAME]`: a certificate for another operator, a fresh one for oneself, or the end of one. */
+/** `belt certs operator [NAME]` and `belt certs revoke NAME`: issue, renew and revoke operator certificates. */
 import { issueCertificate, readOtherOperator, revokeOperator } from '../../operations/certs/operators.ts';
 import { minuteOf } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, flag, oneOf, text } from '../options.ts';
+import { DRY_RUN, oneOf, text } from '../options.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
-import type { Context } from '../command-context.ts';
-
-async function revokeNamed(ctx: Context, name: string): Promise<void> {
-  const serials = await revokeOperator(ctx, name);
-  ctx.ui.report({ name, serials }, (ui) =>
-    ui.line(`${name}: ${serials.length === 0 ? 'nothing to revoke' : `revoked ${serials.join(', ')}`}`),
-  );
-}
 
 export const revocation = defineCommand({
   positionals: { name: 'one' },
   options: DRY_RUN,
   examples: ['belt certs revoke alice'],
-  run(ctx, { name }) {
-    readOtherOperator(ctx, { named: name, out: undefined, revoke: true, role: 'operator' });
-    return revokeNamed(ctx, name);
+  async run(ctx, { name }) {
+    const serials = await revokeOperator(ctx, name);
+    ctx.ui.report({ name, serials }, (ui) =>
+      ui.line(`${name}: ${serials.length === 0 ? 'nothing to revoke' : `revoked ${serials.join(', ')}`}`),
+    );
   },
 });
 
@@ -32,16 +26,14 @@ export const command = defineCommand({
       ...oneOf(['operator', 'reader'], 'Role of the certificate. A reader has read-only access'),
       default: 'operator',
     },
-    revoke: flag('Same as belt certs revoke'),
   },
   examples: [
     'belt certs operator',
     'belt certs operator alice --out /media/key/alice',
     'belt certs operator bob --role reader',
   ],
-  async run(ctx, { name: named, out, revoke, role }) {
-    const other = readOtherOperator(ctx, { named, out, revoke, role });
-    if (revoke && named !== undefined) return revokeNamed(ctx, named);
+  async run(ctx, { name: named, out, role }) {
+    const other = readOtherOperator(ctx, { named, out, role });
     propose(ctx, stepOn('update', [named ?? ctx.clusterName], `issue a certificate with the role ${role}`));
     const issued = await issueCertificate(ctx, other);
     const { name, folder, notAfter } = issued;

@@ -7,9 +7,8 @@ import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';
 
 export const exportFile = defineCommand({
-  positionals: { file: 'optional' },
+  positionals: { file: 'one' },
   options: {
-    script: flag('Same as belt backup script'),
     to: {
       type: 'string',
       array: true,
@@ -19,13 +18,11 @@ export const exportFile = defineCommand({
     name: text('Name of the operator to issue a certificate for (default: the file name)'),
     'with-keys': flag('Include the CA, SSH, backup and cloud keys, which cannot be revoked'),
   },
-  hasRequiredArgs: ({ script }, args) => script === true || args.length > 0,
   examples: [
     'belt cluster export alice.age --to age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p',
     'belt cluster export - --name bob --to age1… --with-keys > bob.age',
   ],
-  async run(ctx, { file: fileArg, script, to = [], name, 'with-keys': withKeys }) {
-    if (script) return ctx.ui.raw('stdout', await exportScript(ctx, fileArg));
+  async run(ctx, { file: fileArg, to = [], name, 'with-keys': withKeys }) {
     const { file, request } = await readExport(ctx, { file: fileArg, to, name, withKeys });
     const { encrypted, ...summary } = await exportCluster(ctx, request);
     if (file === null) ctx.ui.raw('stdout', encrypted);
@@ -46,7 +43,7 @@ export const exportFile = defineCommand({
 
 export const recoveryScript = defineCommand({
   examples: ['belt backup script > recover.sh'],
-  run: async (ctx) => ctx.ui.raw('stdout', await exportScript(ctx, undefined)),
+  run: async (ctx) => ctx.ui.raw('stdout', await exportScript(ctx)),
 });
 
 export const importFile = defineCommand({

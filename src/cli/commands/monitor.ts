@@ -12,7 +12,7 @@ import type { Context } from '../command-context.ts';
 import { DRY_RUN, flag, text, textOr } from '../options.ts';
 import { showDeployment, showStackPlan } from '../views/stacks.ts';
 
-const EXCLUSIVE = ['remove', 'renew', 'webhook', 'alertmanager-config'] as const;
+const EXCLUSIVE = ['renew', 'webhook', 'alertmanager-config'] as const;
 const PASSWORD_COMMAND = 'belt service exec monitoring_grafana -- cat /run/secrets/grafana_password';
 
 /** The Alertmanager configuration that the flags specify, or null. Throws `usage`. */
@@ -56,13 +56,11 @@ export const command = defineCommand({
     timeout: textOr('10m', 'Time limit for the deployment, including a rollback'),
     'healthy-for': textOr('10s', 'Time that every task must stay healthy'),
     renew: flag("Only renew the exporter's certificate"),
-    remove: flag('Same as belt monitor rm'),
   },
   examples: ['belt monitor --webhook https://example.com/alerts'],
   async run(ctx, args) {
     const [first, second] = EXCLUSIVE.filter((name) => args[name] !== undefined && args[name] !== false);
     if (second !== undefined) throw new BeltError('usage', `--${first} cannot be used with --${second}`);
-    if (args.remove) return remove(ctx);
     if (args.renew) return renew(ctx);
     const deployment = await deployMonitor(ctx, {
       files: args['compose-file'] ?? [],

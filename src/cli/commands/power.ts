@@ -10,23 +10,24 @@ const FORCE = {
   force: flag('Continue even if the swarm loses quorum, as with --allow-quorum-loss'),
 } as const;
 
-const IGNORED = flag('No effect; accepted for compatibility');
-const IGNORED_FORCE = { 'allow-quorum-loss': IGNORED, force: IGNORED } as const;
+export const start = defineCommand({
+  positionals: { ranges: 'many' },
+  options: DRY_RUN,
+  examples: ["belt start 'node[1:4]'"],
+  async run(ctx, { ranges }) {
+    reportDone(ctx, await powerMachines(ctx, 'start', ctx.names(ranges), { force: false, drain: false }), 'started');
+  },
+});
 
-/** Defines a power command with no options of its own. */
-const powerCommand = (action: 'start' | 'kill', pastTense: string) =>
-  defineCommand({
-    positionals: { ranges: 'many' },
-    options: { ...DRY_RUN, ...(action === 'start' ? IGNORED_FORCE : FORCE) },
-    examples: [`belt ${action} 'node[1:4]'`],
-    async run(ctx, { ranges, force }) {
-      reportDone(ctx, await powerMachines(ctx, action, ctx.names(ranges), { force, drain: false }), pastTense);
-    },
-  });
-
-export const start = powerCommand('start', 'started');
 /** Forces machines off, like a power failure. */
-export const kill = powerCommand('kill', 'killed');
+export const kill = defineCommand({
+  positionals: { ranges: 'many' },
+  options: { ...DRY_RUN, ...FORCE },
+  examples: ["belt kill 'node[1:4]'"],
+  async run(ctx, { ranges, force }) {
+    reportDone(ctx, await powerMachines(ctx, 'kill', ctx.names(ranges), { force, drain: false }), 'killed');
+  },
+});
 
 /** Shuts machines down cleanly. */
 export const stop = defineCommand({
@@ -38,15 +39,13 @@ export const stop = defineCommand({
   },
 });
 
-/** Pauses or unpauses machines, if the driver supports it. */
+/** Pauses machines, if the driver supports it. */
 export const pause = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DRY_RUN, undo: flag('Same as belt unpause'), ...FORCE },
+  options: { ...DRY_RUN, ...FORCE },
   examples: ['belt pause node1'],
-  async run(ctx, { ranges, undo, force }) {
-    const action = undo ? 'unpause' : 'pause';
-    const done = await powerMachines(ctx, action, ctx.names(ranges), { force, drain: false });
-    reportDone(ctx, done, undo ? 'unpaused' : 'paused');
+  async run(ctx, { ranges, force }) {
+    reportDone(ctx, await powerMachines(ctx, 'pause', ctx.names(ranges), { force, drain: false }), 'paused');
   },
 });
 

@@ -4,17 +4,17 @@ import { initializeSwarm } from '../../operations/nodes/init-swarm.ts';
 import { SAYS } from '../../swarm/nodes/form.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { defineCommand } from '../command.ts';
-import { DRAIN_MANAGERS, DRY_RUN, resetFlags } from '../options.ts';
+import { DRAIN_MANAGERS, DRY_RUN, flag } from '../options.ts';
 import { reportJoined } from '../views/outcomes.ts';
 
-const RESET = resetFlags('Discard what remains of an old swarm whose managers were all removed');
+const RESET = { reset: flag('Discard what remains of an old swarm whose managers were all removed') } as const;
 
 export const command = defineCommand({
   positionals: { topology: 'one', ranges: 'many' },
   options: { ...DRY_RUN, ...RESET, ...DRAIN_MANAGERS },
   examples: ["belt swarm form 5/3 'mg[0:4]'", "belt swarm form 2+2+1 'mg[0:4]'"],
-  async run(ctx, { topology, ranges, drain, reset, anew }) {
-    const request = { topology: parseTopology(topology), names: ctx.names(ranges), drain, anew: reset || anew };
+  async run(ctx, { topology, ranges, drain, reset }) {
+    const request = { topology: parseTopology(topology), names: ctx.names(ranges), drain, anew: reset };
     reportJoined(ctx, await formSwarm(ctx, request), 'joined as managers');
   },
 });
@@ -23,8 +23,8 @@ export const init = defineCommand({
   positionals: { name: 'one' },
   options: { ...DRY_RUN, ...RESET },
   examples: ['belt swarm init mg0'],
-  async run(ctx, { name, reset, anew }) {
-    const { already } = await initializeSwarm(ctx, name, reset || anew);
+  async run(ctx, { name, reset }) {
+    const { already } = await initializeSwarm(ctx, name, reset);
     ctx.ui.report({ name, already }, (ui) => ui.line(`${name}: ${SAYS[already ? 'already' : 'made']}`));
   },
 });

@@ -3,7 +3,6 @@ import path from 'node:path';
 
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
-import { quoted } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { newBackupFile } from '../../operations/backup-store/backup-files.ts';
@@ -16,7 +15,7 @@ import { readRestoreInputs } from '../../operations/backup/restore/restore-input
 
 interface ExportArgs {
   /** `-` for stdout. */
-  readonly file: string | undefined;
+  readonly file: string;
   readonly to: readonly string[];
   readonly name: string | undefined;
   readonly withKeys: boolean;
@@ -27,7 +26,6 @@ export async function readExport(
   ws: WorkspaceView,
   { file: fileArg, to, name, withKeys }: ExportArgs,
 ): Promise<{ readonly file: string | null; readonly request: ExportRequest }> {
-  if (fileArg === undefined) throw new BeltError('usage', 'Missing argument FILE');
   if (to.length === 0)
     throw new BeltError('usage', '--to is required, because exports are always encrypted', {
       hint: {
@@ -47,12 +45,7 @@ export async function readExport(
 }
 
 /** The {@link recoveryScript} for the latest backup. Throws `usage` if there is none. */
-export async function exportScript(ws: WorkspaceView, fileArg: string | undefined): Promise<string> {
-  if (fileArg !== undefined)
-    throw new BeltError('usage', `--script prints to stdout. Redirect it with > ${quoted(fileArg)}`, {
-      hint: cmd`belt backup script`,
-    });
-
+export async function exportScript(ws: WorkspaceView): Promise<string> {
   const choice = { id: 'latest' };
   const found = await findBackup(ws, { ...choice, purpose: 'open' }).catch(failureIn);
   if (isBeltError(found)) {

@@ -28,20 +28,16 @@ export interface OtherOperator {
   readonly role: 'operator' | 'reader';
 }
 
-/** The command's arguments: the operator, the output directory, and whether to revoke. */
+/** The command's arguments: the operator, the output directory and the role. */
 interface OperatorRequest {
   readonly named: string | undefined;
   readonly out: string | undefined;
-  readonly revoke: boolean;
   readonly role: OtherOperator['role'];
 }
 
 /** Returns null for the current operator. Throws `usage` for conflicting arguments. */
-export function readOtherOperator(
-  ws: WorkspaceView,
-  { named, out, revoke, role }: OperatorRequest,
-): OtherOperator | null {
-  if (out !== undefined && (revoke || named === undefined))
+export function readOtherOperator(ws: WorkspaceView, { named, out, role }: OperatorRequest): OtherOperator | null {
+  if (out !== undefined && named === undefined)
     throw new BeltError(
       'usage',
       '--out requires the name of another operator: belt certs operator NAME --out DIRECTORY',
@@ -50,8 +46,6 @@ export function readOtherOperator(
     throw new BeltError('usage', '--role reader requires a NAME', {
       hint: cmd`belt certs operator alice --role reader`,
     });
-  if (named === undefined && revoke)
-    throw new BeltError('usage', '--revoke requires a name or a serial number', { hint: cmd`belt certs ls` });
   return named === undefined ? null : { name: named, folder: path.resolve(ws.ports.cwd, out ?? named), role };
 }
 

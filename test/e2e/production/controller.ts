@@ -15,9 +15,9 @@ export function awaitCheck(cluster) {
 }
 
 export function controller(cluster) {
-  test('keep --install starts a controller on every manager, which runs the volume schedule', async () => {
+  test('controller install starts a controller on every manager, which runs the volume schedule', async () => {
     const since = Date.now();
-    await cluster.belt('keep --install --yes --every 8s');
+    await cluster.belt('controller install --yes --every 8s');
     const { active, standby } = await awaitCheck(cluster);
     expect([active, ...standby].sort()).toEqual(MANAGERS);
     await awaitVolumeBackup(cluster, since);

@@ -6,7 +6,7 @@ const commandsFor = (node, stack, volume) => [
     (verb) => `${verb} ${node}`,
   ),
   ...['pause', 'resume', 'unmanage'].map((verb) => `group ${verb} workers`),
-  ...['--install', '--uninstall'].map((flag) => `keep ${flag}`),
+  ...['install', 'uninstall'].map((verb) => `controller ${verb}`),
   `resize ${node} 2gb`,
   `swarm label ${node} dry=run`,
   `stack rm ${stack}`,
