@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 
 import { COMMAND_GROUPS } from '../src/cli/commands.ts';
 import { ERROR_CODES, EXIT } from '../src/errors.ts';
-import { type CommandEntry, isListed } from '../src/cli/args/command.ts';
+import type { CommandEntry } from '../src/cli/args/command.ts';
 import { GLOBAL_OPTIONS } from '../src/cli/args/global-options.ts';
 import { type HelpRow, optionRows } from '../src/cli/args/help.ts';
 import { LIST } from '../src/cli/views/list.ts';
@@ -42,14 +42,9 @@ async function describeAllCommands(): Promise<readonly (readonly [title: string,
   const groups: [string, CommandDoc[]][] = [];
   for (const { title, entries } of COMMAND_GROUPS) {
     const commands: CommandDoc[] = [];
-    for (const entry of entries.filter(isListed)) commands.push(await describeCommand(entry));
+    for (const entry of entries) commands.push(await describeCommand(entry));
     groups.push([title, commands]);
   }
-
-  const superseded = COMMAND_GROUPS.flatMap(({ entries }) => entries).filter(
-    ({ successor }) => successor !== undefined,
-  );
-  groups.push(['Superseded commands', await Promise.all(superseded.map(describeCommand))]);
   return groups;
 }
 

@@ -78,7 +78,7 @@ export function formatHint(hint: HintInput): string {
 /** Commands that destroy machines, members, data or certificates. belt never suggests one of them for a typo. */
 export const DESTRUCTIVE: ReadonlySet<string> = new Set([
   ...['rm', 'kill', 'stop', 'restart', 'pause', 'resize', 'cluster rm', 'snapshot rm', 'certs rotate', 'group rm'],
-  ...['stack rm', 'stack rollback', 'image prune', 'volume rm', 'volume move', 'volume restore', 'cluster detach'],
+  ...['stack rm', 'stack rollback', 'image prune', 'volume rm', 'volume move', 'cluster detach'],
   'destroy',
   ...[
     'backup restore',

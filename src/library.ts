@@ -22,8 +22,6 @@ export { applyCluster, planCluster } from './library/apply.ts';
 export type { ApplyRequest, ApplyResult, ClusterPlan, PlanRequest } from './library/apply.ts';
 export { activateNodes, drainNodes, previewDrain, previewUpgrade, upgradeNodes } from './library/nodes.ts';
 export type { DrainRequest, NodeChange, UpgradeRequest, UpgradeResult } from './library/nodes.ts';
-export { backupSwarm, verifyBackup } from './library/backup.ts';
-export type { BackupInfo, BackupRequest, BackupResult, BackupSource } from './library/backup.ts';
 export {
   abandonRestore,
   checkBackup,
@@ -56,8 +54,8 @@ export type {
 } from './library/backup-types.ts';
 export { previewRecover, recover } from './library/recover.ts';
 export type { RecoverPreview, RecoverRequest, RecoverResult } from './library/recover.ts';
-export { previewRebuild, previewRestore, rebuildSwarm, restoreSwarm } from './library/recovery.ts';
-export type { RebuildRequest, RebuildResult, RestoreRequest, RestoreResult } from './library/recovery.ts';
+export { previewRebuild, rebuildSwarm } from './library/recovery.ts';
+export type { RebuildRequest, RebuildResult } from './library/recovery.ts';
 export { deployStack, previewDeploy, previewRollback, rollbackStack } from './library/stacks.ts';
 export type { DeployRequest, DeployResult, RollbackRequest } from './library/stacks.ts';
 export { adoptSwarm, detachCluster, previewAdoption } from './library/adoption.ts';

@@ -5,15 +5,9 @@
 set -eu
 backup=$1 key=$2 driver=$3 region=$4 lost=${5:-all}
 
-# Only the superseded command accepts a single file with any name.
-if [ -f "$backup" ] || [ "$backup" != "${backup%.age}" ]; then
-  set -- swarm restore "$backup"
-else
-  set -- backup restore latest --from "$backup"
-fi
-
 # Recreates the managers and workers in the new cloud, and restores the services with their volumes.
-belt "$@" --identity "$key" --create --yes --relocate "$lost=$driver:$region" ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
+belt backup restore latest --from "$backup" --identity "$key" --create --yes \
+  --relocate "$lost=$driver:$region" ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
 belt swarm status
 belt swarm nodes

@@ -9,13 +9,8 @@ set -eu
 backup=$1 key=$2 relocate=
 [ $# -eq 2 ] || relocate="${4:?specify the lost region after the new one}=$3"
 
-# Only the superseded command accepts a single file with any name.
-if [ -f "$backup" ] || [ "$backup" != "${backup%.age}" ]; then
-  set -- swarm restore "$backup"
-else
-  set -- backup restore latest --from "$backup"
-fi
-set -- "$@" ${relocate:+--relocate "$relocate"} ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
+set -- backup restore latest --from "$backup" \
+  ${relocate:+--relocate "$relocate"} ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
 # Checks the backup and the clouds first. Then recreates the machines with their names, and restores the backup.
 belt "$@" --identity "$key" --create --yes

@@ -16,7 +16,7 @@ const REST: Readonly<Record<string, CommandEntry['rest']>> = {
 
 /**
  * Each row is `PATH SYNOPSIS`, two spaces, and a summary. The path is the lower-case words.
- * The summary of a superseded command ends with `(superseded by PATH)`.
+ *
  */
 export function commandGroup(title: string, rows: Readonly<Record<string, Load>>): CommandGroup<Command> {
   const entries = Object.entries(rows).map(([row, load]): CommandEntry<Command> => {
@@ -24,8 +24,7 @@ export function commandGroup(title: string, rows: Readonly<Record<string, Load>>
     const path = /^[a-z-]+( [a-z-]+(?= |$))?/.exec(usage)?.[0] ?? '';
     const rest = REST[path];
     const synopsis = usage.slice(path.length + 1);
-    const successor = /\(superseded by (.+)\)$/.exec(summary)?.[1];
-    return { path, synopsis, summary, successor, ...(rest === undefined ? {} : { rest }), load };
+    return { path, synopsis, summary, ...(rest === undefined ? {} : { rest }), load };
   });
   return { title, entries };
 }

@@ -26,7 +26,6 @@ const power = verbsOf(() => import('./commands/power.ts'));
 const top = verbsOf(() => import('./commands/top.ts'));
 const disk = verbsOf(() => import('./commands/disk.ts'));
 const volume = verbsOf(() => import('./commands/volume.ts'));
-const volumeBackup = verbsOf(() => import('./commands/superseded/volume-backup.ts'));
 const backup = verbsOf(() => import('./commands/backup.ts'));
 const backupRestore = verbsOf(() => import('./commands/backup-restore.ts'));
 const snapshot = verbsOf(() => import('./commands/snapshot.ts'));
@@ -120,8 +119,6 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'volume ls [RANGE…]  List the volumes and bind mounts that hold node-local data': () =>
       import('./commands/volume-ls.ts'),
     'volume move VOLUME NODE  Move a volume and its services to another node': volume('move'),
-    'volume backup [VOLUME…]  Back up volumes (superseded by backup create)': volumeBackup('backup'),
-    'volume restore VOLUME [BACKUP]  Restore a volume (superseded by backup restore)': volumeBackup('restore'),
     'volume rm VOLUME  Remove a volume from one node': volume('rm'),
     'disk ls  List the cloud disks of volumes, and their cost': disk('ls'),
     'disk use DISK NODE  Switch a volume to one of its other disks': disk('use'),

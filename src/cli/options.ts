@@ -108,10 +108,6 @@ export const RECIPIENT = {
 } as const;
 
 /** For commands that check a backup without restoring it. */
-export const TRUST_BACKUP = {
-  force: flag('Accept a backup that is unsigned or was signed under a previous CA'),
-} as const;
-
 /** For commands that read a cluster file. */
 export const CLUSTER_FILE_OPTIONS = {
   file: {

@@ -36,11 +36,5 @@ export const SWARM_COMMANDS = commandGroup('Swarm', {
   'swarm journal  Show past and running operations': () => import('./commands/swarm-journal.ts'),
   'swarm unlock-key  Store or forget the autolock key on the managers': () => import('./commands/swarm-unlock-key.ts'),
   'swarm token worker|manager  Show or rotate a join token': () => import('./commands/swarm-token.ts'),
-  'swarm backup [FILE] | verify FILE  Back up the state (superseded by backup create)': () =>
-    import('./commands/superseded/swarm-backup.ts'),
-  'swarm restore FILE|latest RANGE… | --create [SIZE]  Restore the swarm (superseded by backup restore)': () =>
-    import('./commands/superseded/swarm-restore.ts'),
-  'swarm drill [FILE]  Test a backup file (superseded by backup drill)': () =>
-    import('./commands/superseded/swarm-drill.ts'),
   'swarm rebuild  Recover from quorum loss using a surviving manager': () => import('./commands/swarm-rebuild.ts'),
 });

@@ -1,59 +1,17 @@
-/** `belt swarm restore` and `belt swarm rebuild`. */
+/** `belt swarm rebuild`. */
 import * as v from 'valibot';
 
 import type { BeltError, Outcome } from '../errors.ts';
 import * as rebuild from '../operations/backup/rebuild/rebuild-swarm.ts';
 import { rebuildAndRelocate, relocationFailure } from '../operations/backup/relocate/relocate-swarm.ts';
-import { restoreSwarm as restore } from '../operations/backup/restore/swarm-restore.ts';
 import { checkServices } from '../operations/tasks/check-services.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';
 import type { Workspace } from '../workspace/workspace.ts';
-import type { BackupSource } from './backup.ts';
 import { libraryFunction, previewFunction, rangesOf } from './call.ts';
 import type { Preview } from './preview.ts';
-import { BACKUP_SOURCE, FLAG, NAMES, optionalRequest, requiredRequest, TEXT } from './request.ts';
+import { FLAG, NAMES, optionalRequest, TEXT } from './request.ts';
 import type { Names, Workplace } from './workplace.ts';
-
-/** Specify either `managers` or `create`. */
-export interface RestoreRequest extends BackupSource {
-  /** Existing machines that become the managers. */
-  readonly managers?: Names;
-  /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
-  readonly create?: boolean | string;
-  /** With `create`: the size of the lost workers, or `none` to skip them. */
-  readonly workers?: string;
-  /** Restore only nodes, labels and certificates. */
-  readonly withoutServices?: boolean;
-  /** Continue even if a node reports that the swarm is still running. */
-  readonly allowSplitBrain?: boolean;
-}
-
-export interface RestoreResult {
-  /** The backup that was used. */
-  readonly file: string;
-  /** The manager that the backup was restored on. */
-  readonly manager: string;
-  /** An earlier call had already restored this backup. */
-  readonly already: boolean;
-  /** Docker's services, networks, configs and secrets were restored. */
-  readonly dockerRestored: boolean;
-  readonly rejoined: readonly Outcome<string>[];
-  readonly joined: readonly Outcome<string>[];
-  /** The volumes that have a backup. `kept`: the node still had data. */
-  readonly volumes: readonly {
-    readonly volume: string;
-    readonly node: string;
-    readonly status: 'restored' | 'kept' | 'failed';
-  }[];
-  /** Nodes that did not answer. Call again when they are back. */
-  readonly unreachable: readonly string[];
-  readonly warnings: readonly string[];
-  /** Null if no node has an engine. */
-  readonly services: ServiceHealth | null;
-  /** Set if some nodes failed to join, or some volumes were not restored. */
-  readonly failure: BeltError | null;
-}
 
 export interface RebuildRequest {
   /** The manager to recover from. Default: the one with the newest state. */
@@ -92,16 +50,9 @@ export interface RebuildResult {
   readonly failure: BeltError | null;
 }
 
-const MACHINES = { managers: v.optional(NAMES), create: v.optional(v.union([v.boolean(), TEXT]), false) };
-const RESTORE = {
-  ...BACKUP_SOURCE,
-  ...MACHINES,
-  workers: v.optional(TEXT),
-  withoutServices: FLAG,
-  allowSplitBrain: FLAG,
-};
 const REBUILD = {
-  ...MACHINES,
+  managers: v.optional(NAMES),
+  create: v.optional(v.union([v.boolean(), TEXT]), false),
   relocate: v.optional(v.array(TEXT)),
   withoutBackups: FLAG,
   allowFrom: v.optional(TEXT),
@@ -117,28 +68,6 @@ async function resolveManagers<Request extends { readonly managers?: Names | und
 ): Promise<Omit<Request, 'managers'> & { readonly managers: readonly string[] }> {
   return { ...request, managers: readRanges(ws, await rangesOf(ws, request.managers ?? [])) };
 }
-
-/**
- * Restores a swarm that has lost all its managers. Rejects with `refused` while a manager still answers, and with
- * `protected` unless the listener confirms. Superseded by `restoreBackup`.
- */
-export const restoreSwarm: (place: Workplace, request: RestoreRequest) => Promise<RestoreResult> = libraryFunction(
-  'swarm restore',
-  [requiredRequest(RESTORE)],
-  async (ws, request) => {
-    const { restored, file, failure } = await restore(ws, await resolveManagers(ws, request));
-    const { services: dockerRestored, silent: unreachable, ...rest } = restored;
-    const services = await checkServices(ws);
-    return { file, ...rest, dockerRestored, unreachable, services, failure };
-  },
-);
-
-/** The dry run of {@link restoreSwarm}. Superseded by `previewBackupRestore`. */
-export const previewRestore: (place: Workplace, request: RestoreRequest) => Promise<Preview> = previewFunction(
-  'swarm restore',
-  [requiredRequest(RESTORE)],
-  async (ws, request) => restore(ws, await resolveManagers(ws, request)),
-);
 
 /**
  * Recovers a swarm that has lost quorum from a surviving manager. Rejects with `failed` (reason `no_survivor`) if none

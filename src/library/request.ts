@@ -17,7 +17,6 @@ export const BACKUP_STORE = {
   key: v.optional(v.strictObject({ id: TEXT, secret: TEXT })),
 };
 export const BACKUP_LOCATION = { ...BACKUP_STORE, from: v.optional(TEXT) };
-export const BACKUP_SOURCE = { file: BACKUP_FILE, identity: v.optional(TEXT), force: FLAG };
 
 export interface Parameter<T = unknown> {
   /** Returns the argument with its defaults. Throws `usage` if it is invalid. */

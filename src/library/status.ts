@@ -29,12 +29,6 @@ export interface SwarmStatus {
   readonly reachable: number;
   /** How many managers, and which datacenters, can fail without losing quorum. */
   readonly tolerates: { readonly nodes: number; readonly datacenters: readonly string[] };
-  /** Scheduled backups; null if there is no schedule. `at` is in ISO 8601 format. */
-  readonly backup: {
-    readonly everyMs: number;
-    readonly last: { readonly at: string } | null;
-    readonly problem: string | null;
-  } | null;
   /** The backups of `belt backup`; null if there are none. `takenAt` is in ISO 8601 format. */
   readonly backups?: {
     readonly lastComplete: { readonly id: string; readonly takenAt: string } | null;
@@ -84,7 +78,7 @@ export const swarmStatus: (place: Workplace) => Promise<SwarmStatus> = libraryFu
   [],
   async (ws) => {
     const { status, backups, services, warnings, problems } = await reportSwarm(ws);
-    const { leader, term, managers, workers, quorum, reachable, tolerates, backup } = status;
+    const { leader, term, managers, workers, quorum, reachable, tolerates } = status;
     return {
       leader,
       term,
@@ -93,7 +87,6 @@ export const swarmStatus: (place: Workplace) => Promise<SwarmStatus> = libraryFu
       quorum,
       reachable,
       tolerates,
-      backup,
       backups: backups && backupsDocument(backups),
       services,
       warnings,

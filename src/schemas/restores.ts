@@ -1,17 +1,40 @@
 /** The record of the restores that have begun and not ended. */
 import * as v from 'valibot';
 
+import { compressNames } from '../range/compress.ts';
+
 export const RESTORES_RECORD = 'restores';
 
 const Time = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15));
 const Text = v.pipe(v.string(), v.maxLength(4096));
 
+/** Splits the arguments of a command at its first option. */
+function splitArguments(words: readonly string[]): readonly [positionals: string[], options: string[]] {
+  const at = words.findIndex((word) => word.startsWith('--'));
+  return at < 0 ? [[...words], []] : [words.slice(0, at), words.slice(at)];
+}
+
+const restoreFrom = (source = 'latest'): string[] =>
+  source === 'latest' ? ['backup', 'restore', 'latest'] : ['backup', 'restore', 'latest', '--from', source];
+
+/** belt 0.8 and earlier also stored `swarm restore FILE [NAME...] [--create [SIZE]]` and `volume restore VOLUME [FILE]`. */
+function currentCommand(words: string[]): string[] {
+  const [[noun, verb, first, ...others], options] = splitArguments(words);
+  if (verb !== 'restore' || first === undefined) return words;
+  if (noun === 'volume') return [...restoreFrom(others[0]), '--volume', first, ...options];
+  if (noun !== 'swarm') return words;
+
+  const managers = others.length === 0 ? [] : ['--managers', compressNames(others)];
+  const sizeAt = options.indexOf('--create') + 1;
+  const hasSize = sizeAt > 0 && options[sizeAt]?.startsWith('--') === false;
+  return [...restoreFrom(first), ...managers, ...(hasSize ? options.toSpliced(sizeAt, 0, '--size') : options)];
+}
+
 /** The arguments after `belt` that resume a restore. They are suggested to operators, so no other command is valid. */
 const Resume = v.pipe(
   v.array(Text),
-  v.check(([noun, verb]) =>
-    ['backup restore', 'swarm restore', 'volume restore', 'disk use'].includes(`${noun} ${verb}`),
-  ),
+  v.transform(currentCommand),
+  v.check(([noun, verb]) => ['backup restore', 'disk use'].includes(`${noun} ${verb}`)),
 );
 
 const GenerationNumber = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(1e14));

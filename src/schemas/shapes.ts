@@ -250,7 +250,7 @@ export const SwarmStatus = v.object({
   /** Whether Docker's swarm existed before belt. Missing after a restore, and with earlier releases. */
   adopted: v.optional(v.boolean()),
   network: v.optional(NetworkStatus, { kind: 'private', subnet: null }),
-  /** Backups that managers make by themselves; null: they make none. */
+  /** Null unless a backup schedule of belt 0.8 or earlier is still stored. */
   backup: v.optional(v.nullable(BackupStatus), null),
   /** Null if no node has an engine. Missing if the leader has not seen Docker's list, or runs an earlier release. */
   engines: v.optional(v.nullable(EngineSummary)),

@@ -11,7 +11,6 @@ import { fileURLToPath } from 'node:url';
 import { BeltError, cmd } from '../errors.ts';
 import { replaceFile } from '../files/atomic-file.ts';
 import { buildCommit } from '../files/build-commit.ts';
-import { renderShell } from '../files/template.ts';
 import type { BundleMetadata } from '../files/third-party.ts';
 
 export interface AgentBundle {
@@ -21,9 +20,6 @@ export interface AgentBundle {
   /** `VERSION+COMMIT`, as the agent reports it. */
   readonly version: string;
 }
-
-/** The script that copies the engine's swarm directory, which the bundle carries without its indentation. */
-const COPY_SWARM = 'engine/copy-swarm.sh';
 
 /**
  * What stands for `require` in the bundle, an ES module: it loads a module of Node.js when the first function of it is
@@ -89,7 +85,7 @@ async function isStale(path: string, root: string, version: string): Promise<boo
   if (!existsSync(path)) return true;
   if (!(await readFile(path, 'latin1')).startsWith(firstLine(version))) return true;
   const built = (await stat(path)).mtimeMs;
-  const sources = ['package-lock.json', 'src/errors.ts', `templates/${COPY_SWARM}`].map((file) => join(root, file));
+  const sources = ['package-lock.json', 'src/errors.ts'].map((file) => join(root, file));
   for (const folder of ['src/swarm-agent', 'src/certs', 'src/files', 'src/http', 'src/net', 'src/planning']) {
     if (!existsSync(join(root, folder))) continue;
     for (const name of await readdir(join(root, folder), { recursive: true }))
@@ -141,7 +137,6 @@ export async function bundleWithNotices(
     legalComments: 'none',
     define: {
       BELT_VERSION: JSON.stringify(version),
-      BELT_COPY_SWARM: JSON.stringify(renderShell(COPY_SWARM).replaceAll(/^ +/gm, '')),
     },
     logLevel: 'silent',
     banner: { js: firstLine(version) + LAZY_REQUIRE },

@@ -12,7 +12,6 @@ import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { readFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { arch, cpus, hostname, platform, release, totalmem } from 'node:os';
-import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { parseArgs } from 'node:util';
 import * as v from 'valibot';
 
@@ -21,7 +20,7 @@ import { splitPem } from '../certs/identity.ts';
 import { LIFETIME_MS } from '../certs/profiles.ts';
 import { BeltError, EXIT, asBeltError, cmd } from '../errors.ts';
 import { Agent } from './node/agent.ts';
-import { thawEngine } from './engine/frozen-copy.ts';
+import { thawEngine } from './engine/thaw.ts';
 import { localEngine } from './engine/local.ts';
 import { wireguard } from './mesh/wireguard.ts';
 import { awaitCertificate, tellBootstrap } from './identity/await-certificate.ts';
@@ -94,21 +93,12 @@ function managerPorts(): Pick<AgentPorts, 'startGroup' | 'reformGroup'> {
   let loaded: Promise<typeof import('./node/raft-group.ts')> | undefined;
   const load = async () => {
     tuneForManager(systemClock);
-    trustPublicRoots();
     return import('./node/raft-group.ts');
   };
   return {
     startGroup: async (options) => (await (loaded ??= load())).groupStarter(systemClock, Math.random)(options),
     reformGroup: async (options) => (await (loaded ??= load())).reformGroup(options),
   };
-}
-
-/**
- * Agents start with `--use-openssl-ca`, which spares workers Node's own roots, 1 MB. A manager sends backups to
- * stores, also where the system has no roots. Node.js before 24.5 keeps to the system's.
- */
-function trustPublicRoots(): void {
-  setDefaultCACertificates?.([...getCACertificates('bundled'), ...getCACertificates('extra')]);
 }
 
 async function run(files: AgentFiles, root: string): Promise<void> {

@@ -9,8 +9,6 @@ root=$(printf '%s\n' "${info#* }" | grep '^/') ||
   root=$(sed -n 's/.*"data-root" *: *"\([^"]*\)".*/\1/p' /etc/docker/daemon.json 2>/dev/null)
 root=${root:-/var/lib/docker}
 swarm=$root/swarm
-# An agent can only write to its own directory.
-staging=${BELT_ASIDE:-$root}
 pid=$(systemctl show --value -p MainPID docker 2>/dev/null)
 fail() { echo "$1" >&2; exit 1; }
 [ -d "$swarm/raft" ] || fail 'Docker is not a Swarm manager'
@@ -18,11 +16,11 @@ fail() { echo "$1" >&2; exit 1; }
 # Allow one copy at a time. Otherwise the first to finish would resume the daemon during the other.
 exec 9<"$swarm"
 flock -w 20 9 || fail 'another backup is in progress'
-rm -rf "$staging"/swarm.copy.d.*
+rm -rf "$root"/swarm.copy.d.*
 need=$(du -sk "$swarm" | cut -f 1)
-free=$(df -Pk "$staging" | awk 'NR == 2 { print $4 }')
+free=$(df -Pk "$root" | awk 'NR == 2 { print $4 }')
 [ "$free" -gt $((need + 10240)) ] || fail "the disk has $free KB free, but the copy requires $need KB"
-copy=$(mktemp -d "$staging/swarm.copy.d.XXXXXX") || exit 1
+copy=$(mktemp -d "$root/swarm.copy.d.XXXXXX") || exit 1
 trap 'exit 1' HUP INT TERM PIPE
 [ -n "$self" ] || self=$(timeout 5 docker info --format '{{.Swarm.NodeID}}' 2>/dev/null)
 # A new manager is listed as reachable before it has the log. Its events come from its own copy of the state, so the

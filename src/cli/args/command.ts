@@ -38,8 +38,6 @@ export interface CommandEntry<Spec extends CommandSpec = CommandSpec> {
   readonly path: string;
   readonly synopsis: string;
   readonly summary: string;
-  /** The path of the command that supersedes this one. */
-  readonly successor?: string | undefined;
   /**
    * The arguments that are passed on unparsed: all (`docker`), all after the first (`ssh`), or all after `--` (`exec`).
    */
@@ -52,6 +50,3 @@ export interface CommandGroup<Own extends CommandSpec = CommandSpec> {
   readonly title: string;
   readonly entries: readonly CommandEntry<Own>[];
 }
-
-/** Whether a command is listed in the help and in completions. Superseded commands work, but are not. */
-export const isListed = ({ successor }: CommandEntry): boolean => successor === undefined;

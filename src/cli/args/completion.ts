@@ -1,6 +1,6 @@
 /** Computes shell completions. */
 import { SHELLS } from './completion-scripts.ts';
-import { type CommandEntry, isListed, type OptionSpecs } from './command.ts';
+import type { CommandEntry, OptionSpecs } from './command.ts';
 import { GLOBAL_OPTIONS, valuedFlags } from './global-options.ts';
 
 interface Completion {
@@ -177,7 +177,7 @@ function commandCompletions(entries: readonly CommandEntry[]): Completion[] {
 }
 
 function subcommandCompletions(group: string, entries: readonly CommandEntry[]): Completion[] {
-  const subcommands = entries.filter((entry) => isListed(entry) && entry.path.startsWith(`${group} `));
+  const subcommands = entries.filter((entry) => entry.path.startsWith(`${group} `));
   return subcommands.map(({ path, summary }) => completion(path.slice(group.length + 1), summary));
 }
 

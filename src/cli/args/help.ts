@@ -3,7 +3,7 @@
  * so that it loads nothing else.
  */
 import { BeltError, cmd } from '../../errors.ts';
-import { type CommandEntry, type CommandGroup, type CommandSpec, isListed, type OptionSpecs } from './command.ts';
+import type { CommandEntry, CommandGroup, CommandSpec, OptionSpecs } from './command.ts';
 import { GLOBAL_OPTIONS } from './global-options.ts';
 import { nodeCommands } from './docker-spellings.ts';
 
@@ -72,7 +72,7 @@ function inColumns(rows: readonly HelpRow[], columns: number | null): string[] {
 }
 
 const entryRows = (entries: readonly CommandEntry[]): HelpRow[] =>
-  entries.filter(isListed).map(({ path, synopsis, summary }) => [`${path} ${synopsis}`.trim(), summary]);
+  entries.map(({ path, synopsis, summary }) => [`${path} ${synopsis}`.trim(), summary]);
 
 /** Each option as it is typed, with its description and default. */
 export function optionRows(options: OptionSpecs): HelpRow[] {
@@ -136,17 +136,8 @@ export function groupHelp(group: string, entries: readonly CommandEntry[], colum
     group === 'node'
       ? "Docker's names for commands of belt swarm"
       : (GROUPS.find(([name]) => name === group)?.[1] ?? '');
-  const superseded = own.flatMap(({ path, successor }): HelpRow[] =>
-    successor === undefined ? [] : [[path, `Use ${successor}`]],
-  );
 
-  return [
-    `Usage: belt ${group} COMMAND`,
-    '',
-    summary,
-    ...section('Commands', entryRows(own), columns),
-    ...section('Superseded commands', superseded, columns),
-  ].join('\n');
+  return [`Usage: belt ${group} COMMAND`, '', summary, ...section('Commands', entryRows(own), columns)].join('\n');
 }
 
 /** What `belt help create` prints. */

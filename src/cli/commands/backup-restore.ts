@@ -16,7 +16,7 @@ import { parseDuration } from '../../workspace/duration.ts';
 import { readName, readRanges } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
 import type { Ui } from '../output/ui.ts';
-import { BACKUP_FORCE, BACKUP_FROM, readDestination } from '../requests/backup.ts';
+import { BACKUP_FORCE, BACKUP_SOURCE, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { abandonRestore } from '../../operations/backup/restore/restore-record.ts';
@@ -41,7 +41,7 @@ export const restore = defineCommand({
   positionals: { id: 'optional', hosts: 'any' },
   options: {
     ...DRY_RUN,
-    ...BACKUP_FROM,
+    ...BACKUP_SOURCE,
     create: flag('Recreate the lost machines with their names and addresses'),
     size: text('With --create: size of the managers (default: their former size)'),
     workers: text('With --create: size of the lost workers, or none to skip them'),
@@ -69,6 +69,7 @@ export const restore = defineCommand({
     'belt backup restore latest --from s3://backups/shop --identity backup.key --create',
     'belt backup restore latest --create --relocate ec2=digitalocean:fra1,ams3,lon1',
     'belt backup restore latest --from /mnt/safe --identity backup.key --onto root@203.0.113.9',
+    'belt backup restore latest --from shop.age --identity backup.key --create',
     'belt backup restore latest --volume shop_data --node node2',
     'belt backup restore 20300102-030405 --volume shop_data --overwrite',
     'belt backup restore before-upgrade --volume shop_data --as shop_copy',
@@ -166,7 +167,7 @@ function showRestored(
 export const extract = defineCommand({
   positionals: { id: 'one', path: 'optional' },
   options: {
-    ...BACKUP_FROM,
+    ...BACKUP_SOURCE,
     ...BACKUP_FORCE,
     volume: text('Volume or bind mount to read'),
     node: text('Node whose copy to read, if several have one'),
@@ -191,7 +192,7 @@ export const extract = defineCommand({
 export const drill = defineCommand({
   positionals: { id: 'optional' },
   options: {
-    ...BACKUP_FROM,
+    ...BACKUP_SOURCE,
     ...BACKUP_FORCE,
     ...ACCEPT_UNPAUSED,
     services: flag('Also start the services, in a container without outside network access'),

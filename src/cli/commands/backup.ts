@@ -18,7 +18,14 @@ import { parseDuration } from '../../workspace/duration.ts';
 import type { Context } from '../command-context.ts';
 import { defineCommand } from '../command.ts';
 import { minuteOf } from '../output/document.ts';
-import { BACKUP_FORCE, BACKUP_FROM, BACKUP_STORE, readDestination, readKeep } from '../requests/backup.ts';
+import {
+  BACKUP_FORCE,
+  BACKUP_FROM,
+  BACKUP_SOURCE,
+  BACKUP_STORE,
+  readDestination,
+  readKeep,
+} from '../requests/backup.ts';
 import { LIST, showList } from '../views/list.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { type CatalogRow, listCatalog, showBackup, verifyAnyBackup } from '../../operations/backup/list-catalog.ts';
@@ -81,15 +88,17 @@ function describeRelease({ stack, release, deploying }: BackupDescription['relea
   return `${stack} ${release ?? 'none'}${deploying === null ? '' : ` (deploying ${deploying})`}`;
 }
 
+const FILE_FORMATS = { 'swarm backup': 'state file', 'volume backup': 'volume archives' } as const;
+
 function notesOf({ name, format, held, abandoned, isLatest }: CatalogRow): string {
   const undone = abandoned.length === 0 ? null : `undone: ${listSome([...new Set(abandoned)])}`;
-  return [format === 'backup' ? (name ?? held) : `from belt ${format}`, undone, isLatest ? 'latest' : null]
+  return [format === 'backup' ? (name ?? held) : FILE_FORMATS[format], undone, isLatest ? 'latest' : null]
     .filter((note) => note !== null)
     .join('; ');
 }
 
 export const ls = defineCommand({
-  options: { ...BACKUP_FROM, ...LIST },
+  options: { ...BACKUP_SOURCE, ...LIST },
   examples: ['belt backup ls', 'belt backup ls --from s3://backups/shop --identity backup.key'],
   async run(ctx, args) {
     keepHeapSmall();
@@ -113,7 +122,7 @@ export const ls = defineCommand({
 
 export const show = defineCommand({
   positionals: { id: 'optional' },
-  options: BACKUP_FROM,
+  options: BACKUP_SOURCE,
   examples: ['belt backup show latest', 'belt backup show 20300102-030405'],
   async run(ctx, { id = 'latest', ...args }) {
     const backup = await showBackup(ctx, { ...(await readDestination(ctx, args)), id });
@@ -143,7 +152,7 @@ export const show = defineCommand({
 
 export const verify = defineCommand({
   positionals: { id: 'optional' },
-  options: { ...BACKUP_FROM, ...BACKUP_FORCE, 'read-data': flag('Read every file instead of a sample') },
+  options: { ...BACKUP_SOURCE, ...BACKUP_FORCE, 'read-data': flag('Read every file instead of a sample') },
   examples: ['belt backup verify', 'belt backup verify 20300102-030405 --read-data'],
   async run(ctx, { id = 'latest', force, ...args }) {
     const choice = { ...(await readDestination(ctx, args)), id, force };

@@ -7,7 +7,6 @@ import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, textOr } from '../options.ts';
 import { tryUpdatingController } from '../../operations/controller/install-controller.ts';
-import { reencryptSchedule } from '../../operations/backup-schedules/superseded/schedule-backups.ts';
 import { warnOfEndingTokens } from '../../operations/tokens/manage-tokens.ts';
 import { tryRevokingInvitations, warnOfEndingInvitations } from '../../operations/invitations/manage-invitations.ts';
 
@@ -20,7 +19,6 @@ export const command = defineCommand({
     const invitations = await warnOfEndingInvitations(ctx);
     const status = await rotateAuthority(ctx, timeoutMs);
     for (const problem of [
-      await reencryptSchedule(ctx),
       await tryRenewingExporter(ctx),
       await tryUpdatingController(ctx),
       await tryRevokingInvitations(ctx, invitations),
@@ -35,7 +33,7 @@ export const command = defineCommand({
     });
     if (left !== null) throw left;
     ctx.ui.warn(
-      'Other operators need a new belt cluster export. Earlier backups contain the retired CA, and earlier files of belt swarm backup are no longer accepted. Without a schedule, take a new backup now: belt backup create',
+      'Other operators need a new belt cluster export. Earlier backups contain the retired CA, and state files of belt 0.8 or earlier are no longer accepted. Without a schedule, take a new backup now: belt backup create',
       'old_backup',
     );
   },

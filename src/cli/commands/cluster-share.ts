@@ -1,5 +1,5 @@
 /** `belt cluster export|import` shares a cluster with a colleague, in a file encrypted for them. */
-import { writeBackup } from '../../operations/backup-store/backup-files.ts';
+import { writeExport } from '../../operations/cluster/export-file.ts';
 import { exportScript, readExport } from '../requests/export.ts';
 import { exportCluster, importCluster, ownRecipient } from '../../operations/cluster/share-cluster.ts';
 import { counted, minuteOf } from '../output/document.ts';
@@ -27,7 +27,7 @@ export const exportFile = defineCommand({
     const { encrypted, ...summary } = await exportCluster(ctx, request);
     if (file === null) ctx.ui.raw('stdout', encrypted);
     else {
-      await writeBackup(ctx, file, encrypted);
+      await writeExport(ctx, file, encrypted);
       ctx.ui.report({ cluster: ctx.clusterName, file, ...summary }, (ui) => {
         const until = minuteOf(summary.notAfter);
         ui.text(

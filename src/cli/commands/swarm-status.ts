@@ -3,7 +3,6 @@ import { formatCommand, RECOVER } from '../../hint.ts';
 import { cmd, EXIT } from '../../errors.ts';
 import { bytesText, msText, statusLines } from '../../operations/status/status-lines.ts';
 import { reportSwarm, type SwarmReport, watchSwarm } from '../../operations/status/swarm-report.ts';
-import { volumeBackupDocument, volumeBackupLines } from '../../operations/backup-schedules/superseded/volume-status.ts';
 import { fieldsOf } from '../output/document.ts';
 import type { Ui } from '../output/ui.ts';
 import { defineCommand } from '../command.ts';
@@ -21,7 +20,7 @@ import { ENGINE_PROBLEM } from '../../operations/engines/problems.ts';
 /** Of the status, what scripts may use. */
 const FIELDS = [
   ...(['leader', 'term', 'network', 'managers', 'workers'] as const),
-  ...(['quorum', 'reachable', 'tolerates', 'backup'] as const),
+  ...(['quorum', 'reachable', 'tolerates'] as const),
 ] as const;
 
 export const command = defineCommand({
@@ -46,7 +45,6 @@ export const command = defineCommand({
       services,
       controller: seen.controller,
       backups: seen.backups && backupsDocument(seen.backups),
-      volumeBackups: seen.volumeBackups && volumeBackupDocument(seen.volumeBackups),
     };
     ctx.ui.report(document, (ui) => show(ui, seen, ctx.ports.now(), output === 'wide'));
     const time = (): string => new Date(ctx.ports.now()).toISOString().slice(11, 19);
@@ -56,10 +54,9 @@ export const command = defineCommand({
 });
 
 function show(ui: Ui, report: SwarmReport, now: number, isWide: boolean): void {
-  const { status, storage, services, volumeBackups, backups, controller } = report;
-  for (const line of statusLines(status, now)) ui.text(line);
+  const { status, storage, services, backups, controller } = report;
+  for (const line of statusLines(status)) ui.text(line);
   if (backups !== null) ui.text(backupsLine(backups, now));
-  for (const line of volumeBackups === null ? [] : volumeBackupLines(volumeBackups, now)) ui.text(line);
   if (controller !== null) ui.text(controllerLine(controller, now));
   if (isWide) ui.text(raftLine(status));
   showServices(ui, services);

@@ -5,7 +5,7 @@ import type { DestinationChoice } from '../../operations/backup-store/destinatio
 import { parseBackupOption } from '../../operations/backup-schedules/schedule.ts';
 import { KeepPolicy } from '../../planning/backups/specification.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { readStoreKey } from './schedule.ts';
+import type { StoreKey } from '../../files/object-store.ts';
 
 export const BACKUP_STORE = {
   ...IDENTITY,
@@ -19,6 +19,12 @@ export const BACKUP_FROM = {
   ...BACKUP_STORE,
 } as const;
 
+/** For the commands that only read a backup. */
+export const BACKUP_SOURCE = {
+  ...BACKUP_FROM,
+  from: text("Directory, s3://BUCKET/PREFIX or backup file (default: the schedule's, or the last one used)"),
+} as const;
+
 export const BACKUP_FORCE = {
   force: flag('Accept a backup that is damaged, or whose signer is no longer trusted'),
 } as const;
@@ -26,6 +32,18 @@ export const BACKUP_FORCE = {
 type StoreFlags = { readonly [name in 'from' | 'identity' | 'endpoint' | 'region']?: string | undefined } & {
   readonly 'store-key': boolean;
 };
+
+const KEY_BYTES_MAX = 4096;
+
+async function readStoreKey({ ports }: WorkspaceView): Promise<StoreKey> {
+  const [id, secret, ...more] = ((await ports.readStdin?.(KEY_BYTES_MAX)) ?? '')
+    .split(/\s+/)
+    .filter((word) => word !== '');
+  if (id !== undefined && secret !== undefined && more.length === 0) return { id, secret };
+  throw new BeltError('usage', '--store-key requires an access key ID and a secret on stdin, separated by whitespace', {
+    hint: 'For example: echo "$ID $SECRET" | belt backup schedule --every 6h --to s3://BUCKET/PREFIX --store-key',
+  });
+}
 
 export async function readDestination(ws: WorkspaceView, args: StoreFlags): Promise<DestinationChoice> {
   const { from: location, identity, endpoint, region } = args;

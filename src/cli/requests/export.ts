@@ -5,7 +5,7 @@ import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { newBackupFile } from '../../operations/backup-store/backup-files.ts';
+import { newExportFile } from '../../operations/cluster/export-file.ts';
 import { findBackup } from '../../operations/backup-store/list-backups.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { recoveryScript } from '../../operations/backup/recovery-script.ts';
@@ -33,7 +33,7 @@ export async function readExport(
         text: 'The recipient can print their public key with this command.',
       },
     });
-  const file = fileArg === '-' ? null : newBackupFile(ws, fileArg);
+  const file = fileArg === '-' ? null : newExportFile(ws, fileArg);
   // A file in a directory is named after the time, not after an operator.
   const isNamed = file === path.resolve(ws.ports.cwd, fileArg);
   const operator = name ?? (isNamed ? path.basename(file).replace(/\.[a-z]+$/, '') : undefined);

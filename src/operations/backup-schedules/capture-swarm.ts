@@ -1,4 +1,4 @@
-/** Reads belt's state, Docker's Swarm state and the cluster's folder for a backup of any format. */
+/** Reads belt's state, Docker's Swarm state and the cluster's folder for a backup. */
 import { existsSync, readFileSync } from 'node:fs';
 
 import { together } from '../../concurrency/together.ts';
@@ -69,12 +69,12 @@ export async function captureSwarm(
   return { backup, quorum, failure, warnings };
 }
 
-/** {@link folderOf}, with what a restore requires to find and trust the volume backups. */
+/** {@link folderOf}, with what a restore requires to find and trust volume archives. */
 export async function currentFolder(ws: Workspace, records: RecordClient): Promise<ClusterFolder> {
   const cluster = ws.cluster();
   const [backups] = await together(readVolumeBackups(records), learnFacts(ws, records));
   const volumeDestinations = destinationsIn(backups).sort().slice(-20);
-  const isUnattended = backups.schedule !== null || cluster.state.hasController === true;
+  const isUnattended = cluster.state.hasController === true;
 
   const folder = folderOf(ws, cluster);
   const config = withSettings(folder.config, (await ws.settings()).facts?.overrides ?? {});

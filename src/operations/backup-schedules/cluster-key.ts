@@ -5,7 +5,7 @@ import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { keyIdOf, writerKeysOf } from '../../swarm/backups/keys.ts';
 import type { BackupState } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { type Identities, ownIdentities, recipientsOf } from '../../swarm/recovery/backup-keys.ts';
+import type { Identities } from '../../swarm/recovery/backup-keys.ts';
 import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
@@ -13,12 +13,11 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { cacheScheduled, KEY_FACT, learnBackupState, sharedKey, STORE_SECRET } from '../backup-store/backup-facts.ts';
 import type { WriterTarget } from '../backup-store/destination.ts';
-import { readSwarmSchedule } from '../../swarm/recovery/swarm-schedule.ts';
 
 /** What is known about the cluster's key. */
 export interface ClusterKey {
   readonly id: string | undefined;
-  /** Without an ID: the recipients of the schedules of `belt swarm backup` and `belt volume backup`. */
+  /** Without an ID: the recipients of the schedules of belt 0.8 and earlier. */
   readonly recipients: readonly string[];
   readonly exists: boolean;
 }
@@ -36,9 +35,10 @@ async function learnScheduledKey(ws: Workspace, state: BackupState | null): Prom
   cacheScheduled(ws, { [KEY_FACT]: { id: keyIdOf(keys), scheduledTo } });
 }
 
-async function scheduledRecipients(swarm: Swarm): Promise<string[]> {
-  const schedules = [await readSwarmSchedule(swarm), (await readVolumeBackups(swarm)).schedule];
-  return schedules.flatMap((schedule) => schedule?.recipients ?? []);
+/** The recipients of each schedule of belt 0.8 or earlier. */
+async function scheduledRecipients(swarm: Swarm): Promise<string[][]> {
+  const schedules = [(await swarm.cluster('cluster.status', {})).backup, (await readVolumeBackups(swarm)).schedule];
+  return schedules.filter((schedule) => schedule !== null).map(({ recipients }) => recipients);
 }
 
 export async function readClusterKey(ws: Workspace): Promise<ClusterKey> {
@@ -47,10 +47,10 @@ export async function readClusterKey(ws: Workspace): Promise<ClusterKey> {
   const id = sharedKey(readFactsCache(ws).facts)?.id;
   if (id !== undefined) return { id, recipients: [], exists: true };
 
-  const recipients = await withSwarm(ws, ws.cluster(), (swarm) =>
+  const schedules = await withSwarm(ws, ws.cluster(), (swarm) =>
     scheduledRecipients(swarm).catch((error: unknown) => failureIn(error) && []),
   );
-  return { id, recipients, exists: recipients.length > 0 || Boolean(state?.schedule ?? state?.last) };
+  return { id, recipients: schedules.flat(), exists: schedules.length > 0 || Boolean(state?.schedule ?? state?.last) };
 }
 
 /** The identity that is the cluster's key, or that can become it if the cluster has none. */
@@ -85,25 +85,4 @@ export async function claimKey(ws: WorkspaceView, identity: string, file: string
   const id = keyIdOf(await writerKeysOf(identity));
   await confirmFacts(ws, { choose: (facts) => (sharedKey(facts) ? {} : { [KEY_FACT]: { id, scheduledTo: null } }) });
   if ((sharedKey(readFactsCache(ws).facts)?.id ?? id) !== id) throw otherKeyError(ws, file);
-}
-
-/**
- * The recipients of `belt swarm backup` and `belt volume backup`, with this folder's key. Without the cluster's key, a
- * single backup warns if it has any recipient. Otherwise this throws `refused`.
- */
-export async function backupRecipients(
-  ws: Workspace,
-  given: readonly string[],
-  { isSchedule = false } = {},
-): Promise<string[]> {
-  const file = ws.cluster().files.backupKey;
-  const key = await readClusterKey(ws);
-  const own = key.exists && !existsSync(file) ? { file, keys: [] } : await ownIdentities(file);
-  const recipients = [...new Set([...(await recipientsOf(own)), ...given])];
-
-  const identity = await clusterIdentity(key, own);
-  if (identity !== undefined) await claimKey(ws, identity, file);
-  else if (isSchedule || recipients.length === 0) throw otherKeyError(ws, file);
-  else warnOfOtherKey(ws, file);
-  return recipients;
 }

@@ -9,7 +9,6 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { withSwarm, hasSwarm } from '../../workspace/swarm-session.ts';
 import { readBackupState } from '../../swarm/backups/record.ts';
-import { reencryptSchedule } from './superseded/schedule-backups.ts';
 import { storeAccess } from '../backup-store/store-access.ts';
 import { warnOfDuration } from '../../workspace/duration.ts';
 
@@ -47,7 +46,4 @@ export async function applyDeclaredSchedule({ ws, sections: { backup }, changes 
     if (first === null)
       ws.tell('backup_note', 'The first backup is still running. belt swarm status shows its result.');
   }
-
-  const outdated = changes.any ? await reencryptSchedule(ws) : null;
-  if (outdated !== null) ws.tell('old_backup', outdated);
 }

@@ -1,37 +1,25 @@
-/** The checks of backups: the schedules, the key, and the newest backup on this computer. */
-import { existsSync } from 'node:fs';
-import path from 'node:path';
+/** The checks of backups: the schedule, the key, and the age of the newest backup. */
 import { cmd } from '../../hint.ts';
 import { warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
-import { failureIn, isBeltError } from '../../errors.ts';
+import { isBeltError } from '../../errors.ts';
 import { requestVisibleBackups } from '../../swarm/backups/record.ts';
-import { readCurrentBackups } from '../../swarm/volumes/backup-record.ts';
-import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
-import { localBackups, outdatedBackupWarnings } from '../backup-store/backup-age.ts';
+import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { journalOf } from '../../swarm/records/journal.ts';
 import { lastBackupAt, staleBackup } from './stale-backup.ts';
 import { backupFindings } from './fact-findings.ts';
-import { backupProblems, swarmBackupProblems, volumeBackupProblems } from './schedule-problems.ts';
+import { backupProblems } from './schedule-problems.ts';
 import { readServices } from '../engines/read-diagnosis.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { type DataMount, serviceData } from '../../planning/volumes/service-data.ts';
+import { OLD_SCHEDULE, oldScheduleProblem, readOldSchedule } from '../backup-store/old-schedule.ts';
 import { LOST_KEY, lostKeyProblems } from './lost-key.ts';
 import { readClusterRestore } from '../../workspace/unfinished-restore.ts';
 
 export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestVisibleBackups> =>
   requestVisibleBackups(swarm);
-export const readVolumeBackups = ({ swarm }: CheckContext): Promise<VolumeBackups> => readCurrentBackups(swarm);
 
-/** A quick check only compares the file's date with the CA's. */
-async function whyRejected({ ws, files, isThorough }: CheckContext, file: string): Promise<string | undefined> {
-  if (!isThorough) return outdatedBackupWarnings(files)[0];
-  if (!existsSync(files.backupKey)) return undefined;
-
-  const { readBackup } = await import('../backup-store/backup-files.ts');
-  const result = await readBackup(ws, file, { force: false }).catch(failureIn);
-  return isBeltError(result) ? `The newest backup cannot be restored: ${result.message}` : undefined;
-}
+const readOld = ({ swarm, status }: CheckContext): ReturnType<typeof readOldSchedule> => readOldSchedule(swarm, status);
 
 const requiresBackup = ({ source, isReadOnly, isOnNetwork, skipsBackup }: DataMount): boolean =>
   source !== null && !isReadOnly && !isOnNetwork && !skipsBackup;
@@ -39,7 +27,7 @@ const requiresBackup = ({ source, isReadOnly, isOnNetwork, skipsBackup }: DataMo
 /** Services store data, and no backup of data has been taken or scheduled. */
 const missingBackupCheck: ProblemCheck = {
   scopes: ['backup/none'],
-  async run({ read }) {
+  async run({ swarm, read }) {
     if ((await read(readBackups)) !== null) return { problems: [] };
     const services = await read(readServices);
     if (isBeltError(services)) return { problems: [], unknown: ['backup/none'] };
@@ -49,8 +37,8 @@ const missingBackupCheck: ProblemCheck = {
       .map(({ name }) => name);
     if (names.length === 0) return { problems: [] };
 
-    const { schedule, last } = await read(readVolumeBackups);
-    if (schedule !== null || last.length > 0 || (await read(readClusterRestore))) return { problems: [] };
+    const { last } = await readVolumeBackups(swarm);
+    if (last.length > 0 || (await read(readClusterRestore))) return { problems: [] };
     const problem = warning('backup/none', `The data of ${listSome(names)} has no backup`, cmd`belt backup create`);
     return { problems: [{ ...problem, severity: 'notice' }] };
   },
@@ -61,9 +49,9 @@ const staleBackupCheck: ProblemCheck = {
   scopes: ['backup/stale'],
   async run({ ws, swarm, status, files, read }) {
     const state = await read(readBackups);
-    if (state?.schedule != null || status.backup != null) return { problems: [] };
+    if (state?.schedule != null) return { problems: [] };
 
-    const known = { journal: [], complete: state?.lastComplete?.takenAt, scheduled: undefined };
+    const known = { journal: [], complete: state?.lastComplete?.takenAt, scheduled: status.backup?.last?.at };
     const lastAt = lastBackupAt(files, known);
     if (lastAt === null || staleBackup(lastAt, ws.ports.now()) === null) return { problems: [] };
 
@@ -79,9 +67,11 @@ export const BACKUP_CHECKS: readonly ProblemCheck[] = [
   staleBackupCheck,
   { scopes: [LOST_KEY], run: async ({ ws }) => ({ problems: await lostKeyProblems(ws) }) },
   {
-    scopes: ['swarm-backup/schedule'],
-    run: ({ ws, status }) =>
-      status.backup == null ? { problems: [] } : swarmBackupProblems(status.backup, ws.ports.now()),
+    scopes: [OLD_SCHEDULE],
+    async run({ ws, swarm, read }) {
+      const old = await read(readOld);
+      return { problems: old === null ? [] : [await oldScheduleProblem(ws, swarm, old)] };
+    },
   },
   {
     scopes: ['backup/failing', 'backup/overdue', 'backup/partial', 'backup/warning'],
@@ -93,25 +83,5 @@ export const BACKUP_CHECKS: readonly ProblemCheck[] = [
   {
     scopes: ['backup/off', 'outdated-key/backup'],
     run: async ({ ws, swarm, read }) => ({ problems: await backupFindings(ws, swarm, await read(readBackups)) }),
-  },
-  {
-    scopes: ['volume-backup'],
-    run: async ({ ws, read }) => volumeBackupProblems(await read(readVolumeBackups), ws.ports.now()),
-  },
-  {
-    scopes: ['swarm-backup/rejected'],
-    async run(context) {
-      const { files, status, read } = context;
-      const file = localBackups(files).at(-1);
-      // Managers take a new scheduled backup by themselves after the CA changes.
-      if (file === undefined || status.backup?.last != null || (await read(readBackups)) !== null)
-        return { problems: [] };
-
-      const why = await whyRejected(context, file);
-      const subject = { kind: 'backup', name: path.basename(file) };
-      return {
-        problems: why === undefined ? [] : [warning('swarm-backup/rejected', why, cmd`belt swarm backup`, subject)],
-      };
-    },
   },
 ];

@@ -28,6 +28,7 @@ import { keyIdOf } from '../../swarm/backups/keys.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
+import { clearOldSchedules } from '../backup-store/old-schedule.ts';
 import { prepareRestic } from './prepare-restic.ts';
 import { inForce } from '../../config/settings.ts';
 import { warnOfDuration } from '../../workspace/duration.ts';
@@ -135,7 +136,11 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   await leavePointer(ws, former && isStoreUrl(former.to) ? former : undefined, destination, options);
   if (recipients.length === 0)
     ws.tell('backup_note', `Keep a copy of ${destination.identities.file} elsewhere. A restore requires it.`);
-  return { schedule: entry, first: options.waitMs === 0 ? null : await awaitFirst(ws, dueAt, options.waitMs) };
+
+  const first = options.waitMs === 0 ? null : await awaitFirst(ws, dueAt, options.waitMs);
+  // Agents that have not been upgraded keep running an old schedule if the new one fails.
+  await withSwarm(ws, ws.cluster(), clearOldSchedules);
+  return { schedule: entry, first };
 }
 
 export const entryFor = (entry: BackupEntry, { to, access }: WriterTarget): BackupEntry => ({
@@ -170,9 +175,10 @@ export async function endBackupSchedule(ws: Workspace): Promise<void> {
   propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
   // Until now, the schedule may be the only record of the key and the destination.
   await readClusterKey(ws);
-  await withSwarm(ws, cluster, (swarm) =>
-    updateBackupState(swarm, () => ({ schedule: null, problem: null, failures: 0 })),
-  );
+  await withSwarm(ws, cluster, async (swarm) => {
+    await updateBackupState(swarm, () => ({ schedule: null, problem: null, failures: 0 }));
+    await clearOldSchedules(swarm);
+  });
   if ('backup' in readFactsCache(ws).facts) noteFacts(ws, { backup: 'off' });
   await confirmFacts(ws);
   await ensureController(ws, {

@@ -13,7 +13,7 @@ interface KnownBackups {
   readonly journal: readonly JournalEntry[];
   /** The last complete backup of `belt backup`, ms since 1970. */
   readonly complete: number | undefined;
-  /** The last scheduled file of `belt swarm backup`, in ISO 8601. */
+  /** The last state file that the managers of belt 0.8 or earlier wrote, in ISO 8601. */
   readonly scheduled: string | undefined;
 }
 

@@ -1,11 +1,10 @@
-/** Reads and writes backup files. */
+/** Reads the state files of belt 0.8 and earlier, and key files. */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
 
 import { type HintInput, BeltError, isBeltError, cmd } from '../../errors.ts';
-import { replaceFile } from '../../files/atomic-file.ts';
 import { clusterExists, clusterFiles, LOST_FOLDER } from '../../state/cluster.ts';
 import { isFolder } from '../../state/find-home.ts';
 import { readArchive, type FullBackup } from '../../swarm/recovery/backup-archive.ts';
@@ -20,40 +19,6 @@ import { LIMITS } from '../../input/limits.ts';
 import { readBackupBytes } from './backup-input.ts';
 import type { StoreChoice } from './store-access.ts';
 import { splitPem } from '../../certs/identity.ts';
-import { protectProject } from '../keys/ignore-files.ts';
-
-/** The path for a new backup: the named file, or else one in the cluster's folder. Throws `usage`. */
-export function newBackupFile(ws: WorkspaceView, fileArg: string | undefined): string {
-  if (fileArg !== undefined && /^(ls|list|rm|restore|status|create)$/.test(fileArg))
-    throw new BeltError(
-      'usage',
-      `'${fileArg}' is not a subcommand of belt swarm backup, and is not accepted as a file name`,
-      { hint: { commands: [cmd`ls ${backupsFolder(ws)}`], verbatim: true } },
-    );
-  if (fileArg !== undefined && /^(s3:\/\/|node:)/.test(fileArg))
-    throw new BeltError('usage', `Only scheduled backups can be written to ${fileArg}`, {
-      hint: { commands: [cmd`belt swarm backup --every 6h --to ${fileArg}`], verbatim: true },
-    });
-  const stamp = `${new Date(ws.ports.now()).toISOString().replaceAll(/[:.]/g, '-')}.age`;
-  const given = fileArg === undefined ? backupsFolder(ws) : path.resolve(ws.ports.cwd, fileArg);
-  const file = fileArg === undefined || isFolder(given) ? path.join(given, stamp) : given;
-  if (existsSync(file)) throw new BeltError('usage', `${file} already exists`, { hint: 'Specify another file.' });
-  // Check this before the backup is taken.
-  const folder = path.dirname(file);
-  if (fileArg !== undefined && !existsSync(folder))
-    throw new BeltError('usage', `Directory ${folder} not found`, {
-      hint: { commands: [cmd`mkdir -p ${folder}`], verbatim: true },
-    });
-  return file;
-}
-
-/** Writes a backup to a file of {@link newBackupFile}. */
-export async function writeBackup(ws: WorkspaceView, file: string, encrypted: Uint8Array): Promise<void> {
-  if (path.dirname(file) === backupsFolder(ws)) mkdirSync(backupsFolder(ws), { recursive: true, mode: 0o700 });
-  await replaceFile(file, encrypted);
-  // One pattern covers all backups that are named after their time.
-  protectProject(ws, [file.replace(/[\d-]{10}T[\d-]{12}Z\.age$/, (name) => name.replace(/\d/g, '?'))]);
-}
 
 export interface OpenOptions extends StoreChoice {
   /** The key file that decrypts the backup. Default: the cluster's own. */
@@ -107,7 +72,7 @@ function localPath(ws: WorkspaceView, { file, scheduled }: FoundBackup): string 
   return scheduled ? backupsFolder(ws) : path.resolve(ws.ports.cwd, file);
 }
 
-async function openFound(
+export async function openFound(
   ws: WorkspaceView,
   found: FoundBackup,
   { identity, force, isCheck }: OpenOptions,
@@ -145,11 +110,6 @@ export function identitiesFor(ws: WorkspaceView, identity: string | undefined, h
   return readIdentities(readKeyFile(file), file);
 }
 
-/** Like {@link readBackup}, but also verifies Docker's Swarm state. */
-export async function verifyBackup(ws: WorkspaceView, fileArg: string, options: OpenOptions): Promise<OpenBackup> {
-  return verifyOpenBackup(await readBackup(ws, fileArg, { ...options, isCheck: true }), options);
-}
-
 /** Throws `state_damaged` for a damaged Swarm state, and `refused` for a file with a retired CA. */
 export async function verifyOpenBackup(open: OpenBackup, options: Pick<OpenOptions, 'force'>): Promise<OpenBackup> {
   if (open.backup.docker !== null) await checkFolder(open.backup.docker.folder, open.file);
@@ -160,7 +120,7 @@ export async function verifyOpenBackup(open: OpenBackup, options: Pick<OpenOptio
     !splitPem(folder.caCertificate).some((root) => root.trim() === agents.root.trim())
   )
     throw new BeltError('refused', `${open.file} contains a retired CA, so it cannot recreate a lost cluster folder`, {
-      hint: 'Set the schedule again with belt swarm backup --every.',
+      hint: 'Take a new backup with belt backup create, or pass --force to use this one.',
     });
   return open;
 }
@@ -186,7 +146,7 @@ export async function findBackupFile(ws: WorkspaceView, fileArg: string, store?:
 function readStdin(): Buffer {
   if (isatty(0))
     throw new BeltError('usage', 'Expected a backup on stdin, but stdin is a terminal', {
-      hint: cmd`belt swarm backup verify latest`,
+      hint: cmd`belt backup verify --help`,
     });
   return readBackupBytes(0, 'stdin');
 }

@@ -11,7 +11,7 @@ const CHUNK_BYTES = 1024 * 1024;
 export function readBackupBytes(source: string | number, shown: string): Buffer {
   const descriptor = typeof source === 'number' ? source : openSync(source, 'r');
   const refuse = (why: string): BeltError =>
-    new BeltError('usage', `${shown} ${why}`, { hint: cmd`belt swarm backup --help`, reason: 'not_backup' });
+    new BeltError('usage', `${shown} ${why}`, { hint: cmd`belt backup ls`, reason: 'not_backup' });
   try {
     const chunks = [readChunk(descriptor)];
     const [head = Buffer.alloc(0)] = chunks;

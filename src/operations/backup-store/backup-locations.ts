@@ -73,7 +73,7 @@ async function inStore(store: FileStore): Promise<Candidate[]> {
   return (await store.list('')).flatMap(({ name }) => (NAME.test(name) ? storedFile(store, name) : []));
 }
 
-const storedFile = (store: FileStore, name: string): Candidate => ({
+export const storedFile = (store: FileStore, name: string): Candidate => ({
   name: stampIn(name),
   file: `${store.location}/${name}`,
   scheduled: true,

@@ -10,7 +10,9 @@ import {
   type Catalog,
   type Choice,
   chooseBackup,
+  chooseNamedFile,
   isFileId,
+  newestFull,
   noBackups,
 } from '../../planning/backups/choose.ts';
 import { BACKUP_ID, type CatalogEntry, isBackupName } from '../../planning/backups/manifest.ts';
@@ -27,6 +29,7 @@ import {
   listStateFiles,
   openNewestFile,
 } from './formats/separate-files.ts';
+import { type FileSearch, isNamedFile, isStoredObject, openNamedFile } from './formats/named-file.ts';
 import { isStoreUrl, knownPlaces } from './store-access.ts';
 
 export interface BackupChoice extends DestinationChoice {
@@ -37,7 +40,7 @@ export interface BackupChoice extends DestinationChoice {
 }
 
 export type AnyEntry = FullEntry | FileEntry;
-export type Search = BackupChoice & BackupRequest;
+export type Search = BackupChoice & BackupRequest & FileSearch;
 
 export interface ChosenBackup extends OpenCatalog {
   readonly entry: CatalogEntry;
@@ -45,19 +48,12 @@ export interface ChosenBackup extends OpenCatalog {
 
 export type ChosenFull = FullEntry & ChosenBackup;
 
-export interface ChosenFile extends FileEntry {
-  /** The full backups that were passed over, which may have newer data. */
-  readonly beside: OpenCatalog | null;
-}
-
 export function requireBackupId(id: string): void {
   if (id !== 'latest' && !BACKUP_ID.test(id) && !isBackupName(id))
     throw new BeltError('usage', `Invalid backup ID '${id.slice(0, 100)}'`, {
       hint: 'Use latest, or an ID or name from belt backup ls. Specify a destination with --from.',
     });
 }
-
-const isFile = (location: string | undefined): boolean => location?.endsWith('.age') === true;
 
 type Catalogs = Pick<BackupList<FullEntry>, 'catalogs' | 'notFound'>;
 
@@ -94,11 +90,11 @@ function destinationsNear(ws: WorkspaceView, { location, identity }: Destination
   }
   if (!isStoreUrl(location)) return isFolder(path.resolve(ws.ports.cwd, location)) ? [location] : [];
   // Scheduled files are stored under the cluster's ID, next to the cluster's folder of `belt backup`.
-  return isFile(location) ? [] : [location.replace(/\/([0-9a-f]{32})\/?$/, '/cluster-$1')];
+  return [location.replace(/\/([0-9a-f]{32})\/?$/, '/cluster-$1')];
 }
 
 /** Every destination that may have a full backup. One that cannot be read only causes a warning. */
-async function listAllDestinations(ws: WorkspaceView, choice: DestinationChoice): Promise<Catalogs> {
+async function listAllDestinations(ws: WorkspaceView, choice: DestinationChoice): Promise<Catalog<FullEntry>[]> {
   const catalogs: Catalog<FullEntry>[] = [];
   const failures = new Set<string>();
   const listFrom = async (location: string | undefined): Promise<Catalog<FullEntry> | null> => {
@@ -113,14 +109,32 @@ async function listAllDestinations(ws: WorkspaceView, choice: DestinationChoice)
   }
 
   for (const failure of failures) ws.tell('old_backup', `Failed to check for a newer backup: ${failure}`);
-  return { catalogs, notFound: noBackups(choice.location ?? 'any known destination') };
+  return catalogs;
 }
 
-function listCatalogs(ws: WorkspaceView, search: Search): Promise<Catalogs> {
-  if (search.purpose === 'newest') return listAllDestinations(ws, search);
-  if (!isFileId(search.id) && !isFile(search.location)) return listDestination(ws, search);
+type Listed = Catalogs & { readonly files: readonly FileEntry[] };
 
-  return Promise.resolve({ catalogs: [], notFound: noBackups(search.location ?? 'any known destination') });
+const noCatalogs = ({ location }: Search): Catalogs => ({
+  catalogs: [],
+  notFound: noBackups(location ?? 'any known destination'),
+});
+
+async function listFiles(
+  ws: WorkspaceView,
+  search: Search,
+  full: Catalogs,
+  withArchives: boolean,
+): Promise<FileEntry[]> {
+  const { id, purpose } = search;
+  if (!isFileId(id) && (id !== 'latest' || purpose === 'data')) return [];
+
+  const stateFiles = await listStateFiles(ws, search);
+  const hasFull = full.catalogs.some(({ entries }) => entries.some(({ isCurrent }) => isCurrent));
+  const archives = withArchives || !hasFull ? await listAllArchives(ws, search) : [];
+  if (!isBeltError(stateFiles)) return fileEntries(stateFiles, archives);
+
+  if (!hasFull) ws.tell('old_backup', `Failed to list the state files of earlier releases: ${stateFiles.message}`);
+  return fileEntries([], archives);
 }
 
 /** Lists what the search can select. Archives take a request for each volume, so they are left out unless they count. */
@@ -128,22 +142,22 @@ export async function listBackupsFor(
   ws: WorkspaceView,
   search: Search,
   { withArchives = false } = {},
-): Promise<Catalogs & { readonly files: readonly FileEntry[] }> {
-  const { id, purpose } = search;
+): Promise<Listed> {
+  const { id, location } = search;
   if (!isFileId(id)) requireBackupId(id);
 
-  const full = await listCatalogs(ws, search);
-  if (!isFileId(id) && (id !== 'latest' || purpose === 'data')) return { ...full, files: [] };
+  const listNamed = async (file: string): Promise<Listed> => ({
+    ...noCatalogs(search),
+    files: [{ ...(await openNamedFile(ws, file, search)), isNamed: true }],
+  });
+  if (location !== undefined && isNamedFile(ws, location)) return listNamed(location);
 
-  const stateFiles = await listStateFiles(ws, search);
-  const hasFull = full.catalogs.some(({ entries }) => entries.some(({ isCurrent }) => isCurrent));
-  const needsArchives = withArchives || (!hasFull && purpose !== 'newest');
-  const archives = needsArchives && !isFile(search.location) ? await listAllArchives(ws, search) : [];
-  if (!isBeltError(stateFiles)) return { ...full, files: fileEntries(stateFiles, archives) };
+  const full = isFileId(id) ? noCatalogs(search) : await listDestination(ws, search);
+  const files = await listFiles(ws, search, full, withArchives);
+  const isEmpty = full.catalogs.length === 0 && files.length === 0;
+  if (isEmpty && location !== undefined && (await isStoredObject(ws, location, search))) return listNamed(location);
 
-  if (!hasFull && purpose !== 'newest')
-    ws.tell('old_backup', `Failed to list the files of belt swarm backup: ${stateFiles.message}`);
-  return { ...full, files: fileEntries([], archives) };
+  return { ...full, files };
 }
 
 const isStateFile = (entry: AnyEntry | BeltError | undefined): boolean =>
@@ -152,6 +166,8 @@ const isStateFile = (entry: AnyEntry | BeltError | undefined): boolean =>
 /** A file only shows its exact time, and whether it is intact and trusted, once it is open. */
 async function chooseAfterOpening(ws: WorkspaceView, search: Search): Promise<Choice<AnyEntry>> {
   const list = await listBackupsFor(ws, search);
+  if (list.files[0]?.isNamed) return chooseNamedFile<AnyEntry>(list, search);
+
   const choice = chooseBackup<AnyEntry>(list, search);
   const isChosen = isStateFile(choice.result);
   if (search.id !== 'latest' || !(isChosen || isStateFile(choice.rival))) return choice;
@@ -162,19 +178,17 @@ async function chooseAfterOpening(ws: WorkspaceView, search: Search): Promise<Ch
 }
 
 /** Reports the warnings of {@link chooseBackup}, and throws its refusal. */
-export async function findBackup(ws: WorkspaceView, search: Search): Promise<ChosenFull | ChosenFile> {
-  const { result, rival, warnings } = await chooseAfterOpening(ws, search);
+export async function findBackup(ws: WorkspaceView, search: Search): Promise<ChosenFull | FileEntry> {
+  const { result, warnings } = await chooseAfterOpening(ws, search);
   for (const { code, message } of warnings) ws.tell(code, message);
   if (isBeltError(result)) throw result;
 
-  if (result.format !== 'backup') return { ...result, beside: rival?.format === 'backup' ? rival : null };
+  if (result.format !== 'backup') return result;
   assert(result.entry !== null, 'an unreadable backup is never chosen');
   return { ...result, entry: result.entry };
 }
 
 /** The full backups that may have data for a file that was selected by its ID. */
 export async function catalogBeside(ws: WorkspaceView, choice: DestinationChoice): Promise<OpenCatalog | null> {
-  const list = { ...(await listAllDestinations(ws, choice)), files: [] };
-  const { result } = chooseBackup(list, { id: 'latest', purpose: 'newest', force: true });
-  return isBeltError(result) ? null : result;
+  return newestFull(await listAllDestinations(ws, choice));
 }

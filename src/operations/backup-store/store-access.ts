@@ -13,12 +13,10 @@ import { instanceKey } from '../../files/instance-key.ts';
 import { cmd } from '../../hint.ts';
 import { type BackupEntry, STORE_SETTINGS } from '../../planning/backups/specification.ts';
 import { clusterFiles, type ClusterFiles } from '../../state/cluster.ts';
-import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import type { BackupPlace } from '../../swarm-agent/protocol/backup-calls.ts';
 import { requireApproval } from '../../workspace/consent.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
-import { noteFacts, publishFacts } from '../../workspace/facts/publish.ts';
 import { type AwsProfile, readAwsProfile } from './aws-profile.ts';
 import { storeCa } from './store-ca.ts';
 
@@ -210,7 +208,7 @@ function placesOf(files: ClusterFiles): readonly StoreLocation[] {
   }
 }
 
-/** The fact with the current and former destinations of `belt swarm backup --every`. */
+/** The fact with the destinations of the managers' schedule of belt 0.8 and earlier. */
 const PLACES_FACT = 'backup-places';
 const SHARED_PLACES_MAX = 20;
 
@@ -227,16 +225,6 @@ const withOthers = (first: readonly StoreLocation[], others: readonly StoreLocat
 /** The destinations that this folder has used, and those that any operator has scheduled. */
 export const knownPlaces = (ws: WorkspaceView): StoreLocation[] =>
   withOthers(placesOf(clusterFiles(ws.home, ws.clusterName)), sharedPlaces(ws));
-
-/** Lets every folder find these destinations once the managers are lost. */
-export async function sharePlaces(
-  ws: WorkspaceView,
-  swarm: RecordClient,
-  places: readonly StoreLocation[],
-): Promise<void> {
-  noteFacts(ws, { [PLACES_FACT]: withOthers(places, sharedPlaces(ws)).slice(0, SHARED_PLACES_MAX) });
-  await publishFacts(ws, swarm);
-}
 
 /** The custom endpoints that would receive the operator's credentials. The folder may come from someone else. */
 export function placeClaims(files: ClusterFiles, places = placesOf(files)): FileClaim[] {

@@ -1,10 +1,9 @@
-/** Where volume backups are stored. A location is an absolute path or an `s3://` URL. */
+/** Where the volume archives of belt 0.8 and earlier are stored. A location is an absolute path or an `s3://` URL. */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
 import { parseStoreUrl } from '../../files/object-store.ts';
 import {
   ARCHIVE_SUFFIX,
@@ -17,8 +16,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
 import type { FileStore } from '../../files/file-store.ts';
 import { isVolumeName } from '../../planning/volumes/locate.ts';
-import { filesAt, isStoreUrl } from './store-access.ts';
-import { protectProject } from '../keys/ignore-files.ts';
+import { filesAt, isStoreUrl, type StoreChoice } from './store-access.ts';
 import type { DataHistory, RestoreMark } from '../../planning/backups/history.ts';
 import { deleteBackup, type IrreversibleAct } from '../../planning/steps/grants.ts';
 
@@ -47,8 +45,12 @@ export function folderOf(ws: WorkspaceView, to: string | null, volume: string): 
 }
 
 /** The folder and the name of a file. */
-export async function fileAt(ws: WorkspaceView, location: string): Promise<readonly [FileStore, string]> {
-  return [await filesAt(ws, path.posix.dirname(location)), path.posix.basename(location)];
+export async function fileAt(
+  ws: WorkspaceView,
+  location: string,
+  choice?: StoreChoice,
+): Promise<readonly [FileStore, string]> {
+  return [await filesAt(ws, path.posix.dirname(location), choice), path.posix.basename(location)];
 }
 
 export const deleteFileAct = (store: FileStore, name: string): IrreversibleAct =>
@@ -104,14 +106,4 @@ export function knownDestinations(ws: WorkspaceView): string[] {
   refuseNewerJson(text, 1, file);
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), Destinations), text);
   return parsed.success ? parsed.output.destinations : [];
-}
-
-export function rememberDestination(ws: WorkspaceView, to: string | null): void {
-  const known = knownDestinations(ws);
-  if (to !== null) protectProject(ws, [`${to}/${ws.cluster().tag.clusterId}`]);
-  if (to === null || known.includes(to)) return;
-  replaceFileSync(
-    destinationsFile(ws),
-    `${JSON.stringify({ version: 1, destinations: [to, ...known].slice(0, 20) })}\n`,
-  );
 }

@@ -1,4 +1,4 @@
-/** Describes the files of `belt swarm backup` and `belt volume backup` like a full backup. */
+/** Describes the state files and volume archives of belt 0.8 and earlier like a full backup. */
 import { timeOfStamp } from '../../planning/volumes/backups.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type OpenBackup, readBackup, verifyOpenBackup } from '../backup-store/backup-files.ts';
@@ -6,7 +6,7 @@ import type { FileEntry } from '../backup-store/formats/separate-files.ts';
 import type { BackupChoice } from '../backup-store/list-backups.ts';
 import type { ListedBackup } from './inspect-backups.ts';
 
-/** The file with the cluster's state. Null for a run of `belt volume backup`. */
+/** The file with the cluster's state. Null for a run of volume archives. */
 export async function openStateFile(
   ws: WorkspaceView,
   { open, files: [file] }: FileEntry,
@@ -36,13 +36,13 @@ export function describeFile(
     nodes: open?.backup.agents.nodes.length ?? 0,
     services: open?.backup.docker?.facts.holds?.services ?? null,
     images: [],
-    data: archives.map(({ volume: name, node, bytes, file }) => ({
+    data: archives.map(({ volume: name, node, bytes, file, stamp }) => ({
       name,
       node,
       bytes,
       file,
       format: 'archive',
-      savedAt: takenAt,
+      savedAt: new Date(timeOfStamp(stamp)).toISOString(),
     })),
     releases: [],
     addedBytes: archives.reduce((sum, { bytes }) => sum + bytes, 0),

@@ -7,6 +7,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OpenBackup } from '../backup-store/backup-files.ts';
 import type { DestinationChoice } from '../backup-store/destination.ts';
+import { isNamedFile } from '../backup-store/formats/named-file.ts';
 import type { FileEntry } from '../backup-store/formats/separate-files.ts';
 import { type AnyEntry, type BackupChoice, findBackup, listBackupsFor } from '../backup-store/list-backups.ts';
 import { requireDirectory } from '../backup-store/store-access.ts';
@@ -22,9 +23,9 @@ export interface CatalogRow extends ListedBackup {
 
 /** The separate files come last, because scripts take the first row for the newest backup of everything. */
 export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice): Promise<CatalogRow[]> {
-  if (choice.location !== undefined) requireDirectory(ws, choice.location);
+  if (choice.location !== undefined && !isNamedFile(ws, choice.location)) requireDirectory(ws, choice.location);
 
-  const search = { ...choice, id: 'latest', purpose: 'inspect', anyCluster: true } as const;
+  const search = { ...choice, id: 'latest', purpose: 'inspect', anyCluster: true, isListing: true } as const;
   const list = await listBackupsFor(ws, search, { withArchives: true });
   const full = list.catalogs[0]?.entries ?? [];
   const { result: latest, warnings } = chooseBackup<AnyEntry>(list, search);
@@ -35,7 +36,7 @@ export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice):
     if (one.error !== null) ws.tell('backup_damaged', `Backup ${one.id} is unreadable: ${one.error.message}`);
     if (one.entry !== null && describe !== undefined) rows.push({ ...describe(one.entry), isLatest: one === latest });
   }
-  for (const one of list.files) rows.push({ ...describeFile(ws, one, null), isLatest: one === latest });
+  for (const one of list.files) rows.push({ ...describeFile(ws, one, one.open), isLatest: one === latest });
 
   if (!rows.some(({ isLatest }) => isLatest)) for (const { code, message } of warnings) ws.tell(code, message);
   if (rows.length > 0 || !isBeltError(latest)) return rows;
@@ -63,11 +64,12 @@ export async function showBackup(
   ws: WorkspaceView,
   choice: BackupChoice,
 ): Promise<ListedBackup & { readonly location: string }> {
-  const found = await findBackup(ws, { ...choice, purpose: 'inspect', anyCluster: true });
+  const found = await findBackup(ws, { ...choice, purpose: 'inspect', anyCluster: true, isListing: true });
   const { location } = found;
   if (found.format === 'backup') return { ...describerIn(found.catalog)(found.entry), location };
 
-  return { ...describeFile(ws, found, await openStateFile(ws, found, { ...choice, isCheck: true })), location };
+  const open = found.isNamed ? found.open : await openStateFile(ws, found, { ...choice, isCheck: true });
+  return { ...describeFile(ws, found, open), location };
 }
 
 /** `latest` skips a damaged file, so that a restore can continue. A verification must fail instead. */
@@ -98,13 +100,14 @@ export async function verifyAnyBackup(
   { readsAll }: { readonly readsAll: boolean },
 ): Promise<{ readonly backup: VerifiedBackup; readonly overdue: BeltError | null }> {
   const found = await findBackup(ws, { ...choice, purpose: 'inspect' });
-  if (choice.id === 'latest') await requireIntactNewestFile(ws, found, choice);
+  const isLatest = choice.id === 'latest' && (found.format === 'backup' || !found.isNamed);
+  if (isLatest) await requireIntactNewestFile(ws, found, choice);
 
   const backup =
     found.format === 'backup'
       ? await verifyEntry(ws, found, { force: choice.force, readsAll })
       : (await verifyFiles(ws, found, choice)).backup;
-  return { backup, overdue: choice.id === 'latest' ? await checkAge(ws, found) : null };
+  return { backup, overdue: isLatest ? await checkAge(ws, found) : null };
 }
 
 /** An archive has one checksum, so it is always read whole. Throws `state_damaged`. */

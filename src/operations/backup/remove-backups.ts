@@ -25,7 +25,7 @@ export function removeFromCatalog(
 ): Promise<PruneResult> {
   if (!ids.some(isFileId)) return removeBackupsById(ws, choice, ids);
   if (ids.every(isFileId)) return removeFiles(ws, choice, ids);
-  throw new BeltError('usage', 'Remove the files of belt swarm backup and belt volume backup with a separate command');
+  throw new BeltError('usage', 'Remove state files and volume archives with a separate command');
 }
 
 async function removeFiles(ws: Workspace, choice: DestinationChoice, ids: readonly string[]): Promise<PruneResult> {
@@ -35,11 +35,18 @@ async function removeFiles(ws: Workspace, choice: DestinationChoice, ids: readon
 
   const files = all
     .filter(({ id }) => ids.includes(id))
-    .flatMap((one) => [...one.files, ...one.archives.flatMap(({ file }) => [manifestOf(file), file])]);
-  if (files.some(isOnManager))
-    throw new BeltError('refused', 'Only the schedule of belt swarm backup removes the files that managers store', {
-      hint: cmd`belt swarm backup --help`,
+    .flatMap((one) => [
+      ...one.files,
+      ...one.archives.flatMap(({ file, manifest = manifestOf(file) }) => [manifest, file]),
+    ]);
+  const onManager = files.find(isOnManager);
+  if (onManager !== undefined) {
+    const [manager = '', name] = onManager.split(':');
+    const stored = `/var/lib/belt/backups/${ws.cluster().tag.clusterId}/${name}`;
+    throw new BeltError('refused', `${name} is stored on ${manager}. Remove the file there.`, {
+      hint: cmd`belt ssh ${manager} sudo rm ${stored}`,
     });
+  }
   if (!ws.choice.allowDataLoss)
     throw new BeltError('refused', `Cannot tell whether ${listSome([...ids])} has the last backup of some data`, {
       hint: 'To remove it anyway, pass --allow-data-loss.',

@@ -189,7 +189,7 @@ async function readArchive(file: string, identities: Identities): Promise<Readon
   const unexpected = entries.find(({ header }) => !MEMBERS.has(header.name));
   if (unexpected !== undefined || !entries.some(({ header }) => header.name === 'state.json'))
     throw new BeltError('state_damaged', `${file} does not contain a cluster export`, {
-      hint: cmd`belt swarm backup verify ${file}`,
+      hint: cmd`belt backup verify --from ${file}`,
     });
   return new Map(entries.map(({ header, data }) => [header.name, Buffer.from(data ?? []).toString('utf8')]));
 }

@@ -24,7 +24,7 @@ const EVENTS: readonly (readonly [HookEvent['event'], scopes: readonly string[]]
   ['paused', ['group']],
   ['check', ['controller', 'job']],
   ['certificate', ['certificate']],
-  ['backup', ['backup', 'swarm-backup', 'volume-backup']],
+  ['backup', ['backup']],
 ];
 
 /** The timeout of a call, ms. */

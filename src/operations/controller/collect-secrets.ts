@@ -17,7 +17,6 @@ import { requireApproval } from '../../workspace/consent.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { BALANCERS_FILE, DRIVERS_FILE, OWN_FOLDER } from './manager-workspace.ts';
-import { storeAccess } from '../backup-store/store-access.ts';
 import { readRetired } from '../backup-store/backup-trust.ts';
 import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
@@ -35,8 +34,6 @@ export interface SecretsRequest {
   readonly groups?: Readonly<Record<string, GroupEntry>>;
   /** The drivers of the declared load balancers. */
   readonly balancerDrivers?: readonly string[];
-  /** The `s3://` URL that a volume backup schedule writes to. */
-  readonly store?: string | undefined;
 }
 
 export interface Collected extends Omit<ControllerSecrets, 'cluster'> {
@@ -129,7 +126,6 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
       : undefined;
   if (profile !== undefined) all.listed.push(`No AWS key: the managers use their instance profile ${String(profile)}`);
   for (const driver of drivers) await collectDriver(ws, settings, driver, all, profile !== undefined);
-  if (request.store !== undefined) await collectS3(ws, request.store, all, profile !== undefined);
   if (Object.keys(all.env).some((name) => name.endsWith('_SESSION_TOKEN')))
     throw new BeltError('refused', 'The AWS credentials are temporary, so they would expire on the managers', {
       hint: 'Set ec2.manager_instance_profile, or use the access key of an IAM user with the policy from belt controller policy.',
@@ -143,19 +139,6 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
   const hook =
     request.hook === null || isUrl ? request.hook : all.file(path.resolve(cwd, request.hook), 'files/hook', '--hook');
   return { env: all.env, files: all.files, hook, listed: all.listed };
-}
-
-/** The store gets variables of its own, so that its endpoint and key do not reach the ec2 driver. */
-async function collectS3(ws: Workspace, to: string, all: Collector, hasRole: boolean): Promise<void> {
-  const { endpoint, region, key, ca } = await storeAccess(ws, to);
-  all.variable('BELT_BACKUP_CA_BUNDLE', ca, false);
-  all.variable('BELT_BACKUP_ENDPOINT', endpoint ?? undefined, false);
-  all.variable('BELT_BACKUP_REGION', region, false);
-  if (key === 'role' || (hasRole && endpoint === null && key.token !== undefined))
-    return all.variable('BELT_BACKUP_INSTANCE_ROLE', 'true');
-  all.variable('BELT_BACKUP_ACCESS_KEY_ID', key.id);
-  all.variable('BELT_BACKUP_SECRET_ACCESS_KEY', key.secret);
-  all.variable('BELT_BACKUP_SESSION_TOKEN', key.token);
 }
 
 async function collectDriver(ws: Workspace, settings: Settings, name: string, all: Collector, hasRole: boolean) {

@@ -4,7 +4,6 @@ import { compressNames } from '../../range/compress.ts';
 import { onManager } from '../../swarm/controller/manager-files.ts';
 import { activityRecord, INACTIVE, installationRecord, readInstallation } from '../../swarm/controller/record.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
-import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { buildVersion } from '../../swarm-agent/bundle.ts';
 import { applyRules, planCluster } from '../../workspace/network/network-plan.ts';
 import { recordController } from '../../workspace/shared-state.ts';
@@ -12,7 +11,6 @@ import { onEachManager } from '../../workspace/spread-controller.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { filesAt, testStore } from '../backup-store/store-access.ts';
 import { GroupState } from '../declaration/group-state.ts';
 import { collectSecrets } from './collect-secrets.ts';
 import { type Program, readProgram } from './program.ts';
@@ -78,16 +76,13 @@ async function setupToKeep(ws: Workspace): Promise<ControllerSetup> {
 export async function installController(ws: Workspace, request: InstallRequest): Promise<string[]> {
   const { heals, purpose, env = [] } = request;
   const { voters } = await managersOf(ws);
-  const { schedule, groups } = await withSwarm(ws, ws.cluster(), async (swarm) => {
+  const groups = await withSwarm(ws, ws.cluster(), async (swarm) => {
     const applied = heals ? (await GroupState.read(swarm)).current.groups : {};
-    if (!heals || Object.keys(applied).length > 0) return { ...(await readVolumeBackups(swarm)), groups: applied };
+    if (!heals || Object.keys(applied).length > 0) return applied;
     throw new BeltError('failed', `Cluster ${ws.clusterName} has no groups because no cluster file has been applied`, {
       hint: { commands: [cmd`belt apply`], text: 'To run only schedules and notifications, add --no-heal.' },
     });
   });
-  const store = schedule?.to?.startsWith('s3://') ? schedule.to : undefined;
-  if (store !== undefined && !ws.choice.dryRun)
-    await testStore((await filesAt(ws, store)).within(`${ws.cluster().tag.clusterId}/volumes`));
   const given = env.filter((one) => !/^\w+=$/.test(one));
   const { declared } = heals ? await withSwarm(ws, ws.cluster(), readStored) : NO_BALANCERS;
   const balancerDrivers = [...new Set(Object.values(declared).map(({ driver }) => driver))];
@@ -95,15 +90,12 @@ export async function installController(ws: Workspace, request: InstallRequest):
     heals,
     groups,
     balancerDrivers,
-    store,
     env: given,
     hook: request.hook ?? null,
   });
   const setup = changedSetup(request.base ?? (await setupToKeep(ws)), request, collected);
   const names = voters.map(({ name }) => name);
   await requireRoutes(ws, names);
-  if (schedule !== null && store === undefined)
-    ws.tell('controller_problem', 'The managers will not run the volume backup schedule, because it does not use S3.');
   if (!request.confirmed)
     listCredentials(ws, [...new Set([CLUSTER_KEYS, ...collected.listed, ...describeSetup(setup)])]);
   endDryRun(ws, stepOn('setup', names, 'install the controller'));

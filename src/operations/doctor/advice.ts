@@ -31,7 +31,6 @@ const STRICT_FINDINGS: readonly (readonly [scope: string, finding: string, name?
   ['disk', 'low disk space'],
   ['notify/off', 'notifications off', 'notify'],
   ['backup/off', 'backups off', 'backup'],
-  ['swarm-backup/rejected', 'rejected backup'],
 ];
 const OTHER_FINDING = 'problem';
 const GONE: readonly FindingDocument['finding'][] = ['missing machine', 'node without machine'];
@@ -54,13 +53,7 @@ export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
 }
 
 /** These fail `--strict` too, but have no finding of their own. */
-const FAILING_BACKUPS = [
-  'backup/failing',
-  'backup/overdue',
-  'backup/partial',
-  'swarm-backup/schedule',
-  'volume-backup',
-];
+const FAILING_BACKUPS = ['backup/failing', 'backup/overdue', 'backup/partial', 'backup/old-schedule'];
 
 export const failsStrict = ({ finding, problem }: Advice): boolean =>
   finding !== OTHER_FINDING || isInScope(problem, FAILING_BACKUPS);

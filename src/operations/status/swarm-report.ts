@@ -9,7 +9,6 @@ import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
 import type { ControllerStatus } from '../../swarm/controller/status.ts';
 import type { BackupState } from '../../swarm/backups/record.ts';
 import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
@@ -20,7 +19,7 @@ import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { awaitWorkers, readAbsentWorkers } from './absent-workers.ts';
 import { findProblems } from './find-problems.ts';
 import { problemsOfAgents, readManagerHealths } from './problems.ts';
-import { readBackups, readVolumeBackups } from '../backup-schedules/problems.ts';
+import { readBackups } from '../backup-schedules/problems.ts';
 import { readController } from '../controller/problems.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
@@ -53,8 +52,6 @@ export interface SwarmReport {
   readonly services: ServiceHealth | null;
   /** What the checks could not look at. */
   readonly unchecked: readonly string[];
-  /** Null if the record cannot be read, as with a read-only certificate. */
-  readonly volumeBackups: VolumeBackups | null;
   /** Null unless `belt backup` is in use. */
   readonly backups: BackupState | null;
   /** Null if the managers do not run the controller, or the record cannot be read. */
@@ -100,7 +97,6 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
       problems,
       awaitedWorkers: (await read(readAbsentWorkers).catch(() => null))?.unknown ?? [],
       warnings: [...status.warnings, ...problems.filter(({ id }) => !isInScope(id, NOT_WARNINGS)).map(problemLine)],
-      volumeBackups: await read(readVolumeBackups).catch(() => null),
       backups: await read(readBackups).catch(() => null),
       controller: await read(readController).catch(() => null),
       storage: Object.fromEntries(storage),

@@ -23,6 +23,7 @@ import { lossesOn } from '../../planning/tasks/drain.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import { refuseOldSchedule } from '../backup-store/old-schedule.ts';
 import { startLeftStopped } from '../machines/resize-machines.ts';
 import {
   changeNodes,
@@ -66,6 +67,7 @@ export async function upgradeNodes(
   const changed = await changeNodes(
     ws,
     async (changeContext) => {
+      if (request.agent) await refuseOldSchedule(ws, changeContext.access.swarm);
       if (!ws.choice.dryRun && request.size !== null)
         await startInterruptedResizes(ws, changeContext.open, request.names);
       return prepareUpgrade(ws, request, await awaitRecovery(ws, changeContext, request.names), round);

@@ -16,7 +16,7 @@ import { filesAt } from '../backup-store/store-access.ts';
 import { folderOf, knownDestinations, listBackups, markFile } from '../backup-store/volume-storage.ts';
 import { controllerSecret } from '../controller/controller-secret.ts';
 
-/** Every destination of `belt volume backup` that the cluster or this folder knows. Null is the folder's own. */
+/** Every destination of volume archives that the cluster or this folder knows. Null is the folder's own. */
 export async function archiveDestinations(ws: WorkspaceView, swarm: Swarm): Promise<(string | null)[]> {
   return [...new Set([null, ...knownDestinations(ws), ...destinationsIn(await readVolumeBackups(swarm))])];
 }

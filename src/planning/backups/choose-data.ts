@@ -1,4 +1,4 @@
-/** Chooses the backup of one volume or bind mount, among full backups and the archives of `belt volume backup`. Pure. */
+/** Chooses the backup of one volume or bind mount, among full backups and volume archives. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import { type BackupName, backupsOfHome, newestBackup, timeOfStamp } from '../volumes/backups.ts';
 import { type BackupRef, describeData, homeOf, isBindPath } from '../volumes/copies.ts';
@@ -8,7 +8,7 @@ import { currentLine, type DataHistory, mergeHistories } from './history.ts';
 import { type CatalogEntry, type DataVersion, dataVersions } from './manifest.ts';
 import { replacementsOn } from '../volumes/replacements.ts';
 
-/** One copy of a volume, as `belt volume backup` saved it. */
+/** One copy of a volume, as belt 0.8 and earlier saved it in a file of its own. */
 export interface Archive extends BackupName {
   readonly volume: string;
   readonly file: string;
@@ -21,6 +21,8 @@ export interface Archive extends BackupName {
   readonly wasInUse: boolean;
   /** Whether its run saved the volume on no other node, so that the run's ID selects it. */
   readonly isOnlyCopy: boolean;
+  /** The location of its manifest. Only set if the operator has named the file, which may then have any name. */
+  readonly manifest?: string;
 }
 
 /** The full backups in one destination. */

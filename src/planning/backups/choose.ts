@@ -1,11 +1,11 @@
 /** Chooses the backup of a cluster that an ID, a name or `latest` stands for, among all formats. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
-import { type Command, formatCommand } from '../../hint.ts';
+import type { Command } from '../../hint.ts';
 import { timeOfStamp } from '../volumes/backups.ts';
 import { listSome } from '../volumes/messages.ts';
 import type { BackupCondition } from './manifest.ts';
 
-/** The command that wrote a backup. `backup` writes full backups, and the others write separate files. */
+/** `backup` is a full backup. The others are the state files and volume archives of belt 0.8 and earlier. */
 export type BackupFormat = 'backup' | 'swarm backup' | 'volume backup';
 
 /** What a reader knows about a backup without opening it. */
@@ -40,7 +40,7 @@ export interface Catalog<E> {
 }
 
 export interface BackupList<E> {
-  /** At most one, unless the purpose is `newest`. */
+  /** At most one. */
   readonly catalogs: readonly Catalog<E>[];
   /** The separate files, newest first. */
   readonly files: readonly E[];
@@ -49,16 +49,15 @@ export interface BackupList<E> {
 }
 
 /**
- * What the command does with the backup. All but `newest` prefer a full backup to a newer file, because a file lacks
+ * What the command does with the backup. All prefer a full backup to a newer file, because a file lacks
  * bind mounts, settings and usually the images.
  *
  * - `inspect` reports on it, so it accepts a damaged one.
  * - `open` requires an intact state, as for a drill.
  * - `restore` is like `open`, but does not pass over a newer file unless the operator has named the destination.
- * - `newest` restores the newest one of any format.
  * - `data` requires no state, and reads only the given destination. choose-data.ts then selects each copy.
  */
-export type Purpose = 'inspect' | 'open' | 'restore' | 'newest' | 'data';
+export type Purpose = 'inspect' | 'open' | 'restore' | 'data';
 
 export interface BackupRequest {
   /** An ID, a name or `latest`. */
@@ -83,7 +82,7 @@ export interface ChoiceWarning {
 export interface Choice<E> {
   /** The backup, or the refusal. */
   readonly result: E | BeltError;
-  /** The best backup of the other kind: a full one beside a chosen file, or a file that is newer than a full one. */
+  /** A file that is newer than the chosen full backup. */
   readonly rival?: E | undefined;
   readonly warnings: readonly ChoiceWarning[];
 }
@@ -95,15 +94,23 @@ export const isFileId = (id: string): boolean =>
 export function chooseBackup<E extends ListEntry>(list: BackupList<E>, request: BackupRequest): Choice<E> {
   if (isFileId(request.id)) return chooseFileById(list, request);
 
-  const catalog = request.purpose === 'newest' ? catalogWithNewest(list.catalogs, request) : list.catalogs[0];
+  const [catalog] = list.catalogs;
   const full = catalog === undefined ? null : chooseFull(catalog, request);
   if (request.id !== 'latest' || request.purpose === 'data') return full ?? { result: list.notFound, warnings: [] };
 
   const file = list.files.find(({ state }) => state !== 'none');
   if (catalog === undefined || full === null) return withoutFullBackup(file ?? list.files[0], list, request);
   if (file === undefined) return full;
-  if (request.purpose === 'newest') return chooseNewer(file, full, newestUsable(catalog, request), request);
   return preferFull(full, file, request);
+}
+
+/** `list` has only the file that the operator has named. */
+export function chooseNamedFile<E extends ListEntry>(list: BackupList<E>, request: BackupRequest): Choice<E> {
+  const [file] = list.files;
+  if (request.id === 'latest' || request.id === file?.id) return withoutFullBackup(file, list, request);
+
+  const message = `${request.location} is backup ${file?.id}, not ${request.id}`;
+  return { result: new BeltError('usage', message, { hint: 'Specify latest instead.' }), warnings: [] };
 }
 
 const isUsable = ({ state }: ListEntry, { purpose, withoutServices }: BackupRequest): boolean =>
@@ -118,12 +125,14 @@ function newestUsable<E extends ListEntry>({ entries }: Catalog<E>, request: Bac
     .toSorted((a, b) => b.takenAt - a.takenAt)[0];
 }
 
-function catalogWithNewest<E extends ListEntry>(
-  catalogs: readonly Catalog<E>[],
-  request: BackupRequest,
-): Catalog<E> | undefined {
+/** The newest full backup in any of the destinations, even if it is damaged. */
+export function newestFull<E extends ListEntry>(catalogs: readonly Catalog<E>[]): E | null {
+  const request = { id: 'latest', purpose: 'open', force: true } as const;
   const timeOf = (catalog: Catalog<E>): number => newestUsable(catalog, request)?.takenAt ?? 0;
-  return catalogs.toSorted((a, b) => timeOf(b) - timeOf(a))[0];
+  const [catalog] = catalogs.toSorted((a, b) => timeOf(b) - timeOf(a));
+
+  const result = catalog && chooseFull(catalog, request)?.result;
+  return result === undefined || result instanceof BeltError ? null : result;
 }
 
 /** Advice for a backup that cannot be used. */
@@ -215,7 +224,7 @@ function followMoves<E extends ListEntry>(
 export const noBackups = (location: string): BeltError =>
   new BeltError('failed', `No backup found in ${location}`, {
     reason: 'not_found',
-    hint: 'If the backups are stored elsewhere, as by a colleague, specify their destination with --from. For a file with a name of your own, use belt swarm restore.',
+    hint: 'If the backups are stored elsewhere, as by a colleague, specify their destination with --from.',
   });
 
 function whyUnusable(entry: ListEntry, { entries }: Catalog<ListEntry>, request: BackupRequest): BeltError | null {
@@ -243,8 +252,7 @@ function withoutFullBackup<E extends ListEntry>(
   { purpose }: BackupRequest,
 ): Choice<E> {
   if (file === undefined) return { result: notFound, warnings: [] };
-  if (file.state !== 'none' || (purpose !== 'restore' && purpose !== 'newest'))
-    return { result: file.error ?? file, warnings: [] };
+  if (file.state !== 'none' || purpose !== 'restore') return { result: file.error ?? file, warnings: [] };
 
   const hint = 'Specify one of them with --volume.';
   return { result: new BeltError('refused', `Backup ${file.id} only has volumes`, { hint }), warnings: [] };
@@ -261,25 +269,6 @@ const withWarning = <E>(choice: Choice<E>, code: ChoiceWarning['code'], message:
   ...choice,
   warnings: [...choice.warnings, { code, message }],
 });
-
-function chooseNewer<E extends ListEntry>(
-  file: E,
-  full: Choice<E>,
-  newest: E | undefined,
-  request: BackupRequest,
-): Choice<E> {
-  if (newest === undefined) return { result: file.error ?? file, warnings: [] };
-  if (file.takenAt <= newest.takenAt) return full;
-  if (file.error?.code === 'state_damaged') return withWarning(full, 'backup_damaged', file.error.message);
-  if (file.error !== null) return { result: file.error, warnings: [] };
-
-  const other = formatCommand(restoreCommand(newest.id, newest.location, request));
-  return withWarning(
-    { result: file, rival: newest, warnings: [] },
-    'old_backup',
-    `Backup ${newest.id} is older than ${file.location}, but also restores images, bind mounts and settings. To use it, run ${other}`,
-  );
-}
 
 /** With `--from`, a newer file only causes a warning, because unattended scripts use that form. */
 function preferFull<E extends ListEntry>(full: Choice<E>, file: E, request: BackupRequest): Choice<E> {

@@ -100,7 +100,7 @@ export const BackupManifest = v.object({
   takenAt: Amount,
   nodes: Amount,
   services: v.nullable(Amount),
-  /** belt's and Docker's state, in the format of `belt swarm backup`. */
+  /** belt's and Docker's state, in the format of a state file. */
   state: v.nullable(StoredFile),
   images: v.array(Text),
   layers: v.array(v.object({ digest: Text, size: Amount, ...StoredFile.entries })),

@@ -29,7 +29,7 @@ export interface BackupContents<B extends SavedSwarm> {
   readonly hasImages: boolean;
   /** Whether services use images that belt stored, and that the backup lacks. They cannot start. */
   readonly lacksImages: boolean;
-  /** Null for a file of `belt swarm backup`. */
+  /** Null for a state file. */
   readonly setup: SavedSetup | null;
 }
 

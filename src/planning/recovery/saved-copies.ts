@@ -62,7 +62,7 @@ export function copiesOfFullBackup({ wanted, skipped, archives, isChosen, from }
   return [...saved, ...skipped.map(({ name, node }) => savedCopy({ volume: name, node }, null, { isRequired: false }))];
 }
 
-/** What a file of `belt swarm backup` says about data. */
+/** What a state file says about data. */
 interface StateFile {
   readonly agents: Pick<Backup, 'nodes'>;
   readonly volumes?: IncludedVolumes | undefined;
@@ -156,7 +156,7 @@ function savedBindMounts({ data = [] }: StateFile, versions: SavedVersions | nul
 }
 
 /**
- * The copies of a file of `belt swarm backup`. A volume without a backup is left out, unless it is pinned or its backup
+ * The copies of a state file. A volume without a backup is left out, unless it is pinned or its backup
  * should exist.
  */
 export function copiesOfFile(file: StateFile, data: FileData): { copies: SavedCopy[]; warnings: string[] } {

@@ -1,23 +1,10 @@
-/** Decides which volumes a backup covers, how its files are named, and which of them to restore or delete. Pure. */
+/** Decides which data a backup requires and how it is copied, and which volume archive to restore. Pure. */
 import * as v from 'valibot';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import type { Service } from '../tasks/workload.ts';
-import { withRecordedCopies, protectedItems } from './at-risk.ts';
-import {
-  hasData,
-  isVolumeName,
-  namesOfSource,
-  servicesUsing,
-  type VolumeHost,
-  volumeSets,
-  type VolumeView,
-} from './locate.ts';
-import { isBindPath, type BackupRef, copiesIn, type DataEntry, homeOf, isSetAside } from './copies.ts';
-import { pinLabel } from './pin-label.ts';
-import { isOutdated, outdatedInUse, protectedBackups, whyNoHome, whyUnmanaged } from './rules.ts';
-import { hasShrunk, keptBy } from './retention.ts';
-import { isLeftOut } from './model.ts';
+import { isVolumeName, namesOfSource, type VolumeView } from './locate.ts';
+import { copiesIn, type DataEntry, homeOf } from './copies.ts';
 import { consistencyOf, type Consistency } from './consistency.ts';
 import { wantedReplicas } from './stopped.ts';
 
@@ -28,8 +15,6 @@ export const hasDump = ({ labels }: Service): boolean => LABEL.dump in labels;
 
 export const ARCHIVE_SUFFIX = '.tar.gz.age';
 export const MANIFEST_SUFFIX = '.json';
-/** Marks a backup that belongs to a cluster backup. */
-export const INCLUDED_SUFFIX = '.keep';
 
 /** Volumes of one node that are copied at the same moment. */
 export interface Snapshot {
@@ -42,12 +27,6 @@ export interface Snapshot {
     readonly timeout?: string | undefined;
   }[];
   readonly pauses: boolean;
-}
-
-export interface BackupPlan {
-  readonly snapshots: readonly Snapshot[];
-  /** Why some of the requested data cannot be backed up. */
-  readonly errors: readonly BeltError[];
 }
 
 /** The volumes and paths that services mount, and that no label leaves out of backups. */
@@ -64,73 +43,6 @@ export function requiredSources(view: VolumeView): string[] {
       .map(({ name }) => name),
   );
   return names.filter((name) => !labeled.has(name));
-}
-
-/** Plans the backup of `names`, or of all protected named volumes. Copies that `isFresh` accepts are skipped. */
-export function planBackup(
-  names: readonly string[],
-  view: VolumeView,
-  isFresh: (last: BackupRef) => boolean = () => false,
-): BackupPlan {
-  const { hosts, record } = view;
-  const used = requiredSources(view).filter((name) => !isBindPath(name));
-  const errors = [...new Set(names.length === 0 ? used : names)].flatMap((name) => {
-    const homeless = record.get(name)?.perNode === true ? null : whyNoHome(name, view);
-    const problem = homeless?.kind === 'lost' ? homeless : whyUnmanaged(name, view);
-    if (problem !== null)
-      return new BeltError('failed', problem.message, { hint: { commands: [problem.next], verbatim: true } });
-    const user = outdatedInUse(name, view);
-    if (user !== undefined)
-      return new BeltError(
-        'failed',
-        `Volume ${name} on ${user.name} is in use, but was not backed up because that copy is superseded`,
-        {
-          hint: {
-            commands: [cmd`belt volume ls`],
-            text: `Label the node whose copy you want to keep ${pinLabel(name)}=true.`,
-          },
-        },
-      );
-    return names.length === 0 || hosts.some((host) => hasData(host, name) && !isSkipped(host, name, view))
-      ? []
-      : new BeltError('failed', `Volume ${name} is empty or does not exist`, { hint: cmd`belt volume ls --all` });
-  });
-  const isDue = ({ node, volumes }: Snapshot): boolean =>
-    volumes.some((volume) => {
-      const last = record.get(volume)?.copies.find((copy) => copy.node === node && copy.state !== 'lost')?.backup;
-      return last == null || !isFresh(last);
-    });
-  return { snapshots: snapshotsOf(names, view).filter(isDue), errors };
-}
-
-/** A copy that was set aside can be backed up on request, because it has a name of its own. */
-const isSkipped = (host: VolumeHost, name: string, view: VolumeView): boolean =>
-  isOutdated(host, name, view) && !isSetAside(name);
-
-function snapshotsOf(names: readonly string[], view: VolumeView): Snapshot[] {
-  const { hosts, workload } = view;
-  const current = [...view.record.values()].flatMap((entry) =>
-    copiesIn(entry, 'current').map((copy) => ({ ...copy, name: entry.name })),
-  );
-  const copiesOn = Map.groupBy(current, ({ nodeId }) => nodeId);
-
-  return hosts.flatMap((reported) => {
-    // The last report of an unreachable node can be from before a move to it.
-    const host = { ...reported, data: withRecordedCopies(reported.data, copiesOn.get(reported.nodeId) ?? []) };
-    const all = protectedItems(host, workload)
-      .filter((item) => !isLeftOut(item))
-      .flatMap(({ kind, name }) => (kind === 'volume' && !isOutdated(host, name, view) ? name : []));
-    const wanted =
-      names.length === 0 ? all : names.filter((name) => hasData(host, name) && !isSkipped(host, name, view));
-    return volumeSets(wanted, workload).map((set): Snapshot => {
-      const volumes = set.volumes.filter((volume) => wanted.includes(volume));
-      const uses = set.services.map((service) => ({
-        service,
-        volume: volumes.find((one) => servicesUsing(one, workload).includes(service)),
-      }));
-      return { node: host.name, volumes, ...snapshotRules(uses) };
-    });
-  });
 }
 
 /** What the labels of a snapshot's services ask for. Each service comes with a volume of the snapshot that it mounts. */
@@ -173,84 +85,6 @@ export function parseName(file: string): (BackupName & { readonly suffix: string
   return stamp === undefined || node === undefined || suffix === undefined ? null : { stamp, node, suffix };
 }
 
-/**
- * The files to delete so that `keep` runs remain, manifests first. A backup is complete once its manifest exists. The
- * run `current` always stays, even if a wrong clock has given older runs later names. So does the last backup of
- * every copy in `entry`.
- */
-export function surplusFiles(
-  files: readonly string[],
-  keep: number,
-  current: string,
-  entry?: DataEntry,
-  large: readonly string[] = [],
-): string[] {
-  const named = files.flatMap((file) => {
-    const name = parseName(file);
-    return name === null ||
-      name.stamp >= current ||
-      large.includes(baseName(name)) ||
-      files.includes(baseName(name) + INCLUDED_SUFFIX)
-      ? []
-      : [{ file, ...name }];
-  });
-  const complete = named.filter(({ suffix }) => suffix === MANIFEST_SUFFIX);
-  const runs = complete.map(({ stamp }) => ({
-    stamp,
-    takenAt: timeOfStamp(stamp),
-  }));
-  const kept = keptBy(
-    runs.toSorted((a, b) => b.takenAt - a.takenAt),
-    { last: keep - 1 },
-  ).map(({ stamp }) => stamp);
-  const surplus = [...complete, ...named.filter((one) => !complete.includes(one))];
-  const spared = new Set(protectedBackups(entry).map(({ at, node }) => baseName({ stamp: stampOf(at), node })));
-  if (entry?.perNode === true) {
-    const isSaved = (node: string): boolean => files.includes(baseName({ stamp: current, node }) + MANIFEST_SUFFIX);
-    for (const name of lastOfFormerCopies(complete, entry, isSaved)) spared.add(name);
-  }
-
-  return surplus.filter((one) => !kept.includes(one.stamp) && !spared.has(baseName(one))).map(({ file }) => file);
-}
-
-/**
- * The base names of the last backups of per-node data that this run has not saved: that of an absent node, and that of a
- * replaced machine with the same name. The record lacks such a backup if its run was interrupted.
- */
-function lastOfFormerCopies(
-  backups: readonly BackupName[],
-  { copies }: DataEntry,
-  isSaved: (node: string) => boolean,
-): string[] {
-  const newest = (some: readonly BackupName[]): string[] => some.map(baseName).toSorted().slice(-1);
-
-  return [...Map.groupBy(backups, ({ node }) => node)].flatMap(([node, own]) => {
-    const ofPredecessors = copies
-      .filter((copy) => copy.node === node)
-      .flatMap(({ since }) => newest(own.filter(({ stamp }) => stamp < stampOf(since))));
-    return isSaved(node) ? ofPredecessors : [...ofPredecessors, ...newest(own)];
-  });
-}
-
-/** For each node whose newest archive has shrunk to almost nothing, the base name of the last large one. */
-export function lastLargeBackups(files: readonly { readonly name: string; readonly bytes: number }[]): string[] {
-  const archives = files.flatMap(({ name, bytes }) => {
-    const parsed = parseName(name);
-    return parsed?.suffix === ARCHIVE_SUFFIX ? { ...parsed, kb: bytes / 1024 } : [];
-  });
-  return [
-    ...Map.groupBy(
-      archives.toSorted((a, b) => (a.stamp < b.stamp ? 1 : -1)),
-      ({ node }) => node,
-    ).values(),
-  ].flatMap((own) =>
-    own
-      .filter(({ kb }) => hasShrunk(kb, own[0]?.kb ?? kb))
-      .slice(0, 1)
-      .map(baseName),
-  );
-}
-
 /** Those of `backups` that hold the data of the entry's home, and not that of an outdated or undecided copy. */
 export function backupsOfHome<T extends BackupName>(backups: readonly T[], entry: DataEntry | undefined): T[] {
   const home = homeOf(entry);
@@ -281,7 +115,7 @@ export function newestBackup<T extends BackupName & { readonly file: string }>(
     'usage',
     `The newest backup has copies from several nodes: ${run.map(({ file }) => file).join(', ')}`,
     {
-      hint: 'Specify one of these files.',
+      hint: 'Specify one of these files with --from.',
     },
   );
 }

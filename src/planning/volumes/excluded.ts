@@ -2,9 +2,7 @@
 import * as v from 'valibot';
 
 import { listSome } from './messages.ts';
-import type { DataItem } from './model.ts';
 import { storedDigest } from '../images/reference.ts';
-import { ApiSpec } from '../docker/objects.ts';
 
 /** Entries of each list in a backup. */
 const ENTRIES_MAX = 1_000;
@@ -20,34 +18,6 @@ export const Excluded = v.object({
 });
 export type Excluded = v.InferOutput<typeof Excluded>;
 
-const ServiceImages = v.array(v.object({ Spec: v.pick(ApiSpec, ['TaskTemplate']) }));
-
-/** Volumes are sorted by node, then by name. `services` is the Engine API's list of services. */
-export function excludedFrom(
-  nodes: readonly { readonly name: string; readonly items: readonly DataItem[] }[],
-  services: unknown,
-  includedDigests: readonly string[] = [],
-): Excluded {
-  const { compare } = new Intl.Collator('en', { numeric: true });
-  const volumes = nodes
-    .flatMap(({ name: node, items }) =>
-      items.filter(({ ignored }) => ignored === null).map((item) => ({ node, name: item.name })),
-    )
-    .toSorted((a, b) => compare(a.node, b.node) || compare(a.name, b.name));
-  const used = v.is(ServiceImages, services)
-    ? services.flatMap(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.Image ?? [])
-    : [];
-  const isExcluded = (image: string): boolean => {
-    const digest = storedDigest(image);
-    return digest === null ? !image.includes('@sha256:') : !includedDigests.includes(digest);
-  };
-  const images = [...new Set(used)].filter(isExcluded).toSorted();
-  const omitted = Math.max(0, volumes.length - ENTRIES_MAX) + Math.max(0, images.length - ENTRIES_MAX);
-  return { version: 1, volumes: volumes.slice(0, ENTRIES_MAX), images: images.slice(0, ENTRIES_MAX), omitted };
-}
-
-export const IMAGES_ADVICE = ' Use swarm backup --images to include the images that belt stores.';
-
 /** One sentence, or none if nothing is missing. `excluded` is missing in backups of earlier releases. */
 export function describeExcluded(excluded: Excluded | null | undefined, hasImages = false, hasVolumes = false): string {
   if (excluded == null) return 'Not in the backup: volume data and images.';
@@ -62,6 +32,6 @@ export function describeExcluded(excluded: Excluded | null | undefined, hasImage
         : ['volume data']),
     ...(names.length > 0 ? [`local images (${listSome(names)})`] : hasImages ? [] : ['images']),
   ];
-  const advice = stored.length > 0 ? IMAGES_ADVICE : '';
+  const advice = stored.length > 0 ? ' Run belt deploy --build in each project to start their services.' : '';
   return parts.length === 0 ? '' : `Not in the backup: ${parts.join(' and ')}.${advice}`;
 }

@@ -6,6 +6,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { changeRole, moveEngine, removeNode } from '../store/engine-settings.ts';
 import type { Departure } from './departure.ts';
 import { decideWrite } from './decide-write.ts';
+import { CLEAR_SCHEDULE } from '../store/backup-schedule.ts';
 import type { Change } from '../store/commands.ts';
 import type { NodeRecord } from '../store/records.ts';
 import type { CheckedParams, CallResult } from '../protocol/calls.ts';
@@ -136,6 +137,11 @@ export class ClusterCalls {
   ): Promise<CallResult<'notes.write'>> {
     const change = { type: 'setting.set', key: NOTE + name, value, ifRevision } as const;
     return { revision: await this.#options.group.write(request, change, first) };
+  }
+
+  async clearBackupSchedule({ request, first }: Write): Promise<Done> {
+    await this.#options.group.write(request, CLEAR_SCHEDULE, first);
+    return { changed: true };
   }
 
   /** Raft hands over to that manager; the engines' own leader is Docker's affair. */

@@ -6,7 +6,6 @@ import type { EngineController } from '../engine/controller.ts';
 import type { EngineUnlocker } from '../engine/unlock.ts';
 import type { Handler, Handlers } from '../rpc/dispatch.ts';
 import { REPORT_RATE, RateLimiters } from '../rpc/limiter.ts';
-import type { BackupScheduler } from './backup-scheduler.ts';
 import type { AuthorityRotation } from './authority-rotation.ts';
 import type { CertificateCalls } from './certificate-calls.ts';
 import type { ClusterCalls, Write } from './cluster-calls.ts';
@@ -29,7 +28,6 @@ export interface ClusterHandlersOptions {
   readonly engines: EngineController;
   readonly unlocker: EngineUnlocker;
   readonly mesh: MeshController;
-  readonly backups: BackupScheduler;
   /** Wakes the reconciliation of Docker Engines. */
   readonly wakeEngines: () => void;
   /** Opens a session, or returns the leader's address. */
@@ -47,7 +45,6 @@ export function clusterHandlers({
   engines,
   unlocker,
   mesh,
-  backups,
   wakeEngines,
   session,
 }: ClusterHandlersOptions): Handlers<LeaderCall> {
@@ -65,8 +62,7 @@ export function clusterHandlers({
     'journal.end': onLeader((params, context) => calls.endOperation(params, writeOf(context))),
     'notes.read': onLeader((params) => calls.readNote(params)),
     'notes.write': onLeader((params, context) => calls.writeNote(params, writeOf(context))),
-    'backups.reseal': onLeader((params, context) => backups.reseal(params, writeOf(context))),
-    'backups.schedule': onLeader((params, context) => backups.schedule(params, writeOf(context))),
+    'backups.schedule': onLeader((_params, context) => calls.clearBackupSchedule(writeOf(context))),
     'mesh.phase': onLeader((params, context) => mesh.setPhase(params, writeOf(context))),
     'nodes.move': onLeader((params, context) => calls.move(params, writeOf(context))),
     'nodes.label': onLeader((params, context) => calls.label(params, writeOf(context)).finally(updateDocker)),

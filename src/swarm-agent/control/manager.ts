@@ -22,7 +22,6 @@ import type { AgentIdentity } from '../identity/identity.ts';
 import { type Clock, within } from '../../concurrency/clock.ts';
 import type { Log } from '../ports.ts';
 import { Reconciler } from './raft-reconciler.ts';
-import { ScheduledBackups } from './scheduled-backups.ts';
 import { throttleScan } from './throttle-scan.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import { Sessions } from '../session/sessions.ts';
@@ -50,7 +49,6 @@ const LOOK_MS = 10;
 
 export class Manager {
   readonly enrolment: Enrolment;
-  readonly backups: ScheduledBackups;
   /** What answers the cluster plane. */
   readonly handlers: Handlers<LeaderCall>;
   readonly #options: ManagerOptions;
@@ -114,7 +112,6 @@ export class Manager {
       saveSwarm: () => attachment.saveSwarm(),
     });
     this.#unlocker = new EngineUnlocker({ group, sealer, engine, clock, log });
-    this.backups = new ScheduledBackups({ ...options, reachable: (id) => this.#ready()(id) });
     this.#calls = new ClusterCalls({
       group,
       sight: () => this.#sight(),
@@ -172,7 +169,6 @@ export class Manager {
       engines: this.#engines,
       unlocker: this.#unlocker,
       mesh: this.#mesh,
-      backups: this.backups.scheduler,
       wakeEngines: () => this.#engineReconciler.wake(),
       session: (params, context) =>
         this.#sessions.admit(context.caller.name).then(() => this.#session(params, context)),
@@ -207,12 +203,7 @@ export class Manager {
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    await Promise.all([
-      this.#reconciler.stop(),
-      this.#engineReconciler.stop(),
-      this.#unlocker.stop(),
-      this.backups.stop(),
-    ]);
+    await Promise.all([this.#reconciler.stop(), this.#engineReconciler.stop(), this.#unlocker.stop()]);
     await this.#succession.leave();
     await this.group.stop();
     await this.#recording;

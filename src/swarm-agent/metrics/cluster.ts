@@ -3,12 +3,10 @@ import * as v from 'valibot';
 import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { journalEntries } from '../control/journal.ts';
 import type { NodeRow } from '../../schemas/shapes.ts';
-import { VOLUME_BACKUP_RECORD, VolumeBackups, LastBackup, OLDER_VOLUME_BACKUPS } from '../protocol/volume-backups.ts';
 import { backupStatus } from '../store/backup-schedule.ts';
 import type { ReplicatedState } from '../store/state.ts';
 import { readRecord, readPagedRecord } from '../store/operator-records.ts';
 import { DataEntry } from '../../planning/volumes/copies.ts';
-import { currentBackups } from '../../planning/volumes/current-backups.ts';
 import { problemMetric } from '../../planning/metrics/problems.ts';
 import { OPEN_PROBLEMS_RECORD, OpenProblems } from '../../schemas/open-problems.ts';
 
@@ -32,7 +30,7 @@ export function clusterMetrics(state: ReplicatedState, nodes: readonly NodeRow[]
   return [
     ...(nodes === null ? [] : nodeMetrics(nodes)),
     ...backupMetrics(state, now),
-    ...volumeBackupMetrics(state, now),
+    volumeBackupMetric(state, now),
     gauge(
       'belt_group_paused',
       'Whether healing and updates of the group are paused.',
@@ -106,6 +104,7 @@ function backupMetrics(state: ReplicatedState, now: number): Metric[] {
   const last = backups?.schedule
     ? complete
     : Math.max(complete, seconds(schedule?.last?.at) || 0, seconds(manual?.intendedAt) || 0);
+  // A schedule of an earlier release no longer runs. Its interval makes the alert fire.
   const active = backups?.schedule ?? schedule;
   return [
     gauge('belt_backup_last_success_timestamp_seconds', 'Time of the last backup, or 0 if none is known.', last),
@@ -118,30 +117,16 @@ function backupMetrics(state: ReplicatedState, now: number): Metric[] {
     gauge(
       'belt_backup_failing',
       'Whether the last scheduled backup failed.',
-      active && Number(!!(schedule?.problem ?? backups?.problem)),
+      active && Number(Boolean(backups?.problem)),
     ),
   ];
 }
 
-function volumeBackupMetrics(state: ReplicatedState, now: number): Metric[] {
-  const { last: newest = [], schedule = null } = readRecord(state, VOLUME_BACKUP_RECORD, VolumeBackups) ?? {};
-  const all = [...newest, ...(readPagedRecord(state, OLDER_VOLUME_BACKUPS, LastBackup) ?? [])];
-  const last = all.length === 0 ? [] : currentBackups(all, readPagedRecord(state, 'data', DataEntry) ?? []);
-  return [
-    gauge(
-      'belt_volume_backup_age_seconds',
-      "Seconds since the volume's last backup.",
-      last.map(({ volume, node, at }) => [{ volume, node }, (now - at) / 1000]),
+function volumeBackupMetric(state: ReplicatedState, now: number): Metric {
+  const samples = (readPagedRecord(state, 'data', DataEntry) ?? []).flatMap(({ name: volume, copies }) =>
+    copies.flatMap(({ node, state: copyState, backup }) =>
+      copyState === 'current' && backup !== null ? [[{ volume, node }, (now - backup.at) / 1000] as const] : [],
     ),
-    gauge(
-      'belt_volume_backup_overdue_seconds',
-      'Seconds by which the next scheduled volume backup is late.',
-      schedule && Math.max(0, now - schedule.dueAt) / 1000,
-    ),
-    gauge(
-      'belt_volume_backup_failing',
-      'Whether the last scheduled volume backup failed.',
-      schedule && Number(schedule.problem !== null),
-    ),
-  ];
+  );
+  return gauge('belt_volume_backup_age_seconds', 'Seconds since the last backup of the volume or bind mount.', samples);
 }

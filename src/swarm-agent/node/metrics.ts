@@ -1,14 +1,12 @@
 /** The agent's own metrics. */
 import { counter, gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
-import { backupStatus } from '../store/backup-schedule.ts';
 
 /** A metric has no sample if it does not apply to the agent's role. */
 export function agentMetrics(agent: AgentHandle): Metric[] {
   const { identity, manager, session, ports } = agent;
   const raft = manager?.view();
   const { storage } = agent.attachment;
-  const backup = manager === null ? null : backupStatus(manager.group.state.tables);
   const figures: Array<readonly [name: string, help: string, value: number | undefined | null]> = [
     ['belt_agent_up_seconds', 'Seconds since the agent started.', (ports.clock.now() - agent.startedAt) / 1000],
     ['belt_agent_resident_bytes', 'Memory of the agent process.', process.memoryUsage.rss()],
@@ -23,12 +21,6 @@ export function agentMetrics(agent: AgentHandle): Metric[] {
       session === null ? null : session.current() === null ? 0 : 1,
     ],
     ['belt_sessions', 'Number of workers connected to this leader.', manager?.sessionCount],
-    [
-      'belt_backup_age_seconds',
-      'Seconds since the last successful scheduled backup.',
-      backup?.last == null ? null : (ports.clock.now() - Date.parse(backup.last.at)) / 1000,
-    ],
-    ['belt_backup_bytes', 'Size of the last successful scheduled backup in bytes.', backup?.last?.bytes],
     [
       'belt_raft_leader',
       'Whether this manager is the leader.',

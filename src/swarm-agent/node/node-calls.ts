@@ -9,7 +9,7 @@ import { verifiedRevocations } from '../identity/ca-signature.ts';
 import { mayRestore, restoreCluster } from '../recovery/restore.ts';
 import { takeBackup } from '../store/backup.ts';
 import { COMMAND_LEVEL } from '../store/commands.ts';
-import { readOwnBackup } from '../control/backup-runner.ts';
+import { readOwnBackup } from './stored-backups.ts';
 import { subnetInUse } from '../store/mesh.ts';
 import type { LeaderCall } from '../control/handlers.ts';
 import type { CallName, CallResult, CheckedParams } from '../protocol/calls.ts';
@@ -92,7 +92,6 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
     },
     'node.restore': (params, context) => restore(agent, params, context),
     'node.backups': async (params) => readOwnBackup(agent.identity, params),
-    'member.backup': async (params) => needLivingManager(agent).backups.runner.start(params),
     'member.recall': async (params, { caller }) => recalled(agent, params, caller),
     'member.fence': async ({ signature }) => {
       fence ??= import('../recovery/task-fence.ts').then(({ TaskFence }) => new TaskFence(agent));

@@ -1,4 +1,4 @@
-/** The scheduled backup calls. Part of the table in `calls.ts`. */
+/** The calls for the managers' backup schedule of belt 0.8 and earlier, and for its files. Part of the table in `calls.ts`. */
 import * as v from 'valibot';
 
 import { changedReply, type CallSpec } from './call-spec.ts';
@@ -20,7 +20,7 @@ const BackupPlace = v.object({
 export type BackupPlace = v.InferOutput<typeof BackupPlace>;
 
 /** The minimum and maximum backup interval, in ms. */
-export const EVERY_MS = { min: 60_000, max: 31 * 86_400_000 } as const;
+const EVERY_MS = { min: 60_000, max: 31 * 86_400_000 } as const;
 
 export const BackupSchedule = v.object({
   everyMs: v.pipe(Count, v.minValue(EVERY_MS.min), v.maxValue(EVERY_MS.max)),
@@ -33,8 +33,6 @@ export const BackupSchedule = v.object({
     v.minLength(1),
     v.maxLength(16),
   ),
-  /** The operator's part of the backup, packed and encrypted for the recipients, in base64. */
-  left: v.pipe(v.string(), v.maxLength(45_000)),
 });
 export type BackupSchedule = v.InferOutput<typeof BackupSchedule>;
 
@@ -42,47 +40,13 @@ export type BackupSchedule = v.InferOutput<typeof BackupSchedule>;
 export const PART_BYTES = 2 * 1024 * 1024;
 
 export const BACKUP_CALLS = {
-  /** `key` is the object store's access key, which managers store encrypted. Default: each manager's instance role. */
   'backups.schedule': {
     plane: 'cluster',
     roles: ['operator'],
     write: true,
-    params: v.object({
-      schedule: v.nullable(BackupSchedule),
-      key: v.optional(v.nullable(v.object({ id: ShortText, secret: ShortText })), null),
-    }),
+    params: v.object({ schedule: v.null() }),
     result: changedReply,
-    does: 'set or remove the backup schedule',
-  },
-  /** Without `left`, only returns the schedule. `backUp`: take a backup with the new part at once. */
-  'backups.reseal': {
-    plane: 'cluster',
-    roles: ['operator'],
-    write: true,
-    params: v.object({ left: v.optional(BackupSchedule.entries.left), backUp: v.optional(v.boolean(), false) }),
-    result: v.object({ schedule: v.nullable(v.omit(BackupSchedule, ['left'])) }),
-    does: "replace the operator's part of scheduled backups",
-  },
-  /**
-   * Starts a backup, or reports its progress if the name is repeated. `index`: what it must include. `drop`: older
-   * backups to delete on success. `stray`: leftovers of failed attempts. `says`: why the backup or a deletion failed.
-   */
-  'member.backup': {
-    plane: 'node',
-    roles: ['manager'],
-    write: false,
-    params: v.object({
-      name: BackupName,
-      index: Count,
-      drop: v.pipe(v.array(BackupName), v.maxLength(1000)),
-      stray: v.optional(v.pipe(v.array(BackupName), v.maxLength(100)), []),
-    }),
-    result: v.object({
-      state: v.picklist(['working', 'done', 'failed']),
-      bytes: Count,
-      says: v.pipe(v.string(), v.maxLength(4096)),
-    }),
-    does: 'create a scheduled backup, or report its progress',
+    does: 'remove the backup schedule of an earlier release',
   },
   /** Without `name`, only returns the list. */
   'node.backups': {

@@ -1,4 +1,4 @@
-/** The backup format that operators and agents share: a tar archive, signed by its creator and encrypted with age. */
+/** The backup format of a cluster's state: a tar archive, signed by its creator and encrypted with age. */
 import { createHash, createPrivateKey, sign } from 'node:crypto';
 import { createGunzip } from 'node:zlib';
 
@@ -6,7 +6,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { noteSpent } from '../../files/spent-buffers.ts';
 
 /**
- * The archive's files. An operator writes `contents`. Agents add their own `packed` and `docker` to the encrypted part
+ * The archive's files. An operator writes `contents`. Agents of belt 0.8 and earlier added their own `packed` and `docker` to the encrypted part
  * that an operator prepared (`operator`).
  */
 export const MEMBER = {
@@ -19,9 +19,9 @@ export const MEMBER = {
   operator: 'operator.age',
   /** Names the volumes and images that the backup does not contain. Earlier releases do not write it. */
   excluded: 'excluded.json',
-  /** The catalog of the stored images, with `--images`. Each blob is a member `images/DIGEST`. */
+  /** The catalog of the stored images in a state file. Each blob is a member `images/DIGEST`. */
   images: 'images.json',
-  /** Names the volume backups that were taken with `--volumes`. */
+  /** Names the volume archives that belong to a state file. */
   volumes: 'volumes.json',
   /** The data record. */
   data: 'data.json',
@@ -71,7 +71,7 @@ export async function encrypt(plain: Uint8Array, recipients: readonly string[]):
 export const damagedBackup = (file: string, why: string, cause?: unknown): BeltError =>
   new BeltError('state_damaged', `${file} is not a usable backup: ${why}`, {
     cause,
-    hint: { commands: [cmd`belt swarm backup verify latest`], text: 'Specify another backup.' },
+    hint: { commands: [cmd`belt backup ls`], text: 'Specify another backup.' },
   });
 
 /** The maximum unpacked size of a Swarm directory, in bytes. */

@@ -1,4 +1,4 @@
-/** The cluster record of volume backups. Operators write it, and managers read it for their metrics. */
+/** The cluster record of the volume archives of belt 0.8 and earlier, and of their schedule, which no longer runs. */
 import * as v from 'valibot';
 
 export const VOLUME_BACKUP_RECORD = 'volume-backups';

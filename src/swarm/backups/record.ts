@@ -3,6 +3,7 @@ import * as v from 'valibot';
 
 import { whileFailing } from '../../concurrency/poll.ts';
 import { MissingPart, backupCondition, type CatalogEntry } from '../../planning/backups/manifest.ts';
+import { OldSchedule } from '../../planning/backups/old-schedule.ts';
 import { BackupEntry } from '../../planning/backups/specification.ts';
 import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
 import { isBeltError } from '../../errors.ts';
@@ -29,6 +30,8 @@ const BackupState = v.object({
   /** See ownership.ts. Zero until the first backup. */
   generation: Time,
   schedule: v.nullable(StoredSchedule),
+  /** A schedule of belt 0.8 or earlier that a restored backup had. */
+  oldSchedule: v.optional(OldSchedule),
   dueAt: Time,
   /** Why the last scheduled run failed, and how many runs in a row did. */
   problem: v.nullable(v.string()),

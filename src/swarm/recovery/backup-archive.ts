@@ -81,7 +81,7 @@ const ClusterFolder = v.object({
   /** An earlier release ignores these, and finds their values in `config`. */
   facts: v.optional(StoredFacts),
   retired: v.optional(RetiredAuthorities),
-  /** Where `belt volume backup` writes. */
+  /** Where the cluster has volume archives. */
   volumeDestinations: v.optional(v.array(v.string())),
   /** Whether the cluster had a controller or a volume schedule. */
   isUnattended: v.optional(v.boolean()),
@@ -104,7 +104,7 @@ const FORMAT: Format = {
 
 /** Packs and signs an operator's backup. The result is not encrypted yet. */
 export function packArchive(
-  { agents, docker, machines, folder = null, excluded, images, volumes, data, setup }: FullBackup,
+  { agents, docker, machines, folder = null, data, setup }: FullBackup,
   signer: BackupSigner,
 ): Promise<Uint8Array> {
   const members = new Map<string, Uint8Array>([
@@ -112,13 +112,8 @@ export function packArchive(
     [MEMBER.contents, Buffer.from(encodeContents({ docker: docker?.facts ?? null, machines, folder }))],
   ]);
   if (docker !== null) members.set(MEMBER.folder, docker.folder);
-  if (excluded !== undefined) members.set(MEMBER.excluded, Buffer.from(JSON.stringify(excluded)));
-  if (volumes !== undefined) members.set(MEMBER.volumes, Buffer.from(JSON.stringify(volumes)));
   if (data?.length) members.set(MEMBER.data, Buffer.from(JSON.stringify({ version: 1, entries: data })));
   if (setup !== undefined) members.set(MEMBER.setup, Buffer.from(setup));
-  if (images !== undefined)
-    members.set(MEMBER.images, Buffer.from(JSON.stringify({ version: 1, images: images.images })));
-  for (const [digest, blob] of images?.blobs ?? []) members.set(BLOB_PREFIX + digest, blob);
   return packMembers(members, signer, new Date(agents.takenAt));
 }
 
@@ -126,7 +121,7 @@ export function packArchive(
 type OperatorContents = Pick<FullBackup, 'machines' | 'folder'> & { readonly docker: DockerFacts | null };
 
 /** Encodes the operator's part of a backup. */
-export const encodeContents = (contents: OperatorContents): string => wrap(FORMAT, contents);
+const encodeContents = (contents: OperatorContents): string => wrap(FORMAT, contents);
 
 /** The keys and rules for decrypting and verifying a backup. */
 export interface Trust {

@@ -128,7 +128,7 @@ export async function decrypt(bytes: Uint8Array, identities: Identities, file: s
   } catch (error) {
     throw new BeltError('state_damaged', `Backup ${file} is truncated or was modified`, {
       cause: error,
-      hint: { commands: [cmd`belt swarm backup verify latest`], text: 'Use another backup.' },
+      hint: { commands: [cmd`belt backup ls`], text: 'Use another backup.' },
     });
   }
 }

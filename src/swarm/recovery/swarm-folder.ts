@@ -32,7 +32,7 @@ export async function copySwarm(
   const { code, stdout, stderr } = await connection.exec(command, limits);
   const copy = code === 0 ? readFolderCopy(stdout) : null;
   if (copy === null) {
-    const hint = code === TOO_LARGE ? cmd`belt swarm backup --cold` : undefined;
+    const hint = code === TOO_LARGE ? cmd`belt backup create --cold` : undefined;
     throw scriptError(machine, "copy Docker's Swarm state", stderr, hint);
   }
   return copy;

@@ -1,16 +1,18 @@
 /**
- * A volume backup: a compressed tar archive that is encrypted with age, and a signed manifest with the archive's
+ * A volume archive of belt 0.8 or earlier: a compressed tar archive that is encrypted with age, and a signed manifest with the archive's
  * checksum. `age -d FILE | tar xz` extracts it. The signature is needed because anyone can encrypt to a public key.
  */
-import { createHash, createPrivateKey, sign } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../../errors.ts';
 import { noteSpent } from '../../files/spent-buffers.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
-import { type BackupSigner, type SignatureTrust, verifySignature } from '../recovery/backup-archive.ts';
+import { type SignatureTrust, verifySignature } from '../recovery/backup-archive.ts';
 import type { Identities } from '../recovery/backup-keys.ts';
 import { Consistency } from '../../planning/volumes/consistency.ts';
+
+export const MANIFEST_BYTES_MAX = 1024 * 1024;
 
 const Amount = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
@@ -38,17 +40,11 @@ const Signed = v.object({
   signature: v.string(),
 });
 
-/** Parsing puts the keys in the order of the schema. */
-const digestOf = (manifest: Manifest): Buffer =>
+/** The text is part of every signature. Parsing puts the keys in the order of the schema. */
+export const digestOf = (manifest: Manifest): Buffer =>
   createHash('sha256')
     .update(`belt volume backup ${JSON.stringify(v.parse(Manifest, manifest))}`)
     .digest();
-
-export function signManifest(manifest: Manifest, { key, cert }: BackupSigner): string {
-  const signature = sign('sha256', digestOf(manifest), createPrivateKey(key)).toString('base64');
-  const version = manifest.consistency === undefined ? 1 : 2;
-  return `${JSON.stringify({ version, manifest, certificate: cert, signature }, null, 1)}\n`;
-}
 
 export const damagedVolumeBackup = (file: string, why: string, cause?: unknown): BeltError =>
   new BeltError('state_damaged', `${file} is not a usable backup: ${why}`, { cause, hint: 'Specify another backup.' });

@@ -1,4 +1,4 @@
-/** The age of each volume's last backup and the backup schedule, shared by all operators. */
+/** The index of the volume archives of belt 0.8 and earlier. It follows moves and restores, so that they stay findable. */
 import { whileFailing } from '../../concurrency/poll.ts';
 import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
 import {
@@ -8,9 +8,7 @@ import {
   OLDER_VOLUME_BACKUPS,
 } from '../../swarm-agent/protocol/volume-backups.ts';
 import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
-import { currentBackups } from '../../planning/volumes/current-backups.ts';
 import { PagedRecord } from '../records/paged-record.ts';
-import { readDataRecord } from './data-record.ts';
 
 const EMPTY: VolumeBackups = { version: 1, schedule: null, last: [] };
 export const volumeBackupsRecord = new ClusterRecord<VolumeBackups>(VOLUME_BACKUP_RECORD, VolumeBackups, {
@@ -29,14 +27,6 @@ async function withOlder(swarm: RecordClient, record: VolumeBackups): Promise<Vo
 
 export async function readVolumeBackups(swarm: RecordClient): Promise<VolumeBackups> {
   return withOlder(swarm, (await volumeBackupsRecord.read(swarm))?.value ?? EMPTY);
-}
-
-/** The same without the backups of superseded copies. */
-export async function readCurrentBackups(swarm: RecordClient): Promise<VolumeBackups> {
-  const record = await readVolumeBackups(swarm);
-  return record.last.length === 0
-    ? record
-    : { ...record, last: currentBackups(record.last, [...(await readDataRecord(swarm)).values()]) };
 }
 
 /** `change` gets the leader's time in ms since 1970. Throws `refused` if the managers are too old. */
@@ -68,20 +58,10 @@ function fitted(record: VolumeBackups): [VolumeBackups, LastBackup[]] {
   return [{ ...record, last }, all.slice(last.length)];
 }
 
-const UNFINISHED_MAX = 5;
-
 /** Every destination that may have a volume's newest backup. */
 export function destinationsIn({ schedule, last, unfinished = [] }: VolumeBackups): string[] {
   const all = [schedule?.to ?? null, ...last.map(({ to }) => to), ...unfinished];
   return [...new Set(all.filter((to) => to !== null))];
-}
-
-/** Call this before a run completes its first backup, so that a restore finds it even if the run is interrupted. */
-export function recordDestination(swarm: RecordClient, to: string): Promise<void> {
-  return updateVolumeBackups(swarm, (record) => {
-    if (destinationsIn(record).includes(to)) return record;
-    return { ...record, unfinished: [to, ...(record.unfinished ?? [])].slice(0, UNFINISHED_MAX) };
-  });
 }
 
 /** Replaces the entries that `isOutdated` accepts with `entries`. */

@@ -107,7 +107,7 @@ export interface RestoredFrom extends Pick<BackupRef, 'node' | 'to'> {
   /** For a backup of `belt backup`: its ID, and the stamp of the data. */
   readonly id?: string;
   readonly stamp?: string | undefined;
-  /** For an archive of `belt volume backup`: its size. */
+  /** For a volume archive: its size. */
   readonly bytes?: number;
   /** Set if this is a backup of another volume or cluster, so that the data continues no history. */
   readonly isForeign?: boolean;

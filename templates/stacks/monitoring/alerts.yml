@@ -244,14 +244,6 @@ groups:
           summary: The last scheduled backup failed
           command: belt swarm status
 
-      - alert: VolumeBackupFailing
-        expr: belt_volume_backup_failing{job="belt"} == 1 or belt_volume_backup_overdue_seconds > 3600
-        for: 15m
-        labels: { severity: warning }
-        annotations:
-          summary: The scheduled volume backup failed or is overdue
-          command: belt swarm status
-
       - alert: GroupPaused
         expr: belt_group_paused{job="belt"} == 1
         for: 5m

@@ -1,4 +1,4 @@
-/** Lists the files of `belt swarm backup` and `belt volume backup`. The timestamp of a run is its ID. */
+/** Lists the state files and volume archives of belt 0.8 and earlier. The timestamp of a run is its ID. */
 import path from 'node:path';
 
 import { type BeltError, failureIn, isBeltError } from '../../../errors.ts';
@@ -22,6 +22,8 @@ export interface FileEntry extends ListEntry {
   readonly archives: readonly Archive[];
   /** The file with the cluster's state, once it has been read. */
   readonly open: OpenBackup | null;
+  /** Set if the operator has named the file with `--from`. */
+  readonly isNamed?: true;
 }
 
 /** The default destination of `belt backup`, if it is a directory outside the cluster's folder. It may have files too. */
@@ -54,7 +56,7 @@ export async function listAllArchives(ws: WorkspaceView, { location }: Destinati
   return (await listArchives(ws, destinations)).archives;
 }
 
-function entryOf(id: string, files: readonly string[], archives: readonly Archive[]): FileEntry {
+export function entryOf(id: string, files: readonly string[], archives: readonly Archive[]): FileEntry {
   const [file] = files;
   const common = {
     id,

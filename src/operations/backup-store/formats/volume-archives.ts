@@ -1,4 +1,4 @@
-/** Lists the archives of `belt volume backup`. They are stored under the cluster's ID, so they require its folder. */
+/** Lists the volume archives of belt 0.8 and earlier. They are stored under the cluster's ID, so they require its folder. */
 import { existsSync } from 'node:fs';
 
 import { BeltError, failureIn } from '../../../errors.ts';

@@ -17,6 +17,7 @@ import { isVolumeName } from '../../../planning/volumes/locate.ts';
 import { clusterExists } from '../../../state/cluster.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import type { OpenCatalog } from '../../backup-store/formats/full-backups.ts';
+import type { FileEntry } from '../../backup-store/formats/separate-files.ts';
 import { listArchives } from '../../backup-store/formats/volume-archives.ts';
 import { type BackupChoice, findBackup } from '../../backup-store/list-backups.ts';
 import { knownDestinations, resolveLocation } from '../../backup-store/volume-storage.ts';
@@ -33,7 +34,7 @@ export interface DataChoice extends BackupChoice {
 /** What a running cluster adds to the search. */
 export interface ClusterData {
   readonly view: HistoryView;
-  /** Its destinations of `belt volume backup`. */
+  /** The destinations of its volume archives. */
   readonly archiveDestinations: () => Promise<readonly (string | null)[]>;
 }
 
@@ -54,6 +55,8 @@ interface VersionSearch {
   readonly found?: FoundVersion | undefined;
   readonly isForeign?: boolean;
   readonly missing?: BeltError;
+  /** Set if the location is a file. */
+  readonly named?: FileEntry;
 }
 
 async function searchFullBackups(
@@ -63,7 +66,7 @@ async function searchFullBackups(
 ): Promise<VersionSearch> {
   const search = async (): Promise<VersionSearch> => {
     const chosen = await findBackup(ws, { ...choice, purpose: 'data', anyCluster: true });
-    if (chosen.format !== 'backup') return {};
+    if (chosen.format !== 'backup') return { named: chosen };
 
     const { destination, catalog } = chosen;
     const { isForeign } = destination;
@@ -78,8 +81,19 @@ async function searchFullBackups(
   return { missing: result };
 }
 
+/** An archive that the operator has named goes into any volume. Other entries must have one of that volume. */
+function archiveIn({ archives }: FileEntry, choice: DataChoice, view: HistoryView | null): Archive | undefined {
+  const [first] = archives;
+  if (first === undefined) return undefined;
+  if (first.manifest === undefined) return chooseArchive(archives, { ...choice, id: first.stamp }, view);
+
+  if (isBindPath(choice.as ?? choice.volume))
+    throw new BeltError('usage', `${first.file} is an archive of volume ${first.volume}, not of a bind mount`);
+  return first;
+}
+
 /** The newest archive in `location`, or in all known destinations. */
-export async function findArchive(
+async function findArchive(
   ws: WorkspaceView,
   choice: DataChoice,
   cluster: ClusterData | null,
@@ -125,11 +139,16 @@ export async function findData(
   const view = cluster?.view ?? null;
   if (isFileId(id)) {
     const run = await findBackup(ws, { ...choice, purpose: 'data' });
-    const archive = run.format === 'backup' ? undefined : chooseArchive(run.archives, choice, view);
+    const archive = run.format === 'backup' ? undefined : archiveIn(run, choice, view);
     return archive && { archive };
   }
 
   const usual = await searchFullBackups(ws, choice, view);
+  if (usual.named !== undefined) {
+    const archive = archiveIn(usual.named, choice, view);
+    return archive && { archive };
+  }
+
   const isOpenSearch = id === 'latest' && location === undefined && !isBindPath(volume);
   const usesArchives = isOpenSearch || (id === 'latest' && usual.found === undefined && usual.isForeign !== true);
   const archive = usesArchives ? await findArchive(ws, choice, cluster) : undefined;

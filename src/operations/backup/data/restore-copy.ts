@@ -1,14 +1,22 @@
 /** Puts one backup into a volume on one node. The volume changes only after the whole backup has been verified. */
+import path from 'node:path';
 
 import { BeltError, cmd } from '../../../errors.ts';
+import { clusterExists } from '../../../state/cluster.ts';
 import { parseName, stampOf } from '../../../planning/volumes/backups.ts';
 import { formatBytes } from '../../../planning/volumes/messages.ts';
-import { damagedVolumeBackup, decrypt, readManifest } from '../../../swarm/volumes/backup-archive.ts';
+import {
+  damagedVolumeBackup,
+  decrypt,
+  MANIFEST_BYTES_MAX,
+  type Manifest,
+  readManifest,
+} from '../../../swarm/volumes/backup-archive.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { identitiesFor } from '../../backup-store/backup-files.ts';
 import { manifestOf, fileAt } from '../../backup-store/volume-storage.ts';
-import { readWhole } from '../../../files/file-store.ts';
+import { type FileStore, readWhole } from '../../../files/file-store.ts';
 import type { SavedData } from '../../../planning/backups/manifest.ts';
 import { readChecked } from '../../../swarm/backups/stored-files.ts';
 import { unpackInto } from '../../../swarm/volumes/local-copy.ts';
@@ -39,37 +47,47 @@ export interface DataSource
   stage(node: NodeVolumes, report: (note: string) => void, into?: string, labels?: SavedData['labels']): Promise<void>;
 }
 
-const MANIFEST_BYTES_MAX = 1024 * 1024;
+/** The command that restores exactly this archive. */
+function commandFor(archive: Archive, target: string): string[] {
+  const { stamp, to, file, volume } = archive;
+  const hasId = archive.isOnlyCopy && archive.manifest === undefined;
 
-/** A listed archive, or a file that the operator has named. */
-type ArchiveRef = Archive | { readonly file: string; readonly volume: string };
-
-/** The command that restores exactly this archive. Only the superseded command accepts a file. */
-function commandFor(archive: ArchiveRef, target: string): string[] {
-  if (!('stamp' in archive) || !archive.isOnlyCopy) return ['volume', 'restore', target, archive.file];
-
-  const words = ['backup', 'restore', archive.stamp];
-  if (archive.to !== null) words.push('--from', archive.to);
-  words.push('--volume', archive.volume);
-  if (target !== archive.volume) words.push('--as', target);
+  const words = ['backup', 'restore', hasId ? stamp : 'latest'];
+  const from = hasId ? to : file;
+  if (from !== null) words.push('--from', from);
+  words.push('--volume', volume);
+  if (target !== volume) words.push('--as', target);
   return words;
+}
+
+/** An archive does not contain the CA, so only the cluster's folder can verify its signature. */
+async function verifiedManifest(ws: WorkspaceView, store: FileStore, ref: Archive, force: boolean): Promise<Manifest> {
+  const name = path.posix.basename(ref.manifest ?? manifestOf(ref.file));
+  const text = String(await readWhole(store, name, MANIFEST_BYTES_MAX));
+  if (force) return readManifest(text, ref.file, '', null);
+  if (!clusterExists(ws.home, ws.clusterName))
+    throw new BeltError('refused', `No cluster found here, so the signature of ${ref.file} cannot be verified`, {
+      hint: "Run the command in the cluster's project, or pass --force to accept the archive.",
+    });
+
+  const { files, tag } = ws.cluster();
+  const listed = readRetired(files).length === 0 ? [] : await store.list('');
+  const trust = signatureTrust(files, listed.find((one) => one.name === name)?.storedAt);
+  return readManifest(text, ref.file, tag.clusterId, trust);
 }
 
 /** Checks an archive's manifest. A listed archive must be the one that its location claims. */
 export async function archiveSource(
   ws: WorkspaceView,
-  ref: ArchiveRef,
-  { force, identity }: Pick<BackupChoice, 'force' | 'identity'>,
+  ref: Archive,
+  { force = false, identity, ...choice }: Omit<BackupChoice, 'id'>,
   target = ref.volume,
 ): Promise<DataSource & { readonly kb: number; readonly read: () => AsyncIterable<Uint8Array> }> {
   const { file, volume } = ref;
-  const isListed = 'stamp' in ref;
-  const { files, tag } = ws.cluster();
-  const [store, archive] = await fileAt(ws, file);
-  const text = String(await readWhole(store, manifestOf(archive), MANIFEST_BYTES_MAX));
-  const listed = readRetired(files).length === 0 ? [] : await store.list('');
-  const trust = signatureTrust(files, listed.find((one) => one.name === manifestOf(archive))?.storedAt);
-  const manifest = readManifest(text, file, tag.clusterId, force ? null : trust);
+  const isListed = ref.manifest === undefined;
+  // The options for the store belong to --from, and a listed archive may be elsewhere.
+  const [store, archive] = await fileAt(ws, file, isListed ? undefined : choice);
+  const manifest = await verifiedManifest(ws, store, ref, force);
   const { node: origin, bytes, sha256 } = manifest;
   const [name, takenAt] = [parseName(archive), Date.parse(manifest.takenAt)];
   if (isListed && !(name?.node === origin && name.stamp === stampOf(takenAt) && manifest.volume === volume))
@@ -87,7 +105,7 @@ export async function archiveSource(
   };
   return {
     file,
-    to: isListed ? ref.to : null,
+    to: ref.to,
     command: commandFor(ref, target),
     isForeign,
     node: origin,
@@ -105,8 +123,8 @@ export async function archiveSource(
   };
 }
 
-export const noVolumeBackup = (volume: string, where = ''): BeltError =>
-  new BeltError('failed', `No backup of volume ${volume} found${where}`, {
+export const noVolumeBackup = (volume: string): BeltError =>
+  new BeltError('failed', `No backup of volume ${volume} found`, {
     hint: {
       commands: [cmd`belt backup ls`],
       text: 'If it was backed up to another directory or s3:// URL, specify that with belt backup restore --from.',

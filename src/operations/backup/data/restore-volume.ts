@@ -1,6 +1,5 @@
 /** Restores one volume or bind mount into a running swarm. */
 import { BeltError, cmd } from '../../../errors.ts';
-import { ARCHIVE_SUFFIX } from '../../../planning/volumes/backups.ts';
 import {
   type VolumeView,
   currentHome,
@@ -21,8 +20,7 @@ import { withLease } from '../../../workspace/with-lease.ts';
 import type { Restores } from '../../../schemas/restores.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { OpenOptions } from '../../backup-store/backup-files.ts';
-import { resolveLocation } from '../../backup-store/volume-storage.ts';
-import { noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
+import { archiveSource, type DataSource } from './restore-copy.ts';
 import { restartAfter, startingOn } from '../../volumes/stopped-services.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import type { Service } from '../../../planning/tasks/workload.ts';
@@ -50,7 +48,7 @@ import { nodesFoundEmpty, pendingMarks, isRestoreOf, withoutCancelled } from '..
 import type { HistoryView } from '../../../planning/backups/choose-data.ts';
 import { marksOf, mergeHistories } from '../../../planning/backups/history.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
-import { type ClusterData, type DataChoice, findArchive, findData, type FoundData, noVersion } from './find-data.ts';
+import { type ClusterData, type DataChoice, findData, type FoundData, noVersion } from './find-data.ts';
 import { omissionWarnings } from '../../../planning/volumes/omissions.ts';
 import { refuseUnrecordedDisk, stageForDisk } from './restore-disks.ts';
 import { createNestedDirectories } from './nested-directories.ts';
@@ -62,16 +60,16 @@ import { savedConsistency } from './saved-consistency.ts';
 import { overwriteVolume } from '../../../planning/steps/grants.ts';
 import { type Confirmation, confirmPlan } from '../../../workspace/confirm-plan.ts';
 
-export interface VolumeRestoreRequest extends OpenOptions {
+export interface DataRequest extends OpenOptions {
   readonly volume: string;
-  /** An archive, a destination, or `latest`. */
-  readonly backup: string;
   /** Default: the volume's current node, or else the one that it was backed up on. */
   readonly node: string | undefined;
   /** Replace existing data, which is kept in another volume. */
   readonly overwrite: boolean;
   /** The limit for a service to stop or start, ms. */
   readonly timeoutMs: number;
+  /** Runs when the data has arrived, before any service stops. It may throw. */
+  readonly beforeSwitch?: () => Promise<void>;
 }
 
 export interface RestoredVolume {
@@ -87,40 +85,6 @@ export interface RestoredVolume {
   readonly migrations: readonly LaterMigrations[];
 }
 
-/**
- * `belt volume restore`, whose BACKUP is an archive, a destination of archives, or `latest`. Throws `refused` if the
- * volume has data, `failed` without a backup, and `state_damaged` for a damaged one.
- */
-export function restoreVolume(ws: Workspace, { backup, ...request }: VolumeRestoreRequest): Promise<RestoredVolume> {
-  const { volume } = request;
-  requireVolumeName(volume);
-
-  return restoreFrom(
-    ws,
-    { ...request, id: backup.endsWith(ARCHIVE_SUFFIX) ? backup : 'latest' },
-    async (leased, cluster) => {
-      if (backup.endsWith(ARCHIVE_SUFFIX))
-        return archiveSource(leased, { file: resolveLocation(leased, backup), volume }, request);
-
-      const choice = { ...request, id: 'latest', node: request.node ?? currentHome(volume, cluster.view)?.name };
-      if (backup === 'latest') {
-        const found = await findData(leased, choice, cluster);
-        if (found === undefined) throw noVolumeBackup(volume);
-        return openFound(leased, found, choice);
-      }
-
-      const archive = await findArchive(leased, { ...choice, location: backup }, cluster);
-      if (archive === undefined) throw noVolumeBackup(volume, ` in ${backup}`);
-      return archiveSource(leased, archive, request);
-    },
-  );
-}
-
-export interface DataRequest extends Omit<VolumeRestoreRequest, 'backup'> {
-  /** Runs when the data has arrived, before any service stops. It may throw. */
-  readonly beforeSwitch?: () => Promise<void>;
-}
-
 /** The volume or path to read, and the one to write. Throws `usage`. */
 export function readDataNames(request: Pick<DataChoice, 'volume' | 'as'>): { volume: string; as: string } {
   const volume = cleanPath(request.volume);
@@ -130,7 +94,10 @@ export function readDataNames(request: Pick<DataChoice, 'volume' | 'as'>): { vol
   return { volume, as };
 }
 
-/** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
+/**
+ * `belt backup restore --volume`, which also restores bind mounts. Throws `refused` if the volume has data, `failed`
+ * without a backup, and `state_damaged` for a damaged one.
+ */
 export function restoreSavedData(ws: Workspace, request: DataRequest & DataChoice): Promise<RestoredVolume> {
   const { volume, as } = readDataNames(request);
   const choice = { ...request, volume, as };
@@ -181,7 +148,7 @@ function warnOfMovedCopy(ws: Workspace, volume: string, { savedAt }: DataSource,
 
   ws.tell(
     'old_backup',
-    `Volume ${name} on ${source.name} has the data of ${new Date(last.at).toISOString()}, which is newer than this backup. To use it, run belt volume backup ${name} and then belt backup restore --volume ${name} --as ${volume} --overwrite.`,
+    `Volume ${name} on ${source.name} has the data of ${new Date(last.at).toISOString()}, which is newer than this backup. To use it, run belt backup create and then belt backup restore --volume ${name} --as ${volume} --overwrite.`,
   );
 }
 

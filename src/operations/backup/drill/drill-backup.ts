@@ -11,8 +11,9 @@ import { drillState, withSandbox } from './drill-swarm.ts';
 import type { OpenDestination } from '../../backup-store/destination.ts';
 import { drillServices } from './drill-services.ts';
 import { readDecrypted } from '../data/image-layers.ts';
+import type { FileEntry } from '../../backup-store/formats/separate-files.ts';
 import { type BackupDescription, describeEntry } from '../inspect-backups.ts';
-import { type BackupChoice, type ChosenBackup, type ChosenFile, findBackup } from '../../backup-store/list-backups.ts';
+import { type BackupChoice, type ChosenBackup, findBackup } from '../../backup-store/list-backups.ts';
 import { verifyFiles } from '../list-catalog.ts';
 import { gapsOf, readRestoreInputs } from '../restore/restore-inputs.ts';
 import { unpackLocally, removeUnpacked, localSource, hasLocalRestic } from '../data/local-data.ts';
@@ -49,12 +50,12 @@ export async function drillBackup(ws: Workspace, options: BackupDrillOptions): P
   return { ...findings, seconds: Math.round((performance.now() - began) / 1000) };
 }
 
-async function drillFiles(ws: Workspace, found: ChosenFile, options: BackupDrillOptions): Promise<DrillFindings> {
+async function drillFiles(ws: Workspace, found: FileEntry, options: BackupDrillOptions): Promise<DrillFindings> {
   if (options.services) throw new BeltError('usage', '--services requires a backup of belt backup create');
 
   const { backup, open } = await verifyFiles(ws, found, options);
   const folder = clusterExists(ws.home, ws.clusterName) ? null : open?.backup.folder;
-  const state = open && (await drillState(ws, open, 'all', folder ?? folderOf(ws, ws.cluster())));
+  const state = open && (await drillState(ws, open, folder ?? folderOf(ws, ws.cluster())));
   return {
     backup,
     nodes: state?.restored ?? 0,
@@ -90,7 +91,7 @@ async function drillFull(ws: Workspace, chosen: ChosenBackup, options: BackupDri
       if (version !== undefined)
         await check(`${describeData(name)} of ${node}`, () => restore(version).then(() => data.push({ name, node })));
   };
-  const { restored, differs } = await drillState(ws, inputs, 'all', backup.folder ?? folderOf(ws, ws.cluster()));
+  const { restored, differs } = await drillState(ws, inputs, backup.folder ?? folderOf(ws, ws.cluster()));
   const services = await withSandbox(ws, (sandbox) =>
     ws.during('check', 'Restoring images and data', null, async (progress) => {
       const report = (note: string): void => progress({ note });

@@ -8,58 +8,22 @@ import path from 'node:path';
 
 import { requireOwnFolder } from '../../../files/own-folder.ts';
 import { takeLock } from '../../../state/lock.ts';
-import { outcomeError } from '../../../machines/outcome-error.ts';
 import type { FullBackup, ClusterFolder } from '../../../swarm/recovery/backup-archive.ts';
 import type { NodeRow } from '../../../swarm/client/nodes.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { Workspace } from '../../../workspace/workspace.ts';
-import { backUpSwarm } from '../../backup-schedules/superseded/back-up-swarm.ts';
-import { folderOf } from '../../backup-schedules/capture-swarm.ts';
-import { excludedLines } from '../backup-contents.ts';
-import { verifyBackup, type OpenBackup } from '../../backup-store/backup-files.ts';
+import type { OpenBackup } from '../../backup-store/backup-files.ts';
 import { clusterFromBackup } from '../restore/cluster-from-backup.ts';
-import { rebuildFailure, rebuildSwarm } from '../rebuild/rebuild-swarm.ts';
 import { removeCluster } from '../../cluster/remove-cluster.ts';
 import { restoreCluster } from '../restore/restore.ts';
 import { PROXY_LABEL } from '../../../planning/domains/proxy-nodes.ts';
 import { isAgentReady } from '../../../planning/nodes/liveness.ts';
 
-/** What the copy loses: all managers, the datacenter with the most managers, or all machines. */
-export const LOSSES = ['managers', 'datacenter', 'all'] as const;
-export type DrillLoss = (typeof LOSSES)[number];
-
-export interface DrillOptions {
-  /** The backup, as `belt swarm restore` takes it. */
-  readonly backup: string;
-  /** The key file that decrypts the backup. Default: the cluster's own. */
-  readonly identity: string | undefined;
-  readonly lose: DrillLoss;
-  /** Accept a backup that is unsigned or was signed under a previous CA. */
-  readonly force?: boolean;
-}
-
 export interface DrillResult {
-  /** The backup's display name. `takenAt` is in ISO 8601 format. */
-  readonly backup: string;
-  readonly takenAt: string;
-  readonly lost: DrillLoss;
-  /** The changes that such a loss would cost, as the backup's age in seconds. Zero if managers survive. */
-  readonly rpoSeconds: number;
-  /** How long the simulation took, s. A real recovery also creates machines and installs engines. */
-  readonly rtoSeconds: number;
-  /** The nodes that were restored, out of `nodes` in the backup. */
+  /** The number of nodes that were restored. */
   readonly restored: number;
-  readonly nodes: number;
-  /** The object counts of Docker's Swarm state, which is verified but not started. Null if the backup has none. */
-  readonly holds: Readonly<Record<string, number>> | null;
   /** The differences from the backup. Empty if the drill passed. */
   readonly differs: readonly string[];
-  /** Always true: the drill runs on this computer, so its time is not the real recovery time. */
-  readonly simulated: true;
-  /** The volumes and images that the backup does not contain; null if it names none. */
-  readonly excluded: NonNullable<FullBackup['excluded']> | null;
-  /** The same as a sentence; none for a cluster without engines. */
-  readonly warnings: readonly string[];
 }
 
 /** The most workers that are restored. All managers are. */
@@ -68,14 +32,6 @@ const WORKERS_MAX = 3;
 const PREFIX = 'belt-drill-';
 /** How long the copy's machines may take to stop, ms, also after Ctrl-C. */
 const CLEANUP_TIMEOUT_MS = 30_000;
-
-/** Throws as a restore or rebuild does. The real cluster is not changed. */
-export async function drillSwarm(
-  ws: Workspace,
-  { backup: named, identity, lose, force = false }: DrillOptions,
-): Promise<DrillResult> {
-  return drillState(ws, await verifyBackup(ws, named, { identity, force }), lose, folderOf(ws, ws.cluster()));
-}
 
 /** Runs `action` in an isolated, temporary project, and then removes that with its machines. */
 export async function withSandbox<T>(ws: Workspace, action: (sandbox: Workspace) => Promise<T>): Promise<T> {
@@ -89,41 +45,16 @@ export async function withSandbox<T>(ws: Workspace, action: (sandbox: Workspace)
   }
 }
 
-/** The drill of a backup that is already open. `folder` has the CA. */
-export function drillState(
-  ws: Workspace,
-  { file, backup }: OpenBackup,
-  lose: DrillLoss,
-  folder: ClusterFolder,
-): Promise<DrillResult> {
-  const { agents, docker } = backup;
+/** Restores the nodes of a backup. `folder` has the CA. Throws as a restore does. The real cluster is not changed. */
+export function drillState(ws: Workspace, { file, backup }: OpenBackup, folder: ClusterFolder): Promise<DrillResult> {
   const sandboxFolder = { ...folder, config: 'driver: local\n', hostKeys: {}, facts: {} };
   const copy = { ...localCopy(backup), folder: sandboxFolder };
   return withSandbox(ws, async (sandbox) => {
-    let startedAt = performance.now();
     await clusterFromBackup(sandbox, { file, backup: copy }, undefined);
     await restoreCopy(sandbox, copy);
-    const gone = nodesLostIn(lose, copy);
-    if (lose !== 'all') startedAt = await loseAndRecover(sandbox, lose, gone);
-    const rtoSeconds = Math.round((performance.now() - startedAt) / 1000);
+
     const { nodes } = await withSwarm(sandbox, sandbox.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
-    const age = Math.round((ws.ports.now() - Date.parse(agents.takenAt)) / 1000);
-    // The workers of a lost datacenter are not recreated, because their tasks have moved by then.
-    const expected = copy.agents.nodes.filter(({ name, role }) => role === 'manager' || !gone.includes(name));
-    return {
-      backup: file,
-      takenAt: agents.takenAt,
-      lost: lose,
-      rpoSeconds: lose === 'datacenter' ? 0 : Math.max(0, age),
-      rtoSeconds,
-      restored: nodes.filter(isAgentReady).length,
-      nodes: agents.nodes.length,
-      holds: docker?.facts.holds ?? null,
-      differs: differences(expected, nodes),
-      simulated: true,
-      excluded: backup.excluded ?? null,
-      warnings: excludedLines(backup),
-    };
+    return { restored: nodes.filter(isAgentReady).length, differs: differences(copy.agents.nodes, nodes) };
   });
 }
 
@@ -162,35 +93,6 @@ const ORIGINAL_LAYOUT = { managers: [], create: true } as const;
 async function restoreCopy(sandbox: Workspace, backup: FullBackup): Promise<void> {
   const state = { file: 'drill', backup, digest: '', isChosen: true, beside: null, resume: ['backup', 'restore'] };
   await restoreCluster(sandbox, state, { ...ORIGINAL_LAYOUT, id: 'latest', withoutServices: false, timeoutMs: null });
-}
-
-/** The nodes whose machines are destroyed once the copy is running. */
-function nodesLostIn(lose: DrillLoss, { agents: { nodes } }: FullBackup): string[] {
-  const managers = nodes.filter(({ role }) => role === 'manager');
-  if (lose !== 'datacenter') return lose === 'all' ? [] : managers.map(({ name }) => name);
-  const [[worst] = []] = [...Map.groupBy(managers, ({ datacenter }) => datacenter)].toSorted(
-    ([, a], [, b]) => b.length - a.length,
-  );
-  return nodes.flatMap(({ name, datacenter }) => (datacenter === worst ? [name] : []));
-}
-
-/**
- * Destroys machines of the copy through the driver, and recovers as `docs/guides/backup-and-recovery.md` describes.
- * Returns the `performance.now()` of the loss.
- */
-async function loseAndRecover(sandbox: Workspace, lose: DrillLoss, gone: readonly string[]): Promise<number> {
-  const { backup } = await backUpSwarm(sandbox, { recipients: [], cold: false });
-  const { machines } = sandbox.cluster().state;
-  const ids = gone.flatMap((name) => machines[name]?.id ?? []);
-  const failure = outcomeError(await (await sandbox.driver('local')).destroy(ids, sandbox.signal), 'destroyed');
-  if (failure !== null) throw failure;
-  const lostAt = performance.now();
-  if (lose === 'managers') await restoreCopy(sandbox, backup);
-  else {
-    const rebuildError = rebuildFailure(await rebuildSwarm(sandbox, { ...ORIGINAL_LAYOUT, force: false }));
-    if (rebuildError !== null) throw rebuildError;
-  }
-  return lostAt;
 }
 
 /** The backup adapted to this computer: the same nodes on the `local` driver, without engines. */

@@ -43,7 +43,7 @@ const SERVICE_MS = 600_000;
 export interface LostCopy extends VolumeCopy {
   /** The moment of its newest backup, ms since 1970. Null if it has none. */
   readonly savedAt: number | null;
-  /** Whether that is a backup of `belt backup`. Archives of `belt volume backup` are only searched during the restore. */
+  /** Whether that is a backup of `belt backup`. Volume archives are only searched during the restore. */
   readonly isInCatalog?: boolean;
 }
 

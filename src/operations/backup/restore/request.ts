@@ -23,8 +23,6 @@ export interface RestoreRequest extends BackupChoice, RecreateOptions {
   readonly allowSplitBrain?: boolean;
   /** How long the services and balancers may take to become healthy, ms. Null only waits for the restored tasks. */
   readonly timeoutMs: number | null;
-  /** The backup is the newest in any format and destination, so the data is searched for in the same way. */
-  readonly isNewest?: boolean;
 }
 
 /** The options that must stay the same in a rerun. */

@@ -8,13 +8,8 @@ import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { OpenBackup } from '../../backup-store/backup-files.ts';
 import { rememberLocation } from '../../backup-store/destination.ts';
-import {
-  type BackupChoice,
-  catalogBeside,
-  type ChosenBackup,
-  type ChosenFile,
-  findBackup,
-} from '../../backup-store/list-backups.ts';
+import { type BackupChoice, catalogBeside, type ChosenBackup, findBackup } from '../../backup-store/list-backups.ts';
+import type { FileEntry } from '../../backup-store/formats/separate-files.ts';
 import { type BackupDescription, describeEntry } from '../inspect-backups.ts';
 import { describeFile, openStateFile } from '../inspect-files.ts';
 import { shareDestination } from '../../backup-schedules/write-destination.ts';
@@ -38,21 +33,21 @@ export interface RestoredCluster extends Pick<Findings, 'balancers' | 'controlle
   readonly failure: BeltError | null;
 }
 
-/** Throws `refused` for a run of `belt volume backup`. */
-async function requireState(ws: Workspace, found: ChosenFile, choice: BackupChoice): Promise<OpenBackup> {
+/** Throws `refused` for volume archives. */
+async function requireState(ws: Workspace, found: FileEntry, choice: BackupChoice): Promise<OpenBackup> {
   const open = await openStateFile(ws, found, choice);
   if (open !== null) return open;
   throw new BeltError('refused', `Backup ${found.id} only has volumes`, { hint: 'Specify one of them with --volume.' });
 }
 
-async function stateFileOf(ws: Workspace, found: ChosenFile, request: RestoreRequest): Promise<StateFile> {
+async function stateFileOf(ws: Workspace, found: FileEntry, request: RestoreRequest): Promise<StateFile> {
   const { id, location } = request;
   const isChosen = id !== 'latest';
   const from = location === undefined ? [] : ['--from', location];
   return {
     ...(await requireState(ws, found, request)),
-    isChosen,
-    beside: isChosen ? await catalogBeside(ws, request) : null,
+    isChosen: isChosen || found.isNamed === true,
+    beside: isChosen && !found.isNamed ? await catalogBeside(ws, request) : null,
     resume: ['backup', 'restore', id, ...from, ...machineOptions(request), ...commonOptions(request)],
   };
 }
@@ -84,11 +79,7 @@ async function findAndRestore(ws: Workspace, request: RestoreRequest): Promise<R
 }
 
 /** Recreates only the cluster's folder, so that machines can be created in it before the restore. Returns its name. */
-export async function restoreFolder(
-  ws: Workspace,
-  chosen: ChosenBackup | OpenBackup,
-  choice: BackupChoice,
-): Promise<string> {
+async function restoreFolder(ws: Workspace, chosen: ChosenBackup | OpenBackup, choice: BackupChoice): Promise<string> {
   const state = 'entry' in chosen ? await readRestoreInputs(ws, chosen, choice) : chosen;
   const { clusterName } = state.backup.agents;
   // A dry run in a temporary project continues with the folder (`withScratchFolder()`).

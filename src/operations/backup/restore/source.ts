@@ -1,6 +1,4 @@
 /** Opens the chosen backup for a cluster restore. From here on, the formats only differ in what they contain. */
-import path from 'node:path';
-
 import { SPEC_TAG } from '../../../machines/machine.ts';
 import { dataVersions } from '../../../planning/backups/manifest.ts';
 import { migrationBetween } from '../../../planning/backups/migrations.ts';
@@ -14,7 +12,6 @@ import {
   type SavedCopy,
 } from '../../../planning/recovery/saved-copies.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
-import { IMAGES_ADVICE } from '../../../planning/volumes/excluded.ts';
 import { isVolumeName } from '../../../planning/volumes/locate.ts';
 import { unsavedCopies } from '../../../planning/volumes/remains.ts';
 import type { ClusterRestore } from '../../../schemas/restores.ts';
@@ -24,6 +21,7 @@ import { readDisks } from '../../../swarm/volumes/disk-record.ts';
 import type { Workspace, WorkspaceView } from '../../../workspace/workspace.ts';
 import type { OpenBackup } from '../../backup-store/backup-files.ts';
 import type { OpenCatalog } from '../../backup-store/formats/full-backups.ts';
+import { destinationNear } from '../../backup-store/formats/named-file.ts';
 import { listArchives } from '../../backup-store/formats/volume-archives.ts';
 import { knownDestinations } from '../../backup-store/volume-storage.ts';
 import { savedRecords } from '../../resources/copied-records.ts';
@@ -35,7 +33,7 @@ import { hasSetup, savedGroups } from './restore-groups.ts';
 import { gapsOf, laterData, type RestoreInputs, undoneData } from './restore-inputs.ts';
 import { kindsToRestore, restoredCredentials } from './restore-resources.ts';
 
-/** A file of `belt swarm backup`. */
+/** A state file of belt 0.8 or earlier. */
 export interface StateFile extends OpenBackup {
   /** Whether the operator has specified it, instead of `latest` or a location. */
   readonly isChosen: boolean;
@@ -88,8 +86,8 @@ const archiveDestinations = (ws: WorkspaceView, { folder }: FullBackup, own: rea
 async function copiesInFull(ws: WorkspaceView, inputs: RestoreInputs, request: RestoreRequest): Promise<SavedCopy[]> {
   const { backup, destination, catalog, entry, wanted } = inputs;
   const isChosen = request.id !== 'latest';
-  // Unless the operator has chosen an ID or a destination, a newer archive of `belt volume backup` wins.
-  const takesArchives = request.isNewest === true || (!isChosen && request.location === undefined);
+  // Unless the operator has chosen an ID or a destination, a newer volume archive wins.
+  const takesArchives = !isChosen && request.location === undefined;
   const saved = wanted.filter(({ name, version }) => version !== undefined && isVolumeName(name));
   const volumes = takesArchives ? [...new Set(saved.map(({ name }) => name))] : [];
 
@@ -123,7 +121,7 @@ async function fullRecord(
   const { id } = entry.manifest;
   // The ID alone would not select data that `latest` has taken from other backups.
   const isMixed = request.id === 'latest' && wanted.some(({ version }) => version?.id !== id);
-  // Only a plain `latest` selects the newer archives of `belt volume backup` again.
+  // Only a plain `latest` selects the newer volume archives again.
   const hasArchives = copies.some(({ backup }) => backup !== null && 'archive' in backup);
   const selection = hasArchives ? ['latest'] : [isMixed ? 'latest' : id, '--from', destination.to];
 
@@ -174,9 +172,7 @@ export async function fullSource(
 async function copiesInFile(ws: WorkspaceView, { backup, file, beside, isChosen }: StateFile): Promise<SavedCopy[]> {
   if (!mayHaveVolumes(backup)) return [];
 
-  const near = file.startsWith('s3://')
-    ? path.posix.dirname(file).replace(`/${backup.agents.clusterId}`, '')
-    : path.dirname(path.resolve(ws.ports.cwd, file));
+  const near = destinationNear(ws, { file, backup });
   const destinations = archiveDestinations(ws, backup, [backup.volumes?.to ?? null, near]);
   const listed = await listArchives(ws, destinations, { history: beside?.catalog.history });
 
@@ -188,9 +184,7 @@ async function copiesInFile(ws: WorkspaceView, { backup, file, beside, isChosen 
 /** What the operator has to restore separately. */
 function missingFromFile(backup: FullBackup, copies: readonly SavedCopy[]): string[] {
   const saved = copies.filter((copy) => copy.backup !== null);
-  const lines = excludedLines(backup, saved).map((line) =>
-    line.replace(IMAGES_ADVICE, ' Run belt deploy --build in each project to start their services.'),
-  );
+  const lines = excludedLines(backup, saved);
 
   const wasDeclared =
     backup.machines.some(({ tags }) => tags[SPEC_TAG] !== undefined) ||

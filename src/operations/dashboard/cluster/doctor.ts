@@ -59,8 +59,7 @@ export async function readDoctor(ws: WorkspaceView, cluster: ClusterView): Promi
 async function readSlowChecks(ws: WorkspaceView, swarm: Swarm): Promise<Problem[]> {
   const status = await swarm.cluster('cluster.status', {});
   const quick = CHECKS.flatMap(({ isThorough, scopes }) => (isThorough ? [] : scopes));
-  // Only the thorough form of that check opens the backup.
-  const skipped = [KEYS_IN_IMAGES, ...quick.filter((scope) => scope !== 'swarm-backup/rejected')];
+  const skipped = [KEYS_IN_IMAGES, ...quick];
 
   const { problems } = await findProblems(checkContext({ ws, swarm, status, isThorough: true }), skipped);
   return problems.map(problemView);

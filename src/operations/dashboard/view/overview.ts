@@ -66,7 +66,7 @@ export function priceOf(inventory: Inventory | null, prices: Prices | null): Ove
   return hourly === 0 ? null : { hourly, currency, others, unknown, datacenters: [...datacenters] };
 }
 
-/** The last complete backup. Without `belt backup`: the newer of the scheduled one and the last on this computer. */
+/** The last complete backup. Without `belt backup`: the last state file of an earlier release. */
 export function backupOf({ managers, machines, checks }: Observed, now: number): Overview['backup'] {
   if (checks?.backups != null) {
     const { lastComplete, schedule, run, problem } = checks.backups;
@@ -77,7 +77,7 @@ export function backupOf({ managers, machines, checks }: Observed, now: number):
 
   const scheduled = managers?.status?.backup;
   const at = Math.max(machines?.backupAt ?? 0, Date.parse(scheduled?.last?.at ?? '') || 0);
-  return { at: at || null, everyMs: scheduled?.everyMs ?? null, runningSince: null, problem: null };
+  return { at: at || null, everyMs: null, runningSince: null, problem: null };
 }
 
 export function groupViews({ groups }: Observed, nodes: readonly NodeView[]): GroupView[] {

@@ -30,6 +30,7 @@ import { kindsToRestore, savedClusterOf, startController } from '../restore-reso
 import { checkSshAccess } from '../ssh-access.ts';
 import { noteLaterData, warnOfSavedReplacements } from './absent-data.ts';
 import { attempt } from '../../relocate/shared-phases.ts';
+import { noteScheduleOfFile } from '../../../backup-store/old-schedule.ts';
 
 /** The wait for the application if some services cannot start, because others may depend on them, ms. */
 const SHORT_WAIT_MS = 30_000;
@@ -128,6 +129,8 @@ export function endFileRestore(restore: Restore): Promise<void> {
         `Failed to add the nodes to their load balancers: ${failureIn(error).message}. Run belt apply.`,
       ),
     );
+
+    if (source.backup.isScheduled) await noteScheduleOfFile(ws, swarm);
 
     await publishHistory(ws, swarm, { changed: volumesOf(restore), source: source.catalog?.destination, isDue: true });
     await endClusterRestore(ws, swarm);
