@@ -32,7 +32,7 @@ export interface DeployRequest extends ReleaseRequest {
   readonly files?: readonly string[];
   readonly envFiles?: readonly string[];
   readonly profiles?: readonly string[];
-  /** Rebuild all images, or none. Default: those that belt has built. */
+  /** Whether to build the images that exist already. Default: true. */
   readonly build?: boolean;
   /** Whether to use `compose.override.yaml`. belt stores the choice with the stack. */
   readonly override?: boolean;

@@ -201,7 +201,7 @@ export interface Question {
 
 /** A question whose two answers both continue the operation. belt stores an answer that applies to later ones. */
 export interface Preference {
-  readonly code: 'override_file' | 'rebuild_image' | 'data_directory' | 'server_variables' | 'current_variables';
+  readonly code: 'override_file' | 'data_directory' | 'server_variables' | 'current_variables';
   readonly message: string;
   /** The recommended answer. */
   readonly default: boolean;

@@ -177,7 +177,7 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     await asToken(ci, (api) => expectConfined(api, container));
     // The token has written release 9 by hand, with a bind mount.
     expect((await user.tried('stack rollback blog 9 --dry-run')).stderr).toContain('bind mount of /srv');
-    expect(await user.tried('stack rollback blog 9')).toMatchObject({ code: 5 });
+    expect(await user.tried('stack rollback blog 9 --yes')).toMatchObject({ code: 5 });
     expect((await user.tried('certs rotate --dry-run')).stderr).toContain('belt stack token ci --stack blog');
     await user.belt('stack token --revoke ci');
     const { stderr } = await ci.tried('stack ls');

@@ -37,9 +37,9 @@ export async function expectKeysStayLocal(swarm) {
   appendFileSync(path.join(user.folder, 'Dockerfile'), 'RUN rm -rf /www/.belt\n');
   await shell('docker build -qt keys.invalid/web .');
   const stored = await user.belt('image ls --json');
-  expect(await user.tried(DEPLOY)).toMatchObject({
+  expect(await user.tried(`${DEPLOY} --no-build`)).toMatchObject({
     code: 5,
-    stderr: expect.stringMatching(/Added \*\*\/\.belt.*\/www\/\.belt\/default\/ca\.key.*--build/s),
+    stderr: expect.stringMatching(/Added \*\*\/\.belt.*\/www\/\.belt\/default\/ca\.key.*rebuild/s),
   });
   expect(await user.tried('image push keys.invalid/web')).toMatchObject({ code: 5, stdout: '' });
   expect(await user.belt('image ls --json')).toBe(stored);

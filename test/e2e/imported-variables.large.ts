@@ -219,8 +219,7 @@ describe.skipIf(skipReason !== null)('imported env files', () => {
     const rollBack = () =>
       project.run((ws) => chooseVariables(ws, { target, store: project.store, readKey: async () => key }));
 
-    expect((await rollBack()).file).toBe(target.file);
-    expect(project.messages.at(-1)).toMatch(/since release 1: API, OWN, PW, URL.*--variables current/);
+    await expect(rollBack()).rejects.toThrow('since release 1: API, OWN, PW, URL');
 
     project.answer = true;
     const current = await rollBack();

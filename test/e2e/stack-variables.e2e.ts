@@ -181,7 +181,7 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
     await expect(load({ COMPOSE_FILE: '../compose.yaml' })).rejects.toThrow('outside the project');
   });
 
-  test('asks about an override file once, and uses it with a warning if nobody can answer', async () => {
+  test('asks about an override file once, and fails if nobody can answer', async () => {
     write('compose.yaml', { services: { web: { image: 'web' } } });
     write('compose.override.yaml', { services: { web: { user: 'dev' } } });
     const userOf = async (options) => (await load({}, options)).loaded.project.services.web.user;
@@ -194,8 +194,7 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
     expect(await userOf({ choose, request: { files: ['compose.yaml', 'compose.override.yaml'] } })).toBe('dev');
     expect(warnings).toEqual([]);
 
-    expect(await userOf({})).toBe('dev');
-    expect(warnings).toEqual([expect.stringContaining('compose.override.yaml')]);
+    await expect(userOf({})).rejects.toMatchObject({ code: 'config', next: expect.stringContaining('--no-override') });
   });
 
   test('warns if --env-file leaves a service reading .env', async () => {

@@ -90,24 +90,26 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
   });
   afterAll(() => site.close());
 
-  test('warns of the override and of images that belt did not build, and shows the public port', async () => {
+  test('requires an answer about the override file, and shows the public port', async () => {
     await site.run('docker compose build -q');
-    const { code, stdout, stderr } = await site.tried('belt deploy --dry-run');
+    expect(await site.tried('belt deploy --yes')).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('--no-override'),
+    });
 
-    expect(code).toBe(0);
-    expect(stderr).toMatch(/includes compose\.override\.yaml.*did not build shop-db/s);
+    const stdout = await site.run('belt deploy --dry-run --override');
     expect(stdout).toMatch(/shop, from compose\.yaml, compose\.override\.yaml, \.env.*Port 5432\/tcp becomes public/s);
   });
 
-  test("deploys with production's variables, after two answers", async () => {
+  test("deploys with production's variables, after one answer", async () => {
     await site.run('belt stack env import .env.production');
     expect(await site.run('belt stack env ls')).not.toContain('live');
 
     const screen = path.join(site.operator.home, 'screen');
     const pressEnterAt = (prompt) => `timeout 300 sh -c 'until grep -qs ${prompt} ${screen}; do sleep 1; done'; echo`;
-    const keys = `${pressEnterAt('y/N')}; ${pressEnterAt('Y/n')}`;
+    const keys = pressEnterAt('y/N');
     const terminal = `(${keys}) | script -qfec 'stty cols 120; ${DEPLOY} --progress none' ${screen}`;
-    expect(await site.run(terminal)).toMatch(/Deploy it\s+too\?.*Rebuild\s+such/s);
+    expect(await site.run(terminal)).toMatch(/Deploy it\s+too\?/);
     await expectProduction('first');
   });
 

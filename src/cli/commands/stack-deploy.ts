@@ -79,7 +79,7 @@ export const deploy = defineCommand({
     ...COMPOSE,
     build: {
       type: 'boolean',
-      describe: 'Rebuild all images, or none with --no-build (default: those that belt built)',
+      describe: 'Build the images, or only the missing ones with --no-build (default: build)',
     },
     pull: flag('Update services whose image tag has moved'),
     backup: flag("Take a backup first, and stop unless it has the stack's data"),
@@ -155,7 +155,7 @@ export const rollback = defineCommand({
   positionals: { name: 'optional', release: 'optional' },
   options: {
     variables: {
-      ...text('Values of the stored variables that have changed (default: ask, or release)'),
+      ...text('Values of the stored variables that have changed (default: ask)'),
       choices: ['current', 'release'] as const,
     },
     ...RELEASE,

@@ -38,7 +38,7 @@ export function dockerOverApiOnMany(
 ): Promise<Outcome<ExitStatus>[]> {
   return withSwarm(ws, ws.cluster(), (swarm) => {
     const run = async ({ name }: { readonly name: string }): Promise<ExitStatus> => {
-      const result = await runDockerOn(ws, swarm, name, words);
+      const result = await runDockerOn(ws, swarm, name, words, { timeoutMs: null });
       for (const stream of ['stdout', 'stderr'] as const)
         for (const line of result[stream].match(/[^\n]*\n|[^\n]+/g) ?? [])
           await onOutput(name, stream, line.replace(/\n$/, ''));

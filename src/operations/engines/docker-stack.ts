@@ -7,7 +7,7 @@ import path from 'node:path';
 
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { runDocker } from './run-docker.ts';
+import { type DockerRunOptions, runDocker } from './run-docker.ts';
 
 /** Variables that would point the client elsewhere, or make it use TLS on the local socket. */
 const CONNECTION = /^DOCKER_(HOST|CONTEXT|TLS|TLS_VERIFY|CERT_PATH)$/;
@@ -16,10 +16,10 @@ export function runDockerAt(
   ws: WorkspaceView,
   socket: string,
   args: readonly string[],
-  input = '',
+  options: Pick<DockerRunOptions, 'input' | 'timeoutMs'> = {},
 ): ReturnType<typeof runDocker> {
   const env = Object.fromEntries(Object.entries(ws.ports.env).filter(([name]) => !CONNECTION.test(name)));
-  return runDocker({ ...ws.ports, env }, ['--host', `unix://${socket}`, ...args], { input });
+  return runDocker({ ...ws.ports, env }, ['--host', `unix://${socket}`, ...args], { input: '', ...options });
 }
 
 export async function runDockerOn(
@@ -27,10 +27,16 @@ export async function runDockerOn(
   swarm: Swarm,
   node: string,
   args: readonly string[],
+  options: Pick<DockerRunOptions, 'timeoutMs'> = {},
 ): ReturnType<typeof runDocker> {
   await using socket = await engineSocket(swarm, node, ws.signal);
-  return await runDockerAt(ws, socket.path, args);
+  return await runDockerAt(ws, socket.path, args, options);
 }
+
+const PULL_MS = 3_600_000;
+
+export const pullOn = (ws: WorkspaceView, swarm: Swarm, node: string, image: string): ReturnType<typeof runDocker> =>
+  runDockerOn(ws, swarm, node, ['pull', '--quiet', '--', image], { timeoutMs: PULL_MS });
 
 /** A private Unix socket that leads to the manager's engine, through a bastion if there is one. */
 export async function engineSocket(

@@ -15,12 +15,16 @@ export interface PushEndpoint extends AsyncDisposable {
   readonly repository: string;
   /** Why a blob could not be stored, if that has happened. */
   readonly failure: () => unknown;
+  /** Aborts when Docker has sent nothing for `idleMs`. */
+  readonly stalled: AbortSignal;
 }
 
 export interface EndpointOptions {
   readonly folder: string;
   /** The most that the push may send in all. */
   readonly bytesMax: number;
+  /** Default: 20 seconds. */
+  readonly idleMs?: number | undefined;
   /** The size of a blob that Docker need not send, or null. */
   readonly sizeIfKnown: (digest: string) => Promise<number | null>;
 }
@@ -35,6 +39,7 @@ interface Upload {
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
 const UPLOADS_MAX = 1_000;
+const IDLE_MS = 20_000;
 
 export const blobFile = (digest: string): string => `blobs/${digest.replace(':', '/')}`;
 
@@ -42,14 +47,17 @@ class Receiver {
   readonly #options: EndpointOptions;
   readonly #root: string;
   readonly #uploads: Upload[] = [];
+  readonly #idle: NodeJS.Timeout;
   #bytes = 0;
 
-  constructor(options: EndpointOptions, name: string) {
+  constructor(options: EndpointOptions, name: string, idle: NodeJS.Timeout) {
     this.#options = options;
+    this.#idle = idle;
     this.#root = `/v2/${name}/`;
   }
 
   async answer(request: IncomingMessage): Promise<Reply> {
+    this.#idle.refresh();
     const { pathname, searchParams } = new URL(request.url ?? '/', 'http://localhost');
     if (pathname === '/v2/') return [200];
     if (!pathname.startsWith(this.#root)) return [404];
@@ -97,6 +105,7 @@ class Receiver {
 
   async #append(upload: Upload, request: IncomingMessage): Promise<Upload> {
     const count = (chunk: Buffer): void => {
+      this.#idle.refresh();
       upload.hash.update(chunk);
       upload.size += chunk.length;
       this.#bytes += chunk.length;
@@ -119,7 +128,9 @@ class Receiver {
 export async function openPushEndpoint(options: EndpointOptions): Promise<PushEndpoint> {
   mkdirSync(path.join(options.folder, 'blobs/sha256'), { recursive: true });
   const name = `belt-push-${randomBytes(16).toString('hex')}`;
-  const receiver = new Receiver(options, name);
+  const stall = new AbortController();
+  const idle = setTimeout(() => stall.abort(), options.idleMs ?? IDLE_MS).unref();
+  const receiver = new Receiver(options, name, idle);
 
   let failure: unknown;
   // Docker retries a server error for a minute, but not a refusal.
@@ -141,7 +152,9 @@ export async function openPushEndpoint(options: EndpointOptions): Promise<PushEn
   return {
     repository: `127.0.0.1:${(server.address() as AddressInfo).port}/${name}`,
     failure: () => failure,
+    stalled: stall.signal,
     async [Symbol.asyncDispose]() {
+      clearTimeout(idle);
       server.closeAllConnections();
       await once(server.close(), 'close');
     },

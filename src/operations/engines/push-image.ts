@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import * as v from 'valibot';
 
+import { failureIn } from '../../errors.ts';
 import { Digest, IMAGE_LIMITS } from '../../swarm-agent/protocol/images.ts';
 import type { Ports } from '../../workspace/workspace.ts';
 import type { LocalImage } from './local-image.ts';
@@ -54,7 +55,10 @@ function filesOf(folder: string, digest: string, platform: string): ImageFiles |
   return own === undefined ? null : filesOf(folder, own.digest, platform);
 }
 
-/** Null if the engine cannot push to this computer. Rejects if a blob cannot be stored. */
+/**
+ * Null if the engine cannot push to this computer, or stalls. The containerd image store can wait forever for its own
+ * upload if it lacks the layers of a second platform. Rejects if a blob cannot be stored.
+ */
 export async function pushToFolder(
   ports: Ports,
   image: LocalImage,
@@ -64,15 +68,20 @@ export async function pushToFolder(
 
   await using endpoint = await openPushEndpoint({ ...options, bytesMax: 2 * (image.Size ?? 0) + SLACK_BYTES });
   const tag = `${endpoint.repository}:latest`;
+  const watched = { ...ports, signal: AbortSignal.any([ports.signal, endpoint.stalled]) };
   try {
-    if ((await runDocker(ports, ['tag', image.Id, tag])).code !== 0) return null;
-    const { code, stdout } = await runDocker(ports, ['push', tag]);
+    if ((await runDocker(watched, ['tag', image.Id, tag])).code !== 0) return null;
+    const { code, stdout } = await runDocker(watched, ['push', tag], { timeoutMs: null });
     if (code !== 0 && endpoint.failure() !== undefined) throw endpoint.failure();
 
     // Another process may have reached the endpoint, so belt uses only the blobs that this digest references.
     const [, digest] = /^latest: digest: (sha256:[0-9a-f]{64}) /m.exec(stdout) ?? [];
     return code === 0 && digest !== undefined ? filesOf(options.folder, digest, image.platform) : null;
+  } catch (error) {
+    if (endpoint.stalled.aborted && !ports.signal.aborted) return null;
+    throw error;
   } finally {
-    await runDocker({ ...ports, signal: AbortSignal.timeout(UNTAG_MS) }, ['image', 'rm', '--no-prune', tag]);
+    const untagging = { ...ports, signal: AbortSignal.timeout(UNTAG_MS) };
+    await runDocker(untagging, ['image', 'rm', '--no-prune', tag]).catch(failureIn);
   }
 }

@@ -4,13 +4,16 @@ import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 
-import { interruption } from '../../concurrency/clock.ts';
-import { BeltError } from '../../errors.ts';
+import { interruption, within } from '../../concurrency/clock.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import type { Ports } from '../../workspace/workspace.ts';
 import { noteSpent } from '../../files/spent-buffers.ts';
 
 /** The most output that is kept of each stream, in characters. */
 export const OUTPUT_MAX = 32 * 1024 * 1024;
+
+/** The limit for a call that transfers no image. */
+const TIMEOUT_MS = 300_000;
 
 export interface DockerRun {
   readonly code: number | null;
@@ -24,17 +27,20 @@ export interface DockerRunOptions {
   readonly output?: Writable;
   /** Called with each piece of text that docker prints. */
   readonly onText?: (text: string) => void;
+  /** Null for work whose duration depends on an image's size or on the user's command. Default: five minutes. */
+  readonly timeoutMs?: number | null;
 }
 
-/** Resolves with any exit code. Throws `config` if docker is not installed, and `interrupted`. */
+/** Resolves with any exit code. Throws `config` if docker is not installed, `timeout` and `interrupted`. */
 export async function runDocker(
   { cwd, env, signal, dockerCli }: Pick<Ports, 'cwd' | 'env' | 'signal' | 'dockerCli'>,
   args: readonly string[],
-  { input, output, onText }: DockerRunOptions = {},
+  { input, output, onText, timeoutMs = TIMEOUT_MS }: DockerRunOptions = {},
 ): Promise<DockerRun> {
   if (dockerCli !== undefined) return dockerCli(args, input);
 
-  const child = spawn('docker', args, { cwd, env, signal });
+  const limited = timeoutMs === null ? signal : within(timeoutMs, signal);
+  const child = spawn('docker', args, { cwd, env, signal: limited });
   child.stdin.on('error', () => undefined).end(input);
   const read = async (stream: Readable): Promise<string> => {
     let text = '';
@@ -65,6 +71,10 @@ export async function runDocker(
     return { code, stdout, stderr };
   } catch (error) {
     if (signal.aborted) throw interruption(signal);
+    if (limited.aborted)
+      throw new BeltError('timeout', `Timed out waiting for docker ${args.find((arg) => /^[a-z]+$/.test(arg)) ?? ''}`, {
+        hint: { commands: [cmd`docker info`], rerun: true },
+      });
     if (child.pid !== undefined) throw error;
     throw new BeltError('config', 'This command requires the Docker CLI, which is not installed on this computer', {
       cause: error,

@@ -118,7 +118,7 @@ async function unpack(
   const { unpackTar } = await import('modern-tar/fs');
   const args = ['save', ...(isSelected ? [`--platform=${platform}`] : []), Id];
   try {
-    return { ...(await runDocker(ports, args, { output: unpackTar(folder, { filter }) })), skipped };
+    return { ...(await runDocker(ports, args, { output: unpackTar(folder, { filter }), timeoutMs: null })), skipped };
   } catch (error) {
     throw explainFullDisk(error, name);
   }

@@ -48,7 +48,16 @@ export async function pushImages(ws: Workspace, names: readonly string[]): Promi
       );
   propose(ws, stepOn('copy', names, 'upload the images to the managers'));
   protectProject(ws);
-  return withLeasedSwarm(ws, (leased, swarm) => uploadImages(leased, swarm, images, { renew: true }));
+  return withLeasedSwarm(ws, (leased, swarm) =>
+    uploadImages(leased, swarm, images, { renew: true, folders: [ws.ports.cwd] }),
+  );
+}
+
+interface UploadOptions {
+  readonly renew?: boolean;
+  readonly listed?: readonly StoredImage[];
+  /** The directories whose env files no image may contain, besides the project's. */
+  readonly folders?: readonly string[] | undefined;
 }
 
 /**
@@ -59,7 +68,7 @@ export async function uploadImages(
   ws: Workspace,
   swarm: Swarm,
   images: ReadonlyMap<string, readonly LocalImage[]>,
-  { renew = false, listed }: { readonly renew?: boolean; readonly listed?: readonly StoredImage[] } = {},
+  { renew = false, listed, folders = [] }: UploadOptions = {},
 ): Promise<PushedImage[]> {
   if (images.size === 0) return [];
   const [catalog, stores] = await Promise.all([listed ?? readCatalog(swarm), imageStores(swarm, ws.signal)]);
@@ -74,7 +83,7 @@ export async function uploadImages(
     else if (!missing.has(id)) missing.set(id, { name, variants });
   }
 
-  const uploaded = await uploadMissing(ws, stores, [...missing.values()], { skipsKnown: stored.size > 0 });
+  const uploaded = await uploadMissing(ws, stores, [...missing.values()], { skipsKnown: stored.size > 0, folders });
   for (const { image } of uploaded.values()) stored.set(image.id, image);
   const pushed = [...images].flatMap(([name, variants]) => {
     const image = stored.get(identityOf(variants));
@@ -107,7 +116,7 @@ async function uploadMissing(
   ws: Workspace,
   stores: readonly ImageStore[],
   images: readonly NamedImage[],
-  options: { readonly skipsKnown: boolean },
+  { skipsKnown, folders }: { readonly skipsKnown: boolean; readonly folders: readonly string[] },
 ): Promise<Map<string, UploadedImage>> {
   const uploaded = new Map<string, UploadedImage>();
   if (images.length === 0) return uploaded;
@@ -118,10 +127,10 @@ async function uploadMissing(
     const blobs = { done: 0, total: 0 };
     const upload = async ({ name, variants }: NamedImage): Promise<void> => {
       using saved = await saveLocalImage(ws.ports, name, variants, {
-        ...options,
+        skipsKnown,
         isStored: (digest) => uploads.has(digest),
       });
-      await refuseImageWithKeys(ws, name, saved.blobs);
+      await refuseImageWithKeys(ws, name, saved.blobs, folders);
 
       blobs.total += saved.blobs.length;
       report({ ...blobs, note: '' });

@@ -93,19 +93,27 @@ export function protectProject(ws: Project, written: readonly string[] = []): vo
     exclude(ws, root, path.join(root, name), paths, { isQuiet });
 }
 
+/** The local directories that a project's builds read. */
+export function buildContexts({ services }: ComposeProject): string[] {
+  const contexts = Object.values(services).flatMap((service) => {
+    const build = v.safeParse(Build, service['build']);
+    return build.success ? [build.output.context, ...Object.values(build.output.additional_contexts)] : [];
+  });
+  // Compose makes local paths absolute. The other contexts are URLs, images and services.
+  return contexts.map(unescaped).filter((one) => path.isAbsolute(one) && existsSync(one));
+}
+
 /** Protects every local build context of a Compose project. */
-export function protectBuilds(ws: Project, { services }: ComposeProject): void {
+export function protectBuilds(ws: Project, project: ComposeProject): void {
   protectProject(ws);
   const paths = existsSync(ws.home.folder) ? privatePaths(ws.home) : [];
 
-  for (const service of Object.values(services)) {
+  for (const context of buildContexts(project).map(resolved)) exclude(ws, context, path.join(context, IGNORE), paths);
+
+  for (const service of Object.values(project.services)) {
     const build = v.safeParse(Build, service['build']);
     if (!build.success) continue;
     const main = unescaped(build.output.context);
-    const contexts = [main, ...Object.values(build.output.additional_contexts).map(unescaped)];
-    // Compose makes local paths absolute. The other contexts are URLs, images and services.
-    for (const context of contexts.filter((one) => path.isAbsolute(one) && existsSync(one)).map(resolved))
-      exclude(ws, context, path.join(context, IGNORE), paths);
 
     // BuildKit reads a Dockerfile's own ignore file instead of the context's.
     const own = path.resolve(main, unescaped(build.output.dockerfile) + IGNORE);

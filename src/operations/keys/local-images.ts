@@ -1,8 +1,11 @@
 /** Checks this computer's images for cluster keys before an upload. */
+import path from 'node:path';
+
 import { BeltError, cmd } from '../../errors.ts';
-import { type FileFacts, findKeyFiles, isEnvFile, listPaths } from '../../planning/images/key-files.ts';
+import { type FileFacts, findKeyFiles, listPaths } from '../../planning/images/key-files.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Blob, LocalImage } from '../engines/local-image.ts';
+import { copiedEnvFiles } from './env-files.ts';
 import { readOwnKeys } from './own-keys.ts';
 import { scanBlob } from './scan-blob.ts';
 import { scanOnce } from './scan-cache.ts';
@@ -22,8 +25,16 @@ async function scanBlobs(blobs: readonly Blob[], signal: AbortSignal): Promise<F
   return facts.flat();
 }
 
-/** Throws `refused` if the image contains cluster keys, or cannot be checked. The manifest is the last blob. */
-export async function refuseImageWithKeys(ws: WorkspaceView, name: string, blobs: readonly Blob[]): Promise<void> {
+/**
+ * Throws `refused` if the image contains cluster keys or the env files of the project or of `folders`, or cannot be
+ * checked. The manifest is the last blob.
+ */
+export async function refuseImageWithKeys(
+  ws: WorkspaceView,
+  name: string,
+  blobs: readonly Blob[],
+  folders: readonly string[] = [],
+): Promise<void> {
   const digest = blobs.at(-1)?.digest ?? '';
   const facts = await scanOnce('image', digest, () => scanBlobs(blobs, ws.signal)).catch((cause: Error) => {
     ws.signal.throwIfAborted();
@@ -38,7 +49,7 @@ export async function refuseImageWithKeys(ws: WorkspaceView, name: string, blobs
     throw new BeltError('refused', `Image ${name} contains cluster keys, so it was not uploaded: ${listPaths(found)}`, {
       hint: {
         commands: [cmd`docker history ${name}`, cmd`belt doctor`],
-        text: 'Exclude the files in .dockerignore, and rebuild the image (deploy with --build). Deleting them in a later step is not enough. Rotate the keys if the image has left this computer.',
+        text: 'Exclude the files in .dockerignore, and rebuild the image. Deleting them in a later step is not enough. Rotate the keys if the image has left this computer.',
       },
     });
 
@@ -49,11 +60,15 @@ export async function refuseImageWithKeys(ws: WorkspaceView, name: string, blobs
       `Image ${name} contains age-encrypted files: ${listPaths(encrypted)}. Add any cluster export or backup to .dockerignore.`,
     );
 
-  const envFiles = facts.filter(({ path }) => isEnvFile(path));
+  const root = path.dirname(ws.home.folder);
+  const envFiles = copiedEnvFiles(facts, [root, ...folders]).map((file) => ({ path: path.relative(root, file) }));
   if (envFiles.length > 0)
-    ws.tell(
-      'stack_warning',
-      `Image ${name} contains this computer's env files: ${listPaths(envFiles)}. If they have secrets or development values, add .env* to .dockerignore.`,
+    throw new BeltError(
+      'refused',
+      `Image ${name} contains this computer's env files, so it was not uploaded: ${listPaths(envFiles)}`,
+      {
+        hint: 'Add each file to the .dockerignore of its build context, and rebuild the image. To keep a file that has no secrets, add it as an exception instead, such as !.env.',
+      },
     );
 }
 

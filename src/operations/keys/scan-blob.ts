@@ -1,4 +1,5 @@
 /** Reads an image's layer or configuration, and lists the files that may hold keys. */
+import { createHash } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
 import zlib from 'node:zlib';
 
@@ -15,7 +16,9 @@ async function scanFile(path: string, content: Chunks): Promise<FileFacts[]> {
   const keys = new Set<string>();
   let window = Buffer.alloc(0);
   let start = '';
+  const hash = isEnvFile(path) ? createHash('sha256') : null;
   for await (const chunk of content) {
+    hash?.update(chunk);
     // A key may begin in the previous chunk.
     window = Buffer.concat([window.subarray(-KEY_BYTES_MAX), chunk]);
     if (start.length < AGE_HEADER.length) start = window.toString('latin1', 0, AGE_HEADER.length);
@@ -24,8 +27,8 @@ async function scanFile(path: string, content: Chunks): Promise<FileFacts[]> {
   }
 
   const isEncrypted = start === AGE_HEADER;
-  if (keys.size === 0 && !isEncrypted && kindOfName(path) === null && !isEnvFile(path)) return [];
-  return [{ path: path.slice(-LIMITS.pathLength), keys: [...keys], isEncrypted }];
+  if (keys.size === 0 && !isEncrypted && kindOfName(path) === null && hash === null) return [];
+  return [{ path: path.slice(-LIMITS.pathLength), keys: [...keys], isEncrypted, digest: hash?.digest('hex') }];
 }
 
 function decompressed(head: Buffer, content: Chunks): Chunks {

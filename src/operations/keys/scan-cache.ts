@@ -5,8 +5,10 @@ import type { FileFacts } from '../../planning/images/key-files.ts';
 import { readCacheEntry, writeCacheEntry } from '../../files/cache-entry.ts';
 
 /** Raise the number whenever a scan finds more than before. */
-const FOLDER = 'key-scans-2';
-const Entry = v.array(v.object({ path: v.string(), keys: v.array(v.string()), isEncrypted: v.boolean() }));
+const FOLDER = 'key-scans-3';
+const Entry = v.array(
+  v.object({ path: v.string(), keys: v.array(v.string()), isEncrypted: v.boolean(), digest: v.optional(v.string()) }),
+);
 
 /** Calls `scan` unless the cache has an intact result for the digest. */
 export async function scanOnce(

@@ -34,13 +34,13 @@ export interface StackImage {
   readonly keys: readonly string[];
   /** Whether belt has built this computer's copy. */
   readonly isOwn: boolean;
+  /** Whether a `pull_policy` asks for the tag's current image. */
+  readonly followsTag: boolean;
 }
 
 export interface BuildChoice {
   /** `--build` or `--no-build`. */
   readonly build: boolean | undefined;
-  /** The stored answer to whether belt rebuilds an image that something else has built. */
-  readonly rebuild: boolean | undefined;
   readonly dryRun: boolean;
 }
 
@@ -48,9 +48,9 @@ export interface PreparedImages {
   readonly images: readonly StackImage[];
   /** The images that have a build, and are used as they are. */
   readonly unbuilt: readonly string[];
-  /** The answer to store. */
-  readonly rebuild: boolean | undefined;
 }
+
+const PULLS_AGAIN = /^(always|refresh|daily|weekly|every_)/;
 
 const definitionOf = ({ services }: ComposeProject, service: string): string =>
   canonical(pick(services[service], ['build', 'platform']));
@@ -75,28 +75,16 @@ async function isOwnBuild(
   return (await inspectLocalImage(ws.ports, image.builtAs))?.Id === image.Id;
 }
 
-/** Without an answer, the images are used as they are, because scripts rely on that. */
-async function askRebuild(ws: Workspace, foreign: readonly StackImage[]): Promise<boolean | undefined> {
-  const names = foreign.map(({ name }) => name).join(', ');
-  const fact = `belt did not build ${names}, so the code may be outdated or built for development.`;
-  const message = `${fact} Rebuild such images in every deployment? (Recommended: yes)`;
-  const answer = await ws.listener.choose?.({ code: 'rebuild_image', message, default: true });
-  if (answer != null) return answer;
-
-  ws.tell('stack_warning', `${fact} To rebuild, pass --build. To confirm the existing build, pass --no-build.`);
-  return undefined;
-}
-
 /**
- * Builds the images that are missing, for another CPU, or belt's own. A dry run builds only the last kind, to find out
- * whether the code has changed. Throws `failed`.
+ * Builds every image that has a `build:`. With `--no-build`, it builds only those that are missing or for another CPU.
+ * A dry run replaces only belt's own builds, to find out whether the code has changed. Throws `failed`.
  */
 export async function prepareImages(
   ws: Workspace,
   loaded: LoadedProject,
   file: StackFile,
   nodes: readonly DockerNode[],
-  { build: flag, rebuild: stored, dryRun }: BuildChoice,
+  { build: flag, dryRun }: BuildChoice,
 ): Promise<PreparedImages> {
   const { services } = loaded.project;
   const keysOf = await trustedKeys(ws);
@@ -120,7 +108,8 @@ export async function prepareImages(
     });
     const local = keys.length > 0 ? [] : await findVariants(ws.ports, name, platformsOf(nodes));
     const isOwn = builders.length > 0 && (await isOwnBuild(ws, loaded.project, name, local));
-    return { name, builtBy: keys.length > 0 ? [] : builders, users: new Map(users), local, keys, isOwn };
+    const followsTag = own.some(([service]) => PULLS_AGAIN.test(String(services[service]?.['pull_policy'])));
+    return { name, builtBy: keys.length > 0 ? [] : builders, users: new Map(users), local, keys, isOwn, followsTag };
   };
   const inspectAll = async (): Promise<StackImage[]> => {
     const names = [...new Set(Object.values(file.services).map(({ image }) => image))];
@@ -143,14 +132,8 @@ export async function prepareImages(
       ),
   );
 
-  const foreign = buildable.filter((image) => !required.includes(image) && !image.isOwn);
-  const answer = foreign.length > 0 && (flag ?? stored) === undefined ? await askRebuild(ws, foreign) : undefined;
-  const isDue = (image: StackImage): boolean =>
-    required.includes(image) || (flag ?? (image.isOwn || (answer ?? stored ?? false)));
-  const due = buildable.filter(isDue);
-  const unbuilt = buildable.filter((image) => !isDue(image)).map(({ name }) => name);
-  if (unbuilt.length > 0 && flag === undefined && (answer ?? stored) === false)
-    ws.tell('stack_note', `Not rebuilt: ${unbuilt.join(', ')}. To deploy changed code, pass --build.`);
+  const due = flag === false ? required : buildable;
+  const unbuilt = buildable.filter((image) => !due.includes(image)).map(({ name }) => name);
 
   const built = dryRun ? due.filter((image) => image.isOwn && !required.includes(image)) : due;
   const postponed = due.filter((image) => !built.includes(image)).map(({ name }) => name);
@@ -159,8 +142,6 @@ export async function prepareImages(
   return {
     images: current.map((image) => (postponed.includes(image.name) ? { ...image, local: [] } : image)),
     unbuilt,
-    // `--build` revokes an earlier "no".
-    rebuild: flag === true && stored === false ? true : answer,
   };
 }
 
@@ -317,6 +298,7 @@ async function build(
       request,
       [...folderFlags(request, loaded.folder), 'build', '--', ...services],
       {
+        timeoutMs: null,
         onText: (text) => report({ note: text.trim().split('\n').at(-1)?.slice(0, 80) ?? '' }),
       },
     ),

@@ -28,8 +28,7 @@ export async function buildProject(
   const commit = isBuiltIn ? undefined : await projectCommit(ws, loaded.folder);
 
   if (!dryRun) protectBuilds(ws, loaded.project);
-  const choices = { build, rebuild: project.source.store.answers.rebuild, dryRun };
-  const prepared = await prepareImages(ws, loaded, project.checked.file, project.nodes, choices);
+  const prepared = await prepareImages(ws, loaded, project.checked.file, project.nodes, { build, dryRun });
 
   const locals = prepared.images.flatMap(({ name, users, local: [image] }) =>
     image === undefined ? [] : [...users.keys()].map((service) => ({ service, name, image })),

@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot';
 import { BeltError, cmd } from '../../errors.ts';
+import { formatCommand } from '../../hint.ts';
 import { STACK_LABEL } from '../../planning/docker/objects.ts';
 import { extensionOf } from '../../planning/stacks/compose.ts';
 import { type LiveSpec, referencesOf } from '../../planning/stacks/live.ts';
@@ -53,8 +54,11 @@ export async function confirmTokenRelease(
   if (denials.length === 0) return;
 
   const message = `A deploy token wrote this release, which exceeds its permissions: ${describeDenials(denials)}.`;
-  if (dryRun) ws.tell('stack_warning', message);
-  else await ws.ask({ code: 'file_effects', message: `${message} Roll back to it?`, default: false });
+  if (dryRun) return ws.tell('stack_warning', message);
+
+  // `--yes` must not give a token's forged service root on a node. A deployment takes the services from the project.
+  const instead = formatCommand(cmd`belt deploy ${planned.request.stack}`);
+  await ws.ask({ code: 'file_effects', message: `${message} Roll back to it?`, default: false, instead });
 }
 
 function programOf({ Name, TaskTemplate: { ContainerSpec: container } }: LiveSpec): string {

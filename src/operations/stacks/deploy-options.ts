@@ -10,7 +10,7 @@ export interface DeployOptions
 }
 
 export interface ProjectOptions extends DirectoryOptions {
-  /** Rebuild all images, or none. By default, belt rebuilds those that it has built. */
+  /** False uses the existing images, and builds only the missing ones. */
   readonly build: boolean | undefined;
   /** Whether to read an override file that the request does not name. */
   readonly override?: boolean | undefined;

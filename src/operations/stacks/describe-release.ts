@@ -2,6 +2,7 @@
 import { failureIn } from '../../errors.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { buildContexts } from '../keys/ignore-files.ts';
 import { originOf, settleStore } from './check-variables.ts';
 import { composeFiles, allServices } from './read-compose.ts';
 import { type BuiltStack, buildStack } from './stack-file.ts';
@@ -26,7 +27,7 @@ export async function describeRelease(
   project: BuiltProject,
   options: ProjectOptions,
 ): Promise<ReleaseRequest> {
-  const { stack, source, images, locals, unbuilt, rebuild } = project;
+  const { stack, source, images, locals, unbuilt } = project;
   const { dryRun = false } = ws.choice;
   const { pull = false } = options;
 
@@ -35,8 +36,9 @@ export async function describeRelease(
   );
   const running = await findRunningProject(ws, swarm, stack, { hasData });
 
-  if (!dryRun) await settleStore(ws, swarm, source, { ...source.answers, rebuild });
-  const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull, running });
+  if (!dryRun) await settleStore(ws, swarm, source, source.answers);
+  const folders = [project.loaded.folder, ...buildContexts(project.loaded.project)];
+  const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull, running, folders });
   await readAgain(ws, planningReads(stack));
   const { file, objects } = await nameSecrets(ws, swarm, project, options);
 

@@ -96,21 +96,15 @@ export async function projectName(ws: WorkspaceView): Promise<string> {
   return stackNameOf(ws, request, await readCompose(ws, request).catch(failureIn));
 }
 
-/** Without an answer, the file is used, because scripts rely on that. */
-async function askOverride(
-  ws: WorkspaceView,
-  file: string,
-  { asks }: Pick<LoadOptions, 'asks'>,
-): Promise<boolean | undefined> {
+/** Throws `config` without an answer. The file may publish a database, or have the only production settings. */
+async function askOverride(ws: WorkspaceView, file: string, { asks }: Pick<LoadOptions, 'asks'>): Promise<boolean> {
   const message = `Found ${shown(ws, file)}, which usually has settings for development. Deploy it too? (Recommended: no)`;
   const answer = asks ? await ws.listener.choose?.({ code: 'override_file', message, default: false }) : null;
   if (answer != null) return answer;
 
-  ws.tell(
-    'stack_warning',
-    `The stack includes ${shown(ws, file)}. If that file is for development, deploy once with --no-override. Otherwise, deploy once with --override.`,
-  );
-  return undefined;
+  throw new BeltError('config', `Found ${shown(ws, file)}, which usually has settings for development`, {
+    hint: 'Pass --no-override to leave it out, or --override to use it. A deployment by an operator stores the choice.',
+  });
 }
 
 /** Whether the files require a variable that has no value. */
@@ -226,10 +220,9 @@ export async function loadProject(
 ): Promise<StackProject> {
   const checkout = await readCheckout(ws, compose);
   const stored = await options.storeOf(checkout.stack);
-  const first = await chooseFiles(ws, checkout, stored ?? EMPTY_STORE, {
-    ...options,
-    asks: options.asks && stored !== null,
-  });
+  // An unreachable cluster may have the answer. The deployment then only checks the other files, and fails.
+  const override = options.override ?? (options.asks && stored === null ? false : undefined);
+  const first = await chooseFiles(ws, checkout, stored ?? EMPTY_STORE, { override, asks: options.asks });
 
   const store = (stored && (await options.complete?.(first))) ?? first.store;
   const chosen =

@@ -5,7 +5,7 @@ import { extensionOf } from '../../planning/stacks/compose.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { runDockerOn } from '../engines/docker-stack.ts';
+import { pullOn } from '../engines/docker-stack.ts';
 import { nodeEngine } from '../servers/node-engine.ts';
 import { prepareImages } from './build-images.ts';
 import { loadProject } from './load-project.ts';
@@ -18,7 +18,7 @@ export async function pullImages(ws: Workspace, swarm: Swarm, node: string, imag
   for (const image of images) {
     if ((await nodeEngine(swarm, node).get(`/images/${encodeURI(image)}/json`)) !== null) continue;
     const { code, stderr } = await ws.during('copy', `pulling ${image.split('@')[0]} on ${node}`, null, () =>
-      runDockerOn(ws, swarm, node, ['pull', '--quiet', '--', image]),
+      pullOn(ws, swarm, node, image),
     );
     if (code !== 0)
       throw new BeltError('failed', `Failed to pull ${image} on ${node}: ${messagesIn(stderr).at(-1)}`, {
@@ -39,7 +39,7 @@ export async function pullBuiltIn(
   const { loaded } = await loadProject(ws, compose, { storeOf: async () => null, override: false, asks: false });
   const { file } = await buildStack(ws, loaded, null, nodes);
 
-  const { images } = await prepareImages(ws, loaded, file, nodes, { build: false, rebuild: false, dryRun: false });
+  const { images } = await prepareImages(ws, loaded, file, nodes, { build: false, dryRun: false });
   const withResolved = await resolveImages(ws, swarm, loaded.project.name, images, { dryRun: false, pull: false });
   const references = Object.values(withResolved(file).services).map(
     (service) => extensionOf(service).resolved?.reference ?? service.image,

@@ -14,6 +14,7 @@ import { extensionOf, type StackFile, unescaped } from '../../planning/stacks/co
 import type { ServiceChange } from '../../planning/stacks/diff.ts';
 import { planHomes, unusedWarnings } from '../../planning/stacks/homes.ts';
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { refuseImageVolumesFrom } from '../../planning/stacks/volumes-from.ts';
 import { type DataUse, dataUses, optsOut, perNodeData, withPins } from '../../planning/stacks/pins.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import { itemOn, type VolumeView } from '../../planning/volumes/locate.ts';
@@ -326,9 +327,8 @@ async function keepAnonymous(
     const isScaled = (service?.deploy.replicas ?? 1) > 1;
     const image = extensionOf(service).resolved?.reference ?? service?.image;
     const isNewImage = image !== undefined && image !== live?.Spec.TaskTemplate.ContainerSpec.Image;
-    const pulls = !dryRun && (isAutoscaled || !isScaled);
     const declared =
-      imageVolumes.get(name) ?? (isNewImage ? await imageVolumesOn(ws, swarm, pullers, image, pulls) : []);
+      imageVolumes.get(name) ?? (isNewImage ? await imageVolumesOn(ws, swarm, pullers, image, !dryRun) : []);
     const wanted = service
       ? anonymousTargets(file, service, [...kept, ...declared, ...found.map(({ target }) => target)])
       : [];
@@ -337,16 +337,19 @@ async function keepAnonymous(
     if (!sample) carries.push(...found);
     if (isScaled) unkept.push(...wanted);
     else targets.set(name, wanted);
-    if (unkept.length > 0) warned.push(name);
-    if (unkept.length > 0)
-      warn(
-        `Service ${name} has several replicas, so Swarm deletes the anonymous volume at ${[...new Set(unkept)].join(', ')} with each task. Mount a named volume, or label the service belt.data=disposable.`,
-      );
+    if (unkept.length > 0) {
+      const message = `Service ${name} has several replicas, so Swarm deletes the anonymous volume at ${[...new Set(unkept)].join(', ')} with each task. Mount a named volume, or label the service belt.data=disposable.`;
+      if (ws.choice.allowDataLoss !== true)
+        throw new BeltError('refused', message, { hint: 'To continue anyway, pass --allow-data-loss.' });
+      warned.push(name);
+      warn(message);
+    }
     for (const { target, volume, node } of sample ? [] : found)
       if (!targets.get(name)?.includes(target))
         warn(`The data of service ${name} at ${target} is no longer used. It is kept in volume ${volume} on ${node}.`);
   }
   refuseCarriesOfToken(ws, carries);
+  refuseImageVolumesFrom(file, targets);
   return { file: withKeptVolumes(file, stack, targets), carries, unkept: warned };
 }
 

@@ -73,7 +73,7 @@ export async function renderFiles(
     const socket = path.join(folder, 'docker.sock');
     await once(server.listen(socket), 'listening');
     const flags = [...files.map((file) => `--compose-file=${file}`), '--resolve-image=never', '--with-registry-auth'];
-    const { code, stderr } = await runDockerAt(ws, socket, ['stack', 'deploy', ...flags, stack], input);
+    const { code, stderr } = await runDockerAt(ws, socket, ['stack', 'deploy', ...flags, stack], { input });
     if (code === 0) return { services, networks };
     const lines = messagesIn(stderr).filter((line) => !CHATTER.test(line));
     throw new BeltError('failed', `Docker rejected the stack: ${lines.slice(-5).join(' ')}`, {

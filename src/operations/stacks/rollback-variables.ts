@@ -1,4 +1,5 @@
 /** Lets a rollback combine an earlier release with the current stored variables, such as a rotated password. */
+import { BeltError } from '../../errors.ts';
 import {
   escaped,
   mapValues,
@@ -89,7 +90,7 @@ async function rebind(
   return { file: withImages(file, new Map()), objects };
 }
 
-/** Without an answer, the release's values apply, because scripts rely on that. */
+/** Throws `usage` without an answer. An earlier value may be a rotated password, and a current one the fault. */
 async function usesCurrent(
   ws: WorkspaceView,
   { target, choice }: Rollback,
@@ -108,11 +109,9 @@ async function usesCurrent(
   const answer = await ws.listener.choose?.({ code: 'current_variables', message, default: true });
   if (answer != null) return answer;
 
-  ws.tell(
-    'stack_warning',
-    `${fact} The rollback restores the earlier values. To keep the current ones, pass --variables current.`,
-  );
-  return false;
+  throw new BeltError('usage', `${fact} Nothing was changed.`, {
+    hint: 'Pass --variables current to keep the current values, or --variables release to restore the earlier ones.',
+  });
 }
 
 /** Names the stored variables that have changed since the target, and returns the release with the chosen values. */

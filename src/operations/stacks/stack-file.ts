@@ -70,11 +70,10 @@ export async function buildStack(
   }
   if (refusals.length > 0) throw refusalOf(loaded, refusals);
 
-  const pins = pinServices(file);
   return {
-    file: pins.file,
+    file: pinServices(file),
     objects,
-    warnings: [...new Set([...loaded.warnings, ...warnings, ...engines.warnings, ...pins.warnings])],
+    warnings: [...new Set([...loaded.warnings, ...warnings, ...engines.warnings])],
   };
 }
 

@@ -51,6 +51,8 @@ export interface ImageOptions {
   readonly pull: boolean;
   /** The Compose project that the stack replaces, whose digests stay like deployed ones. */
   readonly running?: RunningProject | null;
+  /** The project's directory and build contexts, whose env files no image may contain. */
+  readonly folders?: readonly string[];
 }
 
 /**
@@ -87,7 +89,10 @@ export async function resolveImages(
       from === 'upload' && !options.dryRun ? [[image.name, image.local] as const] : [],
     ),
   );
-  for (const { name, reference } of await uploadImages(ws, swarm, uploads, { listed: catalog }))
+  for (const { name, reference } of await uploadImages(ws, swarm, uploads, {
+    listed: catalog,
+    folders: options.folders,
+  }))
     stored.set(name, reference);
   return (file) => {
     const resolvedServices = mapValues(file.services, (service, name) => {
@@ -108,7 +113,7 @@ function checkPlatforms(ws: Workspace, sources: readonly Source[]): void {
       const nodes = image.users.get(service) ?? [];
       const lacking = nodes.filter((one) => !isRunnable(platforms, [one])).join(', ');
       const subject = `Image ${image.name} of service ${service} is for ${platforms.join(', ')}`;
-      const advice = image.builtBy.length > 0 ? ' Pass --build to build it for them.' : '';
+      const advice = image.builtBy.length > 0 ? ' Deploy without --no-build to build it for them.' : '';
       if (!isRunnable(platforms, nodes)) refusals.push(`${subject}, but its nodes are ${lacking}.`);
       else if (lacking !== '' && from !== 'registry')
         ws.tell('stack_warning', `${subject}, so it cannot run on the ${lacking} nodes.${advice}`);
@@ -209,7 +214,7 @@ class Resolver {
   /** A deployed tag keeps its digest, also for a new service that shares it, unless tags are followed. */
   async #fromRegistry(image: StackImage): Promise<Source> {
     const { name, users, keys } = image;
-    const follows = this.#known.pull && digestOf(name) === '';
+    const follows = (this.#known.pull || image.followsTag) && digestOf(name) === '';
     const deployed = [...this.#underCompose(image), ...this.#deployed(image, name)].filter(
       ([, { reference }]) => !follows && (keys.length === 0 || digestOf(reference) !== ''),
     );

@@ -11,7 +11,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { ImageVolumes } from '../engines/local-image.ts';
 import type { VolumeAccess } from './volume-access.ts';
-import { runDockerOn } from '../engines/docker-stack.ts';
+import { pullOn } from '../engines/docker-stack.ts';
 import { readLostNodes } from '../../swarm/nodes/read-liveness.ts';
 import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
@@ -125,9 +125,7 @@ export async function imageVolumesOn(
   for (const node of nodes.slice(0, INSPECTIONS_MAX)) {
     let found = await inspect(node);
     if (found === 'missing' && pull && !isMissing) {
-      await ws.during('copy', `pulling ${image} on ${node}`, null, () =>
-        runDockerOn(ws, swarm, node, ['pull', '--quiet', '--', image]),
-      );
+      await ws.during('copy', `pulling ${image} on ${node}`, null, () => pullOn(ws, swarm, node, image));
       found = await inspect(node);
     }
     if (Array.isArray(found)) return found;

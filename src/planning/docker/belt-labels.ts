@@ -44,9 +44,10 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     key: 'belt.data',
     setBy: 'user',
     places: ['service', 'container', 'volume'],
-    syntax: 'disposable or shared',
-    pattern: /^(disposable|shared)$/i,
-    meaning: 'Disposable data has no protection and no backups. Shared data allows start-first updates.',
+    syntax: 'disposable, shared or per-node',
+    pattern: /^(disposable|shared|per-node)$/i,
+    meaning:
+      'Disposable data has no protection and no backups. Shared data allows start-first updates, and keeps replicas on one node. Replicas may have a separate copy of per-node data on each node.',
   },
   {
     key: 'belt.backup',

@@ -47,8 +47,12 @@ function matches(pattern: string, file: string): boolean {
   return new RegExp(`^${source}(/|$)`).test(file);
 }
 
+const lastMatch = (text: string, file: string): string | undefined =>
+  linesOf(text).findLast((line) => /^[^#]/.test(line) && matches(line.replace(/^!\s*/, ''), file));
+
 /** Whether a build leaves out `file`, which is relative to its context. */
-export function isIgnored(text: string, file: string): boolean {
-  const last = linesOf(text).findLast((line) => /^[^#]/.test(line) && matches(line.replace(/^!\s*/, ''), file));
-  return last !== undefined && !last.startsWith('!');
-}
+export const isIgnored = (text: string, file: string): boolean => lastMatch(text, file)?.startsWith('!') === false;
+
+/** Whether an exception names the env file itself. One for its directory does not show that it belongs in an image. */
+export const allowsEnvFile = (text: string, file: string): boolean =>
+  /^!(.*\/)?[^/]*\.env[^/]*$/.test(lastMatch(text, file) ?? '');

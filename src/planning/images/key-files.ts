@@ -8,6 +8,8 @@ export interface FileFacts {
   readonly keys: readonly string[];
   /** Whether the file is encrypted with age, as exports and backups are. */
   readonly isEncrypted: boolean;
+  /** The SHA-256 digest of an env file. */
+  readonly digest?: string | undefined;
 }
 
 export interface OwnKey {

@@ -1,6 +1,7 @@
 /** Describes a Compose container as the service that it amounts to, so that it can be compared like one. Pure. */
 import * as v from 'valibot';
 
+import { isNoNewPrivileges } from '../stacks/confinement.ts';
 import { type ApiMount, STACK_LABEL } from '../docker/objects.ts';
 import { digestOf, repositoryOf, tagOf } from '../images/reference.ts';
 import { mountsOf } from '../stacks/anonymous.ts';
@@ -93,10 +94,10 @@ function programOf({ container: { Id, Config, HostConfig }, image }: RunningCont
 }
 
 /** Settings that Swarm lacks, so that each appears as removed. */
-const UNSUPPORTED =
-  `Privileged Devices DeviceRequests DeviceCgroupRules SecurityOpt PidMode UTSMode UsernsMode CgroupParent
-  CpuShares CpuQuota CpuPeriod CpusetCpus BlkioWeight MemorySwappiness OomKillDisable StorageOpt VolumesFrom
-  Annotations`.split(/\s+/);
+const UNSUPPORTED = `Privileged Devices DeviceRequests DeviceCgroupRules PidMode UTSMode UsernsMode CgroupParent
+  CpuShares CpuQuota CpuPeriod CpusetCpus BlkioWeight MemorySwappiness OomKillDisable StorageOpt Annotations`.split(
+  /\s+/,
+);
 
 const capabilitiesOf = (names: unknown): string[] =>
   textsOf(names).map((name) => name.toUpperCase().replace(/^(?!CAP_|ALL$)/, 'CAP_'));
@@ -104,6 +105,10 @@ const capabilitiesOf = (names: unknown): string[] =>
 function confinementOf({ HostConfig: host }: LocalContainer): Fields {
   return {
     ...pick(host, ['Init', 'Sysctls', 'Ulimits', 'OomScoreAdj', ...UNSUPPORTED]),
+    Privileges: {
+      NoNewPrivileges: textsOf(host['SecurityOpt']).some(isNoNewPrivileges),
+      Others: textsOf(host['SecurityOpt']).filter((option) => !isNoNewPrivileges(option)),
+    },
     Ipc: /^(host|container:)/.test(String(host['IpcMode'])),
     ReadOnly: host['ReadonlyRootfs'],
     Groups: host['GroupAdd'],

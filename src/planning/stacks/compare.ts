@@ -20,6 +20,7 @@ const KEYS: Readonly<Record<string, string>> = {
   Dir: 'working_dir',
   Groups: 'group_add',
   Hosts: 'extra_hosts',
+  Privileges: 'security_opt',
   DNSConfig: 'dns',
   OpenStdin: 'stdin_open',
   CapabilityAdd: 'cap_add',

@@ -100,6 +100,8 @@ const Extras = v.partial(
     dns_opt: Texts,
     oom_score_adj: v.number(),
     platform: v.string(),
+    /** `no-new-privileges` is set. */
+    security_opt: v.literal(true),
     /** The image's entrypoint is cleared. */
     entrypoint: v.literal(true),
     /** The read-only ones. */
@@ -126,6 +128,8 @@ const Extension = v.partial(
     /** For a `pre_start` step, its service. */
     owner: v.string(),
     extras: Extras,
+    /** The services whose mounts it has inherited. */
+    volumesFrom: Texts,
     /** What the service's writable project directories are. Later releases keep these decisions. */
     directories: v.array(ProjectDirectory),
     /** The digest of `extras`, and of the owner's definition. */

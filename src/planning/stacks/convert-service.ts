@@ -18,6 +18,8 @@ import {
 import { keysOf } from './settings.ts';
 import { isCronjob, SCHEDULE_LABEL } from '../docker/jobs.ts';
 import { backupLabels } from './convert-labels.ts';
+import { confinementOf } from './confinement.ts';
+import { donorsOf } from './volumes-from.ts';
 
 const RESTART: Readonly<Record<string, string>> = { no: 'none', 'on-failure': 'on-failure' };
 const CONDITIONS: Readonly<Record<string, Need>> = {
@@ -35,19 +37,29 @@ const hasCommand = ({ command }: ComposeService): boolean => Array.isArray(comma
 /** The values that Swarm ignores, of keys that it otherwise supports. */
 export function ignoredValues(service: ComposeService): string[] {
   const isIgnored = {
-    'pull_policy (use belt deploy --pull)': /^(always|refresh|daily|weekly|every_)/.test(
-      String(service['pull_policy']),
-    ),
     'tmpfs options other than size, mode and ro': service.tmpfs
       .flatMap(tmpfsOptions)
       .some((one) => !TMPFS_OPTION.test(one)),
-    network_mode: (service['network_mode'] ?? 'host') !== 'host',
     'ports on the host network':
       service['network_mode'] === 'host' && service.ports.some(({ mode }) => mode !== 'host'),
     'aliases in links': [service['links'] ?? []].flat().some((link) => new Set(String(link).split(':')).size > 1),
-    'an empty entrypoint without a command': isEmptyList(service['entrypoint']) && !hasCommand(service),
   };
-  return Object.entries(isIgnored).flatMap(([what, is]) => (is ? what : []));
+  return [...confinementOf(service).ignored, ...Object.entries(isIgnored).flatMap(([what, is]) => (is ? what : []))];
+}
+
+/** The values that Swarm cannot apply, and without which the service would be exposed or run another program. */
+function refuseValues(name: string, service: ComposeService, { refusals }: Findings): void {
+  const mode = service['network_mode'] ?? 'host';
+  if (mode !== 'host' && mode !== 'default') {
+    const remedy = mode === 'bridge' ? 'Remove it, or use a network of its own.' : 'Use a network with internal: true.';
+    refusals.push(
+      `Service ${name} has network_mode ${mode}, but Swarm would connect it to the default network and the internet. ${remedy}`,
+    );
+  }
+  if (isEmptyList(service['entrypoint']) && !hasCommand(service))
+    refusals.push(`Service ${name} has an empty entrypoint, but Swarm would run the image's. Add a command.`);
+  for (const setting of confinementOf(service).refused)
+    refusals.push(`Service ${name} has ${setting}, which Swarm cannot apply. Remove it to deploy without it.`);
 }
 
 /** `service` has passed `screen()`. */
@@ -58,16 +70,19 @@ export function convertService(
   findings: Findings,
 ): StackService {
   const usesHost = service['network_mode'] === 'host';
-  if (/^(none$|service:|container:)/.test(String(service['network_mode'])))
-    findings.refusals.push(
-      `Service ${name} has network_mode ${service['network_mode']}, but Swarm would connect it to the default network and the internet. Use a network with internal: true.`,
-    );
+  refuseValues(name, service, findings);
+  const volumesFrom = donorsOf(service).map((donor) => donor.name);
   const role = roleOf(project, name, service, findings);
   const needs = mapValues(service.depends_on, ({ condition = '' }) => CONDITIONS[condition] ?? 'started');
   const environment = Object.entries(service.environment).filter(([, value]) => value !== null);
   return {
     ...pick(service, keysOf('services', 'kept')),
-    [EXTENSION]: { needs, extras: extrasOf(service), ...(role !== null && { role }) },
+    [EXTENSION]: {
+      needs,
+      extras: extrasOf(service),
+      ...(role !== null && { role }),
+      ...(volumesFrom.length > 0 && { volumesFrom }),
+    },
     image: imageOf(project, name),
     ...(service['ulimits'] != null && {
       // Compose's JSON omits zeros.
@@ -102,6 +117,7 @@ function extrasOf(service: ComposeService): Extras {
   const all = {
     ...pick(service, keysOf('services', 'extra')),
     entrypoint: isEmptyList(service['entrypoint']) && hasCommand(service),
+    security_opt: confinementOf(service).noNewPrivileges,
     tmpfs: memory.filter(([, options]) => options.includes('ro')).map(([target]) => target),
     'healthcheck.start_interval': service.healthcheck?.['start_interval'],
     'volumes.tmpfs.mode': Object.fromEntries([...modes, ...byTarget(({ tmpfs }) => tmpfs?.['mode'])]),
@@ -202,7 +218,7 @@ function convertPorts(
   project: ComposeProject,
   name: string,
   service: ComposeService,
-  { refusals, warnings }: Findings,
+  { refusals }: Findings,
 ): StackService['ports'] {
   const ports = service.ports.filter(({ mode }) => service['network_mode'] !== 'host' || mode === 'host');
   const networks = Object.keys(service.networks).map((key) => project.networks[key]);
@@ -210,7 +226,9 @@ function convertPorts(
     .map((network) => String(network?.driver_opts?.['com.docker.network.bridge.host_binding_ipv4'] ?? ''))
     .find((address) => !ANY_ADDRESS.includes(address));
   if (ports.length > 0 && networks.length > 0 && networks.every((network) => network?.['internal'] === true))
-    warnings.push(`Service ${name} has only internal networks, but unlike Compose, Swarm can still publish its ports`);
+    refusals.push(
+      `Service ${name} has only internal networks, but unlike Compose, Swarm would publish its ports. Remove the ports, or add a network that is not internal.`,
+    );
   const converted = ports.map(({ host_ip: own, published = '', target, protocol, mode }) => {
     const [port, address] = [{ target, protocol, mode }, own || bound || ''];
     if (!ANY_ADDRESS.includes(address))

@@ -22,6 +22,8 @@ import { withAutoscaling } from './autoscaled.ts';
 import { labelWarnings } from './convert-labels.ts';
 import { withDomains } from './routed.ts';
 import { withDiskOptions } from './disk-label.ts';
+import { isolatesBridge } from './confinement.ts';
+import { expandVolumesFrom } from './volumes-from.ts';
 import { mergeFindings } from './merge-findings.ts';
 
 /** Swarm's limits. */
@@ -103,7 +105,8 @@ class Conversion {
     const screened = mapValues(this.#project.services, (service, name) =>
       this.#screen('services', `Service ${name}`, service, ignoredValues(service)),
     );
-    const { project, owners } = expandPreStart({ ...this.#project, services: screened }, this.#findings);
+    const expanded = expandVolumesFrom(screened, this.#findings);
+    const { project, owners } = expandPreStart({ ...this.#project, services: expanded }, this.#findings);
     if (Object.keys(project.services).length === 0)
       this.#findings.refusals.push('The Compose file has no enabled services.');
     const services = mapValues(project.services, (service, name) => {
@@ -174,6 +177,11 @@ class Conversion {
       ...(network?.['enable_ipv4'] === false ? ['enable_ipv4'] : []),
       ...Object.keys(options).filter((option) => option.startsWith('com.docker.network.bridge.')),
     ]);
+    for (const [option, value] of Object.entries(options))
+      if (driver === 'overlay' && isolatesBridge(option, value))
+        this.#findings.refusals.push(
+          `Network ${key} has ${option}, which an overlay network lacks. Use internal: true, or separate networks.`,
+        );
     const subnets = config.map((block) => pick(block, ['subnet']));
     return {
       ...pick(network, ['name', 'attachable', 'internal', 'labels']),
@@ -206,15 +214,7 @@ class Conversion {
         ),
       ),
     );
-    const all = own.flatMap(([, files]) => files);
-    const mounted = all.filter(
-      (use) =>
-        !hidden.includes(use) || ![...all, ...others].some((other) => other !== use && other.target === use.target),
-    );
-    for (const { target } of hidden.filter((use) => mounted.includes(use)))
-      this.#findings.warnings.push(
-        `Service ${name}: ${target} stays visible, although another mount covers its directory`,
-      );
+    const mounted = own.flatMap(([, files]) => files).filter((use) => !hidden.includes(use));
     const folders = own.flatMap(([{ target }, [first]]) =>
       first === undefined || first.target === target ? [] : target,
     );

@@ -72,6 +72,13 @@ export function planHomes(request: HomeRequest, view: VolumeView): Homes {
 const ownConstraints = (uses: readonly DataUse[]): string[] =>
   uses.flatMap(({ constraints }) => constraints.filter((one) => !isPin(one)));
 
+/** Whether Swarm may spread replicas that expect the same files. One eligible node today is no guarantee. */
+const splitsData = ({ isSingle, isGlobal, common, constraints }: DataUse, name: string): boolean =>
+  !isSingle &&
+  !isGlobal &&
+  common?.includes(name) === true &&
+  !constraints.some((one) => /^\s*node\.(id|hostname)\s*==/.test(one));
+
 class HomePlanner {
   readonly #request: HomeRequest;
   readonly #view: VolumeView;
@@ -267,7 +274,10 @@ class HomePlanner {
       );
     if (problem !== null) this.#problems.push(problem);
     else if (hadHome && !use.isSingle && holders[0] !== undefined && startsEmpty) {
-      const message = `Service ${use.service} would run tasks on other nodes, without the data that ${describeData(name)} has on ${holders[0].name}. Keep one replica, or use shared storage.`;
+      const message = `Service ${use.service} would run tasks on other nodes, without the data that ${describeData(name)} has on ${holders[0].name}. Keep one replica, use shared storage, or label the service belt.data=shared to run all replicas there.`;
+      this.#problems.push({ kind: 'misplaced', volume: name, message, next: cmd`belt volume ls` });
+    } else if (splitsData(use, name)) {
+      const message = `The replicas of service ${use.service} would get a separate copy of ${describeData(name)} on each node. Add belt.data=shared to deploy.labels to run them on one node with one copy, or belt.data=per-node if separate copies are intended.`;
       this.#problems.push({ kind: 'misplaced', volume: name, message, next: cmd`belt volume ls` });
     } else if (
       !use.isGlobal &&

@@ -104,7 +104,10 @@ export function volumeChanges(wanted: StackFile['volumes'][string], live: v.Infe
 
 const isOlder = (version: string, than: string): boolean => version.localeCompare(than, 'en', { numeric: true }) < 0;
 
-/** An engine drops the fields that it does not know. Without its subpath, a service would get the whole volume. */
+/** Without these, a service would get the whole volume, or could gain privileges. */
+const PROTECTIVE = ['volumes.volume.subpath', 'security_opt'];
+
+/** An engine drops the fields that it does not know. */
 export function engineFindings({ services }: StackFile, nodes: readonly DockerNode[]): Findings {
   const findings: Findings = { warnings: [], refusals: [] };
   for (const [name, service] of Object.entries(services))
@@ -112,7 +115,7 @@ export function engineFindings({ services }: StackFile, nodes: readonly DockerNo
       const engine = settingAt(`services.${key}`)?.engine;
       const old = engine && nodes.find(({ engineVersion }) => engineVersion && isOlder(engineVersion, engine));
       if (old)
-        findings[key.endsWith('subpath') ? 'refusals' : 'warnings'].push(
+        findings[PROTECTIVE.includes(key) ? 'refusals' : 'warnings'].push(
           `Service ${name}: ${key} requires Docker Engine ${engine}, but ${old.hostname} runs ${old.engineVersion}.`,
         );
     }

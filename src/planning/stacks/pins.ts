@@ -6,16 +6,18 @@ import { TEMPLATE } from '../volumes/mount-templates.ts';
 import { resolveSource } from '../volumes/copied-mounts.ts';
 import { STACK_LABEL } from '../docker/objects.ts';
 import { fileData } from './file-data.ts';
-import { isNodeLocal } from '../volumes/service-data.ts';
+import { isNodeLocal, type NamedData } from '../volumes/service-data.ts';
 
 /** A service that uses node-local data. */
 export interface DataUse {
   readonly service: string;
   /** Its local named volumes, and the host paths of its writable bind mounts. */
   readonly names: readonly string[];
+  /** The names of which the replicas expect one copy: no label or template gives each its own. */
+  readonly common?: readonly string[];
   readonly constraints: readonly string[];
   readonly reservedBytes: number;
-  /** Whether it runs on one node: it has at most one task, or its tasks share a project directory. */
+  /** Whether it runs on one node: it has at most one task, or its tasks share their data. */
   readonly isSingle: boolean;
   readonly isGlobal: boolean;
   readonly isJob: boolean;
@@ -41,27 +43,39 @@ export function firstTaskSource(stack: string, name: string, { deploy }: StackSe
   return resolveSource(source, { name: `${stack}_${name}`, labels: { ...labels, [STACK_LABEL]: stack }, slot });
 }
 
+const isCommon = ({ source, isPerNode }: NamedData): boolean => !isPerNode && !/\{\{.*\.(Task|Node)\./.test(source);
+
+/** Whether labels let the replicas share their data. An external volume may be network storage, and needs no pin then. */
+function sharesAll({ volumes }: StackFile, data: readonly NamedData[]): boolean {
+  const external = Object.values(volumes).flatMap((volume) => (volume['external'] === true ? volume.name : []));
+  return (
+    data.some(({ isShareable }) => isShareable) &&
+    data.every((one) => (one.isShareable || one.isReadOnly) && isCommon(one) && !external.includes(one.source))
+  );
+}
+
 /** With `stack`, a name with a template stands for the data of the service's first task. */
 export function dataUses(file: StackFile, stack?: string): DataUse[] {
   return Object.entries(file.services).flatMap(([name, service]) => {
     const { mode = 'replicated', replicas = 1, placement, resources } = service.deploy;
-    const sources = fileData(file, service)
+    const data = fileData(file, service)
       .filter(isNodeLocal)
       .filter(({ hasPlugin }) => !hasPlugin)
       // The order of the pins is part of a service's definition.
-      .toSorted((a, b) => Number(a.kind === 'bind') - Number(b.kind === 'bind'))
-      .map(({ source }) => source);
-    const names = [...new Set(sources)].map((source) =>
-      stack === undefined ? source : firstTaskSource(stack, name, service, source),
-    );
+      .toSorted((a, b) => Number(a.kind === 'bind') - Number(b.kind === 'bind'));
+    const sources = data.map(({ source }) => source);
+    const nameOf = (source: string): string =>
+      stack === undefined ? source : firstTaskSource(stack, name, service, source);
+    const names = [...new Set(sources)].map(nameOf);
     if (names.length === 0) return [];
     const isGlobal = mode.startsWith('global');
     return {
       service: name,
       names,
+      common: data.filter(isCommon).map(({ source }) => nameOf(source)),
       constraints: placement?.constraints ?? [],
       reservedBytes: Number(resources?.reservations?.memory) || 0,
-      isSingle: !isGlobal && (replicas <= 1 || directoryVolumes(service).length > 0),
+      isSingle: !isGlobal && (replicas <= 1 || directoryVolumes(service).length > 0 || sharesAll(file, data)),
       isGlobal,
       isJob: mode.endsWith('-job'),
     };
@@ -101,17 +115,9 @@ export function withPins(
 }
 
 /** Adds the pins that do not depend on the cluster. They are part of a service's definition. homes.ts adds the others. */
-export function pinServices(file: StackFile): { readonly file: StackFile; readonly warnings: string[] } {
-  const warnings = dataUses(file).flatMap(({ service, names, isGlobal, isSingle }) => {
-    const volumes = names.filter((name) => !isBindPath(name)).join(', ');
-    const deploy = file.services[service]?.deploy;
-    if (volumes === '' || isGlobal || deploy === undefined) return [];
-    const { replicas = 1 } = deploy;
-    if (isSingle) return [];
-    return `Service ${service} has ${replicas} replicas, and each node gets its own separate copy of volume ${volumes}`;
-  });
+export function pinServices(file: StackFile): StackFile {
   const isFixed = ({ service, constraints }: DataUse, name: string): boolean =>
     directoryVolumes(file.services[service]).includes(name) ||
     (!isBindPath(name) && !name.includes(TEMPLATE) && !constraints.some((one) => PLACES.test(one)));
-  return { file: withPins(file, isFixed), warnings };
+  return withPins(file, isFixed);
 }

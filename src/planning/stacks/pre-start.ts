@@ -4,7 +4,7 @@ import { type ComposeProject, type ComposeService, type Findings, imageOf, pick 
 
 /** What a step shares with its service. Volumes and placement follow later, because they depend on the cluster. */
 const INHERITED =
-  'cap_add cap_drop configs secrets dns dns_opt dns_search extra_hosts group_add network_mode platform tmpfs volumes working_dir'.split(
+  'cap_add cap_drop configs secrets dns dns_opt dns_search extra_hosts group_add network_mode platform security_opt tmpfs volumes working_dir'.split(
     ' ',
   );
 

@@ -5,7 +5,7 @@
  * - `converted`: passed in another form.
  * - `extra`: stack files lack the key, so belt sets it in the service's specification (specification.ts).
  * - `local`: matters only on the operator's computer, or has no effect under Compose either.
- * - `ignored`: dropped with a warning, as is every key that the table lacks.
+ * - `ignored`: dropped with a warning, as is every key that the table lacks. Never a key that protects or mounts something.
  * - `refused`: stops the deployment.
  */
 export type Treatment = 'kept' | 'converted' | 'extra' | 'local' | 'ignored' | 'refused';
@@ -27,11 +27,11 @@ const REFERENCE = 'source target uid gid mode';
 const SERVICES: readonly Row[] = [
   ['cap_add cap_drop command credential_spec dns dns_search hostname init isolation logging', 'kept'],
   ['read_only stdin_open stop_grace_period stop_signal sysctls tty user working_dir labels', 'kept'],
-  ['entrypoint', 'kept', "An empty one requires `command`. Otherwise belt warns, and the image's entrypoint runs."],
+  ['entrypoint', 'kept', 'An empty one is refused without `command`.'],
   ['image', 'converted', 'Pinned to its digest, or uploaded if only your computer has it.'],
-  ['build', 'local', "Built for the nodes' platforms if the image is missing, then uploaded."],
+  ['build', 'local', "Built for the nodes' platforms, then uploaded."],
   ['platform', 'extra', 'Selects the platform to build for, and the nodes that run the service.'],
-  ['pull_policy', 'converted', '`build` builds on every deployment. Policies that pull again warn; use `--pull`.'],
+  ['pull_policy', 'converted', '`build` builds even with `--no-build`. Policies that pull again act like `--pull`.'],
   [
     'environment',
     'converted',
@@ -67,7 +67,7 @@ const SERVICES: readonly Row[] = [
   [
     'network_mode',
     'converted',
-    '`host` is the host network. `none`, `service:` and `container:` are refused, because Swarm would connect the service to the internet. Others warn.',
+    '`host` is the host network. Others are refused, because Swarm would connect the service to the default network.',
   ],
   ['networks.*.aliases', 'kept'],
   [
@@ -82,10 +82,14 @@ const SERVICES: readonly Row[] = [
   [
     'ports.host_ip',
     'converted',
-    'A specific address is refused, because Swarm would publish the port on every address.',
+    'A specific address is refused, because Swarm would publish the port on every address. So is a port of a service that has only internal networks.',
   ],
   [`${below('configs', REFERENCE)} ${below('secrets', REFERENCE)}`, 'kept', 'The default is mode 0444, owned by root.'],
-  ['tmpfs shm_size', 'converted', '`tmpfs` mounts. Options other than `size`, `mode`, `ro` and the defaults warn.'],
+  [
+    'tmpfs shm_size',
+    'converted',
+    '`tmpfs` mounts. A size in percent is refused. Options other than `size`, `mode`, `ro` and the defaults warn.',
+  ],
   ['volumes.type', 'converted', '`image` and `npipe` are refused.'],
   [
     'volumes.source',
@@ -100,7 +104,13 @@ const SERVICES: readonly Row[] = [
     'converted',
     'Swarm creates no path. The plan refuses a missing one, and prints the command that creates it.',
   ],
-  [below('volumes', 'bind.selinux bind.recursive volume.labels image'), 'ignored'],
+  ['volumes.bind.recursive', 'converted', 'Any value but `enabled` is refused.'],
+  [below('volumes', 'bind.selinux volume.labels image'), 'ignored'],
+  [
+    'volumes_from',
+    'converted',
+    "The other service's volumes and bind mounts. A container, an anonymous volume and an image's `VOLUME` are refused.",
+  ],
   [below('deploy', 'mode replicas labels endpoint_mode'), 'kept', 'Docker cannot change the mode of a service.'],
   [below('deploy.placement', 'constraints preferences max_replicas_per_node'), 'kept'],
   [below('deploy.restart_policy', 'condition delay max_attempts window'), 'kept'],
@@ -116,14 +126,32 @@ const SERVICES: readonly Row[] = [
     ),
     'kept',
   ],
-  ['deploy.resources.reservations.devices devices device_cgroup_rules gpus', 'ignored', 'Use `generic_resources`.'],
-  ['privileged security_opt userns_mode runtime cgroup cgroup_parent ipc pid uts use_api_socket', 'ignored'],
-  ['blkio_config cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset', 'ignored'],
-  ['mem_swappiness memswap_limit oom_kill_disable storage_opt', 'ignored'],
   [
-    'annotations domainname external_links mac_address models post_start pre_stop pull_refresh_after volumes_from',
+    'security_opt',
+    'extra',
+    '`no-new-privileges` is refused with older engines. A seccomp profile, an AppArmor profile and an SELinux label are refused. Options that lift a restriction warn.',
+    '25.0',
+  ],
+  [
+    'deploy.resources.reservations.devices devices gpus',
+    'refused',
+    'Swarm passes no devices. Use `generic_resources`.',
+  ],
+  ['use_api_socket', 'refused', 'Mount `/var/run/docker.sock` instead.'],
+  ['cpu_quota cpuset', 'refused', 'Swarm lacks this limit. Use `cpus`.'],
+  ['blkio_config cgroup_parent storage_opt', 'refused', 'Swarm lacks this limit. Remove it.'],
+  ['post_start pre_stop', 'refused', "Swarm runs no hooks. Use `pre_start`, or the image's entrypoint."],
+  [
+    'cgroup ipc memswap_limit runtime userns_mode',
+    'converted',
+    "Swarm uses the engine's defaults. A value that restricts the container, or shares another one's memory, is refused. `host` and `-1` warn.",
+  ],
+  ['privileged device_cgroup_rules pid uts', 'ignored'],
+  [
+    'cpu_count cpu_percent cpu_period cpu_rt_period cpu_rt_runtime cpu_shares mem_swappiness oom_kill_disable',
     'ignored',
   ],
+  ['annotations domainname external_links mac_address models pull_refresh_after', 'ignored'],
   ['provider', 'refused', 'Only Compose can run a provider.'],
   ['env_file label_file extends profiles', 'local', 'Compose resolves them.'],
   ['attach develop expose ports.name ports.app_protocol volumes.consistency', 'local', 'No effect on a container.'],
@@ -132,7 +160,11 @@ const SERVICES: readonly Row[] = [
 const NETWORKS: readonly Row[] = [
   ['name external attachable internal labels ipam.driver ipam.config.subnet', 'kept'],
   ['driver', 'converted', '`bridge` becomes `overlay`, with a smaller MTU if the mesh or the cloud requires one.'],
-  ['driver_opts', 'converted', 'Bridge options warn. `host_binding_ipv4` is refused like `ports.host_ip`.'],
+  [
+    'driver_opts',
+    'converted',
+    'Bridge options that isolate the network are refused, and the others warn. `host_binding_ipv4` is refused like `ports.host_ip`.',
+  ],
   ['enable_ipv4', 'converted', '`false` warns.'],
   [`enable_ipv6 ipam.options ${below('ipam.config', 'ip_range gateway aux_addresses')}`, 'ignored'],
 ];
@@ -201,7 +233,7 @@ export function screen<T extends object>(section: Section, whole: T): Screened<T
       if (PARENTS.has(path)) return [[key, visit(inner, path)]];
       const treatment = SETTINGS.get(path)?.treatment ?? 'unknown';
       if (treatment !== 'ignored' && treatment !== 'unknown' && treatment !== 'refused') return [[key, inner]];
-      const isDefault = inner == null || (inner === false && treatment === 'ignored');
+      const isDefault = inner == null || (inner === false && treatment !== 'unknown');
       if (!isDefault && !key.startsWith('x-')) found[treatment].add(path.slice(section.length + 1).replace('*.', ''));
       return [];
     });

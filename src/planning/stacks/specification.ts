@@ -115,6 +115,7 @@ function extraFields(container: Container, extras: Extras): Partial<Container> {
     ...(mounts.length + covers.length > 0 && { Mounts: [...mounts, ...covers].map(escapeMount) }),
     ...(Array.isArray(container['Env']) && { Env: container['Env'].map(escapeTemplates) }),
     ...(extras.entrypoint && { Command: container['Args'], Args: undefined }),
+    ...(extras.security_opt && { Privileges: { ...(container['Privileges'] as object), NoNewPrivileges: true } }),
     ...(extras.group_add && { Groups: extras.group_add }),
     ...(extras.oom_score_adj && { OomScoreAdj: extras.oom_score_adj }),
     ...(extras.dns_opt && { DNSConfig: { ...(container['DNSConfig'] as object), Options: extras.dns_opt } }),

@@ -36,8 +36,6 @@ export type StoredFile = v.InferOutput<typeof StoredFile>;
 const Answers = v.object({
   /** Whether to read an override file that the command does not name. */
   override: v.optional(v.boolean()),
-  /** Whether to rebuild an image that belt did not build. */
-  rebuild: v.optional(v.boolean()),
 });
 export type Answers = v.InferOutput<typeof Answers>;
 
@@ -104,12 +102,12 @@ export function editStore(store: StackStore, edit: StoreEdit): StackStore {
   for (const [name, value] of changed) own.set(name, { name, value, revision, ...(file !== DOT_ENV && { file }) });
 
   const isNewText = imported !== undefined && !store.files.some((one) => canonical(one) === canonical(imported));
-  const { override = store.answers.override, rebuild = store.answers.rebuild } = answers;
-  const isSame = changed.length === 0 && override === store.answers.override && rebuild === store.answers.rebuild;
+  const { override = store.answers.override } = answers;
+  const isSame = changed.length === 0 && override === store.answers.override;
   if (isSame && !isNewText) return store;
 
   const variables = [...others, ...own.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const texts = isNewText ? [...store.files.filter(({ path }) => path !== file), imported] : store.files;
   const files = texts.filter(({ path }) => variables.some((one) => fileOf(one) === path && one.value !== null));
-  return { revision, variables, files, answers: { override, rebuild } };
+  return { revision, variables, files, answers: { override } };
 }

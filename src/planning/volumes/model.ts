@@ -12,6 +12,11 @@ export function isShareable(labels: Readonly<Record<string, string>> | null | un
   return labels?.[DATA_LABEL]?.toLowerCase() === 'shared';
 }
 
+/** Whether labels state that replicas have a separate copy of the data on each node, on purpose. */
+export function isPerNode(labels: Readonly<Record<string, string>> | null | undefined): boolean {
+  return labels?.[DATA_LABEL]?.toLowerCase() === 'per-node';
+}
+
 /** Whether labels opt the data out of backups. It stays protected. */
 export const skipsBackup = (labels: Readonly<Record<string, string>> | null | undefined): true | undefined =>
   labels?.['belt.backup'] === 'false' || undefined;

@@ -1,7 +1,7 @@
 /** Lists the data of a service. A feature filters this list by its fields, instead of judging mounts itself. Pure. */
 import { NO_DEVICE } from '../disks/keys.ts';
 import type { ApiMount, ApiSpec } from '../docker/objects.ts';
-import { isDisposable, isShareable, skipsBackup } from './model.ts';
+import { isDisposable, isPerNode, isShareable, skipsBackup } from './model.ts';
 import { boundPath, cleanPath, isSystemPath, volumeAt, volumeKind } from './storage-kinds.ts';
 
 export interface DataMount {
@@ -20,6 +20,8 @@ export interface DataMount {
   readonly isDisposable?: true;
   /** Whether a label states that several tasks may write to the data at the same time. */
   readonly isShareable: boolean;
+  /** A label states that each node has its own copy on purpose. */
+  readonly isPerNode?: true;
   readonly skipsBackup: boolean;
 }
 
@@ -74,6 +76,7 @@ export function serviceData(
       target: cleanPath(Target),
       isReadOnly: ReadOnly,
       ...(labels.some(isDisposable) && { isDisposable: true as const }),
+      ...(labels.some(isPerNode) && { isPerNode: true as const }),
     };
     return [{ ...storage, ...use, isShareable: labels.some(isShareable), skipsBackup: isLeftOut }];
   };

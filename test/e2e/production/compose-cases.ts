@@ -112,16 +112,14 @@ export const ALL = {
   }),
   removed: (n) => either(n, { ...SAMPLE.extras(1), environment: { GONE: '1' } }, {}),
   ignored: (n) => ({
-    security_opt: ['no-new-privileges'],
+    security_opt: ['seccomp=unconfined'],
     domainname: `probe${n}.test`,
-    cpuset: '0',
     oom_score_adj: 100 * n,
     tmpfs: '/probe/tmp:exec',
     configs: [{ source: 'empty', target: '/probe/empty' }],
     warns: {
       privileges: 'security_opt',
       domain: 'domainname',
-      cpuset: 'cpuset',
       oom: 'oom_score_adj',
       tmpfs: 'tmpfs options',
       files: 'is empty',

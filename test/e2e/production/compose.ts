@@ -31,7 +31,6 @@ echo @ulimits; cat /proc/self/limits
 echo @limits; (cd /sys/fs/cgroup; cat memory.max cpu.max pids.max memory/memory.limit_in_bytes cpu/cpu.cfs_quota_us pids/pids.max)
 echo @capabilities; grep ^Cap /proc/self/status
 echo @privileges; grep -E '^(NoNewPrivs|Seccomp):' /proc/self/status
-echo @cpuset; grep Cpus_allowed_list /proc/self/status
 echo @oom; cat /proc/self/oom_score_adj
 echo @names; hostname | grep probe; grep probe- /etc/hosts | sort; grep -oE 'probe[a-z0-9.-]*|attempts:.' /etc/resolv.conf
 echo @domain; cat /proc/sys/kernel/domainname

@@ -127,3 +127,18 @@ test('a backup key is recognized outside its folder, also after it was replaced'
   const files = [file('/www/old-backup.key', ['digest']), file('/docs/backup.key.md', [])];
   expect(findKeyFiles(files, new Map())).toEqual([{ path: '/www/old-backup.key', kind: 'backup', cluster: null }]);
 });
+
+test.each([
+  ['a copy', {}, 'PASSWORD=live', true],
+  ['an earlier version', {}, 'PASSWORD=old', true],
+  ['a copy from before the file was ignored', { '.dockerignore': '**/.env' }, 'PASSWORD=live', true],
+  ['a copy through an exception for its directory', { '.dockerignore': '*\n!api' }, 'PASSWORD=live', true],
+  ['a copy with its own exception', { 'api/.dockerignore': '!.env' }, 'PASSWORD=live', false],
+  ['a file that the build wrote', { '.dockerignore': '**/.env' }, 'PASSWORD=', false],
+])('an env file in an image: %s', async (_what, files, content, isRefused) => {
+  for (const [name, text] of Object.entries({ 'api/.env': 'PASSWORD=live', ...files })) own.write(`ops/${name}`, text);
+  const checked = check([await layer({ 'app/.env': content })]);
+
+  if (isRefused) await expect(checked).rejects.toMatchObject(refusal('"api/.env"'));
+  else await expect(checked).resolves.toBeUndefined();
+});

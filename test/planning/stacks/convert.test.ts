@@ -41,11 +41,10 @@ test('a service that another one waits for to complete becomes a job', () => {
 
 test.each<[string, object]>([
   ['privileged', { privileged: true }],
-  ['devices', { devices: [{ source: '/dev/fuse' }] }],
-  ['network_mode', { network_mode: 'bridge' }],
+  ['security_opt', { security_opt: ['seccomp:unconfined', 'label=disable'] }],
+  ['ipc', { ipc: 'host' }],
   ['depends_on.restart', { depends_on: { db: { restart: true } } }],
   ['networks.ipv4_address', { networks: { default: { ipv4_address: '10.0.0.2' } } }],
-  ['deploy.resources.reservations.devices', { deploy: { resources: { reservations: { devices: [] } } } }],
 ])('drops %s with a warning', (key, service) => {
   const { web, warnings } = convert(service);
   expect(warnings).toEqual([expect.stringContaining(`Service web: Swarm ignores ${key}`)]);

@@ -23,20 +23,19 @@ test.each<[string, object, object, string[] | undefined]>([
   ['global mode', { deploy: { mode: 'global' } }, {}, undefined],
   ['a disposable service', { labels: { 'belt.data': 'disposable' } }, {}, undefined],
   ['a disposable volume', {}, { labels: { 'belt.data': 'disposable' } }, undefined],
+  ['several replicas', { scale: 2 }, {}, undefined],
+  ['replicas that share their volume', { scale: 2 }, { labels: { 'belt.data': 'shared' } }, [PIN]],
+  [
+    'replicas that share an external volume',
+    { scale: 2, labels: { 'belt.data': 'shared' } },
+    { external: true },
+    undefined,
+  ],
   ['an NFS volume', {}, { driver_opts: { type: 'nfs' } }, undefined],
   ['a volume plugin', {}, { driver: 'rexray' }, undefined],
   ['an anonymous volume', { volumes: [{ type: 'volume', target: '/data' }] }, {}, undefined],
 ])('constraints with %s', (_what, service, volume, constraints) => {
-  const { file, warnings } = pin(service, volume);
-  expect([file.services['web']?.deploy.placement?.constraints, warnings]).toEqual([constraints, []]);
-});
-
-test('several replicas get a warning instead of a pin', () => {
-  const { file, warnings } = pin({ scale: 2 });
-  expect([file.services['web']?.deploy.placement, warnings]).toEqual([
-    undefined,
-    [expect.stringMatching(/2 replicas.*shop_data/)],
-  ]);
+  expect(pin(service, volume).services['web']?.deploy.placement?.constraints).toEqual(constraints);
 });
 
 const data = [volume('shop_data')];
@@ -47,7 +46,16 @@ const bind = { volumes: [{ type: 'bind', source: '/srv/db', target: '/data' }] }
 const path = (more = {}) => ({ items: [volume('/srv/db', [], { kind: 'bind', ...more })] });
 
 /** `a` and `b` describe the nodes. `deployed` has the constraints of the deployed service, which runs on `on`. */
-function plan({ a = {}, b = {}, file = {}, deployed = null, on = null, allowDataLoss = false, isToken = false }) {
+function plan({
+  a = {},
+  b = {},
+  file = {},
+  declared = {},
+  deployed = null,
+  on = null,
+  allowDataLoss = false,
+  isToken = false,
+}) {
   const specs = Object.entries({ a, b });
   const hosts = specs.map(([name, { items = [], docker: _, ...own }]) => ({ ...live(name, ...items), ...own }));
   const mounts = [{ kind: 'volume', source: 'shop_data' }];
@@ -56,7 +64,7 @@ function plan({ a = {}, b = {}, file = {}, deployed = null, on = null, allowData
     services: deployed ? [service('shop_web', { mounts, constraints: deployed })] : [],
     tasks: on ? [task('shop_web', on)] : [],
   };
-  const uses = dataUses(pin(file).file);
+  const uses = dataUses(pin(file, declared), 'shop');
   const request = { stack: 'shop', uses, starting: new Set(['web']), carried: new Map(), allowDataLoss, isToken };
   return planHomes(request, observed({ hosts, workload, names: uses.flatMap(({ names }) => names) }));
 }
@@ -85,6 +93,17 @@ test.each([
   ['accepts that constraint with consent', { a: home, b: ssd, file: onSsd, allowDataLoss: true }, /^b$/],
   ['accepts that constraint for an empty volume', { a: { ...home, items: [] }, b: ssd, file: onSsd }, /^b$/],
   ['refuses a second replica that would start empty', { a: home, file: { scale: 2 } }, /^refused: .*other nodes/],
+  ['refuses replicas that would split a new volume', { file: { scale: 2 } }, /^refused: .*separate copy of volume/],
+  ['refuses replicas that would split a host path', { a: path(), b: path(), file: { ...bind, scale: 2 } }, /^refused/],
+  ['accepts replicas on a shared file system', { a: path({ ignored: 'network' }), file: { ...bind, scale: 2 } }, /^$/],
+  ['accepts replicas on one named node', { file: { scale: 2, ...placed('node.hostname==a') } }, /^$/],
+  ['accepts a copy on each node', { file: { scale: 2, labels: { 'belt.data': 'per-node' } } }, /^$/],
+  ['accepts a volume for each replica', { file: { scale: 2 }, declared: { name: 'data-{{.Task.Slot}}' } }, /^$/],
+  [
+    'keeps replicas that share data on its node',
+    { b: { items: data }, file: { scale: 2, labels: { 'belt.data': 'shared' } } },
+    /^b$/,
+  ],
   ['refuses to start empty after the node is gone', { deployed: [PIN] }, /^refused: .*no longer in the swarm/],
   [
     'refuses a leftover copy after the node is gone',
