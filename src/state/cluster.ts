@@ -14,6 +14,7 @@ import { type ClusterState, emptyState } from './state.ts';
 import { readState, StateStore } from './store.ts';
 import { quoteWord } from '../quote.ts';
 import { writerNotingRemovals } from './inventory-file.ts';
+import { forgetRemoval, wasRemoved } from './removals.ts';
 
 /** The files of a cluster (docs/reference/files.md). */
 export interface ClusterFiles {
@@ -77,6 +78,13 @@ export function viewCluster(home: Home, name: string): Readonly<ClusterState> {
 
 function readCluster(home: Home, name: string): ClusterState {
   const { state } = clusterFiles(home, name);
+  if (!existsSync(state) && wasRemoved(home, `cluster/${name}`))
+    throw new BeltError('unknown_cluster', `Cluster '${name}' was removed from ${home.folder}`, {
+      hint: {
+        commands: [cmd`belt cluster ls`, cmd`belt use <cluster>`, cmd`belt cluster new ${name}`],
+        verbatim: true,
+      },
+    });
   if (!existsSync(state)) {
     const near = closest(name, listClusters(home));
     throw new BeltError('unknown_cluster', `Cluster '${name}' not found in ${home.folder}`, {
@@ -154,6 +162,7 @@ export function createCluster(home: Home, name: string, birth: ClusterBirth, com
       replaceFileSync(files.sshPublicKey, `${birth.sshKey.publicKey}\n`);
     }
     birth.prepare(files);
+    forgetRemoval(home, `cluster/${name}`);
     const state = { ...emptyState(name, birth.id, new Date(nowMs).toISOString()), ...birth.known };
     replaceFileSync(files.state, encodeState(state));
   } catch (error) {

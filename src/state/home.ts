@@ -20,9 +20,16 @@ export interface Current {
   readonly cluster: string;
   /** The machine that docker lines go to, by cluster. */
   readonly active: Readonly<Record<string, string>>;
+  /** What was removed from this directory (`removals.ts`). */
+  readonly removed: readonly string[];
 }
 
-const CurrentFile = v.object({ version: v.literal(1), cluster: v.string(), active: v.record(v.string(), v.string()) });
+const CurrentFile = v.object({
+  version: v.literal(1),
+  cluster: v.string(),
+  active: v.record(v.string(), v.string()),
+  removed: v.optional(v.array(v.string()), []),
+});
 
 /**
  * Refuses (`refused`) a project that others may write: its files say where credentials go, and where belt connects to.
@@ -52,13 +59,14 @@ export function readCurrent(home: Home): Current {
   try {
     text = readFileSync(file, 'utf8');
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return { cluster: DEFAULT_CLUSTER, active: {} };
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT')
+      return { cluster: DEFAULT_CLUSTER, active: {}, removed: [] };
     throw error;
   }
   refuseNewerJson(text, 1, file);
   try {
-    const { cluster, active } = v.parse(CurrentFile, JSON.parse(text));
-    return { cluster, active };
+    const { cluster, active, removed } = v.parse(CurrentFile, JSON.parse(text));
+    return { cluster, active, removed };
   } catch (error) {
     throw new BeltError('state_damaged', `Failed to read ${file}`, {
       cause: error,

@@ -4,7 +4,8 @@ import path from 'node:path';
 
 import { BeltError, cmd } from '../errors.ts';
 import { type ClusterFiles, LOST_FOLDER } from '../state/cluster.ts';
-import { clusterFileIn, type Home, listClusters } from '../state/find-home.ts';
+import { clusterFileIn, type Home } from '../state/find-home.ts';
+import { wasRemoved } from '../state/removals.ts';
 
 const RECOVERIES = [cmd`belt swarm adopt --help`, cmd`belt backup restore --help`];
 
@@ -39,14 +40,9 @@ export function noCluster({ name, files }: { readonly name: string; readonly fil
 }
 
 /**
- * For a removal that would succeed without a cluster. Throws {@link noCluster} if a parent directory has a cluster of
- * that name, whose machines would otherwise be reported as gone.
+ * For a removal that would succeed without a cluster. Throws {@link noCluster} unless belt has removed the cluster from
+ * this project, because in the wrong directory its machines would be reported as gone.
  */
-export function refuseShadowedCluster(home: Home, cluster: Parameters<typeof noCluster>[0]): void {
-  let folder = path.dirname(home.folder);
-  while (folder !== path.dirname(folder)) {
-    folder = path.dirname(folder);
-    const parent = { folder: path.join(folder, '.belt'), projectFile: null };
-    if (listClusters(parent).includes(cluster.name)) throw noCluster(cluster);
-  }
+export function requireRemovedCluster(home: Home, cluster: Parameters<typeof noCluster>[0]): void {
+  if (!wasRemoved(home, `cluster/${cluster.name}`)) throw noCluster(cluster);
 }

@@ -1,4 +1,6 @@
 /** Reads the configuration from flags, the environment and files. Parsers and schemas are loaded only if required. */
+import path from 'node:path';
+
 import { blocksNamedIn, driverBlocks } from '../../drivers/registry.ts';
 import type { ConfigFile } from '../config/config-file.ts';
 import type { FileSettings, ImpliedSettings, Settings, SettingsSources } from '../config/settings.ts';
@@ -63,14 +65,25 @@ export function settingsReader(ws: SettingsPlace, onChange: () => void): () => P
   };
 }
 
+/** The settings that the cluster's `config.yml` would give with this content. Throws `config`. */
+export function draftSettings(ws: SettingsPlace, content: string): Promise<Settings> {
+  const name = path.relative(ws.ports.cwd, clusterFiles(ws.home, ws.clusterName).config);
+  return readSettings(ws, { isQuiet: true, draft: { name, content } });
+}
+
+interface ReadOptions {
+  readonly isQuiet?: boolean;
+  readonly draft?: ConfigFile;
+}
+
 /** Throws `config` with every error at once. */
-async function readSettings(ws: SettingsPlace, { isQuiet = false } = {}): Promise<Settings> {
+async function readSettings(ws: SettingsPlace, { isQuiet = false, draft }: ReadOptions = {}): Promise<Settings> {
   const [{ resolveSettings }, { unknownVariables }] = await Promise.all([
     import('../config/settings.ts'),
     import('../config/variables.ts'),
   ]);
   const cached = hasFactsCache(ws) ? await import('./facts/fact-layer.ts') : undefined;
-  const files = { ...readFiles(ws), declaredFile: ws.choice.declared };
+  const files = { ...readFiles(ws), ...(draft && { clusterFile: draft }), declaredFile: ws.choice.declared };
   const flags = ws.choice.driver === undefined ? {} : { driver: ws.choice.driver };
   // Where no file is read and no driver named, the options of the others need not be loaded to see it.
   const { env } = ws.ports;

@@ -5,12 +5,14 @@ import { compressNames } from '../range/compress.ts';
 import { noCluster } from './no-cluster.ts';
 import type { ClusterView } from './workspace.ts';
 
+/** A name without its number. */
+export const stemOf = (name: string): string => name.replace(/\d+$/, '');
+
 /** The machine that a misspelt name means; another number is no slip but another machine. */
 export function mistypedFor(name: string, known: readonly string[]): string | null {
-  const stem = (text: string): string => text.replace(/\d+$/, '');
   return closest(
     name,
-    known.filter((one) => stem(one) !== stem(name)),
+    known.filter((one) => stemOf(one) !== stemOf(name)),
   );
 }
 

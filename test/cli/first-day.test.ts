@@ -139,7 +139,7 @@ test('belt doctor names a declared cluster that does not exist', async () => {
 
   await belt(cli, 'cluster new other');
   expect((await belt(cli, 'doctor')).stdout).toMatch(/^drift: Cluster shop differs/);
-  expect(await belt(cli, 'doctor --strict --cluster other')).toMatchObject({ exit: 0 });
+  expect(await belt(cli, 'doctor --strict --cluster other')).toMatchObject({ exit: 1 });
 });
 
 test.each([
@@ -171,7 +171,7 @@ test('belt destroy in a clone without .belt does not report a running cluster as
   await belt(cli, 'cluster new shop');
   await belt(cli, 'create 512mb node1');
   expect(await belt(clone, 'destroy --yes')).toMatchObject({ exit: 5, stderr: expect.stringContaining('node1') });
-  expect(await belt(clone, 'destroy --yes --cluster other')).toMatchObject({ exit: 0 });
+  expect(await belt(clone, 'destroy --yes --cluster other')).toMatchObject({ exit: 1 });
 
   await belt(cli, 'destroy --yes');
   expect(await belt(clone, 'destroy --yes')).toMatchObject({ exit: 0, stdout: 'shop: already gone\n' });

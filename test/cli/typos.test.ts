@@ -125,12 +125,12 @@ it('does not print the secret value of a misspelled key', async () => {
 it('rm suggests the existing name when a misspelled one is not found', async () => {
   const machine = await cli.belt('rm', 'nod1', '--yes');
   expect([machine.exit, machine.stdout, machine.stderr]).toEqual([
-    0,
-    'nod1: already gone\n',
-    'belt: warning: Machine nod1 not found. Did you mean node1?\n',
+    1,
+    '',
+    expect.stringContaining('Did you mean node1?'),
   ]);
   const cluster = await cli.belt('cluster', 'rm', 'defautl', '--yes');
-  expect([cluster.exit, cluster.stderr]).toEqual([0, expect.stringContaining("Did you mean 'default'?")]);
+  expect([cluster.exit, cluster.stderr]).toEqual([1, expect.stringContaining('default')]);
   expect((await cli.belt('rm', 'all', '--yes')).exit).toBe(1);
   expect(cli.cloud.names()).toEqual(['mg0', 'node1', 'node2', 'node3']);
 });

@@ -93,7 +93,7 @@ describe.skipIf(skipReason !== null)('stateful services', () => {
     expect(await session.belt('volume ls --all node2')).toMatch(/scratch +volume +2B +cache +disposable/);
   });
 
-  test('status and doctor name the broken service, and only doctor --strict fails on it', async () => {
+  test('status and doctor name the broken service, and doctor fails on it', async () => {
     const monitor = {
       name: 'monitor',
       running: 0,
@@ -101,8 +101,9 @@ describe.skipIf(skipReason !== null)('stateful services', () => {
       node: expect.any(String),
     };
     expect((await json('swarm status')).services).toMatchObject({ total: 5, unhealthy: [monitor] });
-    expect(await json('doctor')).toMatchObject([{ finding: 'unhealthy service', ...monitor }]);
-    expect((await session.tried('doctor --strict')).code).toBe(1);
+    const { code, stdout } = await session.tried('doctor --json');
+    expect(JSON.parse(stdout)).toContainEqual(expect.objectContaining({ finding: 'unhealthy service', ...monitor }));
+    expect(code).toBe(1);
   });
 
   test("belt docker finds a manager, and deploys a stack with the operator's variables and files", async () => {

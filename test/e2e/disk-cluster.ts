@@ -33,7 +33,7 @@ export class DiskCluster extends ProductionCluster {
 
   async close() {
     if (process.env['BELT_E2E_KEEP']) return;
-    await this.tried(`cluster rm --yes --force --allow-data-loss ${this.cluster}`);
+    await this.tried(`cluster rm --yes --force --disks remove ${this.cluster}`);
     await super.close();
   }
 

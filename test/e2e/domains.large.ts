@@ -234,7 +234,7 @@ describe.skipIf(skipReason !== null)('domains', () => {
 
   test('cluster rm removes only its own records', async () => {
     await rig.knot.point('mail', cluster.gateway);
-    await cluster.belt(`cluster rm --yes ${cluster.cluster}`);
+    await cluster.belt(`cluster rm --yes --allow-data-loss ${cluster.cluster}`);
 
     const names = (await rig.knot.zone.list()).map(({ name }) => name);
     expect(new Set(names)).toEqual(new Set([ZONE, `mail.${ZONE}`]));

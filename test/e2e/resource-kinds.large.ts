@@ -143,7 +143,7 @@ describe.skipIf(skipReason !== null)('resource kinds', { timeout: 1_200_000 }, (
 
   // This comes last, because the store's address belongs to the cluster's network.
   test('cluster rm leaves nothing', async () => {
-    await cluster.belt(`cluster rm --yes --allow-data-loss ${cluster.cluster}`);
+    await cluster.belt(`cluster rm --yes --allow-data-loss --disks remove ${cluster.cluster}`);
     for (const { name } of KINDS.filter(({ removal }) => removal !== null))
       expect(await SAMPLES[name].remains(cluster)).toBe('');
   });

@@ -167,7 +167,7 @@ export class Session {
   }
 
   async close(): Promise<void> {
-    await this.tried(`cluster rm --yes ${this.cluster}`);
+    await this.tried(`cluster rm --yes --allow-data-loss ${this.cluster}`);
     rmSync(this.folder, { recursive: true });
   }
 }

@@ -229,7 +229,7 @@ export async function loseRegion(session, { create, lost, script, groups, hasMov
       await application.checkRows();
     }
 
-    await session.belt('cluster rm default --yes');
+    await session.belt('cluster rm default --yes --allow-data-loss');
     assert.deepEqual(lab.hosts(), []);
   } finally {
     stopEcho();

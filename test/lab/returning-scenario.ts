@@ -125,7 +125,7 @@ export async function returnWithController(session, { isReleased, isScheduled })
       lab.hosts().flatMap(({ name, isOn }) => (isOn ? [] : name)),
       outage.names,
     );
-    await session.belt('cluster rm default --yes');
+    await session.belt('cluster rm default --yes --allow-data-loss');
     assert.deepEqual(lab.hosts(), []);
   } finally {
     await relays.close();

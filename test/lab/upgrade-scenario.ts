@@ -122,7 +122,7 @@ export async function upgradeDuringRelocation(session) {
     );
     await continueAfterRecovery((command) => session.belt(command), { application });
 
-    await session.belt('cluster rm default --yes');
+    await session.belt('cluster rm default --yes --allow-data-loss');
     assert.deepEqual(lab.hosts(), []);
   } finally {
     await relays.close();

@@ -1,6 +1,7 @@
 import { DRY_RUN, flag } from '../options.ts';
 import { detachCluster } from '../../operations/adoption/detach-cluster.ts';
 import { defineCommand } from '../command.ts';
+import { clusterToRemove } from '../../operations/cluster/forget-cluster.ts';
 
 export const command = defineCommand({
   positionals: { name: 'optional' },
@@ -10,7 +11,7 @@ export const command = defineCommand({
   },
   examples: ['belt cluster detach --dry-run', 'belt cluster detach --yes shop'],
   async run(outer, args) {
-    const cluster = args.name ?? outer.clusterName;
+    const cluster = args.name ?? clusterToRemove(outer);
     const ctx = outer.for(outer.with({ cluster, typed: [] }));
     const result = await detachCluster(ctx, args);
     ctx.ui.report({ cluster, detached: [], skipped: [], ...result }, (ui) =>

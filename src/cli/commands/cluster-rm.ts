@@ -1,25 +1,31 @@
 /** `belt cluster rm NAME` and `belt destroy` destroy the machines of a cluster, then remove its state, keys and CA. */
-import { refuseMissingFolder } from '../../operations/apply/missing-folder.ts';
+import { isDeclaredClusterGone } from '../../operations/apply/missing-folder.ts';
 import { removeCluster } from '../../operations/cluster/remove-cluster.ts';
 import { onDeclared } from '../../operations/declaration/declared.ts';
 import type { CommandArgs } from '../args/command.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { DISSOLVE, DRY_RUN, flag, oneOf } from '../options.ts';
+import { clusterToRemove } from '../../operations/cluster/forget-cluster.ts';
 
 const OPTIONS = {
   ...DRY_RUN,
   ...DISSOLVE,
-  'allow-data-loss': flag('Also delete its cloud disks'),
+  'allow-data-loss': flag('With --yes, remove the cluster even if it has data without a backup'),
+  disks: oneOf(['keep', 'remove'], 'Keep or delete its cloud disks and their data (default: keep)'),
   'ignore-unreachable': flag('Remove even if a cloud is unreachable. Its machines stay billed'),
   'ignore-pending': flag('Remove even if an unfinished create may still produce machines, which stay billed'),
-  force: flag('Ignore unreachable clouds, pending and missing machines, and resources that cannot be removed'),
+  force: flag('Ignore data, unreachable clouds, pending and missing machines, and resources that cannot be removed'),
   backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
   snapshots: oneOf(
     ['keep', 'remove'],
     'Keep or remove its snapshots. belt cannot list them after the cluster is removed',
   ),
 } as const;
+
+function reportGone(ctx: Context, name: string): void {
+  ctx.ui.report({ cluster: name, note: 'already gone' }, (ui) => ui.line(`${name}: already gone`));
+}
 
 async function removeAndReport(outer: Context, args: CommandArgs<{ name: 'one' }, typeof OPTIONS>): Promise<void> {
   // All below is about the named cluster, whichever is current.
@@ -30,8 +36,7 @@ async function removeAndReport(outer: Context, args: CommandArgs<{ name: 'one' }
     ignoreUnreachable: args['ignore-unreachable'],
     ignorePending: args['ignore-pending'],
   });
-  if (removed === null)
-    return ctx.ui.report({ cluster: name, note: 'already gone' }, (ui) => ui.line(`${name}: already gone`));
+  if (removed === null) return reportGone(ctx, name);
   ctx.ui.report({ cluster: name, removed }, (ui) => ui.line(`${name}: removed`));
 }
 
@@ -46,8 +51,9 @@ export const destroy = defineCommand({
   options: OPTIONS,
   examples: ['belt destroy --dry-run', 'belt destroy', 'belt destroy --cluster staging --yes'],
   async run(ctx, args) {
-    await refuseMissingFolder(ctx);
     // As with `plan` and `apply`, a cluster file selects the cluster unless --cluster or $BELT_CLUSTER does.
-    await removeAndReport(ctx, { ...args, name: onDeclared(ctx).clusterName });
+    const name = clusterToRemove(onDeclared(ctx));
+    if (await isDeclaredClusterGone(ctx)) return reportGone(ctx, onDeclared(ctx).clusterName);
+    await removeAndReport(ctx, { ...args, name });
   },
 });

@@ -39,7 +39,7 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { describeBackups, keepKeys, keepSshKey, keepBackups } from '../cluster/keep-backups.ts';
-import { reportMissingCluster, forgetCluster } from '../cluster/remove-cluster.ts';
+import { reportMissingCluster, forgetCluster } from '../cluster/forget-cluster.ts';
 import { uninstallController } from '../controller/install-controller.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { inspectAll, onHosts, machineShell } from '../hosts/host-shells.ts';

@@ -7,16 +7,17 @@ import { refuseRunningCluster } from '../hosts/running-cluster.ts';
 import { refuseSameNameCluster } from '../machines/same-name-cluster.ts';
 
 /**
- * Throws `refused` if the cluster file's cluster has machines, but no folder here. A removal would report it as gone.
- * Throws `config` or a driver's error if that cannot be checked.
+ * Whether the cluster file's cluster has neither a folder here nor machines. Throws `refused` if it only has machines,
+ * and `config` or a driver's error if that cannot be checked.
  */
-export async function refuseMissingFolder(base: Workspace): Promise<void> {
+export async function isDeclaredClusterGone(base: Workspace): Promise<boolean> {
   const { home, clusterName } = onDeclared(base);
-  if (clusterExists(home, clusterName) || declaredName(base) !== clusterName) return;
+  if (clusterExists(home, clusterName) || declaredName(base) !== clusterName) return false;
 
   const { ws, groups } = await readDeclared(base, undefined);
   for (const driver of declaredDrivers(groups, (await ws.settings()).driver)) {
     if (driver === HOSTS_DRIVER) await refuseRunningCluster(ws);
     else await refuseSameNameCluster(ws, await ws.driver(driver));
   }
+  return true;
 }

@@ -1,12 +1,8 @@
 /** Removes a cluster: its machines, their cloud resources, and then its local state, including keys and CA. */
-import { readdirSync, rmSync } from 'node:fs';
-import path from 'node:path';
-
-import { BeltError, failureIn, isBeltError, cmd, NO_SWARM } from '../../errors.ts';
-import { closest } from '../../input/closest.ts';
+import { BeltError, failureIn, cmd, NO_SWARM } from '../../errors.ts';
 import { lostMachines, mayBeBilled } from '../../planning/machines/deferred.ts';
-import { clusterFiles, openCluster, viewCluster } from '../../state/cluster.ts';
-import { clusterFolder, DEFAULT_CLUSTER, listClusters, readCurrent, writeCurrent } from '../../state/home.ts';
+import { openCluster, viewCluster } from '../../state/cluster.ts';
+import { clusterFolder, listClusters } from '../../state/home.ts';
 import type { ClusterState } from '../../state/state.ts';
 import type { StateStore } from '../../state/store.ts';
 import { type Machine, machineKey } from '../../machines/machine.ts';
@@ -32,8 +28,9 @@ import { removeContext } from '../docker/docker-context.ts';
 import { removeUnusedParts } from '../doctor/doctor.ts';
 import { describeBackups, keepBackups, keepKeys } from './keep-backups.ts';
 import { snapshotRanges, snapshotsOn } from '../machines/snapshots.ts';
-import { mayHoldData, inspectMachines } from '../volumes/inspect.ts';
-import { whyNotDestroy } from '../../planning/volumes/rules.ts';
+import { mayHoldData } from '../volumes/inspect.ts';
+import { forgetCluster, reportMissingCluster } from './forget-cluster.ts';
+import { guardClusterData } from './guard-cluster-data.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { type DissolveChoice, guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { isSameMachine } from '../../machines/identity.ts';
@@ -48,7 +45,7 @@ import { preparedAmong } from '../../provision/prepared-images.ts';
 import { deleteSnapshot, destroyMachine } from '../../planning/steps/grants.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
-  /** Implies the next two options, and ignores every failure to list or remove a cloud resource. */
+  /** Implies the next two options and `--allow-data-loss`, and ignores every failure to list or remove a cloud resource. */
   readonly force: boolean;
   /** Leave behind what the cluster has in clouds or regions that are unreachable. */
   readonly ignoreUnreachable?: boolean | undefined;
@@ -56,6 +53,8 @@ export interface RemoveClusterOptions extends DissolveChoice {
   readonly ignorePending?: boolean | undefined;
   /** What happens to snapshots. If unspecified, existing snapshots block the removal. */
   readonly snapshots?: 'keep' | 'remove' | undefined;
+  /** What happens to the cloud disks. Default: keep. */
+  readonly disks?: 'keep' | 'remove' | undefined;
   /** What happens to the local backups and their key. Default: keep. */
   readonly backups?: 'keep' | 'remove' | undefined;
 }
@@ -130,14 +129,16 @@ async function planRemoval(
   );
 
   const effects = [
-    await describeLostData(ws, machines),
-    describeDataResources(ws, withData),
+    await guardClusterData(ws, machines, options),
+    describeDataResources(withData, options),
     unreachable.length === 0
       ? ''
       : `Whatever the cluster has on ${unreachable.map(nameOfDown).join(', ')} is left behind and billed. `,
-    describeBackups(ws, cluster, options.backups ?? 'keep'),
   ].join('');
-  if (ws.choice.dryRun && effects !== '') ws.tell('work_ends', effects.trim());
+  const backups = describeBackups(ws, cluster, options.backups ?? 'keep');
+  if (ws.choice.dryRun && effects + backups !== '') ws.tell('work_ends', (effects + backups).trim());
+  // With --yes, nobody sees the question.
+  else if (ws.listener.confirmsInAdvance && effects !== '') ws.tell('work_ends', effects.trim());
   const hosts = await nonDestroyingDrivers(ws, machines);
   const named = (isHost: boolean): string[] =>
     machines.filter(({ driver }) => hosts.has(driver) === isHost).map((one) => one.name);
@@ -149,10 +150,10 @@ async function planRemoval(
 
   const acts = machines.map(destroyMachine);
   if (options.snapshots === 'remove') acts.push(...existingSnapshots.map(deleteSnapshot));
-  if (ws.choice.allowDataLoss) acts.push(...withData.map(({ act }) => act));
+  if (options.disks === 'remove') acts.push(...withData.map(({ act }) => act));
 
   const count = machines.length === 1 ? 'its machine' : `its ${machines.length} machines`;
-  const message = `${effects}Remove cluster ${name} with ${count}, ${describeResources(resources)}its CA and keys?`;
+  const message = `${effects}${backups}Remove cluster ${name} with ${count}, ${describeResources(resources)}its CA and keys?`;
   return { found, acts, question: { code: 'destroy', message, default: false }, terms: message };
 }
 
@@ -162,17 +163,21 @@ function describeResources(resources: readonly CloudResource[]): string {
     .join('');
 }
 
-function describeDataResources(ws: WorkspaceView, resources: readonly DataResource[]): string {
+function describeDataResources(resources: readonly DataResource[], { disks }: RemoveClusterOptions): string {
   if (resources.length === 0) return '';
   const list = listSome(resources.map(({ kind, name, details }) => `${kind} ${name} (${details})`));
-  if (ws.choice.allowDataLoss) return `These are deleted with their data: ${list}. `;
-  return `These are kept and billed, unless you pass --allow-data-loss: ${list}. `;
+  if (disks === 'remove') return `These are deleted with their data: ${list}. `;
+  return `These are kept and billed, unless you pass --disks remove: ${list}. `;
 }
 
 /** Runs after the machines are gone, because they have the disks attached. */
-async function settleDataResources(ws: WorkspaceView, resources: readonly DataResource[]): Promise<void> {
+async function settleDataResources(
+  ws: WorkspaceView,
+  resources: readonly DataResource[],
+  disks: RemoveClusterOptions['disks'],
+): Promise<void> {
   for (const { kind, name, id, region, details, remove } of resources)
-    if (ws.choice.allowDataLoss) await ws.during('remove', `removing ${kind} ${name}`, null, remove);
+    if (disks === 'remove') await ws.during('remove', `removing ${kind} ${name}`, null, remove);
     else
       ws.tell(
         'left_behind',
@@ -193,47 +198,6 @@ async function attempt(
     if (!mayFail) throw error;
     ws.tell('left_behind', `Failed to ${description}: ${failureIn(error).message}`);
   }
-}
-
-/** The data that the removal destroys, as sentences to start the question with. It never blocks the removal. */
-async function describeLostData(ws: WorkspaceView, machines: readonly Machine[]): Promise<string> {
-  const hostDrivers = await nonDestroyingDrivers(ws, machines);
-  const names = machines.filter(({ driver }) => !hostDrivers.has(driver)).map(({ name }) => name);
-  const risks = await inspectMachines(ws, names).then(
-    ({ hosts, workload }) => hosts.flatMap((host) => whyNotDestroy(host, workload) ?? []),
-    (error: unknown) => {
-      if (!isBeltError(error) || error.code === 'interrupted') throw error;
-      return [`its machines could not be checked for data (${error.message})`];
-    },
-  );
-  return risks.length === 0 ? '' : `Data will be lost: ${listSome(risks, 0, '; ')}. `;
-}
-
-/** Deletes the state file last. Otherwise a rerun would find no cluster, and leave its keys and selection behind. */
-export function forgetCluster({ home }: WorkspaceView, name: string): void {
-  const { cluster: current, active } = readCurrent(home);
-  const { [name]: _gone, ...rest } = active;
-  const others = listClusters(home).filter((one) => one !== name);
-  writeCurrent(home, { cluster: current === name ? (others[0] ?? DEFAULT_CLUSTER) : current, active: rest });
-  const { folder, state } = clusterFiles(home, name);
-  for (const file of readdirSync(folder).filter((one) => one !== path.basename(state)))
-    rmSync(path.join(folder, file), { recursive: true, force: true });
-  rmSync(folder, { recursive: true, force: true });
-}
-
-/**
- * Warns that the cluster is missing. This is normal on a rerun, but after a typo or in the wrong directory its machines
- * are still running.
- */
-export function reportMissingCluster(ws: WorkspaceView, name: string): null {
-  if (ws.ports.env['BELT_TOKEN'])
-    throw new BeltError('forbidden', `Cluster ${name} is not in this directory, and a deploy token cannot remove it`, {
-      hint: cmd`belt cluster ls`,
-    });
-  const suggestion = closest(name, listClusters(ws.home));
-  const other = suggestion === null ? '' : `. Did you mean '${suggestion}'?`;
-  ws.tell('no_cluster', `Cluster '${name}' not found in ${ws.home.folder}${other}`);
-  return null;
 }
 
 /** Whether an outage may hide machines of the cluster. A cloud has many regions that the cluster never used. */
@@ -294,7 +258,7 @@ async function destroyAll(
   ws: WorkspaceView,
   store: StateStore,
   { cluster, machines, drivers, unreachable, existingSnapshots, resources, withData }: ClusterResources,
-  { force, snapshots, ignorePending }: RemoveClusterOptions,
+  { force, snapshots, disks, ignorePending }: RemoveClusterOptions,
 ): Promise<void> {
   // The confirmation does not cover machines created since the prompt, and orphaned ones would be billed forever.
   const fleet = await currentFleet(ws, ws.cluster(store));
@@ -320,7 +284,7 @@ async function destroyAll(
   for (const one of outcomes)
     if (one.ok && (one.note ?? 'already gone') !== 'already gone') ws.tell('left_behind', `${one.name}: ${one.note}`);
   if (outcomes.every(({ ok }) => ok)) {
-    await settleDataResources(ws, withData);
+    await settleDataResources(ws, withData, disks);
     await removeResources(resources.filter(({ isUsedByMachines }) => isUsedByMachines));
   }
   const failure = outcomeError(outcomes, 'removed');

@@ -26,6 +26,7 @@ import { protectProject } from '../keys/ignore-files.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { configText } from '../../config/config-text.ts';
 import { settingsForExport } from '../hosts/shared-settings.ts';
+import { forgetRemoval } from '../../state/removals.ts';
 
 /** The files of a cluster folder that an export may contain. */
 const MEMBERS: ReadonlySet<string> = new Set([
@@ -143,6 +144,7 @@ export function createFolder(ws: Workspace, name: string, members: ReadonlyMap<s
   try {
     for (const [member, text] of members) replaceFileSync(path.join(staging, member), text);
     writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name });
+    forgetRemoval(ws.home, `cluster/${name}`);
     // Rename atomically as the last step, because a rerun would find the name taken.
     renameSync(staging, folder);
   } catch (error) {

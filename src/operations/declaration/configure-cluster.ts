@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { readUserText } from '../../files/user-text.ts';
 import { clusterExists, clusterFiles, viewCluster } from '../../state/cluster.ts';
@@ -32,6 +32,8 @@ import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { requestKeys } from '../../workspace/facts/publish.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { authorOf } from '../../planning/facts/fact.ts';
+import { networkSettings } from '../../workspace/network/network-settings.ts';
+import { draftSettings } from '../../workspace/read-settings.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
 export async function createCluster(
@@ -47,6 +49,7 @@ export async function createCluster(
   const config = editConfig(before, words, blocks, '', path.relative(ws.ports.cwd, files.config));
   validateDriverKeys(words, blocks, '');
   const isChanged = config !== before && words.length > 0;
+  if (isChanged) await requireUsable(ws.with({ cluster: name }), { before, after: config });
   const settle = (): void => {
     if (isChanged) replaceFileSync(files.config, config);
     writeCurrent(home, { ...readCurrent(home), cluster: name });
@@ -89,6 +92,10 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   const words = [...given, ...(choice?.words ?? [])];
   for (const [, port] of words.flatMap((word) => [/^(?:\w+\.)?data_path_port=(\d*)$/.exec(word) ?? []]))
     if (port !== undefined) await requireSwarmPort(ws, Number(port || DATA_PATH_PORT));
+  const { config } = clusterFiles(ws.home, ws.clusterName);
+  const stored = readOrEmpty(config);
+  const draft = editConfig(stored, words, blocks, driver, path.relative(ws.ports.cwd, config));
+  await requireUsable(ws, { before: stored, after: draft });
   // Only the keys, because a value can be a secret.
   endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
   const keys = keysSetBy(words, driver, blocks).filter((key) => classOfKey(key) === 'fact');
@@ -110,6 +117,26 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   return { already, next: already ? [] : followUpCommands(ws, words) };
 }
 
+/**
+ * Throws `config` if keys that are valid one by one would make later commands fail, as `open=2376` does. A configuration
+ * with several errors can still be repaired step by step.
+ */
+async function requireUsable(ws: WorkspaceView, contents: { before: string; after: string }): Promise<void> {
+  const failureWith = (content: string): Promise<BeltError | null> =>
+    draftSettings(ws, content)
+      .then(networkSettings)
+      .then(() => null, failureIn);
+
+  const failure = await failureWith(contents.after);
+  if (failure === null) return;
+
+  const earlier = await failureWith(contents.before);
+  const withoutPlaces = (message: string): string[] => message.replaceAll(/:\d+(:\d+)?:/g, ':').split('\n');
+  const known = withoutPlaces(earlier?.message ?? '').join();
+  const [heading = '', ...problems] = withoutPlaces(failure.message);
+  if ((problems.length > 0 ? problems : [heading]).some((problem) => !known.includes(problem.trim()))) throw failure;
+}
+
 function keysSetBy(words: readonly string[], driver: string, blocks: readonly DriverBlock[]): string[] {
   const named = words.findLast((word) => word.startsWith('driver='))?.slice('driver='.length) ?? driver;
   return words.map((word) => fullPath(word.split('=')[0] ?? '', named, blocks).join('.'));
@@ -118,11 +145,11 @@ function keysSetBy(words: readonly string[], driver: string, blocks: readonly Dr
 /** Only warns without quorum, because a setting such as `allow_from` may be what restores access. */
 async function publishKeys(ws: WorkspaceView, earlier: BeltError | null): Promise<void> {
   const failure = earlier?.code === 'no_quorum' ? earlier : await confirmFacts(ws);
-  if (failure !== null)
-    ws.tell(
-      'settings_unconfirmed',
-      `The change applies only to this folder so far: ${failure.message}. Rerun the command when the managers are available.`,
-    );
+  if (failure === null) return;
+
+  const message = `The change applies only to this folder so far: ${failure.message}`;
+  if (failure.code !== 'no_quorum') throw new BeltError('partly', message, { cause: failure, hint: failure.hint });
+  ws.tell('settings_unconfirmed', `${message}. Rerun the command when the managers are available.`);
 }
 
 /** Throws `config` for a `region` or `image` that the resulting driver would reject in every command. */

@@ -21,9 +21,9 @@ import { nonDestroyingDrivers, machinesNamed, selectMachines, machinesToDestroy 
 import { refuseProtected } from '../../workspace/protection.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
-import { noCluster, refuseShadowedCluster } from '../../workspace/no-cluster.ts';
+import { noCluster, requireRemovedCluster } from '../../workspace/no-cluster.ts';
 import { withLease } from '../../workspace/with-lease.ts';
-import { mistypedFor } from '../../workspace/unknown-machines.ts';
+import { noteRemoval, refuseMistyped } from '../../workspace/mistyped-removal.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { destroyOrDefer, removeLostMachines } from '../deferred/remove-lost.ts';
 import { clearHosts } from '../hosts/uninstall-hosts.ts';
@@ -50,10 +50,10 @@ async function previewRemove(
   names: readonly string[],
   options: EvacuationOptions,
 ): Promise<Preview> {
-  if (!ws.cluster().exists) refuseShadowedCluster(ws.home, ws.cluster());
+  if (!ws.cluster().exists) requireRemovedCluster(ws.home, ws.cluster());
   const { machines } = await selectMachines(ws, ws.cluster(), names);
   const present = machines.map(({ name }) => name);
-  warnAboutTypos(ws, ws.cluster(), names, present);
+  refuseTypos(ws, ws.cluster(), names, present);
   if (machines.length > 0) await machinesToDestroy(ws, ws.cluster(), names);
   if (machines.length > 0 && !options.keep) await guardForeignSwarm(ws, names, options);
   const { objections } = await assessRemoval(ws, machines);
@@ -128,6 +128,7 @@ export async function removeMachines(
 
   const { present, outage } = await confirmPlan(ws, () => checkRemoval(ws, names, options));
   const exists = present.length > 0 && clusterExists(ws.home, ws.clusterName);
+  if (exists) noteRemoval(ws, 'machine', present);
   const action = () => withLease(ws, (leased) => remove(leased, present, options), { allowWithoutQuorum: true });
   const gone = exists ? await withHooks(ws, { rm: present }, action, (all) => outcomeError(all, 'removed')) : [];
   const outcomes = new Map(gone.map((one) => [one.name, one]));
@@ -154,13 +155,13 @@ async function checkRemoval(
 ): Promise<Confirmation & { readonly present: string[]; readonly outage: Outage | undefined }> {
   const cluster = ws.cluster();
   if (!cluster.exists) {
-    refuseShadowedCluster(ws.home, cluster);
+    requireRemovedCluster(ws.home, cluster);
     ws.tell('no_cluster', noCluster(cluster).message);
   }
 
   const { machines, outage } = await selectMachines(ws, cluster, names);
   const present = machines.map(({ name }) => name);
-  warnAboutTypos(ws, cluster, names, present);
+  refuseTypos(ws, cluster, names, present);
   if (present.length === 0) return { present, outage, question: null, acts: [] };
 
   const acts = (await machinesToDestroy(ws, cluster, present)).map(destroyMachine);
@@ -183,8 +184,8 @@ async function destroyable(ws: WorkspaceView, machines: readonly MachineRecord[]
   return machines.filter(({ driver }) => !kept.has(driver)).map(({ name }) => name);
 }
 
-/** Warns about likely typos, because the intended machine would keep running. Throws for `all`, and for an ID. */
-function warnAboutTypos(
+/** Throws for a likely typo, `all` or an ID, because the intended machine would keep running. */
+function refuseTypos(
   ws: WorkspaceView,
   cluster: ClusterView,
   names: readonly string[],
@@ -205,10 +206,7 @@ function warnAboutTypos(
         { hint: cmd`belt ls` },
       );
 
-  for (const name of absent) {
-    const suggestion = known.includes(name) ? null : mistypedFor(name, known);
-    if (suggestion !== null) ws.tell('machines_unfound', `Machine ${name} not found. Did you mean ${suggestion}?`);
-  }
+  refuseMistyped(ws, 'machine', { absent, existing: known, hint: cmd`belt ls` });
 }
 
 /** Describes the removal for the prompt. Machines that a driver did not create are only forgotten, not destroyed. */

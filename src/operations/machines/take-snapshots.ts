@@ -9,6 +9,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { checkLabel, listSnapshots, noSnapshots, snapshotNames } from './snapshots.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { deleteSnapshot } from '../../planning/steps/grants.ts';
+import { noteRemoval, refuseMistyped } from '../../workspace/mistyped-removal.ts';
 
 /** Takes snapshots, named after the UTC date by default. Throws `usage`, `unknown_machine`, `failed` (unsupported). */
 export async function snapshotMachines(
@@ -58,6 +59,7 @@ async function selectSnapshots(
   const typed = snapshotNames(texts.filter((text) => !byId.some(({ id }) => id === text)));
 
   const byName = all.filter(({ name }) => typed.includes(name));
+  refuseMistyped(ws, 'snapshot', { absent: typed, existing: all.map(({ name }) => name), hint: cmd`belt snapshot ls` });
   for (const [name, same] of Map.groupBy(byName, (one) => one.name))
     if (same.length > 1)
       throw new BeltError(
@@ -90,6 +92,7 @@ export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[
     const subject = found.length === 1 ? `snapshot ${found[0]?.name}` : `${found.length} snapshots`;
     const message = `Remove ${subject} of cluster ${cluster.name}?`;
     await ws.ask({ code: 'destroy', message, default: false }, found.map(deleteSnapshot));
+    noteRemoval(ws, 'snapshot', names);
     await ws.during('remove', 'removing snapshots', found.length, async () => {
       for (const [driver, group] of Map.groupBy(found, (snapshot) => snapshot.driver)) {
         const snapshots = await ws.beside(driver, 'snapshots');

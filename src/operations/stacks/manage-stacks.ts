@@ -28,6 +28,7 @@ import { routedHosts } from '../../planning/domains/routes.ts';
 import { readRouteTable } from '../../swarm/domains/routes.ts';
 import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
 import type { Step } from '../../planning/steps/step.ts';
+import { noteRemoval, refuseMistyped } from '../../workspace/mistyped-removal.ts';
 
 export interface StackRow {
   readonly name: string;
@@ -175,7 +176,12 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
   requireEngines(whole);
   return withLeasedSwarm(whole, async (ws, swarm) => {
     const { services, releases, takeover, steps } = await confirmPlan(ws, () => planRemoval(ws, swarm, stack));
-    if (steps.length === 0) return null;
+    if (steps.length === 0) {
+      const existing = (await readServiceStates(swarm)).flatMap((service) => service.stack ?? []);
+      refuseMistyped(ws, 'stack', { absent: [stack], existing, hint: cmd`belt stack ls` });
+      return null;
+    }
+    noteRemoval(ws, 'stack', [stack]);
 
     const prune = async (): Promise<void> => {
       await rescueAnonymous(ws, swarm, stack);

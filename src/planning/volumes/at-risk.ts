@@ -13,6 +13,8 @@ export interface DataHost {
   readonly data: NodeData;
   /** The volumes and paths whose copy on this machine is recorded as superseded. */
   readonly superseded?: readonly string[];
+  /** The time of the newest backup of each current copy that has one. */
+  readonly backedUpAt?: ReadonlyMap<string, number>;
 }
 
 /** The tasks of one replicated service that use data on one node. */

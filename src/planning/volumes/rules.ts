@@ -337,14 +337,20 @@ export function refuseDiskProblems(problems: readonly DataProblem[], view: Volum
     throw new BeltError('refused', first.message, { hint: { commands: [first.next], verbatim: true } });
 }
 
-/** Why destroying a host may lose data; null if it is known to hold none. */
-export function whyNotDestroy(host: DataHost, workload: Workload | null): string | null {
+/** Why destroying a host may lose data; null if it is known to hold none except the `expendable` items. */
+export function whyNotDestroy(
+  host: DataHost,
+  workload: Workload | null,
+  expendable: readonly string[] = [],
+): string | null {
   const { name, data, superseded = [] } = host;
   if (data.source === 'none') return null;
   if (data.source === 'unknown')
     return `${name} may hold data: it has never reported its volumes and cannot be checked now (${data.cause})`;
   // A cloud disk outlives its machine.
-  const local = protectedItems(host, workload).filter(({ disk }) => disk === undefined);
+  const local = protectedItems(host, workload).filter(
+    (item) => item.disk === undefined && !expendable.includes(item.name),
+  );
   const items = Map.groupBy(local, (item) =>
     superseded.includes(item.name) || isSetAside(item.name) ? 'outdated' : 'current',
   );

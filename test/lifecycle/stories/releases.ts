@@ -1,5 +1,19 @@
 /** Stories about a stack's variables, and about releases that rename a service or move a name. */
-import { byBob, DEPLOY, edit, HEALTHY, ok, powerOff, refused, run, setUp, start, WRITE, wait } from './steps.ts';
+import {
+  byBob,
+  CREATE,
+  DEPLOY,
+  edit,
+  HEALTHY,
+  ok,
+  powerOff,
+  refused,
+  run,
+  setUp,
+  start,
+  WRITE,
+  wait,
+} from './steps.ts';
 import { PIPELINE } from '../tokens.ts';
 
 const ENV = 'stack env --stack shop';
@@ -75,6 +89,18 @@ export const RELEASE_STORIES = {
       [setUp({ do: 'store-logs' }), ok(belt, 'key of the stored logs is now in'), { do: 'expect-log-key' }],
     ]),
   ),
+  'destroy refuses data without a backup': [
+    start('db'),
+    refused('destroy', 5, 'only copy of volume shop_data', '--allow-data-loss'),
+    setUp(CREATE),
+    refused('destroy --backups remove', 5, 'only copy of volume shop_data'),
+    ok('destroy --dry-run', 'writes since these backups will be lost: volume shop_data on node1'),
+  ],
+  'stack rm refuses a typo, and can be rerun': [
+    start('web'),
+    refused('stack rm shpo', 1, 'Did you mean shop'),
+    setUp('stack rm shop', 'stack rm shop'),
+  ],
   'cluster rm reports a log key that it cannot read': [
     setUp({ do: 'store-logs' }, powerOff('mg0')),
     ok('cluster rm life1 --force', 'their key was not saved'),
