@@ -43,6 +43,8 @@ export interface MachineJob extends StepTools {
   readonly only: readonly string[] | null;
   /** This computer's clock, ms since 1970. */
   readonly now: () => number;
+  /** Is called with the machine's clock before a certificate is signed. Throws if this computer's clock is wrong. */
+  readonly checkClock?: ((machine: string, aheadMs: number) => Promise<void>) | undefined;
   /** A step begins. */
   readonly onStep?: ((step: string) => void) | undefined;
 }
@@ -118,6 +120,8 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
       });
     const { wanted, twin, foreign } = await withOrigin(facts, await job.wanted(facts), job);
     const { steps, planned } = planSteps(facts, wanted, job.only);
+    if (facts.aheadMs !== null && planned.some(({ step }) => step === 'certificate'))
+      await job.checkClock?.(machine.name, facts.aheadMs);
     requireSuitableHost(facts, wanted, new Set(planned.map(({ step }) => step)));
     const found = facts.host === null ? null : describeHost(facts.host);
     const remarks = [

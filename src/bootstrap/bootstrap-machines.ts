@@ -60,6 +60,7 @@ export interface BootstrapOrder {
   readonly machines: readonly Machine[];
   readonly cluster: BootstrapCluster;
   readonly signer: Signer;
+  readonly checkClock?: MachineJob['checkClock'];
   /** Which engine a machine shall have. */
   readonly engineOf: (machine: Machine) => EngineSpec;
   /** Opens a connection whose host key was judged, and pins a key that is new. */
@@ -130,6 +131,7 @@ async function one(
   return bootstrapMachine({
     machine,
     signer,
+    checkClock: order.checkClock,
     seeds,
     signal,
     onStep,

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 
 import { BeltError, cmd } from '../errors.ts';
-import { type HostFacts, parseHost } from './host-facts.ts';
+import { type HostFacts, parseAhead, parseHost } from './host-facts.ts';
 
 export interface Facts {
   /** Where belt's files begin: empty on a real machine. */
@@ -14,6 +14,7 @@ export interface Facts {
   readonly hostname: string | null;
   /** The host itself; null where the machine is a folder of another (`local`). */
   readonly host: HostFacts | null;
+  readonly aheadMs: HostFacts['aheadMs'];
   /** The runtime's SHA-256, or where it is linked to; null where there is none, or it does not start. */
   readonly runtime: { readonly sha256: string } | { readonly link: string } | null;
   /** SHA-256 by path, of the files of belt that are there. */
@@ -67,6 +68,7 @@ export function parseFacts(machine: string, lines: readonly string[]): Facts {
     service: must('service', /^(systemd|start)$/) as Facts['service'],
     hostname: one('hostname'),
     host: one('hostname') === null ? null : parseHost(values, one('service') === 'systemd'),
+    aheadMs: parseAhead(one('ahead')),
     runtime: link !== null ? { link } : archive !== null ? { sha256: archive } : null,
     files: new Map((values.get('file') ?? []).map((line) => [line.slice(65), line.slice(0, 64)])),
     certificate: readable(decode(one('certificate'))),

@@ -159,7 +159,7 @@ export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSyst
     packager: PACKAGERS.exec(one('manager') ?? '')?.[0] ?? null,
     is32Bit: one('bits') === '32',
     glibc: glibc === null ? null : [Number(glibc[1]), Number(glibc[2])],
-    aheadMs: /^-?\d{1,15}$/.test(one('ahead') ?? '') ? Number(one('ahead')) : null,
+    aheadMs: parseAhead(one('ahead')),
     instance: one('instance'),
     machineId: /^[0-9a-f]{32}$/.test(one('machine-id') ?? '') ? one('machine-id') : null,
     engine: engineIn(reader),
@@ -217,3 +217,6 @@ function parseUnits(lines: readonly string[]): Map<string, Unit> {
   }
   return units;
 }
+
+export const parseAhead = (text: string | null | undefined): number | null =>
+  /^-?\d{1,15}$/.test(text ?? '') ? Number(text) : null;

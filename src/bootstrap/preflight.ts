@@ -8,6 +8,7 @@ import type { HostFacts } from './host-facts.ts';
 import { evaluateConfig } from './evaluate-config.ts';
 import { engineWarnings, evaluateEngine } from './evaluate-engine.ts';
 import type { DesiredState } from './desired-state.ts';
+import { CLOCK_SKEW_MAX_MS } from '../certs/clock-skew.ts';
 
 /** A problem that blocks bootstrap. `reason` is a sentence fragment, and `hint` is the command that fixes it. */
 export interface BootstrapBlocker {
@@ -17,8 +18,6 @@ export interface BootstrapBlocker {
 
 /** The C library that the agent's Node.js is built for. */
 const GLIBC: readonly [number, number] = [2, 28];
-/** The maximum clock skew. Certificates are backdated by five minutes, of which one is reserved for delivery. */
-const CLOCK_MAX_MS = 240_000;
 /** Clock skew above this value causes a warning, in ms. */
 const CLOCK_WARNING_MS = 30_000;
 
@@ -121,7 +120,7 @@ function sourceBlockers(
 }
 
 function clockBlockers({ aheadMs }: HostFacts, planned: ReadonlySet<string>, asRoot: Command): BootstrapBlocker[] {
-  return aheadMs === null || Math.abs(aheadMs) <= CLOCK_MAX_MS || !planned.has('certificate')
+  return aheadMs === null || Math.abs(aheadMs) <= CLOCK_SKEW_MAX_MS || !planned.has('certificate')
     ? []
     : [{ reason: clockText(aheadMs), hint: cmd`${asRoot} timedatectl set-ntp true` }];
 }

@@ -42,6 +42,8 @@ export const StoredFacts = v.object({
   /** The IDs in the node's certificate. */
   nodeId: v.nullable(text),
   swarmId: v.nullable(text),
+  /** Whether that certificate or Docker's root has expired by the machine's clock. */
+  hasExpired: v.optional(v.boolean()),
   /** Whether there is a Raft log. */
   hasLog: v.boolean(),
   /** Autolock encrypts the directory, so a restart locks the engine. */

@@ -280,7 +280,7 @@ export const CertificateRow = v.object({
 });
 export type CertificateRow = v.InferOutput<typeof CertificateRow>;
 
-/** What is revoked as the CA has signed for it (identity/ca-signature.ts): it can be believed, whichever way it comes. */
+/** What is revoked as the CA has signed for it (protocol/ca-signature.ts): it can be believed, whichever way it comes. */
 export const RevokedWord = v.object({
   /** JSON: the cluster's id and the entries. */
   text: v.pipe(v.string(), v.maxLength(3_000_000)),

@@ -30,6 +30,7 @@ import { warnOfDuration } from './duration.ts';
 import { openSwarm, withRecordedSwarm } from './open-swarm.ts';
 import { resticSourceOf } from './restic-source.ts';
 import { warnOfSkippedConfig } from './skipped-engine-config.ts';
+import { discardFutureAuthority } from './future-authority.ts';
 
 /** Machines worked on at once over SSH or TLS, where the configuration says nothing. */
 const CONCURRENCY = 50;
@@ -150,6 +151,7 @@ export async function withSwarmAccess<T>(
   return ctx.change(async (open) => {
     const { files, store } = open;
     await awaitBooting(ctx, open, needed);
+    discardFutureAuthority(files, store.state, ctx.ports.now());
     ensureAuthority(files, store.state.cluster.id, ctx.ports);
     const authority = readAuthority(files, ctx.ports.env[CA_PASSPHRASE] || undefined);
     const roots = readRoots(files).join('');

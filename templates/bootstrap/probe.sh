@@ -16,6 +16,7 @@ alive() {
 }
 probe() {
   say fact root "$R"
+  say fact clock "$(date +%s)"
   { read -r arch </proc/sys/kernel/arch; } 2>/dev/null || arch=$(uname -m)
   say fact arch "$arch"
   if [ -r /etc/os-release ]; then while IFS= read -r line; do case $line in ID=* | ID_LIKE=* | VERSION_ID=* | PRETTY_NAME=*) say fact os "$line" ;; esac; done </etc/os-release; fi

@@ -3,7 +3,6 @@ PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin:/snap/bin
 has() { command -v "$1" >/dev/null 2>&1; }
 
 survey() {
-  say fact clock "$(date +%s)"
   { read -r init </proc/1/comm && say fact init "$init"; } 2>/dev/null
   for manager in apt-get dnf yum zypper apk pacman; do
     if has "$manager"; then say fact manager "$manager"; break; fi

@@ -13,7 +13,7 @@ import { CALLS, type CallName } from '../../src/swarm-agent/protocol/calls.ts';
 import { dial, type CallClient } from '../../src/swarm-agent/rpc/client.ts';
 import { UNSEEN_EPOCHS_MAX } from '../../src/schemas/plausible-epoch.ts';
 import { readEpochs } from '../../src/swarm-agent/recovery/epoch-file.ts';
-import { recallText, signAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
+import { recallText, signAsCa } from '../../src/swarm-agent/protocol/ca-signature.ts';
 import { writeText } from '../../src/swarm-agent/identity/files.ts';
 import { encodeFrame } from '../../src/swarm-agent/protocol/frames.ts';
 import { HELLO_FRAME } from '../../src/swarm-agent/transport/raft-codec.ts';

@@ -12,7 +12,7 @@ import { createCsr } from '../../src/certs/csr.ts';
 import { factsOf } from '../../src/certs/identity.ts';
 import { formatToken, newSecret, caDigest } from '../../src/certs/join-token.ts';
 import { machineCertificateChanges, verifiedJoiner } from '../../src/swarm-agent/control/joiner.ts';
-import { revokedText, signAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
+import { revokedText, signAsCa } from '../../src/swarm-agent/protocol/ca-signature.ts';
 import type { Revoked } from '../../src/schemas/revoked.ts';
 import { dial } from '../../src/swarm-agent/rpc/client.ts';
 import { type Change, command, type NewNode } from '../../src/swarm-agent/store/commands.ts';

@@ -22,7 +22,8 @@ export type CertificateVerdict =
 /** A node renews its own certificate before it runs out; that of a plain machine is renewed by a bootstrap. */
 function isDue({ role, notBefore, notAfter }: ReturnType<typeof factsOf>, nowMs: number): boolean {
   const left = (notAfter - nowMs) / (notAfter - notBefore);
-  return left <= 0 || (role === 'machine' && left < DUE_SHARE);
+  // A computer whose clock was ahead has signed one that is not valid yet.
+  return left <= 0 || left > 1 || (role === 'machine' && left < DUE_SHARE);
 }
 
 /**

@@ -11,8 +11,7 @@ export const command = defineCommand({
   options: LIST,
   examples: ['belt certs ls'],
   async run(ctx, args) {
-    const certificates = await listCertificates(ctx);
-    const now = ctx.ports.now();
+    const { certificates, now } = await listCertificates(ctx);
     await showList(ctx, args, certificates, {
       columns: {
         NAME: ({ name }) => name,

@@ -10,6 +10,7 @@ import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { judgingTime } from '../../workspace/judging-time.ts';
 
 type Row = CallResult<'certs.list'>['certificates'][number];
 /** A certificate, including root CAs. Managers do not issue machine certificates, so their serials are unknown. */
@@ -21,11 +22,13 @@ export type Certificate = Omit<Row, 'role' | 'serial'> & {
 const ROLES = ['ca', 'operator', 'manager', 'worker', 'machine'];
 const NOT_REVOKED = { revokedAt: null, caDropped: false };
 
-/** Lists the CA and operator certificates, then those of nodes and machines. Sorts by name, then newest first. */
-export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]> {
+/** Lists the CA and operator certificates, then those of nodes and machines. Sorts by name, then newest first. `now` is the cluster's time. */
+export async function listCertificates(ws: WorkspaceView): Promise<{ certificates: Certificate[]; now: number }> {
   const cluster = ws.cluster();
+  let now = ws.ports.now();
   const all = await withSwarm(ws, cluster, async (swarm): Promise<Certificate[]> => {
     const nodes = (await swarm.formed()) ? (await swarm.cluster('certs.list', {})).certificates : [];
+    now = await judgingTime(ws, swarm);
     const unrevoked = nodes.filter(({ revokedAt }) => revokedAt === null);
     return [
       ...localCertificates(cluster.files),
@@ -33,7 +36,7 @@ export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]
       ...nodes,
     ];
   });
-  return all
+  const certificates = all
     .filter(({ serial }, at) => serial === null || all.findIndex((one) => one.serial === serial) === at)
     .toSorted(
       (a, b) =>
@@ -41,6 +44,7 @@ export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]
         compareNames(a.name ?? '', b.name ?? '') ||
         b.notAfter.localeCompare(a.notAfter),
     );
+  return { certificates, now };
 }
 
 /** Returns a certificate's status at `nowMs` (ms since 1970). */

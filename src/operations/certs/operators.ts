@@ -13,13 +13,15 @@ import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
-import { issueOperator } from '../../workspace/new-cluster.ts';
 import { withSwarmAccess, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { encodeState } from '../../state/state-file.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { requireCorrectClock } from '../../swarm/client/clocks.ts';
+import { renewOwnCertificate } from './renew-own.ts';
+import { confirmFacts } from '../../workspace/facts/confirm.ts';
 
 /** Another operator, whose certificate, key and root certificate are written to a directory. */
 export interface OtherOperator {
@@ -84,7 +86,7 @@ export async function issueCertificate(
   const { name, folder, certificate } = await withSwarmAccess(ws, async (access, { files }) => {
     const own = as ?? ownCertificate(files).name;
     if (as !== undefined) checkName(as, 'operator');
-    issueOperator(files, access.authority, own, ws.ports.now());
+    await renewOwnCertificate(ws, access, own);
     return { name: own, folder: files.folder, certificate: readFileSync(files.operatorCertificate, 'utf8') };
   });
   // Connect with the new certificate to record it, because the previous one may be revoked.
@@ -101,7 +103,10 @@ export async function issueForOperator(
   ws: Workspace,
   other: Pick<OtherOperator, 'name' | 'role'>,
 ): Promise<OperatorBundle> {
-  const created = await withSwarmAccess(ws, (access) => Promise.resolve(buildOperatorFiles(ws, access, other)));
+  const created = await withSwarmAccess(ws, async (access) => {
+    await requireCorrectClock(access.swarm, ws.ports.now);
+    return buildOperatorFiles(ws, access, other);
+  });
   return { ...created, ...(await recordIssued(ws, created.name, created.files['operator.crt'])) };
 }
 
@@ -133,6 +138,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
       throw new BeltError('failed', `No operator certificate has the name or serial number ${which}`, {
         hint: cmd`belt certs ls`,
       });
+    await confirmFacts(ws, { readOnly: true });
     propose(ws, stepOn('update', [holder ?? which], 'revoke the certificate'));
     const { serials } = await swarm.cluster('certs.revoke', { which: isName ? `operator:${holder}` : which });
     if (isName) swarm.cache.shutOutOperator(holder, ws.ports.now());
@@ -142,8 +148,33 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
         'revocation_unheard',
         `Failed to reach ${compressNames(unnotified)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
       );
+
+    const revoked = operators.filter(({ serial, revokedAt }) => revokedAt !== null || serials.includes(serial));
+    await requireSaved(ws, revoked);
     return serials;
   });
+}
+
+/** Throws `partly` if the backup destination has not learned the revocations. */
+async function requireSaved(ws: WorkspaceView, revoked: readonly PreviousCertificate[]): Promise<void> {
+  const { saveRevocations } = await import('../backup-store/save-access.ts');
+  const failure = await saveRevocations(
+    ws,
+    revoked.map(({ serial, notAfter }) => [serial, Date.parse(notAfter)]),
+  );
+  if (failure === null) return;
+
+  throw new BeltError(
+    'partly',
+    `The certificate is revoked, but the backup destination has not learned that: ${failure.message}`,
+    {
+      cause: failure,
+      hint: {
+        rerun: true,
+        text: 'Until you rerun the command or the next backup is taken, a restore in another directory would accept the certificate again.',
+      },
+    },
+  );
 }
 
 /** The name prefix that distinguishes readers from operators in the certificate list, also with 0.2 agents. */

@@ -30,6 +30,7 @@ import { addRetired } from '../backup-store/backup-trust.ts';
 import { endWithPreview } from '../preview.ts';
 import { nextFiles, readNextAuthority } from '../../workspace/next-authority.ts';
 import { tryUpdatingController } from '../controller/install-controller.ts';
+import { requireCorrectClock } from '../../swarm/client/clocks.ts';
 
 type Status = CallResult<'ca.status'>;
 const LOOK_MS = 300;
@@ -98,6 +99,7 @@ async function needManagers(ctx: Workspace): Promise<void> {
     const survey = await swarm.census();
     const { voters, leader, epoch, agreed } = survey;
     if (!isBegun && voters.length === 0) throw noSwarm();
+    await requireCorrectClock(swarm, ctx.ports.now);
     if (agreed || !hasQuorum(survey)) return;
     const names = compressNames(voters.map(({ name }) => name));
     const message = `Too few of the known managers remain to confirm who the current managers are. Send the new CA key to ${names}?`;

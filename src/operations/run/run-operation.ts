@@ -92,6 +92,11 @@ async function warnIfReplaced(ws: Workspace): Promise<void> {
   if (refusal?.code === 'refused') ws.tell('another_swarm', `${refusal.message}. ${refusal.hint?.text}`);
 }
 
+async function saveAccessChange(ws: Workspace): Promise<void> {
+  if (!ws.unsaved.hasAccessChange || !clusterExists(ws.home, ws.clusterName)) return;
+  await (await import('../backup-store/save-access.ts')).saveAccessSettings(ws);
+}
+
 async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
   const { inventory, precedesSwarm, movesContext, readsFirst, catchesUp, explainsOutage } = definitionOf(ws.command);
   // An operation that refreshes the inventory itself may select another cluster first.
@@ -102,6 +107,7 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
   const restore = inventory === 'cached' ? undefined : await noticeRestore(ws);
 
   const result = await withCommandJournal(ws, () => act(ws)).catch(async (error: unknown) => {
+    if (!ws.signal.aborted) await saveAccessChange(ws);
     if (error instanceof DryRun || isBeltError(error, 'no_quorum')) await warnIfReplaced(ws);
     const hasNoSwarm = isBeltError(error) && error.reason === NO_SWARM;
     // The advice to form a swarm is wrong if the machines were created for a restore.
@@ -118,6 +124,7 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     throw explainsOutage ? await (await import('../recover/explain-outage.ts')).explainOutage(ws, known) : known;
   });
 
+  await saveAccessChange(ws);
   await warnIfReplaced(ws);
   await catchUp(ws);
   if (precedesSwarm) await (await noticeSwarm()).warnOfUnmanagedSwarm(ws);

@@ -18,14 +18,7 @@ export const deployTokens: ResourceKind = {
   describe: null,
   // The certificates and their revocations are part of the agents' state.
   backup: { omits: [rolloutRecord] },
-  restore: {
-    isRequired: ({ records }) => records[grantsRecord.name] != null,
-    run: async (ws, swarm) =>
-      (await validNames(ws, swarm)).map(
-        (name) =>
-          `Deploy token ${name} is valid. If it was revoked after the backup, run: belt stack token --revoke ${name}`,
-      ),
-  },
+  restore: null,
   removal: null,
   detach: async (ws, swarm) => (await validNames(ws, swarm)).map((name) => `Deploy token ${name} stops working.`),
   lastingKeys: null,

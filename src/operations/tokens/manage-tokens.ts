@@ -30,6 +30,7 @@ import { grantsRecord } from '../../swarm/records/tokens.ts';
 import { PROXY } from '../../planning/domains/label.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
 import { mayAnswer } from '../../planning/nodes/liveness.ts';
+import { clusterTime, requireCorrectClock } from '../../swarm/client/clocks.ts';
 
 export interface TokenRequest extends Grant {
   readonly name: string;
@@ -71,13 +72,18 @@ function checkRequest({ name, stacks, allow, lifetimeMs }: TokenRequest): void {
 
 export async function validTokens(ws: WorkspaceView, swarm: Swarm): Promise<TokenRow[]> {
   const [{ certificates }, grants] = await Promise.all([swarm.cluster('certs.list', {}), grantsRecord.read(swarm)]);
+  const mayHaveExpired = certificates.some(
+    ({ name, notAfter }) => name?.startsWith(TOKEN_PREFIX) && Date.parse(notAfter) <= ws.ports.now(),
+  );
+  const now = mayHaveExpired ? await clusterTime(swarm, ws.ports.now) : ws.ports.now();
+
   return certificates.flatMap(({ role, name, serial, notAfter, revokedAt, caDropped }) => {
     if (
       role !== 'operator' ||
       !name?.startsWith(TOKEN_PREFIX) ||
       revokedAt !== null ||
       caDropped ||
-      Date.parse(notAfter) <= ws.ports.now()
+      Date.parse(notAfter) <= now
     )
       return [];
     const known = grants.find((one) => one.serial === serial);
@@ -136,6 +142,7 @@ export async function issueToken(ws: Workspace, request: TokenRequest): Promise<
   const grant = encodeGrant({ stacks, allow });
   return withSwarmAccess(ws, async ({ swarm, authority, roots, cluster }) => {
     await requireNewAgents(ws, swarm);
+    await requireCorrectClock(swarm, ws.ports.now);
     await warnOfGaps(ws, swarm, { stacks, allow });
     for (const earlier of (await validTokens(ws, swarm)).filter((one) => one.name === name))
       ws.tell(

@@ -104,10 +104,9 @@ export async function withToken<T>(
       hint: cmd`unset BELT_TOKEN`,
     });
   const [leftMs, day] = [facts.notAfter - outer.ports.now(), new Date(facts.notAfter).toISOString().slice(0, 10)];
-  if (leftMs <= 0)
-    throw new BeltError('certificate', `The deploy token expired on ${day}`, { hint: cmd`belt stack token --help` });
+  // The managers decide whether it has expired, because this computer's clock may be wrong.
   if (leftMs < (facts.notAfter - facts.notBefore) / 10)
-    outer.tell('stack_warning', `The deploy token expires on ${day}`);
+    outer.tell('stack_warning', `The deploy token ${leftMs > 0 ? 'expires' : 'expired'} on ${day}`);
 
   const clusters = mkdtempSync(path.join(tmpdir(), 'belt-token-'));
   try {

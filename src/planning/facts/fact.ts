@@ -22,6 +22,14 @@ export const KEY_FILE = 'trust-key:';
 /** Whether a fact guards deployments or removals. Deploy tokens can read only these. */
 export const isGuard = (key: string): boolean => key === 'protected' || key === 'trust' || key.startsWith(KEY_FILE);
 
+/** Whether a fact decides who may reach or change the cluster. A restore never brings back an earlier value of these. */
+export const isAccessKey = (key: string): boolean =>
+  isGuard(key) ||
+  /(^|\.)(allow_from|open|open_from|members_from|member_addresses|ssh_keys|ssh_key_fingerprint)$/.test(key);
+
+export const accessFacts = (facts: Facts): Facts =>
+  Object.fromEntries(Object.entries(facts).filter(([key]) => isAccessKey(key)));
+
 function withSortedKeys(_key: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -9,7 +9,7 @@ import { factsOf, signedByOne } from '../../certs/identity.ts';
 import { caDigest, formatToken, newSecret, parseToken, sameSecret } from '../../certs/join-token.ts';
 import type { CertifiedLocation } from '../../certs/location-extension.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { revokedText, signAsCa, type SignaturePurpose } from '../identity/ca-signature.ts';
+import { revokedText, signAsCa, type SignaturePurpose } from '../protocol/ca-signature.ts';
 import { nodeIdOf } from '../identity/certificates.ts';
 import { REVOKED_MAX } from '../identity/identity.ts';
 import type { Clock } from '../../concurrency/clock.ts';
@@ -210,7 +210,7 @@ export class Enrolment {
     });
   }
 
-  /** The CA's signature over `text`, base64 (identity/ca-signature.ts). */
+  /** The CA's signature over `text`, base64 (protocol/ca-signature.ts). */
   sayAsCa(purpose: SignaturePurpose, text: string): string {
     return signAsCa(this.#signer().key, purpose, text);
   }

@@ -63,14 +63,26 @@ function idsIn(certificate: string): Pick<StoredFacts, 'nodeId' | 'swarmId'> {
   }
 }
 
+/** Undefined if a certificate cannot be read. */
+function anyExpired(certificates: readonly string[]): boolean | undefined {
+  try {
+    return certificates.some((pem) => new X509Certificate(pem).validToDate.getTime() < Date.now());
+  } catch {
+    return undefined;
+  }
+}
+
 export async function readStored(dataRoot: string): Promise<StoredFacts> {
   // An interrupted `revive-swarm.sh` leaves the directory under this name.
   const late = path.join(dataRoot, 'swarm.late');
   const folder = existsSync(late) ? late : path.join(dataRoot, 'swarm');
 
   const settings = await readOrEmpty(path.join(folder, 'docker-state.json'));
+  const certificate = await readOrEmpty(path.join(folder, 'certificates', 'swarm-node.crt'));
+  const root = await readOrEmpty(path.join(folder, 'certificates', 'swarm-root-ca.crt'));
   return {
-    ...idsIn(await readOrEmpty(path.join(folder, 'certificates', 'swarm-node.crt'))),
+    ...idsIn(certificate),
+    hasExpired: anyExpired([certificate, root]),
     hasLog: existsSync(path.join(folder, 'raft', 'wal-v3-encrypted')),
     isEncrypted: await swarmSealed({ dataRoot }),
     advertise: /"AdvertiseAddr": *"([\d.]{7,15}):\d+"/.exec(settings)?.[1] ?? null,

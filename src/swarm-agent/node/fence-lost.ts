@@ -14,7 +14,7 @@ import { joinHostPort } from '../../net/addresses.ts';
 import { agentPortOf } from '../../net/ports.ts';
 import { revokedNode } from '../../schemas/revoked.ts';
 import type { Manager } from '../control/manager.ts';
-import { fenceText } from '../identity/ca-signature.ts';
+import { fenceText } from '../protocol/ca-signature.ts';
 import { dialAddress, privateEndpointOf } from '../protocol/endpoint.ts';
 import { dial } from '../rpc/client.ts';
 import { readPagedRecord } from '../store/operator-records.ts';

@@ -5,7 +5,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { staleManager } from '../recovery/epoch-file.ts';
 import { initCluster } from '../recovery/found.ts';
 import { recalled } from '../recovery/rejoin.ts';
-import { verifiedRevocations } from '../identity/ca-signature.ts';
+import { verifiedRevocations } from '../protocol/ca-signature.ts';
 import { mayRestore, restoreCluster } from '../recovery/restore.ts';
 import { takeBackup } from '../store/backup.ts';
 import { COMMAND_LEVEL } from '../store/commands.ts';

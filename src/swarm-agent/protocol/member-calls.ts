@@ -86,7 +86,7 @@ export const MEMBER_CALLS = {
     params: v.object({
       epoch: Epoch,
       managers: v.pipe(v.array(Address), v.minLength(1), v.maxLength(64)),
-      /** The CA's signature over both fields (identity/ca-signature.ts), for recipients that do not know the caller. */
+      /** The CA's signature over both fields (protocol/ca-signature.ts), for recipients that do not know the caller. */
       word: v.optional(ShortText),
     }),
     result: changedReply,

@@ -13,7 +13,7 @@ import type { Membership } from '../../schemas/shapes.ts';
 import { managerAddresses } from '../control/view.ts';
 import { isPlausibleEpoch } from '../../schemas/plausible-epoch.ts';
 import { staleManager } from './epoch-file.ts';
-import { recallText, isSignedByCa } from '../identity/ca-signature.ts';
+import { recallText, isSignedByCa } from '../protocol/ca-signature.ts';
 import type { Manager } from '../control/manager.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 

@@ -3,7 +3,7 @@ import { pause } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { asBeltError, BeltError } from '../../errors.ts';
 import { askEngine } from '../engine/call.ts';
-import { fenceText, isSignedByCa } from '../identity/ca-signature.ts';
+import { fenceText, isSignedByCa } from '../protocol/ca-signature.ts';
 import type { AgentHandle } from './agent-handle.ts';
 
 /** In ms. `watchMs`: how long after a call the machine looks for new tasks, which is longer than between two calls. */

@@ -66,11 +66,15 @@ export function certificateRejection(
   { cert, roots }: PresentedCredentials,
 ): BeltError {
   const own = new X509Certificate(cert);
+  const { role, name } = factsOf(own);
+  if (own.validToDate.getTime() <= Date.now() && role === 'deployer')
+    return new BeltError('certificate', `The deploy token expired on ${own.validTo}`, {
+      hint: cmd`belt stack token --help`,
+    });
   if (own.validToDate.getTime() <= Date.now())
     return new BeltError('certificate', `Your operator certificate expired on ${own.validTo}`, {
       hint: cmd`belt certs operator`,
     });
-  const { role, name } = factsOf(own);
   const another = cmd`belt certs operator ${name} ${role === 'reader' ? ['--role', 'reader'] : []}`;
   // An interrupted rotation replaced the roots but not this certificate.
   if (signedByOne(own, roots.slice(1)) && !signedByOne(own, roots.slice(0, 1)))
@@ -93,7 +97,7 @@ export function certificateRejection(
     machine,
     hint: {
       commands: [cmd`belt ssh ${machine} date -u`, another],
-      text: "Check the machine's clock. If it is correct, ask someone with the CA key to issue a new certificate.",
+      text: "Compare the machine's clock with this computer's. If both are correct, ask someone with the CA key to issue a new certificate.",
     },
     cause: error,
   });

@@ -15,6 +15,8 @@ import type { Swarm } from './swarm.ts';
 import type { SwarmAccess } from './access.ts';
 import { recordBootstrapped } from './record-bootstrap.ts';
 import { failureLines } from '../../machines/outcome-error.ts';
+import { clockGuard } from './clock-guard.ts';
+import { requireCorrectClock } from './clocks.ts';
 
 export type BootstrapChoice = Pick<BootstrapOrder, 'dryRun' | 'renew' | 'only' | 'anew' | 'restartEngine'>;
 
@@ -32,7 +34,9 @@ export async function bootstrapAll(
     for (const group of groups) done.push(...(await bootstrapAll(access, group, choice, report)));
     return machines.map(({ name }) => done.find((outcome) => outcome.name === name) as Outcome<Bootstrapped>);
   }
-  const standings = await readRecordedIdentities(swarm, (choice.renew ?? false) !== false);
+  const renews = (choice.renew ?? false) !== false;
+  if (renews) await requireCorrectClock(swarm, access.now);
+  const standings = await readRecordedIdentities(swarm, renews);
   const install = access.agents?.install ?? executeBootstrap;
   const outcomes = await install({ ...bootstrapOrder(access, standings, report), machines, ...choice });
   await recordBootstrapped(access, outcomes, { dryRun: choice.dryRun });
@@ -50,6 +54,7 @@ export function bootstrapOrder(
     standingOf: ({ name }) => standings(name),
     cluster: { ...cluster, roots: splitPem(roots) },
     signer: authoritySigner(authority, now, cluster.certificateLifetimeMs),
+    checkClock: clockGuard(access),
     engineOf,
     renameHosts,
     grants: access.grants,

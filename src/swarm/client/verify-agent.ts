@@ -105,10 +105,10 @@ function verifyCertificate(
   if (!socket.authorized) {
     const verdict = String(socket.authorizationError);
     if (verdict === 'CERT_NOT_YET_VALID')
-      throw refuse(
-        `the agent's certificate ${outOfTime(certificate, Date.now()) ?? 'is not valid yet'}`,
-        cmd`belt ssh ${agent.machine} date -u`,
-      );
+      throw refuse(`the agent's certificate ${outOfTime(certificate, Date.now()) ?? 'is not valid yet'}`, {
+        commands: [cmd`belt exec ${agent.machine} -- date -u`, cmd`belt certs renew ${agent.machine}`],
+        text: "If this computer's clock is behind, correct it. Otherwise a wrong clock has dated the certificate, so renew it.",
+      });
     if (verdict !== 'CERT_HAS_EXPIRED') {
       const problem = `the agent's certificate was not issued by this cluster's CA (${verdict})`;
       const claim = claimOf(certificate, identify);

@@ -16,6 +16,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
 import { mayAnswer } from '../../planning/nodes/liveness.ts';
 import { eraseState } from '../../planning/steps/grants.ts';
+import { clusterTime } from '../client/clocks.ts';
 
 export interface Left {
   /** False: it was no node. */
@@ -125,9 +126,15 @@ const BACK = { forMs: 5_000, everyMs: 500 } as const;
 async function forgetSwarm(access: SwarmAccess, name: string, { force, certified }: Leaving): Promise<boolean> {
   const { swarm, signal, authority, now } = access;
   const machine = swarm.machine(name);
+  // The node has already left, so a wrong clock on this computer must not stop this step.
+  const signedAt = await clusterTime(swarm, now);
   const certify = (shown: X509Certificate): string | undefined => {
     if (machine === undefined) return undefined;
-    const pem = authoritySigner(authority, now).signAgain(shown.toString(), { role: 'machine', name }, machine);
+    const pem = authoritySigner(authority, () => signedAt).signAgain(
+      shown.toString(),
+      { role: 'machine', name },
+      machine,
+    );
     certified.push({ machine: name, key: keyDigest(shown), expires: readPem(pem).validToDate.toISOString() });
     return pem;
   };

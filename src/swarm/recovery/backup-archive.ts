@@ -29,6 +29,7 @@ import { ImageCatalog, type StoredImage } from '../../swarm-agent/protocol/image
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { DataEntry } from '../../planning/volumes/copies.ts';
 import { StoredFacts } from '../../swarm-agent/protocol/facts.ts';
+import type { Revoked } from '../../schemas/revoked.ts';
 
 export { type BackupSigner, checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
 
@@ -53,6 +54,8 @@ export interface FullBackup {
   readonly isScheduled?: true;
   /** Set by a restore onto new servers, and never stored: the Docker IDs of all former nodes. */
   readonly replaced?: readonly string[];
+  /** Set by a restore, and never stored: the certificates that were revoked after this backup. */
+  readonly revokedLater?: readonly Revoked[];
 }
 
 export interface BackupImages {

@@ -25,6 +25,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { putSwarm } from './swarm-folder.ts';
 import { confirmManagers, requireDockerManagers } from '../nodes/docker-managers.ts';
 import { compactDockerLog } from '../network/compact-log.ts';
+import { sendRevocations } from './send-revocations.ts';
 
 export interface Restored {
   readonly manager: string;
@@ -106,6 +107,7 @@ export class RestoreWork {
     const engines = await seat(access, target, backup, { remade: this.#remade, doubtful: this.doubtful }, report);
     report({ note: `restoring the backup on ${target.name}` });
     await handOverAuthority(access, target);
+    await sendRevocations(access, target.name, backup.revokedLater ?? []);
     const docker = engines === null ? {} : { docker: { nodes: engines } };
     const request = { backup: await packForRestore(agents), epoch: this.#plan.epoch, ...docker };
     const asked = swarm.node(target.name, 'node.restore', request, { timeoutMs: RESTORE_MS });

@@ -4,6 +4,7 @@ import {
   authorOf,
   type Facts,
   type FactValues,
+  isAccessKey,
   isGuard,
   isSameValue,
   KEY_FILE,
@@ -86,7 +87,8 @@ async function publishOnce(ws: WorkspaceView, client: RecordClient, choose: Fact
   const { edits, ignored } = mergeFacts(input);
   const facts = withValues(withEdits(known, edits, input, at), choose(known), { by: operator, at });
 
-  await storeFacts(client, facts, stored);
+  const changed = await storeFacts(client, facts, stored);
+  if (changed.some(isAccessKey)) ws.unsaved.hasAccessChange = true;
 
   updateFactsCache(ws, (latest) => ({
     operator,

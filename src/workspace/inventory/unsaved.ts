@@ -7,6 +7,8 @@ type Edit = (state: ClusterState) => void;
 const EDITS_MAX = 100;
 
 export class UnsavedChanges {
+  /** The command has changed an access setting, which the backup destination has yet to learn. */
+  hasAccessChange = false;
   readonly #edits = new Map<string, Edit[]>();
   #views = new WeakMap<ClusterState, ClusterState>();
 

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { requireHostPort } from '../../../src/net/addresses.ts';
 import { noEngine } from '../../../src/swarm-agent/engine/none.ts';
-import { fenceText, signAsCa } from '../../../src/swarm-agent/identity/ca-signature.ts';
+import { fenceText, signAsCa } from '../../../src/swarm-agent/protocol/ca-signature.ts';
 import { fenceLostMachines } from '../../../src/swarm-agent/node/fence-lost.ts';
 import { Harness, until } from '../node/harness.ts';
 

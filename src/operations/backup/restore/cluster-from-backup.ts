@@ -25,6 +25,7 @@ import { completeListener, type Question } from '../../../workspace/listener.ts'
 import type { BackupChoice } from '../../backup-store/list-backups.ts';
 import { type OpenState, openState } from '../inspect-backups.ts';
 import type { RestoreInputs } from './restore-inputs.ts';
+import { accessFacts, newestFacts } from '../../../planning/facts/fact.ts';
 
 /**
  * Adds the swarm's network kind, which was fixed when the swarm was formed. Existing servers in one network keep `auto`,
@@ -125,6 +126,7 @@ export async function recreateFolder(
       ...current.backup.folder,
       config: backup.folder.config,
       hostKeys: backup.folder.hostKeys,
+      facts: newestFacts(current.backup.folder.facts ?? {}, accessFacts(backup.folder.facts ?? {})),
     };
   await clusterFromBackup(ws, { file: state.file, backup: { ...backup, folder } }, undefined, {
     sshKey: current.setup.sshKey ?? setup.sshKey,

@@ -11,6 +11,7 @@ import { readFactsCache } from '../../../workspace/facts/cache.ts';
 import { cmd } from '../../../errors.ts';
 import { formatCommand } from '../../../hint.ts';
 import { changesLine, currentLine, isOnLine, marksOf } from '../../../planning/backups/history.ts';
+import { withLaterAccess } from './later-access.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
@@ -50,7 +51,8 @@ export async function readRestoreInputs(
 
   const data = withBackupsOf(wanted, [...record.values()], chosen.destination.to);
   const docker = choice.withoutServices ? null : state.backup.docker;
-  return { ...chosen, ...state, backup: { ...state.backup, data, docker }, wanted };
+  const backup = await withLaterAccess(ws, chosen, { ...state.backup, data, docker });
+  return { ...chosen, ...state, backup, wanted };
 }
 
 /** A backup that is older than this many intervals of its schedule may not be the cluster's last one. */

@@ -32,6 +32,7 @@ import { archiveSource, type DataSource } from '../data/restore-copy.ts';
 import { hasSetup, savedGroups } from './restore-groups.ts';
 import { gapsOf, laterData, type RestoreInputs, undoneData } from './restore-inputs.ts';
 import { kindsToRestore, restoredCredentials } from './restore-resources.ts';
+import { withLaterAccess } from './later-access.ts';
 
 /** A state file of belt 0.8 or earlier. */
 export interface StateFile extends OpenBackup {
@@ -202,7 +203,8 @@ function missingFromFile(backup: FullBackup, copies: readonly SavedCopy[]): stri
 
 export async function fileSource(ws: WorkspaceView, state: StateFile, request: RestoreRequest): Promise<RestoreSource> {
   const { file, digest, beside, resume } = state;
-  const backup = request.withoutServices ? { ...state.backup, docker: null } : state.backup;
+  const saved = request.withoutServices ? { ...state.backup, docker: null } : state.backup;
+  const backup = beside === null ? saved : await withLaterAccess(ws, beside, saved);
   const copies = await copiesInFile(ws, state);
   const missing = missingFromFile(backup, copies);
   return {
