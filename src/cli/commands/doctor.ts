@@ -18,6 +18,7 @@ import type { Ui } from '../output/ui.ts';
 import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
 import { findEngineFaults, fixEngines, stepsOfRepairs } from '../../operations/doctor/fix-engines.ts';
 import { engineError } from '../../operations/engines/repair-engines.ts';
+import { passesAfterRepair } from '../../operations/doctor/recheck.ts';
 
 const ENGINE_FINDINGS: readonly string[] = [
   'node without engine',
@@ -34,7 +35,10 @@ export const command = defineCommand({
     adopt: flag('Adopt unknown machines, complete partial cloud resources and drop stale records'),
     fix: flag("Like --adopt, and also repair Docker's engines and remove nodes without machines"),
     strict: flag('Also exit with 1 for unhealthy services, unfinished operations, failing backups and drift'),
-    'fail-on': oneOf(['warning', 'critical'], 'Exit with 1 from this severity, or if a check could not run'),
+    'fail-on': oneOf(
+      ['warning', 'critical'],
+      'Exit with 1 from this severity (default: critical, and any finding about machines)',
+    ),
     remove: flag('Destroy unknown or duplicate machines and unused resources, and drop stale records'),
   },
   examples: [
@@ -71,9 +75,8 @@ export const command = defineCommand({
     const advice = diagnosis.advice.map(scoped);
     const rows = findings.map(({ document }) => scoped(withProblem(document, diagnosis)));
     // A cron job in the wrong directory must not pass.
-    const isMissing = !cluster.exists && (strict || failOn !== undefined);
-    const exitWith = (open: typeof rows) =>
-      !isMissing && passes(open, diagnosis, { strict, failOn }) ? EXIT.done : EXIT.failed;
+    const exitWith = (open: typeof rows, found: Diagnosis) =>
+      cluster.exists && passes(open, found, { strict, failOn }) ? EXIT.done : EXIT.failed;
     for (const failure of new Set(diagnosis.unchecked)) ctx.ui.warn(printableLine(failure));
     const mends = adopt || fix || remove;
     const faults = fix && !isSilent ? await findEngineFaults(ctx, names) : [];
@@ -99,7 +102,7 @@ export const command = defineCommand({
       for (const [way, of] of fixCommandsOf(open.map(({ document }) => withProblem(document, diagnosis))))
         ui.text(printableLine(`${of}: ${way}`));
     });
-    if (rows.length + faults.length === 0 || !mends) return exitWith(rows);
+    if (rows.length + faults.length === 0 || !mends) return exitWith(rows, diagnosis);
 
     const { done, left } = await fixFindings(ctx, findings, remove, options);
     const remaining = await fixEngines(ctx, names, faults);
@@ -117,8 +120,9 @@ export const command = defineCommand({
       ctx.ui.note(`Skipped ${counted(left, 'problem')}. Try: belt doctor ${remove ? '--adopt' : '--remove'}`);
     if (remaining.length > 0) throw engineError(remaining, 'partly');
     if (fixed < total) return EXIT.partly;
-    if (engines === 0 || (!strict && failOn === undefined)) return exitWith([]);
-    return passes([], await diagnose(ctx), { strict, failOn }) ? EXIT.done : EXIT.failed;
+    if (names.length > 0 || passes([], diagnosis, { strict, failOn })) return EXIT.done;
+    // The repairs may have ended the other problems too. Services that they have restarted get some time.
+    return (await passesAfterRepair(ctx, { strict, failOn })) ? EXIT.done : EXIT.failed;
   },
 });
 

@@ -35,7 +35,7 @@ import {
   refuseSimulated,
 } from './discover.ts';
 import { onHosts } from '../hosts/host-shells.ts';
-import { exposureWarnings } from '../hosts/exposed-ports.ts';
+import { findExposures } from '../hosts/exposed-ports.ts';
 import { repairAddresses } from '../upgrade/repair-addresses.ts';
 import { describeTunnel, hopsToHost } from '../hosts/routes.ts';
 import { reloaded, recordHosts, prepareCluster, writeAdoptedFile } from './record-hosts.ts';
@@ -44,6 +44,7 @@ import { isAgentReady } from '../../planning/nodes/liveness.ts';
 import type { LockOutStep } from '../../planning/adoption/lock-out.ts';
 import { type FolderRecovery, planRecovery, requiresRecovery } from './lost-folder/plan-recovery.ts';
 import { workloadOf } from '../../swarm/tasks/read-workload.ts';
+import { formatCommand } from '../../hint.ts';
 
 export interface AdoptRequest {
   /** `[USER@]HOST[:PORT]` of a manager, or the name of a machine. */
@@ -321,7 +322,8 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
   if (found.workload === null) await awaitDockerManagers(reloaded(ws), null);
 
   const peers = found.workload?.nodes.map(({ address }) => address) ?? [];
-  const exposure = await ws.during('look', 'reading the firewalls', null, () => exposureWarnings(reloaded(ws), peers));
+  const exposures = await ws.during('look', 'reading the firewalls', null, () => findExposures(reloaded(ws), peers));
+  const exposure = exposures.map(({ message, command }) => `${message}:\n  ${formatCommand(command)}`);
   for (const warning of exposure) ws.tell('ports_exposed', warning);
 
   const skipped = [...plan.skipped, ...[...failed].map(([name, error]) => ({ name, reason: error.message }))];

@@ -40,7 +40,7 @@ const missingBackupCheck: ProblemCheck = {
     const { last } = await readVolumeBackups(swarm);
     if (last.length > 0 || (await read(readClusterRestore))) return { problems: [] };
     const problem = warning('backup/none', `The data of ${listSome(names)} has no backup`, cmd`belt backup create`);
-    return { problems: [{ ...problem, severity: 'notice' }] };
+    return { problems: [problem] };
   },
 };
 

@@ -1,20 +1,13 @@
 /** The cluster's problems as rows of `belt doctor`. */
 import { failureIn, isBeltError } from '../../errors.ts';
-import { ApiNode } from '../../planning/docker/objects.ts';
 import { firstCommand, isInScope, type Problem, type Severity } from '../../planning/problems/problem.ts';
 import { describeService, type UnhealthyService } from '../../planning/tasks/service-health.ts';
-import { compressNames } from '../../range/compress.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
-import { readList } from '../../swarm/stacks/read-stack.ts';
-import { workloadOf } from '../../swarm/tasks/read-workload.ts';
-import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { RECOVER } from '../../hint.ts';
-import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
+import { checkContext } from '../../workspace/problem-check.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readServices } from '../engines/read-diagnosis.ts';
-import { exposureWarnings } from '../hosts/exposed-ports.ts';
-import { readEngineHealths } from '../images/problems.ts';
 import { findProblems } from '../status/find-problems.ts';
 import type { FindingDocument } from './findings.ts';
 
@@ -78,30 +71,6 @@ function adviceOf(problem: Problem, unhealthy: readonly UnhealthyService[]): Adv
   };
 }
 
-/** Not a problem, because every cluster of an earlier release would have it. */
-async function warnOfUnboundedLogs({ ws, read }: CheckContext): Promise<void> {
-  const healths = await read(readEngineHealths).catch(() => []);
-  const range = compressNames(healths.flatMap(({ name, hasUnboundedLogs }) => (hasUnboundedLogs ? name : [])));
-  if (range === '') return;
-  ws.tell(
-    'unbounded_logs',
-    `Container logs have no size limit on ${range}. Add log-opts: { max-size: 20m, max-file: 5 } to engine_config, then run: ${beltCommand(['bootstrap', '--restart-engine', range])}`,
-  );
-}
-
-/** Not a problem either, because a provider's firewall may block the ports, and belt cannot see that. */
-async function warnOfExposedPorts({ ws, swarm, status }: CheckContext): Promise<void> {
-  const hasOwnServers = Object.values(ws.cluster().state.machines).some(({ driver }) => driver === 'generic');
-  if (!hasOwnServers || status.engines === null) return;
-
-  // Rules that omit a node would cut it off, so none are printed without Docker's list.
-  const nodes = await readList(swarm, '/nodes', ApiNode).catch(failureIn);
-  if (isBeltError(nodes)) return;
-
-  const peers = workloadOf(nodes, []).nodes.map(({ address }) => address);
-  for (const warning of await exposureWarnings(ws, peers)) ws.tell('ports_exposed', warning);
-}
-
 export interface Diagnosis {
   readonly advice: readonly Advice[];
   /** The problems of severity `notice`, which are no findings. */
@@ -147,10 +116,8 @@ export async function diagnose(ws: WorkspaceView, findings: readonly FindingDocu
       else if (isInScope(id, ['node'])) problems.push({ ...problem, commands: [RECOVER] });
       else problems.push(withoutFutileStart(problem, findings));
     }
-    await warnOfUnboundedLogs(context);
 
-    const { unhealthy, error } = serviceHealthOf((await context.read(readServices)) ?? []);
-    if (error === null) await warnOfExposedPorts(context);
+    const { unhealthy } = serviceHealthOf((await context.read(readServices)) ?? []);
 
     return {
       ofFindings,

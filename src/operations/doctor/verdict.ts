@@ -11,17 +11,18 @@ export interface Standard {
 /** These findings mean that belt could not look. */
 const BLIND: readonly string[] = ['silent swarm', 'cloud is down'];
 
-/** A finding about machines counts as a warning. Without `failOn`, any such finding fails. */
+/**
+ * A check that could not run always fails, and so does a critical problem. A finding about machines fails unless `failOn`
+ * is `critical`, because it counts as a warning.
+ */
 export function passes(
   findings: readonly FindingDocument[],
   { advice, unchecked }: Diagnosis,
   { strict, failOn }: Standard,
 ): boolean {
-  if (failOn === undefined && !strict) return findings.length === 0;
   if (unchecked.length > 0 || findings.some(({ finding }) => BLIND.includes(finding))) return false;
   if (strict && (findings.length > 0 || advice.some(failsStrict))) return false;
-  if (failOn === undefined) return true;
+  if (findings.length > 0 && failOn !== 'critical') return false;
 
-  const fails = (level: Severity): boolean => SEVERITIES.indexOf(level) <= SEVERITIES.indexOf(failOn);
-  return !(findings.length > 0 && fails('warning')) && !advice.some(({ level }) => fails(level));
+  return advice.every(({ level }) => SEVERITIES.indexOf(level) > SEVERITIES.indexOf(failOn ?? 'critical'));
 }

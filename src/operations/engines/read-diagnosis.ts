@@ -29,11 +29,14 @@ export async function readServices({
 const isUnanswered = ({ code, reason, retryable }: BeltError): boolean =>
   reason === ENGINE_STOPPED || code === 'timeout' || (code === 'engine' && retryable);
 
-/** The leader's summary can be a few seconds old, so it only decides whether to look. */
+/**
+ * The leader's summary can be a few seconds old, so it only decides whether to look. It has no tolerance if the leader
+ * failed to read the recorded swarm.
+ */
 function looksHealthy({ engines, tolerates }: CheckContext['status']): boolean {
   if (engines == null) return false;
   const { down, suspects = [], tolerance } = engines;
-  return down.length + suspects.length === 0 && (tolerance ?? tolerates.nodes) >= tolerates.nodes;
+  return down.length + suspects.length === 0 && tolerance != null && tolerance >= tolerates.nodes;
 }
 
 /** Null if there is nothing to diagnose, or if a read-only certificate has no access to Docker. */
@@ -41,7 +44,8 @@ export async function readDiagnosis(context: CheckContext): Promise<EngineDiagno
   const { ws, swarm, status, files, isThorough, read } = context;
   const services = await read(readServices);
   if (services === null || ownCertificate(files).role === 'reader') return null;
-  if (!isThorough && !isBeltError(services) && looksHealthy(status)) return null;
+  // A swarm that `docker swarm init` has just created has no services, and the leader may not have seen it yet.
+  if (!isThorough && !isBeltError(services) && services.length > 0 && looksHealthy(status)) return null;
 
   const observed = await readEngines(
     { swarm, signal: ws.signal },

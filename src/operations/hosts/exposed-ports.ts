@@ -1,5 +1,5 @@
 /** Reads servers' own firewalls, to report ports that are open to strangers or closed to new nodes. */
-import { cmd, formatCommand } from '../../hint.ts';
+import { type Command, cmd, formatCommand } from '../../hint.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { asUser, openPortsCommand, restrictCommands } from '../../net/host-firewall.ts';
 import { GOSSIP_PORT, INVITATION_PORT } from '../../net/ports.ts';
@@ -36,11 +36,18 @@ function exposedOn({ machine, facts }: Server, ports: readonly string[]): string
   );
 }
 
+export interface Exposure {
+  readonly range: string;
+  readonly message: string;
+  /** Closes the ports. */
+  readonly command: Command;
+}
+
 /**
- * Returns a warning for each group of servers on which Docker's unauthenticated ports may be open to the internet.
+ * Returns each group of servers on which Docker's unauthenticated ports may be open to the internet.
  * `peers` are the addresses of the swarm's nodes, including those that belt does not manage.
  */
-export async function exposureWarnings(ws: WorkspaceView, peers: readonly string[]): Promise<string[]> {
+export async function findExposures(ws: WorkspaceView, peers: readonly string[]): Promise<Exposure[]> {
   const { dataPathPort } = networkSettings(await ws.settings()).rules;
   const ports = [`${dataPathPort}/udp`, `${GOSSIP_PORT}/tcp`, `${GOSSIP_PORT}/udp`];
   const machines = Object.values(ws.cluster().state.machines);
@@ -55,19 +62,19 @@ export async function exposureWarnings(ws: WorkspaceView, peers: readonly string
   return [...groups.values()].map((group) => describeExposure(group, ports, nodes.length > 1 ? nodes : []));
 }
 
-function describeExposure(group: readonly Server[], ports: readonly string[], nodes: readonly string[]): string {
+function describeExposure(group: readonly Server[], ports: readonly string[], nodes: readonly string[]): Exposure {
   const { machine, facts } = group[0] as Server;
   const names = compressNames(group.map((one) => one.machine.name));
   const open = ports.filter((port) => group.some((one) => exposedOn(one, [port]).length > 0));
   const sources = nodes.length > PEERS_MAX ? ['NODE_SUBNET'] : nodes;
   const rules = restrictCommands(facts.firewall, ports, sources);
 
-  const command = formatCommand(cmd`belt exec ${names} -- ${asUser(machine.sshUser, rules)}`);
+  const command = cmd`belt exec ${names} -- ${asUser(machine.sshUser, rules)}`;
   const lasting = facts.firewall === null ? ' (iptables forgets these rules at the next reboot)' : '';
-  return (
+  const message =
     `Docker's ports ${open.join(', ')} on ${names} may be open to the internet, and anyone who reaches them can send packets to your containers. ` +
-    `Unless your provider's firewall blocks them, close them${lasting}:\n  ${command}`
-  );
+    `Unless your provider's firewall blocks them, close them${lasting}`;
+  return { range: names, message, command };
 }
 
 /** Warns of managers whose own firewall keeps invited machines from calling the controller. */

@@ -26,6 +26,7 @@ import { datacenterOfNode } from '../machines/relocate-machines.ts';
 import { readAffectedCopies } from './affected-copies.ts';
 import { type Members, readMembers } from './members.ts';
 import { readReturned, readUnfinished } from './unfinished-work.ts';
+import { judgingTime } from '../../workspace/judging-time.ts';
 
 /** The managers elect a leader, and notice that a node has failed or returned, within this time. */
 const SETTLE = { forMs: 30_000, everyMs: 2_000 } as const;
@@ -82,7 +83,9 @@ async function sightNodes(
 
   const answerOf = new Map(answers.map((answer) => [answer.machine, answer]));
   const isStopped = stoppedTest(stops);
-  const now = new Date(ws.ports.now()).toISOString();
+  const ownTime = new Date(ws.ports.now()).toISOString();
+  const mayHaveExpired = answers.some(({ health }) => health !== null && health.certificateExpires < ownTime);
+  const now = mayHaveExpired ? new Date(await judgingTime(ws, swarm)).toISOString() : ownTime;
 
   const sorted = members.toSorted((a, b) => compareNames(a.name, b.name));
   const nodes = sorted.map((member): RecoveryNode => {
@@ -127,7 +130,9 @@ async function readEngineFaults(
   if (hasDockerLeader) return faults;
 
   // The diagnosis counts on an unreachable manager's state, which a recovery cannot use.
-  return (await findStatelessManagers({ swarm, signal: ws.signal }, answers)) === null ? faults : [NO_STATE];
+  if ((await findStatelessManagers({ swarm, signal: ws.signal }, answers)) === null) return faults;
+  // A restart erases nothing, and may still load a state that Docker has failed to load once.
+  return [...faults.filter(({ repair }) => repair === 'restart'), NO_STATE];
 }
 
 interface ObserveOptions {

@@ -10,7 +10,6 @@ import type { EngineFinding } from '../../planning/engines/findings.ts';
 import { stepsOfStage } from '../../planning/recover/describe.ts';
 import { obstacleIn } from '../../planning/recover/obstacle.ts';
 import { isHarmless, placesIn, planRecovery, type Stage, subjectsOf, usesBackup } from '../../planning/recover/plan.ts';
-import { parseRelocations } from '../../planning/recovery/relocate-regions.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -28,6 +27,7 @@ import { proposeRelocation } from './propose-targets.ts';
 import { type RecoverRequest, recoverCommand } from './request.ts';
 import { runStage } from './run-stage.ts';
 import { verifyApplication } from './verify-application.ts';
+import { checkRequest, checkRules } from './check-request.ts';
 
 export interface Recovered {
   /** What was wrong. Empty if the cluster was healthy. */
@@ -81,6 +81,7 @@ async function planRound(ws: Workspace, request: RecoverRequest, { tried, remain
   const observed = await observeRecovery(ws, { backups: request.backups });
   const facts = observed.engines.length > 0 && remaining.length > 0 ? { ...observed, engines: remaining } : observed;
   const { stages, undecided } = planRecovery(facts, request, tried);
+  if (tried.size === 0 && request.relocate?.length) checkRules(ws, request.relocate, facts, stages);
   if (undecided.length === 0) return { facts, request, stages, undecided, hasTargets: true };
 
   const rules = request.relocate?.length ? request.relocate : facts.unfinishedRelocation;
@@ -211,7 +212,7 @@ const obstacleOf = ({ facts, undecided, rejection }: Round): BeltError | null =>
 
 /** Throws `protected` without consent, and `refused` if nothing can be done. After the first step, every error is `partly`. */
 export async function recoverCluster(origin: Workspace, given: RecoverRequest): Promise<Recovered> {
-  parseRelocations(given.relocate ?? []);
+  checkRequest(origin, given);
   await requireFolder(origin, given);
 
   const progress = new Progress();
@@ -261,7 +262,7 @@ async function runRounds(origin: Workspace, given: RecoverRequest, progress: Pro
 
 /** The plan of {@link recoverCluster}. Throws its refusal if there is no step. */
 export function previewRecovery(origin: Workspace, request: RecoverRequest): Promise<RecoveryPreview> {
-  parseRelocations(request.relocate ?? []);
+  checkRequest(origin, request);
 
   return previewFolder(origin, request, async (ws) => {
     const round = await planRound(ws, request, new Progress());

@@ -36,6 +36,7 @@ import { SERVER_CHECKS } from '../servers/problems.ts';
 import { KINDS } from '../resources/kinds.ts';
 import { withCauses } from '../../planning/problems/causes.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
+import { HOST_CHECKS } from './host-checks.ts';
 
 export const CHECKS: readonly ProblemCheck[] = [
   ...SWARM_CHECKS,
@@ -50,6 +51,7 @@ export const CHECKS: readonly ProblemCheck[] = [
   ...CERTIFICATE_CHECKS,
   ...KEY_CHECKS,
   ...DISK_CHECKS,
+  ...HOST_CHECKS,
   ...KINDS.flatMap(({ problems }) => problems),
 ];
 

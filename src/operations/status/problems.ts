@@ -26,6 +26,7 @@ import { failureIn, isBeltError } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { stoppedTest } from '../../planning/machines/stops.ts';
+import { describeOwnSkew } from '../../certs/clock-skew.ts';
 
 /** The maximum number of problems to report per agent. */
 const PROBLEMS_MAX = 5;
@@ -195,6 +196,13 @@ const clockCheck: ProblemCheck = {
       const message = `The clock of ${name} is ${spanOf(Math.abs(offsetMs))} ${offsetMs > 0 ? 'ahead of' : 'behind'} ${reference}`;
       problems.push(warning(`clock/${name}`, message, await clockRepair(context, name), { kind: 'node', name }));
     }
+
+    const offsets = [...vitals].flatMap(([name, { clockOffsetMs }]) =>
+      clockOffsetMs === null ? [] : [[name, clockOffsetMs] as const],
+    );
+    // A single node does not outvote this computer.
+    const ownSkew = offsets.length > 1 ? describeOwnSkew(new Map(offsets)) : null;
+    if (ownSkew !== null) problems.push(warning('clock', ownSkew, cmd`date -u`));
 
     return {
       problems,

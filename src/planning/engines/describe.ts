@@ -14,6 +14,8 @@ const SENTENCES: Readonly<Record<Cause, (on: string, detail: string) => string>>
   'no-forwarding': (on) => `IP forwarding is off on ${on}, so its containers cannot reach other networks`,
   locked: (on) => `Docker is locked on ${on} (autolock)`,
   expired: (on) => `Docker's Swarm certificate on ${on} has expired`,
+  'wrong-time': (on) =>
+    `Docker on ${on} has rejected its Swarm certificate, because the machine's clock was wrong when Docker started`,
   damaged: (on, detail) => `Docker's Raft log on ${on} is damaged: ${detail}`,
   error: (on, detail) => `Docker failed to load its Swarm state on ${on}: ${detail}`,
   left: (on) => `Docker on ${on} has left the swarm, or runs without its data directory`,

@@ -72,10 +72,18 @@ function daemonState({ swarm, entry, mayRejoin }: Subject, { api, unit, stored }
   return entry?.state === 'ready' ? null : { cause: 'hung', repairs: ['restart', 'wait', 'none'] };
 }
 
+/**
+ * SwarmKit also calls a certificate expired that was not valid yet, or that only a clock in the future has rejected.
+ * Docker keeps that error after the clock is corrected, and a restart ends it without erasing anything.
+ */
+const isWrongTime = ({ error }: InfoFacts, { stored }: EngineFacts): boolean =>
+  stored?.hasExpired === false || (error?.includes('not valid before') ?? false);
+
 function localState(node: Subject, info: InfoFacts, facts: EngineFacts): State | null {
   const { state, fault, error } = info;
   const { stored } = facts;
   if (state === 'locked') return { cause: 'locked', repairs: ['unlock'] };
+  if (fault === 'expired' && isWrongTime(info, facts)) return { cause: 'wrong-time', repairs: ['restart', 'none'] };
   if (fault === 'expired') return { cause: 'expired', repairs: rejoining(node, BY_AGENTS) };
   if (fault === 'damaged') return { cause: 'damaged', detail: error, repairs: rejoining(node, REJOIN) };
   if (state === 'error')

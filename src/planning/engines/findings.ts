@@ -61,6 +61,7 @@ export type Cause =
   // Its Swarm state
   | 'locked'
   | 'expired'
+  | 'wrong-time'
   | 'damaged'
   | 'error'
   | 'left'

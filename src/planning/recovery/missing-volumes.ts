@@ -1,5 +1,5 @@
 /**
- * Refuses a cluster restore while a surviving worker runs without its data directory, as when a disk fails to mount. The
+ * Refuses a cluster restore while a surviving node runs without its data directory, as when a disk fails to mount. The
  * backup would go into the empty directory, and hide the newer data on that disk. Pure.
  */
 import { BeltError, cmd } from '../../errors.ts';

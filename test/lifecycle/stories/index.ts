@@ -7,7 +7,7 @@ import { drillStories } from '../drills.ts';
 import { TAKEOVER_STORIES } from '../takeovers.ts';
 import { BACKUP_STORIES } from './backups.ts';
 import { MORE_DISK_STORIES } from './disks.ts';
-import { RECOVER_STORIES, SERVER_RECOVER_STORIES } from './recover.ts';
+import { RECOVER_STORIES, SERVER_RECOVER_STORIES, SINGLE_MANAGER_STORIES } from './recover.ts';
 import { RELEASE_STORIES } from './releases.ts';
 import { REPORT_STORIES } from './reports.ts';
 import { QUORUM_STORIES, RESTORE_STORIES, SERVER_STORIES } from './restores.ts';
@@ -33,7 +33,7 @@ export const stories = () =>
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
     ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES, ...SWITCH_STORIES, ...UPDATE_STORIES }),
     ...historiesOf(DATABASE_STORIES),
-    ...historiesOf(CONSENT_STORIES),
+    ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),
     ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES }, { managers: 3 }),
     ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),

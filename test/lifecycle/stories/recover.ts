@@ -33,6 +33,34 @@ export const RECOVER_STORIES = {
     ok('backup restore latest --create --allow-data-loss', 'shop_data on node1: restored'),
     rows(1),
   ],
+  'recover restarts engines that have booted with a wrong clock': [
+    BACKED_UP,
+    setUp(
+      ['mg0', 'mg1', 'mg2'].map((node) => engineState(node, 'booted too early')),
+      wait(60),
+    ),
+    run('swarm status', 3, 'clock was wrong', '!has expired'),
+    ok('recover', 'restarting Docker on mg', '!rebuild', '!rejoin'),
+    rows(2),
+  ],
+  'the agents do not erase an engine that has booted with a wrong clock': [
+    BACKED_UP,
+    setUp(engineState('mg1', 'booted too early'), wait(120)),
+    ok('recover', 'restarting Docker on mg1', '!rejoin'),
+  ],
+  'recover validates the flags that its plan does not use': [
+    BACKED_UP,
+    ['--endpoint=no-url', '--allow-from garbage', '--onto a@b@:x', '--relocate aa=d', '--identity none.key'].map(
+      (flag) => refused(`recover --dry-run ${flag}`, 2),
+    ),
+    destroy('node2'),
+    refused('recover --relocate aa=b', 2, 'matches no machine'),
+  ],
+  'a rebuild that cannot recreate its managers fails': [
+    BACKED_UP,
+    loseRegions('b', 'c'),
+    run('swarm rebuild --create', 3, 'not recreated: mg'),
+  ],
   'recover proposes another target if one has no quota': [
     BACKED_UP,
     loseRegions('a'),
@@ -144,5 +172,15 @@ export const SERVER_RECOVER_STORIES = {
     refused('recover', 5, 'next: belt backup restore --volume shop_data --node node2'),
     setUp('backup restore --volume shop_data --node node2', ok('recover', 'is healthy')),
     rows(1),
+  ],
+};
+
+export const SINGLE_MANAGER_STORIES = {
+  "a restore waits for the only manager's disk": [
+    setUp(story.edit('db', { role: 'manager' }), DEPLOY, WRITE, CREATE, WRITE, wait(15)),
+    setUp(engineState('mg0', 'empty disk'), wait(40)),
+    refused('recover --allow-data-loss', 5, 'mg0 runs with another data directory', 'shop_data'),
+    setUp(engineState('mg0', 'disk back'), wait(40), 'recover'),
+    rows(2),
   ],
 };

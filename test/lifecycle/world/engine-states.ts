@@ -4,6 +4,8 @@ import { entryOf, joinSwarm, leaveSwarm, newEngine, noteSilence, removeNode, sto
 
 export const ENGINE_ERRORS = {
   expired: 'error while loading TLS certificate in /var/lib/docker/swarm/certificates: x509: certificate has expired',
+  early:
+    'error while loading TLS certificate in /var/lib/docker/swarm/certificates: certificate (1 - x) not valid before Mon, 04 Jan 2027 10:00:00 UTC, and it is currently Thu, 01 Jan 1970 00:00:09 UTC: x509: certificate has expired or is not yet valid: ',
   unreadable: "manager stopped: can't initialize raft node: irreparable WAL error: walpb: crc mismatch",
   start: 'unable to configure the Docker daemon with file /etc/docker/daemon.json: invalid character',
 };
@@ -30,6 +32,7 @@ export function startEngine(world, machine) {
   if (machine.engineFault === 'stopped') {
     delete machine.engineFault;
     delete machine.lacksRules;
+    if (machine.engine.error === ENGINE_ERRORS.early) machine.engine.error = null;
   }
   world.wake();
   return machine.engineFault !== 'failed';
@@ -61,6 +64,8 @@ export const ENGINE_STATES = {
     machine.engineFault = 'hanging';
   },
   expired: (world, machine) => breakSwarmState(world, machine, ENGINE_ERRORS.expired),
+  /** The machine has booted with its clock in the past, and has corrected the clock since. */
+  'booted too early': (world, machine) => breakSwarmState(world, machine, ENGINE_ERRORS.early),
   unreadable: (world, machine) => breakSwarmState(world, machine, ENGINE_ERRORS.unreadable),
   locked: (world, machine) => {
     disconnect(world, machine);

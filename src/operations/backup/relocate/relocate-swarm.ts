@@ -4,7 +4,7 @@ import type { LostMachine } from '../../../state/deferred-entry.ts';
 import { stopReturned } from '../../deferred/finish-deferred.ts';
 import { BeltError, isBeltError } from '../../../errors.ts';
 import { cmd } from '../../../hint.ts';
-import { relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
+import { parseRelocations, relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
 import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { endWithPreview } from '../../preview.ts';
@@ -14,6 +14,7 @@ import { volumeFailure } from '../restore/result.ts';
 import { planSwarmRelocation, type RelocationPlan } from './phases.ts';
 import { type ObservedRelocation, observeRelocation, type RelocatingRequest } from './plan-move.ts';
 import { cancelIfReturned, type Relocated, runRelocation } from './run-relocation.ts';
+import { compressNames } from '../../../range/compress.ts';
 
 export type { Relocated, RelocatingRequest };
 
@@ -23,6 +24,7 @@ const STEP_DOWN = { forMs: 20_000, everyMs: 2_000 } as const;
 /** Rebuilds the swarm if it has lost quorum, and replaces the nodes of the regions that `relocate` declares lost. */
 export async function rebuildAndRelocate(origin: Workspace, request: RelocatingRequest): Promise<Relocated> {
   const { relocate: rules = [], allowFrom } = request;
+  parseRelocations(rules);
   if (rules.length > 0 && request.create === false) throw new BeltError('usage', '--relocate requires --create');
   if (rules.length === 0 && request.withoutBackups)
     throw new BeltError('usage', '--without-backups requires --relocate');
@@ -32,11 +34,17 @@ export async function rebuildAndRelocate(origin: Workspace, request: RelocatingR
     await admitOperator(origin.with({}));
   }
   const ws = allowFrom === undefined ? origin : origin.with({});
-  return withSilenceWatch(ws, rules, async (watched) =>
-    rules.length === 0
-      ? { ...(await rebuildSwarm(watched, request)), volumes: [], problems: [] }
-      : relocate(watched, request),
-  );
+  return withSilenceWatch(ws, rules, (watched) => (rules.length === 0 ? rebuild : relocate)(watched, request));
+}
+
+async function rebuild(ws: Workspace, request: RelocatingRequest): Promise<Relocated> {
+  const rebuilt = await rebuildSwarm(ws, request);
+  const failed = rebuilt.replaced.flatMap(({ ok, name }) => (ok ? [] : name));
+  const lacking = [...new Set([...rebuilt.missing, ...rebuilt.absent])].filter((name) => !failed.includes(name));
+
+  const isIncomplete = request.create !== false && lacking.length > 0;
+  const problems = isIncomplete ? [`These managers were not recreated: ${compressNames(lacking)}`] : [];
+  return { ...rebuilt, volumes: [], problems };
 }
 
 async function relocate(ws: Workspace, request: RelocatingRequest): Promise<Relocated> {

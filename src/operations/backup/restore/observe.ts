@@ -148,11 +148,11 @@ export async function observeRestore(
   return { ...observed, ...surroundings, recreation, listed, order, notes };
 }
 
-/** Asks the workers that have answered. One that fails now is handled like any node that fails during a restore. */
+/** Asks the nodes that have answered. One that fails now is handled like any node that fails during a restore. */
 async function readMissingVolumes(access: SwarmAccess, answers: Probe['answers']): Promise<MissingVolumes> {
-  const workers = answers.flatMap(({ machine, health }) => (health?.role === 'worker' ? machine : []));
+  const nodes = answers.flatMap(({ machine, health }) => (health === null || health.role === 'machine' ? [] : machine));
   const missing = new Map<string, readonly string[]>();
-  await eachOf(workers, async (name) => {
+  await eachOf(nodes, async (name) => {
     const facts = await readFacts(access, name).catch(failureIn);
     if (!isBeltError(facts)) missing.set(name, facts?.missingVolumes ?? []);
   });

@@ -18,17 +18,22 @@ function admits(sources: readonly string[], address: string): boolean {
   });
 }
 
+/** The sources in the value of `--allow-from`. Throws `usage`. */
+export function parseAllowFrom(given: string): string[] {
+  const sources = given.split(',');
+  const isValid = (source: string): boolean =>
+    ['me', 'anywhere'].includes(source) || (parseCidr(source) !== null && !source.endsWith('/0'));
+
+  const invalid = sources.find((source) => !isValid(source));
+  if (invalid === undefined) return sources;
+  throw new BeltError('usage', `Invalid --allow-from '${invalid}': expected me, anywhere, an address or a CIDR range`);
+}
+
 /** `--allow-from`: adds sources to `allow_from`, and keeps the former ones. Throws `usage`. */
 export async function addOperatorAccess(ws: Workspace, given: string): Promise<void> {
   const added: string[] = [];
-  for (const source of given.split(',')) {
-    if (!['me', 'anywhere'].includes(source) && (parseCidr(source) === null || source.endsWith('/0')))
-      throw new BeltError(
-        'usage',
-        `Invalid --allow-from '${source}': expected me, anywhere, an address or a CIDR range`,
-      );
+  for (const source of parseAllowFrom(given))
     added.push(source === 'me' ? (await detectOwnAddress(ws, { asksAgents: false })).address : source);
-  }
 
   const { top, blocks } = await ws.settings();
   const extended = (value: unknown): string[] => [...new Set([...asList(value), ...added])];
