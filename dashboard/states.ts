@@ -1,4 +1,5 @@
 /** The names and colors of the states of nodes and services. */
+import { commandOfAction } from '../src/schemas/journal-actions.ts';
 import type { NodeState, NodeView, Release, ReleaseView, ServiceView } from './model.ts';
 
 /** A color variable of `styles/colors.css`. Class `tone-NAME` selects it. */
@@ -30,7 +31,7 @@ export const JOURNAL_STATES = { begun: 'running', done: 'done', failed: 'failed'
 
 /** The journal's entry `backup` covers only the first step of a backup, which can still fail afterwards. */
 export const actionTitle = (action: string): string =>
-  action === 'backup' ? 'copy Swarm state for a backup from' : action;
+  commandOfAction(action) === 'backup' ? 'copy Swarm state for a backup from' : commandOfAction(action);
 
 export const isUnhealthy = ({ state }: ServiceView): boolean => ['failed', 'degraded', 'recovering'].includes(state);
 

@@ -13,7 +13,7 @@ export interface BackupStore {
 }
 
 export interface BackupLocation extends BackupStore {
-  /** A directory or an `s3://` URL. Default: that of the schedule, or else the last one used. */
+  /** A directory, an `s3://` URL or a backup file. Default: that of the schedule, or else the last one used. */
   readonly from?: string;
 }
 

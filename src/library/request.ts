@@ -16,7 +16,7 @@ export const BACKUP_STORE = {
   region: v.optional(TEXT),
   key: v.optional(v.strictObject({ id: TEXT, secret: TEXT })),
 };
-export const BACKUP_LOCATION = { ...BACKUP_STORE, from: v.optional(TEXT) };
+export const BACKUP_LOCATION = { ...BACKUP_STORE, from: v.optional(BACKUP_FILE) };
 
 export interface Parameter<T = unknown> {
   /** Returns the argument with its defaults. Throws `usage` if it is invalid. */

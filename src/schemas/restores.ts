@@ -1,8 +1,6 @@
 /** The record of the restores that have begun and not ended. */
 import * as v from 'valibot';
 
-import { compressNames } from '../range/compress.ts';
-
 export const RESTORES_RECORD = 'restores';
 
 const Time = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15));
@@ -24,7 +22,7 @@ function currentCommand(words: string[]): string[] {
   if (noun === 'volume') return [...restoreFrom(others[0]), '--volume', first, ...options];
   if (noun !== 'swarm') return words;
 
-  const managers = others.length === 0 ? [] : ['--managers', compressNames(others)];
+  const managers = others.length === 0 ? [] : ['--managers', others.join(',')];
   const sizeAt = options.indexOf('--create') + 1;
   const hasSize = sizeAt > 0 && options[sizeAt]?.startsWith('--') === false;
   return [...restoreFrom(first), ...managers, ...(hasSize ? options.toSpliced(sizeAt, 0, '--size') : options)];

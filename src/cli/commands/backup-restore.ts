@@ -52,7 +52,7 @@ export const restore = defineCommand({
     'without-services': flag("Restore everything but Docker's Swarm state, on any machines"),
     'folder-only': flag('Only recreate a lost cluster folder, without touching any machine'),
     volume: text('Restore only this volume or bind mount, into the running cluster'),
-    'from-machine': text('With --volume: copy the data from this lost machine instead of a backup'),
+    'from-machine': text('With --volume: copy the data from this lost machine or node instead of a backup'),
     as: text('With --volume: restore under this name, and leave the original alone'),
     node: text("With --volume: node to restore on (default: the volume's node)"),
     overwrite: flag('With --volume: replace existing data, and keep it under another name'),

@@ -1,5 +1,6 @@
 /** Prints the cluster's journal. */
 import type { JournalEntry } from '../../operations/nodes/journal.ts';
+import { commandOfAction } from '../../schemas/journal-actions.ts';
 import { cellsOf, type Columns } from '../output/table.ts';
 import type { Context } from '../command-context.ts';
 
@@ -7,8 +8,7 @@ const STATES: Readonly<Record<JournalEntry['state'], string>> = { intended: 'beg
 
 const COLUMNS: Columns<JournalEntry> = {
   STARTED: ({ intendedAt }) => intendedAt.replace('T', ' ').replace(/\.\d+Z$/, 'Z'),
-  // Programs read the stored name, which is that of the superseded command.
-  ACTION: ({ action }) => (action === 'keep --install' ? 'controller install' : action),
+  ACTION: ({ action }) => commandOfAction(action),
   TARGET: ({ subject }) => subject,
   STATE: ({ state }) => STATES[state],
   BY: ({ by }) => by?.replace(/^operator /, ''),

@@ -29,7 +29,7 @@ export interface CapturedSwarm {
 }
 
 /** The leader has every acknowledged change. Without a leader, any manager is better than none. */
-export async function sourceManager(swarm: Swarm): Promise<string> {
+async function sourceManager(swarm: Swarm): Promise<string> {
   const survey = await swarm.survey();
   if (survey.voters.length === 0) throw noSwarm();
   const from = survey.leader ?? survey.reachable[0];

@@ -10,7 +10,7 @@ import { journalOf, withJournalEntry } from '../../swarm/records/journal.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { copySwarm } from '../../swarm/recovery/swarm-folder.ts';
 import type { Backup } from '../../schemas/backup-state.ts';
-import { checkFolder, type FolderCopy } from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { checkFolder, type FolderCopy } from '../../swarm/recovery/encrypted-archive.ts';
 import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 

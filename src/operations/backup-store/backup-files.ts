@@ -9,7 +9,7 @@ import { clusterExists, clusterFiles, LOST_FOLDER } from '../../state/cluster.ts
 import { isFolder } from '../../state/find-home.ts';
 import { readArchive, type FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { type Identities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
-import { checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { checkFolder } from '../../swarm/recovery/encrypted-archive.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -130,7 +130,7 @@ export const backupsFolder = (ws: WorkspaceView): string => path.join(ws.cluster
 /** The named file, or the newest in a location. Throws `usage` if a location has none. */
 export async function findBackupFile(ws: WorkspaceView, fileArg: string, store?: StoreChoice): Promise<FoundBackup> {
   if (fileArg === 'latest') return latestBackup(ws);
-  if (fileArg === '-') return { file: 'stdin', scheduled: false, read: async () => readStdin() };
+  if (fileArg === '-') return { file: 'stdin', scheduled: true, read: async () => readStdin() };
   if (fileArg.startsWith('s3://')) return storedBackup(ws, fileArg, store);
   const file = path.resolve(ws.ports.cwd, fileArg);
   if (isFolder(file)) return newestIn(ws, file);
@@ -139,7 +139,8 @@ export async function findBackupFile(ws: WorkspaceView, fileArg: string, store?:
     const found = [newest, ...(newest.older ?? [])].find((one) => one.file === fileArg);
     if (found !== undefined) return { file: fileArg, scheduled: true, read: () => found.read() };
   }
-  return { file: path.relative(ws.ports.cwd, file) || file, scheduled: false, read: async () => readNamed(file) };
+  // An operator may have copied it from a manager or a store.
+  return { file: path.relative(ws.ports.cwd, file) || file, scheduled: true, read: async () => readNamed(file) };
 }
 
 /** Throws `usage` if stdin is a terminal. */

@@ -16,7 +16,7 @@ import { filesAt, isStoreUrl, knownPlaces, type StoreChoice, type StoreLocation 
 export interface FoundBackup {
   /** The display name. */
   readonly file: string;
-  /** The managers wrote it on a schedule. */
+  /** The managers may have written it on a schedule. */
   readonly scheduled: boolean;
   read(): Promise<Uint8Array>;
   /** For the newest of several backups: the others, newest first. */

@@ -4,7 +4,7 @@ import { refuseNewerJson } from '../../files/format-version.ts';
 import { mergeOldSchedules, OldSchedule } from '../../planning/backups/old-schedule.ts';
 import { BackupSchedule } from '../../swarm-agent/protocol/backup-calls.ts';
 import { StoredImage } from '../../swarm-agent/protocol/images.ts';
-import { damagedBackup, MEMBER } from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { damagedBackup, MEMBER } from '../../swarm/recovery/encrypted-archive.ts';
 import { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
 import { StoredSchedule } from '../../swarm/backups/record.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';

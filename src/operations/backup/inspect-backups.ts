@@ -14,7 +14,7 @@ import {
 } from '../../planning/backups/manifest.ts';
 import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
 import { clusterExists } from '../../state/cluster.ts';
-import { checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { checkFolder } from '../../swarm/recovery/encrypted-archive.ts';
 import { openForRestore, type BackupCatalog, readBackupCatalog, readInventory } from '../../swarm/backups/catalog.ts';
 import { markDamage, unmarkRepaired } from '../../swarm/backups/damage-markers.ts';
 import {

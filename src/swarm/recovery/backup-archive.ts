@@ -13,13 +13,7 @@ import { type Format, unwrap, wrap } from '../../state/envelope.ts';
 import { HostKeyRecord, MachineRecord } from '../../state/state.ts';
 import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
 import type { Backup } from '../../schemas/backup-state.ts';
-import {
-  type BackupSigner,
-  damagedBackup,
-  digestOfMembers,
-  MEMBER,
-  packMembers,
-} from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { type BackupSigner, damagedBackup, digestOfMembers, MEMBER, packMembers } from './encrypted-archive.ts';
 import { DockerFacts } from '../../schemas/backup-state.ts';
 import { IncludedVolumes } from '../../planning/volumes/backups.ts';
 import { Excluded } from '../../planning/volumes/excluded.ts';
@@ -31,7 +25,7 @@ import { DataEntry } from '../../planning/volumes/copies.ts';
 import { StoredFacts } from '../../swarm-agent/protocol/facts.ts';
 import type { Revoked } from '../../schemas/revoked.ts';
 
-export { type BackupSigner, checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
+export { type BackupSigner, checkFolder } from './encrypted-archive.ts';
 
 /** The contents of a backup. */
 export interface FullBackup {
@@ -124,7 +118,7 @@ export function packArchive(
 type OperatorContents = Pick<FullBackup, 'machines' | 'folder'> & { readonly docker: DockerFacts | null };
 
 /** Encodes the operator's part of a backup. */
-const encodeContents = (contents: OperatorContents): string => wrap(FORMAT, contents);
+export const encodeContents = (contents: OperatorContents): string => wrap(FORMAT, contents);
 
 /** The keys and rules for decrypting and verifying a backup. */
 export interface Trust {

@@ -4,7 +4,7 @@ import * as v from 'valibot';
 
 import { type Format, unwrap, wrap } from '../../state/envelope.ts';
 import { Backup } from '../../schemas/backup-state.ts';
-import { damagedBackup } from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { damagedBackup } from './encrypted-archive.ts';
 
 /** What the texts in a backup have in common. */
 export const BACKUP_WORDS: Pick<Format, 'checksum' | 'damaged'> = {

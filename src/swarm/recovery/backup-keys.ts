@@ -6,7 +6,7 @@ import { writeTemporary } from '../../files/atomic-file.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import { decodeUserText } from '../../files/user-text.ts';
 
-export { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
+export { encrypt } from './encrypted-archive.ts';
 
 /** The age secret keys that can decrypt a backup. */
 export interface Identities {

@@ -10,7 +10,7 @@ import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import { STOPPED_LABEL, type Stopped } from '../../planning/volumes/stopped.ts';
 import { LEAD_IN, pastLeadIn } from '../../quote.ts';
 import type { SshConnection } from '../../ssh/client.ts';
-import { type FolderCopy, readFolderCopy } from '../../swarm-agent/protocol/encrypted-archive.ts';
+import { type FolderCopy, readFolderCopy } from './encrypted-archive.ts';
 import { readTemplate, renderShell } from '../../files/template.ts';
 
 /** Timeouts for copying and installing the directory, in ms. */

@@ -7,7 +7,7 @@ const { breaks, edit, lose, ok, powerOff, quiet, refused, run, setUp, start, wai
 const RECOVER = `${RESTORE} --create --timeout 30s`;
 const RESTORE_FIRST = 'backup restore @oldest --volume shop_data --overwrite';
 const LATEST = 'backup restore --volume shop_data --overwrite';
-const ARCHIVE = 'volume backup shop_data --to @bucket';
+const ARCHIVE = 'old archives shop_data --to @bucket';
 const GO_BACK = 'disk use @formerDisk node1';
 const DROP_STAMPS = { do: 'drop-stamps' };
 const DENY_WRITES = breaks('bucket put', 'Access denied', ALWAYS);
@@ -58,8 +58,9 @@ export const SWITCH_STORIES = {
     setUp(CREATE, WRITE, 'volume move shop_data node2', WRITE, powerOff('node2')),
     ok('backup restore --volume shop_data --node node3', 'shop_data.moved on node1 .* newer than this backup'),
     rows(1),
-    ok('volume backup shop_data.moved'),
-    ok('backup restore --volume shop_data.moved --as shop_data --overwrite'),
+    refused('backup restore --from-machine node1 --volume shop_data.moved', 2, '--as'),
+    refused('backup restore --from-machine node1 --volume missing --as copy', 1, 'no data'),
+    ok('backup restore --from-machine node1 --volume shop_data.moved --as shop_data --overwrite'),
     rows(2),
   ],
   'a cluster restore waits for a moved copy whose node is off': [
@@ -110,7 +111,7 @@ export const SWITCH_STORIES = {
   ],
   'a cluster restore warns if the volumes of a service come from different backups': [
     start('wiki'),
-    setUp(CREATE, WRITE, 'volume backup shop_pages --to @bucket'),
+    setUp(CREATE, WRITE, 'old archives shop_pages --to @bucket'),
     lose({ keepsFolder: true }),
     ok('backup restore latest --create', 'shop_wiki on node1 gets data from different backups'),
   ],

@@ -93,8 +93,8 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
       hint: 'Use up to 63 letters, digits, ".", "_" and "-", starting with a letter. The name latest is reserved.',
     });
   await validateRecipients(options.recipients);
-  if (!(await hasSwarm(ws))) throw noSwarm();
   if (!existsSync(files.caKey)) throw missingCaKey(files);
+  if (!(await hasSwarm(ws))) throw noSwarm();
   endDryRun(
     ws,
     stepOn(

@@ -1,4 +1,4 @@
-/** `belt backup restore --from-machine` copies a volume or bind mount from a lost machine into the running swarm. */
+/** `belt backup restore --from-machine` copies a volume or bind mount from a lost machine or a node into the running swarm. */
 import { BeltError, cmd } from '../../../errors.ts';
 import { holdsCurrentCopy, lostMachines, lostName } from '../../../planning/machines/deferred.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
@@ -10,10 +10,12 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import { LostMachineAccess } from '../../deferred/open-lost.ts';
 import { selectLost } from '../../deferred/select-lost.ts';
 import { lostSource, lostUnreachable } from './lost-source.ts';
+import { nodeSource } from './node-source.ts';
+import type { DataSource } from './restore-copy.ts';
 import { type DataRequest, readDataNames, type RestoredVolume, restoreFrom } from './restore-volume.ts';
 
 export interface FetchRequest extends DataRequest {
-  /** A lost machine, as status names it. */
+  /** A lost machine, as status names it, or a node. */
   readonly machine: string;
   readonly as?: string | undefined;
 }
@@ -25,6 +27,10 @@ export async function fetchLostData(ws: Workspace, request: FetchRequest): Promi
     Promise.all([learnDeferred(ws, swarm), readDataRecord(swarm)]),
   );
   const entry = selectLost([request.machine], lostMachines(entries), {}).get(request.machine);
+  const restore = (source: DataSource): Promise<RestoredVolume> =>
+    restoreFrom(ws, { ...request, volume: as, original: volume }, () => Promise.resolve(source));
+  if (entry === undefined && Object.hasOwn(ws.cluster().state.machines, request.machine))
+    return restore(await nodeSource(ws, { machine: request.machine, volume, as }));
   if (entry === undefined)
     throw new BeltError('unknown_machine', `Lost machine ${request.machine} not found`, {
       hint: cmd`belt swarm status`,
@@ -45,7 +51,7 @@ export async function fetchLostData(ws: Workspace, request: FetchRequest): Promi
         hint: cmd`belt volume ls --all`,
       });
 
-    return await restoreFrom(ws, { ...request, volume: as, original: volume }, () => Promise.resolve(source));
+    return await restore(source);
   } finally {
     if (!ws.signal.aborted) await machines.release(entry);
   }

@@ -32,7 +32,7 @@ export interface DataSource
   extends RestoredFrom,
     Pick<SavedData, 'source' | 'isFile' | 'releases' | 'sockets' | 'flagged' | 'labels' | 'consistency' | 'mount'> {
   readonly file: string;
-  /** Set if the data is read from this lost machine, and not from a backup. */
+  /** Set if the data is read from this machine, and not from a backup. */
   readonly machine?: string;
   /** The arguments after `belt` that restore exactly this backup. */
   readonly command: readonly string[];

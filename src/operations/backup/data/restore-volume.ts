@@ -148,7 +148,7 @@ function warnOfMovedCopy(ws: Workspace, volume: string, { savedAt }: DataSource,
 
   ws.tell(
     'old_backup',
-    `Volume ${name} on ${source.name} has the data of ${new Date(last.at).toISOString()}, which is newer than this backup. To use it, run belt backup create and then belt backup restore --volume ${name} --as ${volume} --overwrite.`,
+    `Volume ${name} on ${source.name} has the data of ${new Date(last.at).toISOString()}, which is newer than this backup. To use it, run belt backup restore --from-machine ${source.name} --volume ${name} --as ${volume} --overwrite.`,
   );
 }
 
