@@ -51,7 +51,6 @@ export const SECTIONS = {
     'Provider details': 'docs/reference/providers.md',
     'Problems, metrics and logs': 'docs/reference/observability.md',
     'File formats': 'docs/reference/formats.md',
-    'Separate backup files': 'docs/reference/backup-files.md',
     Library: 'docs/reference/library.md',
     Performance: 'docs/performance.md',
   },
