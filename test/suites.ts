@@ -44,7 +44,7 @@ const COMPONENT = [
   'test/drivers/{azure,digitalocean,ec2,hetzner,openstack}/*.test.ts',
   'test/fakes/{azure,ec2,independent-clients}.test.ts',
   'test/files/object-store-faults.test.ts',
-  'test/formats/released-*.test.ts',
+  'test/formats/released-!(*.integration).test.ts',
   'test/input/{other-tools,properties,refusals}.test.ts',
   'test/install/{audit,repository}.test.ts',
   'test/monitoring/alerts.test.ts',
@@ -141,7 +141,6 @@ const NIGHTLY = [
   'test/lifecycle/planted.test.ts',
   // CI runs the controller and scheduled backups in the long-lived cluster, and unattended years in the simulator.
   'test/sessions/local-controller.test.ts',
-  'test/sessions/local-schedule.test.ts',
   'test/sessions/local-unattended.test.ts',
   // Rare situations that each require their own cluster. CI runs the ordinary upgrade, rebuild and restore.
   'test/sessions/local-expired.test.ts',
@@ -167,6 +166,7 @@ const NIGHTLY = [
   'test/sessions/witnesses.test.ts',
   // Backup schedules and facts across an upgrade. CI runs the other folders' cases in local-facts.test.ts.
   'test/release/facts.test.ts',
+  'test/release/old-schedule.test.ts',
   // MinIO behind TLS, and SeaweedFS. CI runs the stores' errors on a stand-in, and backups to MinIO without TLS.
   'test/stores/real-stores.test.ts',
   // Builds a Next.js application. CI runs the same verdict on a plain server.

@@ -44,14 +44,14 @@ export class AgentCluster {
     }
   }
 
-  /** Takes a backup from the leader, like `belt swarm backup`. */
+  /** Takes a backup from the leader, like `belt backup create`. */
   async takeBackup(): Promise<Backup> {
     const from = leaderOf(this.#managers) ?? this.#managers[0];
     if (from === undefined) throw new Error('the agents’ managers have not started');
     return unpackBackup((await this.#harness.client.call(from.endpoint, 'node.backup', {})).backup);
   }
 
-  /** Restores the backup on a new machine, like `belt swarm restore`, and returns the label's value. */
+  /** Restores the backup on a new machine, like `belt backup restore`, and returns the label's value. */
   async restoreAndRead(backup: Backup, name: string): Promise<number> {
     const machine = await this.#harness.machine(name);
     try {

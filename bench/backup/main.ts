@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- backup COUNT [DOCKERD…]` writes continuously to belt's state and Docker's Swarm state on three
- * managers, and takes COUNT backups like `belt swarm backup`. Each backup is decrypted and restored. Both states must
+ * managers, and takes COUNT backups like `belt backup create`. Each backup is decrypted and restored. Both states must
  * contain every write acknowledged before the backup started, and no write that was not requested. See README.md.
  */
 import { spawn } from 'node:child_process';
@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { packArchive, readArchive } from '../../src/swarm/recovery/backup-archive.ts';
 import { ownIdentities, recipientsOf, encrypt } from '../../src/swarm/recovery/backup-keys.ts';
 import type { Backup } from '../../src/schemas/backup-state.ts';
-import { type FolderCopy, readFolderCopy } from '../../src/swarm-agent/protocol/encrypted-archive.ts';
+import { type FolderCopy, readFolderCopy } from '../../src/swarm/recovery/encrypted-archive.ts';
 import { renderShell } from '../../src/files/template.ts';
 import { AgentCluster } from './agents.ts';
 import { LocalEngine, removeBridge, startContainerd } from './engines.ts';

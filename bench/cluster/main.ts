@@ -108,10 +108,10 @@ async function inSlowCloud(act: (project: Project, orderedAt: () => number) => P
 
 async function applyAndRestore(project: Project): Promise<Pair> {
   const apply = await project.time('apply', '--yes');
-  await project.belt('swarm', 'backup');
+  await project.belt('backup', 'create');
   const machines = JSON.parse(await project.belt('ls', '--json')) as { readonly id: string }[];
   await project.run('docker', ['rm', '--force', '--volumes', ...machines.map(({ id }) => id)]);
-  return [{ seconds: apply.seconds }, await project.time('swarm', 'restore', 'latest', '--create', '--yes')];
+  return [{ seconds: apply.seconds }, await project.time('backup', 'restore', 'latest', '--create', '--yes')];
 }
 
 const workers = Number(values.workers);

@@ -64,8 +64,8 @@ async function listVolumes(total: number): Promise<void> {
   // Docker adopts the directories when it starts, which is much faster than a request for each volume.
   const paths = `$(seq -f "/var/lib/docker/volumes/$(hostname)-%g/_data/files" ${total / WORKERS})`;
   await run(`exec 'node[1:${WORKERS}]' -- sh -c 'mkdir -p ${paths} && systemctl restart docker'`);
-  // A backup fills in the record.
-  await run('volume backup shop_rows');
+  // A move to the same node only fills in the record.
+  await run('volume move shop_rows mg0');
   assert(JSON.parse(await run('volume ls --json')).length >= total);
   console.log(
     `volume ls with ${total} volumes: ${await medians(Math.min(3, Number(values.rounds)), () => run('volume ls'))} ms`,

@@ -139,8 +139,8 @@ async function compareWithRsync(): Promise<void> {
     const value = median(rounds.map((round) => round[key]));
     console.log(`${key}: ${value.toFixed(1)} s (${(value / floor).toFixed(2)} times rsync)`);
   }
-  console.log('backup', await measure('volume', 'backup'));
-  console.log('restore', await measure('volume', 'restore', 'bench_data', '--overwrite', '--yes'));
+  console.log('backup', await measure('backup', 'create'));
+  console.log('restore', await measure('backup', 'restore', '--volume', 'bench_data', '--overwrite', '--yes'));
   if (Number(values['large-gb']) > 0) {
     await fill(values['large-gb']);
     console.log(`${values['large-gb']} GB`, await move());

@@ -41,7 +41,6 @@ export function compareFolders({ driver, settings = '', env = {}, deploy }) {
     writeFileSync(path.join(site.folder, 'compose.yaml'), '');
     switchTo(null);
     await site.done('apply --yes');
-    await site.done('swarm backup old.backup');
     save('outdated');
 
     await site.done('swarm remove --destroy --yes node1 node2');
@@ -60,7 +59,7 @@ export function compareFolders({ driver, settings = '', env = {}, deploy }) {
     await site.done('cluster import alice.age --yes');
     save('imported');
 
-    // `volume restore latest` reads a directory that another folder has chosen. Consent is stored outside the folder.
+    // `backup restore --volume` reads a directory that another folder has chosen. Consent is stored outside the folder.
     if (deploy) await site.done('cluster config --trust --yes');
   }, 900_000);
 

@@ -109,9 +109,6 @@ export const ROWS = {
   'swarm journal': run(),
   'swarm unlock-key': plan('--forget'),
   'swarm token': run('worker'),
-  'swarm backup': plan(),
-  'swarm restore': plan('old.backup spare', { exit: 5 }),
-  'swarm drill': NO_CLUSTER,
   'swarm rebuild': plan(),
   recover: plan(),
 
@@ -149,8 +146,6 @@ export const ROWS = {
 
   'volume ls': run('', ENGINE),
   'volume move': plan('shop_data node3', ENGINE),
-  'volume backup': plan('', ENGINE),
-  'volume restore': plan('shop_data latest --overwrite', ENGINE),
   'volume rm': plan('shop_data --node node1', { ...ENGINE, exit: 5 }),
   'disk ls': run(),
   'disk use': plan('shop_data node1', { exit: 1 }),

@@ -40,7 +40,7 @@ test.each([
   'ssh-config',
   'inventory',
   'certs operator alice --out keys/alice',
-  'swarm backup --every 6h --to node:mg0',
+  'backup schedule --every 6h --to s3://backups',
 ])('belt %s reports that no cluster exists, and creates no files', async (command) => {
   using cli = stage();
   const { exit, stderr } = await cli.belt(...command.split(' '));

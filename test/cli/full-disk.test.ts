@@ -15,7 +15,7 @@ const WRITES = [
   'create 512mb node2',
   'cluster new other',
   'certs operator alice',
-  'swarm backup here.belt',
+  'backup create --to here',
   'swarm join mg0 node1',
   'cp node1:big .',
   'ls > listed',

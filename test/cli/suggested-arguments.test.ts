@@ -88,7 +88,6 @@ test.each<[string[], string]>([
   [['stack', 'token', 'ci', '--revok'], 'belt stack token --help'],
   [['doctor', '--remov'], 'belt doctor --help'],
   [['swarm', 'availability', 'drain'], 'belt swarm availability drain node3'],
-  [['swarm', 'backup', 'ls'], expect.stringMatching(/^ls .*backups$/) as string],
 ])('belt %j', async (typed, suggestion) => {
   const { exit, stderr } = await cli.belt(...typed);
   expect([exit, /^next: (.*)$/m.exec(stderr)?.[1]]).toEqual([2, suggestion]);

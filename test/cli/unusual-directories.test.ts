@@ -30,15 +30,15 @@ test.each<[string, string, RegExp]>([
   ['a dangling link', 'ln -s /nowhere/x .belt && "$belt" create 512mb n1', /^belt: <here>\/\.belt is not a directory/m],
   [
     'an invalid backup on stdin',
-    '"$belt" cluster new one >/dev/null; echo x | "$belt" swarm backup verify -',
+    '"$belt" cluster new one >/dev/null; echo x | "$belt" backup verify --from -',
     /^belt: .*stdin.*\nnext: /m,
   ],
   ['importing a directory', 'mkdir alice && "$belt" cluster import alice', /^belt: Failed to read <here>\/alice: /m],
   ['importing a missing file', '"$belt" cluster import alice.age', /^belt: Failed to read <here>\/alice\.age: /m],
   ['copying a directory', 'cd / && "$belt" cp tmp node1:', /^belt: tmp is a directory.*\nnext: tar -C \/ -cf/m],
   [
-    'a backup into a missing directory',
-    '"$belt" create 512mb n1 >/dev/null 2>&1; "$belt" swarm backup x/y.age; e=$?; "$belt" rm n1 --yes >/dev/null; exit $e',
+    'an export into a missing directory',
+    '"$belt" create 512mb n1 >/dev/null 2>&1; "$belt" cluster export x/y.age --to age1; e=$?; "$belt" rm n1 --yes >/dev/null; exit $e',
     /^belt: Directory <here>\/x not found\nnext: mkdir -p <here>\/x$/m,
   ],
   [

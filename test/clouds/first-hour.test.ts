@@ -27,7 +27,7 @@ belt exec 'node[1:3]' -- hostname
 belt kill mg0                            # the leader; the other two keep quorum
 belt swarm status
 belt start mg0
-belt swarm backup
+belt backup create
 belt certs operator alice
 mkdir -p hers/.belt && mv alice hers/.belt/default
 cd hers && belt swarm label node1 by=alice && cd ..

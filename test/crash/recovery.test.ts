@@ -1,9 +1,9 @@
 /**
- * Sends kill -9 to `belt swarm backup`, `rebuild` and `restore` at seeded points, then reruns the command. Every
+ * Sends kill -9 to `belt backup create`, `swarm rebuild` and `backup restore` at seeded points, then reruns the command. Every
  * manager and worker must exist once, with its labels, and no partial backup may be accepted. BELT_CRASH_RECOVERY sets
  * the number of crash points per command (default 1; ten in `npm run suite -- crash`).
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
@@ -26,7 +26,6 @@ interface Node {
 describe('kill -9', () => {
   const site = new CrashSite();
   afterAll(() => site.end());
-  const backups = path.join(site.folder, '.belt/default/backups');
   /** Backups that are already verified. */
   const verified = new Set<string>();
 
@@ -43,10 +42,10 @@ describe('kill -9', () => {
       const startedAt = Date.now();
       await destroyMachines();
       if ((await site.die(args, crashPoint)).signal === 'SIGKILL') died += 1;
-      for (const file of existsSync(backups) ? readdirSync(backups) : []) {
-        if (!file.endsWith('.age') || verified.has(file)) continue;
-        await site.done(`swarm backup verify .belt/default/backups/${file}`);
-        verified.add(file);
+      for (const { id } of JSON.parse((await site.quick('backup ls --json')).stdout) as { id: string }[]) {
+        if (verified.has(id)) continue;
+        await site.done(`backup verify ${id}`);
+        verified.add(id);
       }
       const rerun = await site.belt(args);
       expect([label, rerun.code, rerun.code === 0 ? '' : rerun.stderr]).toEqual([label, 0, '']);
@@ -68,16 +67,16 @@ describe('kill -9', () => {
     await site.done('swarm form 3/3 mg[0:2]');
     await site.done('swarm join mg0 node1');
     await site.done('swarm label node1 disk=ssd');
-    await killAndRerun('swarm backup', null);
+    await killAndRerun('backup create', null);
   });
   test(`during a rebuild at ${COUNT} points`, limits, () => killAndRerun('swarm rebuild --create --yes', 'mg[0:1]'));
   test(`during a restore at ${COUNT} points`, limits, async () => {
-    await site.done('swarm backup');
-    await killAndRerun('swarm restore latest --create --yes', 'mg[0:2]');
+    await site.done('backup create');
+    await killAndRerun('backup restore latest --create --yes', 'mg[0:2]');
   });
 
   test.each([
-    ['swarm restore latest --create --yes', 'mg[0:2]', 2],
+    ['backup restore latest --create --yes', 'mg[0:2]', 2],
     ['swarm rebuild --create --yes', 'mg[0:1]', 3],
   ])('%s uses the machines that a killed run created but did not record', limits, async (command, lost, write) => {
     const file = path.join(site.folder, '.belt/default/state.json');
@@ -99,7 +98,7 @@ describe('kill -9', () => {
 
   test('a restore is refused if an old manager returns while machines are created', limits, async () => {
     const file = (name) => path.join(site.folder, name);
-    await site.done('swarm backup');
+    await site.done('backup create');
     await site.done('swarm label node1 after=backup');
     const { id } = readState(file('.belt/default/state.json')).machines['mg2'];
     const driver = createDriver({ home: file('m'), ssh_port: 2222 });
@@ -111,7 +110,7 @@ describe('kill -9', () => {
     writeFileSync(file('.belt/hooks/pre-create'), hook, { mode: 0o700 });
     await site.quick('cluster config --trust --yes');
 
-    const restoring = site.belt('swarm restore latest --create --yes'.split(' '));
+    const restoring = site.belt('backup restore latest --create --yes'.split(' '));
     await until('the restore creates machines', 120_000, () => existsSync(file('creating')));
     await power('start');
     await until('mg2 answers', 120_000, async () => /1 of 3/.test((await site.quick('swarm status')).stderr));

@@ -143,7 +143,7 @@ describe.concurrent('state', () => {
         health: { severity: 'ok', sentence: expect.stringContaining('9 nodes and 5 services') },
         quorum: { leader: 'mg0', reachable: 3, needed: 2 },
         price: { hourly: expect.closeTo(3 * 0.036 + 6 * 0.071), unknown: 0 },
-        backup: { at: expect.any(Number), everyMs: 6 * 3_600_000 },
+        backup: { at: expect.any(Number), everyMs: null },
         problems: [],
       });
       expect(overview.groups).toContainEqual({ name: 'web', role: 'worker', ready: 5, desired: 5, paused: null });

@@ -136,7 +136,7 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
 
   test('is redeployed and backed up', async () => {
     await user.belt('deploy -c docker-stack.yml shop --healthy-for 1s');
-    await user.belt('swarm backup --volumes --yes');
+    await user.belt('backup create --yes');
     expect(await swarm.fingerprint()).toEqual(before);
   });
 

@@ -1,6 +1,6 @@
 /**
- * Backs up a swarm with real engines under continuous writes. The managers run scheduled backups to their disks and an
- * object store, including while a disk is full. Then BELT_BACKUPS backups (default 10) are each restored into a
+ * Backs up a swarm with real engines under continuous writes. The managers run scheduled backups to an object
+ * store, including while it fails. Then BELT_BACKUPS backups (default 10) are each restored into a
  * separate engine. Each must contain all writes acknowledged before it began, and none that were not requested.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -16,9 +16,6 @@ import { WorkingSwarm } from './working-swarm.ts';
 
 const MINUTES = 60_000;
 const COUNT = Number(process.env['BELT_BACKUPS'] ?? 10);
-
-/** Enters the agent's mount namespace, because its systemd unit has private mounts. */
-const AS_AGENT = 'nsenter -m -t $(systemctl show -p MainPID --value belt-agent)';
 
 /** Increments a service label from a manager, and records the last requested and acknowledged values. */
 const WRITER = `cat >/root/writer <<'END'
@@ -55,48 +52,33 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     await moto?.close();
   }, 4 * MINUTES);
 
-  interface LastBackup {
-    readonly at: string;
-    readonly by: string;
-  }
-  const status = async () =>
-    JSON.parse((await swarm.tried('swarm status --json')).stdout) as {
-      leader: string;
-      backup: { last: LastBackup | null; problem: string | null };
-    };
-  const waitForNewerBackup = (previous: LastBackup | null): Promise<LastBackup> =>
-    swarm.timed('a newer backup', () =>
-      until('a newer backup', 3 * MINUTES, async () => {
-        const { last } = (await status()).backup;
-        return last !== null && last.at > (previous?.at ?? '') && last;
-      }),
-    );
+  const status = async () => JSON.parse((await swarm.tried('swarm status --json')).stdout).backups;
 
-  test('managers write scheduled backups to an object store and their disks', async () => {
+  test('managers write scheduled backups to an object store', async () => {
     await swarm.create();
     const gateway = (await swarm.on('mg0', "ip route | sed -n 's/^default via \\([^ ]*\\).*/\\1/p'")).trim();
     moto = await startMoto(gateway);
     expect((await fetch(`${moto.url}/backups`, { method: 'PUT' })).ok).toBe(true);
-    const command = `swarm backup --every 1h --keep 3 --to s3://backups/prod --to node:${mg} --endpoint ${moto.url} --store-key`;
+    const command = `backup schedule --every 1m --keep 3 --to s3://backups/prod --endpoint ${moto.url} --store-key --yes`;
     const set = await swarm.timed('a schedule with its first backup', () => swarm.tried(command, 'AKIAFAKE\nx\n'));
     console.log(set.stdout, set.stderr);
     expect(set.code).toBe(0);
   });
 
-  test('reports a full disk and keeps the last good backup', async () => {
-    await swarm.belt(
-      `exec ${mg} -- 'mkdir -p /var/lib/belt/backups && ${AS_AGENT} mount -t tmpfs -o size=8k full /var/lib/belt/backups'`,
-    );
-    const { last } = (await status()).backup;
-    await swarm.belt('swarm token --rotate worker');
-    console.log(await until('a problem', 2 * MINUTES, async () => (await status()).backup.problem));
-    expect((await status()).backup.last).toEqual(last);
-    await swarm.belt(`exec ${mg} -- '${AS_AGENT} umount /var/lib/belt/backups'`);
-    console.log(await waitForNewerBackup(last));
+  test('reports an unreachable store and keeps the last good backup', async () => {
+    const rule = `OUTPUT -p tcp --dport ${new URL(moto.url).port} -j REJECT`;
+    await swarm.belt(`exec ${mg} -- iptables -I ${rule}`);
+    console.log(await until('a problem', 10 * MINUTES, async () => (await status()).problem));
+    const { lastComplete } = await status();
+    expect(lastComplete).not.toBeNull();
+
+    await swarm.belt(`exec ${mg} -- iptables -D ${rule}`);
+    await until('a newer backup', 5 * MINUTES, async () => (await status()).lastComplete.id > lastComplete.id);
+    await swarm.belt('backup schedule --every off');
   });
 
   test('a cold backup succeeds, and the manager rejoins', async () => {
-    await swarm.timed('backup --cold', () => swarm.belt('swarm backup --cold --yes'));
+    await swarm.timed('backup --cold', () => swarm.belt('backup create --to load --cold --yes'));
     await swarm.waitForAllNodes();
   });
 
@@ -111,10 +93,10 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     const identities = () => Promise.resolve(readIdentities(readFileSync(key, 'utf8'), key));
     const frozen: number[] = [];
     for (let at = 1; at <= COUNT; at += 1) {
-      const file = `load${at}.age`;
       expect((await swarm.tried(`swarm label node1 n=${at}`)).code).toBe(0);
       const before = await count();
-      expect(await swarm.tried(`swarm backup ${file}`)).toMatchObject({ code: 0 });
+      const { id } = JSON.parse(await swarm.belt('backup create --to load --json'));
+      const file = `load/cluster-${swarm.tag.clusterId}/state/${id}.age`;
       const after = await count();
       const bytes = readFileSync(path.join(swarm.folder, file));
       const { agents, docker } = await readArchive(bytes, file, { identities, roots: null, revoked: new Set() });

@@ -220,13 +220,14 @@ describe.skipIf(skipReason !== null)('stateful services', () => {
   });
 
   test('the data outlives the loss of all managers and a restore', async () => {
-    const { excluded } = await json('swarm backup');
-    expect(excluded).toMatchObject({ volumes: [{ name: 'pg' }, { name: '/srv/files' }], images: ['absent:1', 'db:1'] });
-    expect(await session.belt('swarm backup verify latest')).toMatch(/Not in the backup: volume data \(pg on node1/);
+    const { data } = await json('backup create');
+    expect(data.map(({ name }) => name).sort()).toEqual(['/srv/files', 'pg']);
+    await session.belt('backup verify latest');
     await destroy('mg0', 'mg1', 'mg2');
-    const { warnings, serviceHealth } = await json('swarm restore latest --create --yes');
-    expect(warnings.join(' ')).toMatch(/pg on node1.*Run belt apply/);
-    expect(serviceHealth.unhealthy).toContainEqual(expect.objectContaining({ name: 'monitor' }));
+    const { code, stdout } = await session.tried('backup restore latest --create --yes --timeout 20s --json');
+    const { volumes, services } = JSON.parse(stdout);
+    expect([code, volumes.map(({ status }) => status)]).toEqual([3, ['kept', 'kept']]);
+    expect(services.unhealthy).toContainEqual(expect.objectContaining({ name: 'monitor' }));
     await writesContinue();
     expect((await json('volume ls')).map(({ node, name }) => `${node} ${name}`)).toEqual([
       'node1 pg',

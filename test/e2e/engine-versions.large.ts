@@ -120,12 +120,12 @@ describe.skipIf(skipReason !== null).each(engines)(
     });
 
     test('the last manager is lost, and a backup restores the service', async () => {
-      await belt('swarm backup before.backup');
+      await belt('backup create');
       await belt("rm --yes --force 'mg[0:2]'");
       await belt('create 1gb mg0 --region a');
       await bootstrap(['mg0']);
       expect((await session.tried('--host mg0 docker import - idle < image.tar')).code).toBe(0);
-      await belt('swarm restore --yes before.backup mg0');
+      await belt('backup restore --yes --managers mg0');
       await until('its tasks run again', 3 * MINUTES, async () => (await running()) === 4);
     });
   },

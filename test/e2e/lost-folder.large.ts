@@ -61,17 +61,18 @@ describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * M
     );
     expect(await secret(before)).toBe('open sesame\n');
     originalAddresses = await addresses(before);
-    await before.belt('swarm backup b.age');
-    for (const [from, to] of [
-      ['b.age', 'b.age'],
-      ['.belt/lost/backup.key', 'my.key'],
-    ] as const)
-      copyFileSync(path.join(before.folder, from), path.join(after.folder, to));
+    await before.belt(`backup create --to ${path.join(after.folder, 'safe')}`);
+    copyFileSync(path.join(before.folder, '.belt/lost/backup.key'), path.join(after.folder, 'my.key'));
   });
 
   test('are restored from an empty folder', async () => {
     await before.belt("rm --yes --force 'mg[0:2]' node1");
-    await after.timed('restore', () => after.belt('swarm restore --yes b.age --identity my.key --create'));
+    const restore = 'backup restore --yes --from safe --identity my.key --create --timeout 1s';
+    // The service's image is in no registry, so only that service is not back yet.
+    expect(await after.timed('restore', () => after.tried(restore))).toMatchObject({
+      code: 3,
+      stderr: expect.stringContaining('Service web runs 0 of 1 tasks'),
+    });
     await after.shown('mg0', 3, 4);
     await loadImage(after);
     expect(await secret(after)).toBe('open sesame\n');

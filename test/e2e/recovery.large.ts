@@ -30,13 +30,14 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
 
   /** Restores all machines with one script, and checks their addresses, services and secrets. */
   async function expectRestore(backup: string, key: string, originalAddresses: readonly string[]): Promise<void> {
-    const seconds = await current.script('everything-lost', backup, key);
+    // The restore waits for the service, whose image is in no registry.
+    const [seconds] = await Promise.all([
+      current.script('everything-lost', backup, key),
+      current.loadImageWhenBooted(),
+    ]);
     const startedAt = Date.now();
     await current.timed('all nodes in Docker’s list', () => current.waitForAllNodes());
-    await current.loadImage();
-    const [first = ['', '']] = await current.timed('services after the image import', () =>
-      current.waitForContainers(workers),
-    );
+    const [first = ['', '']] = await current.timed('the containers', () => current.waitForContainers(workers));
     const rto = (seconds + (Date.now() - startedAt) / 1000).toFixed(1);
     console.log(`from the command to all services: ${rto} s excluding machine creation and engine installation`);
     await current.expectSecret(first);
@@ -47,29 +48,25 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
   test('has services, a config and a secret', () => swarm.create());
 
   const rounds = Array.from({ length: Number(process.env['BELT_RECOVERY_ROUNDS'] ?? 0) }, (_, at) => at + 1);
-  test.each(rounds)('recovers from the loss of all machines, round %i', async (round) => {
+  test.each(rounds)('recovers from the loss of all machines, round %i', async () => {
     const originalAddresses = await current.addresses();
-    await current.belt(`swarm backup ${round}.age`);
+    await current.belt('backup create --to safe');
     await current.belt(`rm --yes --force ${mg} ${nodes}`);
-    await expectRestore(`${round}.age`, '.belt/recovery/backup.key', originalAddresses);
+    await expectRestore('safe', '.belt/recovery/backup.key', originalAddresses);
   });
 
   test('recovers from the loss of all machines and the folder', async () => {
     const originalAddresses = await swarm.addresses();
-    await swarm.belt('swarm backup b.age');
-    for (const [from, to] of [
-      ['b.age', 'b.age'],
-      ['.belt/recovery/backup.key', 'my.key'],
-    ] as const)
-      copyFileSync(path.join(swarm.folder, from), path.join(other.folder, to));
+    await swarm.belt(`backup create --to ${path.join(other.folder, 'safe')}`);
+    copyFileSync(path.join(swarm.folder, '.belt/recovery/backup.key'), path.join(other.folder, 'my.key'));
     await swarm.belt(`rm --yes --force ${mg} ${nodes}`);
     current = other;
-    await expectRestore('b.age', 'my.key', originalAddresses);
+    await expectRestore('safe', 'my.key', originalAddresses);
   });
 
   test('recovers from the loss of all managers: containers keep running, and new tasks read the secret', async () => {
     const [before, originalAddresses] = [await current.waitForContainers(workers), await current.addresses()];
-    await current.belt('swarm backup');
+    await current.belt('backup create');
     await current.belt(`rm --yes --force ${mg}`);
     await current.script('managers-lost');
     await current.waitForAllNodes();
@@ -93,24 +90,15 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
     await current.waitForContainers(before.length);
   });
 
-  test('unfreezes the engine and retries the backup if agents are killed during a backup', async () => {
-    await current.timed('a schedule with its first backup', () =>
-      current.belt(`swarm backup --every 1h --keep 3 --to node:${mg}`),
-    );
-    interface Status {
-      readonly leader: string;
-      readonly backup: { readonly last: { readonly at: string } | null };
-    }
-    const status = async () => JSON.parse((await current.tried('swarm status --json')).stdout) as Status;
-    const { leader, backup } = await status();
-    const killing = killWhileFrozen(current.tag.clusterId, leader);
-    await current.belt('swarm token --rotate worker');
-    console.log(`the agents of the frozen engine and of the leader, ${leader}, are killed:`, await killing);
-    const newer = async () => {
-      const { last } = (await status()).backup;
-      return last !== null && last.at > (backup.last?.at ?? '') && last;
-    };
-    console.log(await current.timed('a newer backup', () => until('a newer backup', 2 * MINUTES, newer)));
+  test('unfreezes the engine if agents are killed during a backup, and the next backup is complete', async () => {
+    const { leader } = JSON.parse((await current.tried('swarm status --json')).stdout);
+    const [killed] = await Promise.all([
+      killWhileFrozen(current.tag.clusterId, leader),
+      current.tried('backup create'),
+    ]);
+    console.log(`the agents of the frozen engine and of the leader, ${leader}, are killed:`, killed);
+
+    await until('a complete backup', 5 * MINUTES, async () => (await current.tried('backup create')).code === 0);
   });
 
   test('recovers after 100 days off with the three commands that status suggests', async () => {

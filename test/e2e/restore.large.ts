@@ -24,14 +24,14 @@ describe.skipIf(skipReason !== null)('a swarm without a manager', { timeout: 15 
     await belt('swarm init mg0');
     await belt("swarm join mg0 'node[1:2]'");
     await belt('swarm label node1 disk=ssd');
-    await belt('swarm backup b.json');
+    await belt('backup create');
     await belt('swarm join mg0 node3');
     await session.shown('mg0', 1, 4);
     await belt('rm --yes --force mg0');
   });
 
   test('goes on from the backup: other managers, the same workers with their labels, engines in one swarm', async () => {
-    await session.timed('restore', () => belt("swarm restore --yes --without-services b.json 'mg[1:2]'"));
+    await session.timed('restore', () => belt("backup restore --yes --without-services --managers 'mg[1:2]'"));
     await session.timed('Docker', () => session.shown('mg1', 2, 5));
     const labels = (
       await session.docker('mg1', "node inspect --format '{{.Description.Hostname}} {{.Spec.Labels}}' node1 node3")
@@ -50,7 +50,7 @@ describe.skipIf(skipReason !== null)('a swarm without a manager', { timeout: 15 
       ['node2', 'worker', 'ready'],
       ['node3', 'worker', 'ready'],
     ]);
-    await belt("swarm restore --yes --without-services b.json 'mg[1:2]'");
+    await belt("backup restore --yes --without-services --managers 'mg[1:2]'");
     expect((await session.tried('swarm status')).stderr).not.toMatch(/engine|Docker|in the swarm/);
   });
 });

@@ -70,6 +70,7 @@ for name in ['..', *sorted(os.listdir())]:
   attributes = {key: os.getxattr(name, key) for key in os.listxattr(name, follow_symlinks=False)}
   size = () if name == '..' else (s.st_size, s.st_nlink, s.st_mtime_ns, s.st_blocks < 1000)
   print(repr(name), oct(s.st_mode), s.st_uid, s.st_gid, size, attributes)`;
+import { archivesIn } from '../formats/old-writer.ts';
 
 describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
   asOneSession();
@@ -189,13 +190,10 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
     });
   });
 
-  test('backups are scheduled to S3, and their age is reported', async () => {
-    await session.belt('volume backup shop_files --every 1m --keep 2 --to s3://backups/shop');
-    const { volumeBackups } = await json('swarm status');
-    expect(volumeBackups).toMatchObject({
-      schedule: { everyMs: 60_000 },
-      last: [{ volume: 'shop_files', node: 'mg0' }],
-    });
+  test('the age of an archive in S3 is reported', async () => {
+    await archivesIn(session, { volumes: ['shop_files'], to: 's3://backups/shop' });
+    const files = (await json('volume ls')).find(({ name }) => name === 'shop_files');
+    expect(files).toMatchObject({ node: 'mg0', backupAt: expect.any(String) });
   });
 
   test('a drain is refused if a volume cannot move, and a move is relayed if the nodes cannot connect', async () => {
@@ -220,18 +218,12 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
     await expectRows('node2');
   });
 
-  test('the controller takes the scheduled backup once it is due', async () => {
-    const lastAt = async () => (await json('swarm status')).volumeBackups.last[0].at;
-    const first = await lastAt();
-    await until('a second backup', 120_000, async () => {
-      await session.belt('keep --once');
-      return (await lastAt()) > first;
-    });
-  });
-
   test('after the loss of every machine, one restore brings back every acknowledged row, and names a damaged volume', async () => {
+    await session.belt('backup create');
+    await awaitWrites();
+    // The archives of an earlier release are newer, so the restore uses them.
     const acknowledged = [...writer.acknowledged];
-    await session.belt('swarm backup --images --volumes');
+    await archivesIn(session);
     await awaitWrites();
     await writer.stop();
     await sh('docker', ['rm', '-fv', session.container('mg0'), session.container('node2')]);
@@ -242,13 +234,13 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
     );
     writeFileSync(archive, readFileSync(archive).subarray(0, -1));
 
-    const { code, stdout, stderr } = await session.tried('swarm restore latest --create --yes --json');
+    const { code, stdout, stderr } = await session.tried('backup restore latest --create --yes --json');
     console.log(stderr);
     expect(code).toBe(3);
     expect(stderr).toMatch(/shop_files.*shop_files stays stopped/);
     const volumes = Object.fromEntries(JSON.parse(stdout).volumes.map(({ volume, status }) => [volume, status]));
     expect(volumes).toEqual({ shop_data: 'restored', shop_files: 'failed' });
-    expect(JSON.parse(stdout).serviceHealth.unhealthy).toContainEqual(
+    expect(JSON.parse(stdout).services.unhealthy).toContainEqual(
       expect.objectContaining({
         name: 'shop_files',
         error: expect.stringContaining('belt backup restore --volume shop_files'),
@@ -264,10 +256,10 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
       code: 5,
       stderr: expect.stringContaining('restore of volume shop_files on mg0 has not finished'),
     });
-    await session.belt('volume restore shop_files s3://backups/shop');
+    await session.belt('backup restore --volume shop_files --from s3://backups/shop');
     const read = () => inMachine('mg0', 'cd /var/lib/docker/volumes/shop_files/_data && cat dump && wc -l <starts');
     await until('the second start', 60_000, async () => (await read()) === 'dumped\n2\n');
-    expect(await session.tried('volume restore shop_data --yes')).toMatchObject({
+    expect(await session.tried('backup restore --volume shop_data --yes')).toMatchObject({
       code: 5,
       stderr: expect.stringContaining('--overwrite'),
     });

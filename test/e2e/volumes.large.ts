@@ -77,10 +77,10 @@ describe.skipIf(skipReason !== null)('volumes when their node goes', { timeout: 
   });
 
   test('a restore keeps the rows that a surviving worker got after the backup', async () => {
-    await session.belt('swarm backup --images --volumes');
+    await session.belt('backup create');
     await healthyHome();
     await sh('docker', ['rm', '-fv', session.container('mg0')]);
-    const { volumes } = JSON.parse(await session.belt('swarm restore latest --create --yes --json'));
+    const { volumes } = JSON.parse(await session.belt('backup restore latest --create --yes --json'));
     expect(volumes).toMatchObject([{ volume: 'shop_data', node: 'node2', status: 'kept' }]);
     expect(await healthyHome()).toBe('node2');
   });

@@ -86,12 +86,29 @@ export class WorkingSwarm extends Session {
     return (await this.docker('mg0', `node inspect --format '${format}' ${ids}`)).trim().split('\n').sort();
   }
 
-  /** Imports the service's image, which is in no registry. */
-  async loadImage(): Promise<void> {
+  get #workerNames(): string[] {
+    return Array.from({ length: this.workers }, (_, at) => `node${at + 1}`);
+  }
+
+  async #packImage(): Promise<void> {
     await this.shell(
       'mkdir -p i/bin && cp /bin/busybox i/bin/ && for a in sleep cat; do ln -sf busybox i/bin/$a; done; tar -C i -cf image.tar .',
     );
-    const names = Array.from({ length: this.workers }, (_, at) => `node${at + 1}`);
+  }
+
+  /** Like {@link loadImage}, while a restore creates the workers and possibly the cluster's folder. */
+  async loadImageWhenBooted(): Promise<void> {
+    await this.#packImage();
+    const load = async (name: string) =>
+      (await this.shell(`docker exec -i ${this.container(name)} docker import - idle <image.tar`)).code === 0;
+    for (const name of this.#workerNames)
+      await until(`the image on ${name}`, 10 * MINUTES, () => load(name).catch(() => false));
+  }
+
+  /** Imports the service's image, which is in no registry. */
+  async loadImage(): Promise<void> {
+    await this.#packImage();
+    const names = this.#workerNames;
     const load = async (name: string) => (await this.tried(`--host ${name} docker import - idle < image.tar`)).code;
     expect(await Promise.all(names.map(load))).toEqual(names.map(() => 0));
   }

@@ -7,7 +7,16 @@ import { onTestFinished } from 'vitest';
 import { CrashSite } from '../crash/crash.ts';
 
 /** The commits of the releases, oldest first. Each has an archive in `fixtures/`. */
-export const RELEASES = ['2e1f4e6b', '623212b7', '078ddfa0', 'd74d8bfe', '73b2d3bc', 'b617b9f8', '6212358b'];
+export const RELEASES = [
+  '2e1f4e6b',
+  '623212b7',
+  '078ddfa0',
+  'd74d8bfe',
+  '73b2d3bc',
+  'b617b9f8',
+  '6212358b',
+  '2b548d29',
+];
 
 /** Serves the cluster records in the `records.json` of `folder`, as the managers would. */
 export function releasedRecords(folder: string) {

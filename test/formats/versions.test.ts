@@ -29,7 +29,7 @@ import { releasedData } from './released.ts';
 import { Claims } from '../../drivers/generic/claims.ts';
 import { placeClaims } from '../../src/operations/backup-store/store-access.ts';
 import { decryptSecrets, encryptSecrets } from '../../src/swarm/controller/secrets.ts';
-import { rememberDestination } from '../../src/operations/backup-store/volume-storage.ts';
+import { knownDestinations } from '../../src/operations/backup-store/volume-storage.ts';
 
 const NEWER = '{ "anything": [], "version": 99 }';
 const newer = expect.objectContaining({ code: 'state_newer' });
@@ -55,7 +55,7 @@ test.each<[string, (folder: string) => unknown, string?]>([
   ['var/lib/belt/pki/revoked.json', (root) => new AgentFiles(root).revoked()],
   ['var/lib/belt/pki/revoked.json', (root) => new AgentFiles(root).revoked(), '[["0",0,{"version":3}],{}]'],
   ['backups.json', (folder) => placeClaims({ folder })],
-  ['volume-backups.json', (folder) => rememberDestination({ cluster: () => ({ files: { folder } }) }, '/mnt')],
+  ['volume-backups.json', (folder) => knownDestinations({ cluster: () => ({ files: { folder } }) })],
   ['epoch.json', readEpochs],
   ['pending.jsonl', (folder) => new PendingCertificates(path.join(folder, 'pending.jsonl'))],
   ['memory.json', (folder) => new LogMemory(folder, 0, clock)],

@@ -131,7 +131,7 @@ describe('limits', () => {
     using fixture = project({ big: '' });
     await fixture.belt('cluster', 'new', 'shop');
     truncateSync(fixture.at('big'), 600_000_000);
-    for (const command of ['swarm backup verify big', 'cluster import big'])
+    for (const command of ['backup verify --from big', 'cluster import big'])
       expect(await fixture.belt(...command.split(' '))).toMatchObject({
         exit: 2,
         stderr: expect.stringContaining('not a backup'),

@@ -90,7 +90,7 @@ describe('validation', () => {
     old.write('b.age', (await backupOf(old.at('.belt/shop'), old.nowMs)).sealed);
     const { stderr } = await run(
       empty,
-      `swarm restore ${old.at('b.age')} mg9 --identity ${old.at('.belt/shop/backup.key')} --dry-run`,
+      `backup restore --from ${old.at('b.age')} --managers mg9 --identity ${old.at('.belt/shop/backup.key')} --dry-run`,
     );
     // The backup was opened, and the plan got as far as looking for the machine.
     expect(stderr).toContain('mg9');
@@ -105,11 +105,11 @@ describe('suggestions', () => {
     const { sealed } = await backupOf(fixture.at('.belt/shop'), fixture.nowMs);
     fixture.write('.belt/shop/backups/2026-01-03T00-00-00-000Z.age', '');
     fixture.write('.belt/shop/backups/2026-01-04T00-00-00-000Z.age', sealed.subarray(0, -9));
-    const failed = await run(fixture, 'swarm backup verify latest');
+    const failed = await run(fixture, 'backup show latest');
     expect([failed.exit, failed.stderr]).toEqual([1, expect.stringMatching(/\nnext: ls -l \S+\n$/)]);
     fixture.write('.belt/shop/backups/2026-01-02T03-04-05-000Z.age', sealed);
     const stderr = expect.stringMatching(/warning: [\s\S]*01-04T[\s\S]*01-03T[\s\S]*Using \S+01-02T/);
-    expect(await run(fixture, 'swarm backup verify latest')).toMatchObject({ exit: 0, stderr });
+    expect(await run(fixture, 'backup show latest')).toMatchObject({ exit: 0, stderr });
   });
 
   test.each([
@@ -142,7 +142,7 @@ describe('suggestions', () => {
     expect(readFileSync(hers.at('.belt/default/state.json'), 'utf8')).toContain('node2');
     expect(readFileSync(hers.at('.belt/default/config.yml'), 'utf8')).toContain('concurrency: 3');
     expect(await run(hers, 'cluster import node1.age')).toMatchObject(refusal(/older/));
-    expect((await run(hers, 'swarm backup')).stderr).toMatch(/ca\.key is missing.*--with-keys/);
+    expect((await run(hers, 'backup create')).stderr).toMatch(/ca\.key is missing.*--with-keys/);
   });
 });
 
@@ -155,10 +155,10 @@ describe('text and secrets', () => {
 
   const AGE = `AGE-SECRET-KEY-1${'Q7'.repeat(29)}`;
   test.each([
-    ['swarm backup verify latest --identity', AGE],
+    ['backup verify latest --identity', AGE],
     ['cluster import f --identity', AGE],
     ['cluster export f --name ann --to', AGE],
-    ['swarm backup --recipient', AGE],
+    ['backup create --recipient', AGE],
     ['ls', AGE],
     ['ls --filter', `BELT-1-${'ab'.repeat(32)}-${'q7'.repeat(16)}`],
     ['cluster use', `dop_v1_${'0f'.repeat(32)}`],

@@ -52,10 +52,10 @@ export async function loseManagers(session: LabSession): Promise<void> {
   const [managers, workers] = ['mg', 'node'].map((kind) => nodes.filter((name) => name.startsWith(kind)));
   if (managers === undefined || workers === undefined) return;
   const containersBefore = await containers(session, workers);
-  await session.belt('swarm backup');
+  await session.belt('backup create');
   await session.belt(`rm ${managers.join(' ')} --yes --force`);
   await session.lab.settled();
-  await runRestore(session, 'swarm restore latest --create --yes', nodes);
+  await runRestore(session, 'backup restore latest --create --yes', nodes);
   const containersAfter = await containers(session, workers);
   if (!isDeepStrictEqual(containersAfter, containersBefore))
     throw new Error(`Containers changed from ${inspect(containersBefore)} to ${inspect(containersAfter)}`);
@@ -66,10 +66,10 @@ export async function loseManagers(session: LabSession): Promise<void> {
 /** Destroys every machine. The restore must preserve the node addresses and the secret. */
 export async function loseEverything(session: LabSession): Promise<void> {
   const [nodes, before] = [await session.nodes(), await nodeAddresses(session)];
-  await session.belt('swarm backup');
+  await session.belt('backup create');
   await session.belt(`rm ${nodes.join(' ')} --yes --force`);
   await session.lab.settled();
-  await runRestore(session, 'swarm restore latest --create --yes', nodes);
+  await runRestore(session, 'backup restore latest --create --yes', nodes);
   await expectSameAddresses(session, before);
   await waitForOverlayTraffic(session, nodes, 240_000);
 }
@@ -77,14 +77,14 @@ export async function loseEverything(session: LabSession): Promise<void> {
 /** Also loses the operator's computer. Another user restores with a backup, its key and cloud credentials. */
 export async function loseFolder(session: LabSession): Promise<void> {
   const [nodes, before] = [await session.nodes(), await nodeAddresses(session)];
-  await session.belt('swarm backup b.age');
-  await session.runShell('cp .belt/*/backup.key my.key');
+  await session.belt('backup create --to safe');
+  await session.runShell('cp .belt/*/backup.key my.key && tar -cf safe.tar safe');
   await session.belt(`rm ${nodes.join(' ')} --yes --force`);
   await session.lab.settled();
-  const other = session.asAnotherUser(['b.age', 'my.key']);
+  const other = session.asAnotherUser(['safe.tar', 'my.key']);
   try {
-    await other.runShell('id; ls -lA');
-    await runRestore(other, 'swarm restore b.age --identity my.key --create --yes', nodes);
+    await other.runShell('id; tar -xf safe.tar; ls -lA');
+    await runRestore(other, 'backup restore --from safe --identity my.key --create --yes', nodes);
     await expectSameAddresses(other, before);
     await waitForOverlayTraffic(other, nodes, 240_000);
     await checkPaths(other);

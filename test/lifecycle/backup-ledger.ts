@@ -146,7 +146,7 @@ export class BackupLedger {
     const mayContinue = isClusterRestore(process) || process.stderr.includes('continues the interrupted restore');
     if (mayContinue && dataset.unfinished && isSame(dataset.unfinished, rows)) return;
 
-    // With --from, belt reads no archives of `volume backup`.
+    // With --from, belt reads no volume archives.
     const candidates = this.all().filter(
       (one) => process.backupsAtStart.includes(one) && (one.id || !process.line.includes('--from')),
     );

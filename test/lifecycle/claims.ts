@@ -195,15 +195,7 @@ export const CLAIMS = {
       `the current data is ${current[0].place}`
     );
   },
-  'volume backup': (process, { backups }) => {
-    const written = backups.all().filter((backup) => backup.process === process);
-    const prefix = process.words.find((word) => word.startsWith(STACK)) ?? `${STACK}_`;
-    const volumes = process.dataAtStart.filter(({ name }) => name.startsWith(prefix));
-    const missed = backups.missedBy(written, volumes, process.startedAt);
-    return missed && `${missed.place} was not backed up`;
-  },
   'volume ls': listedVolumes,
-  'volume restore': restoredVolume,
   'backup restore': (process, ledger) =>
     (isClusterRestore(process) ? restoredCluster : restoredVolume)(process, ledger),
   'backup create': ({ manifest }) => manifest?.missing.length !== 0 && 'it stored no complete backup',

@@ -61,7 +61,7 @@ export function backupOperations(random, { service, home, spare, volume, flag, e
 
   return {
     backUp: [6, () => CREATE + flag('--full', 0.05) + flag(`--name kept${random.int(1, 9)}`, 0.1)],
-    archive: [1, () => 'volume backup --to @bucket'],
+    archive: [1, () => 'old archives --to @bucket'],
     schedule: [1, () => 'backup schedule --every 5m --to @bucket --keep last=1,daily=0,weekly=0 --timeout 1s'],
     restore: [3, () => restore(anyBackup(), volume(), flag(`--node ${spare()}`, 0.3) + flag('--overwrite', 0.8))],
     beside: [1, () => restore(anyBackup(), volume(), ` --as copy${random.int(1, 9)}`)],

@@ -43,5 +43,5 @@ export function checkObjectLoss(world, process, key) {
   // The files of a manifest are removed after it. A prompt lists five backups, and counts the others.
   if (id === null || /\/(state|images|archives|logs|damaged)\//.test(key) || /and \d+ more/.test(process.agreed ?? ''))
     return;
-  checkDataLoss(world, process, { what: 'deleted backup', names: [id], flags: /^keep|^volume backup/ });
+  checkDataLoss(world, process, { what: 'deleted backup', names: [id], flags: /^keep/ });
 }

@@ -1,7 +1,7 @@
 /** `--prompts`: histories whose operator waits at prompts, and mostly declines. */
 import { Random } from '../sim/random.ts';
 
-const NEVER_ASKS = /^(keep|backup (create|schedule)|volume backup)/;
+const NEVER_ASKS = /^(keep|backup (create|schedule)|old )/;
 
 /**
  * Gives half of a history's commands an operator at a terminal. Time passes at each prompt, and a node may fail. The

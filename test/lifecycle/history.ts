@@ -14,6 +14,7 @@ import { withAutoscalingSteps } from './autoscaling.ts';
 import { backupOperations, renameStack } from './disasters.ts';
 import { withDomainSteps } from './domains.ts';
 import { withLogSteps } from './log-steps.ts';
+import { CREATE } from './stories/steps.ts';
 import { withImageSteps } from './prepared-images.ts';
 
 const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
@@ -35,7 +36,7 @@ function operations(random, services, { backups }) {
     `node.hostname${random.pick(['==', '!='])}${random.pick(NODES)}`,
   ];
   const restore = () =>
-    `volume restore ${volume()} latest${flag(`--node ${spare()}`, 0.7)}${flag('--overwrite', 0.4)} --timeout 30s`;
+    `backup restore latest --volume ${volume()}${flag(`--node ${spare()}`, 0.7)}${flag('--overwrite', 0.4)} --timeout 30s`;
   const wait = (seconds) => ({ do: 'wait', seconds });
   return {
     write: [22, () => ({ do: 'write' })],
@@ -59,8 +60,8 @@ function operations(random, services, { backups }) {
     pin: [1, () => `swarm label ${spare()} belt.volume.${volume()}=true`],
     unpin: [1, () => `swarm label ${home()} belt.volume.${volume()}-`],
     move: [4, () => `volume move ${volume()} ${spare()} --timeout 30s`],
-    backUp: [4, () => `volume backup --to @bucket${flag(`--keep ${random.int(1, 2)}`, 0.5)}`],
-    schedule: [1, () => `volume backup --to @bucket --every 1m --keep ${random.int(1, 2)}`],
+    backUp: [4, (keep = random.int(1, 2)) => [CREATE, ...(random.chance(0.5) ? [`backup prune --keep ${keep}`] : [])]],
+    schedule: [1, () => `backup schedule --every 1m --to @bucket --keep ${random.int(1, 2)} --timeout 1s`],
     restore: [3, restore],
     failOver: [2, () => [{ do: 'power-off', node: home() }, wait(20), restore()]],
     removeVolume: [1, () => `volume rm ${volume()} --node ${random.pick([home(), spare()])}${flag('--force', 0.4)}`],

@@ -41,6 +41,7 @@ import { TAKEOVER_EVENTS } from './takeovers.ts';
 import { Transcript } from './stories/transcript.ts';
 import { VERDICT_EVENTS } from './verdicts/events.ts';
 import './prompts.ts';
+import './old-formats.ts';
 import { RECOVER_EVENTS } from './recover.ts';
 import { responseTimes } from '../../src/swarm/client/response-times.ts';
 import { REGION_EVENTS } from './lost-regions.ts';
@@ -53,7 +54,7 @@ const PAUSE_MS = 3_000;
 const HUNG_MS = 2 * 3_600_000;
 let pids = 0;
 
-const isBackup = (line) => /^(volume backup|backup create)/.test(line);
+const isBackup = (line) => /^(old archives|backup create)/.test(line);
 
 /** Each event gets the simulation, the step with its `machine`, and the command that it interrupts. */
 const EVENTS = {
@@ -180,9 +181,8 @@ class Simulation {
       previous: ids.at(-2),
       newest: ids.at(-1),
       archive: /\d{4}-\d\d-\d\dT[\d-]+Z/.exec(Object.keys(world.bucket))?.[0],
-      stateFile: /([\dT-]+Z)\.age/.exec(
-        this.trace.findLast(({ belt }) => belt?.startsWith('swarm backup'))?.output,
-      )?.[1],
+      archiveFile: `s3://backups/${Object.keys(world.bucket).findLast((key) => /shop_data\/.*gz\.age$/.test(key))}`,
+      stateFile: /([\dT-]+Z)\.age/.exec(this.trace.findLast(({ belt }) => belt?.startsWith('old state'))?.output)?.[1],
       bucket: BUCKET,
       disk: disksIn(world)
         .find(({ key }) => world.named(home)?.volumes[`${STACK}_data`]?.key === key)
@@ -367,7 +367,7 @@ class Simulation {
       .then(process.end, ended.reject);
     const exit = await ended.promise;
     const name = process.words
-      .slice(0, /^(backup|cluster|disk|stack|swarm|volume|service) /.test(line) ? 2 : 1)
+      .slice(0, /^(backup|cluster|disk|old|stack|swarm|volume|service) /.test(line) ? 2 : 1)
       .join(' ');
     const { stdout, stderr, shown } = process;
     Object.assign(entry, { name, exit, changes: process.changes, stdout, output: stdout + stderr, shown: [...shown] });
@@ -395,8 +395,8 @@ class Simulation {
 async function createCluster(shape) {
   const simulation = new Simulation(shape, { now: EPOCH, files: [], state: emptyState() });
   if (shape.driver === 'generic') rackFirstServers(simulation.world);
-  // The first backup creates the backup key.
-  for (const belt of ['apply', 'volume backup']) await clock.run(simulation.step({ belt }, 3_600_000));
+  // Both operators get the backup key.
+  for (const belt of ['apply', 'old key']) await clock.run(simulation.step({ belt }, 3_600_000));
   const { trace, ledger, world } = simulation;
   if (ledger.violation || trace.some(({ exit }) => exit !== 0))
     throw new Error(

@@ -101,7 +101,6 @@ const FAULTS = {
   NetworkAlmostFull: { [cluster('belt_network_addresses_used', 'network="shop"')]: steady(220) },
   BackupOld: { [cluster('belt_backup_interval_seconds')]: steady(3600) },
   BackupFailing: { [cluster('belt_backup_failing')]: steady(1) },
-  VolumeBackupFailing: { [cluster('belt_volume_backup_overdue_seconds')]: steady(7200) },
   GroupPaused: { [cluster('belt_group_paused', 'group="workers"')]: steady(1) },
   ScheduledJobFailing: { 'belt_problem{job="belt",id="job/shop_report",severity="warning"}': steady(1) },
   ControllerFailing: { [cluster('belt_controller_failing')]: steady(1) },

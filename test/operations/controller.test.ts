@@ -30,11 +30,9 @@ test('copies the credentials of the driver in use, and lists them without their 
   expect(listed.join()).not.toContain('hunter2');
 });
 
-test("prefers the machines' own identity, also if the backup store has a key", async () => {
+test("prefers the machines' own identity", async () => {
   const config = 'ec2: { instance_profile: belt-shop }\n';
   expect(Object.values((await collect(config, { ...AWS, AWS_SESSION_TOKEN: 't' })).env)).not.toContain('hunter2');
-  const { env } = await collect(config, AWS, { store: 's3://backups' });
-  expect(Object.keys(env).filter((name) => env[name] === 'hunter2')).toEqual(['BELT_BACKUP_SECRET_ACCESS_KEY']);
   const azure = await collect('azure: { managed_identity: true }\n', { AZURE_CLIENT_SECRET: 'hunter2' });
   expect(Object.values(azure.env)).not.toContain('hunter2');
 });
@@ -43,7 +41,6 @@ test.for([
   ['temporary credentials', 'driver: ec2', { ...AWS, AWS_SESSION_TOKEN: 't' }, {}, 'refused'],
   ['a missing hook program', 'driver: local', {}, { hook: './missing' }, 'config'],
   ['an unset variable', 'driver: local', {}, { env: ['UNSET'] }, 'usage'],
-  ['volume backups without a key', 'driver: local', {}, { store: 's3://backups' }, 'config'],
 ] as const)('refuses %s', async ([, config, env, request, code]) => {
   await expect(collect(config, env, request)).rejects.toMatchObject({ code });
 });

@@ -96,7 +96,7 @@ describe.skipIf(!motoFound)('facts after an upgrade', { timeout: 900_000 }, () =
     copyFileSync(keyOf(site), keyOf(stale));
     expect((await run(stale, 'backup ls --json')).stdout).toBe((await run(site, 'backup ls --json')).stdout);
 
-    const preview = `swarm restore s3://backups/first --identity ${keyOf(site)} --create --dry-run`;
+    const preview = `backup restore --from s3://backups/first --identity ${keyOf(site)} --create --dry-run`;
     expect((await run(empty, preview)).stderr).toContain('in s3://backups/second');
     const restore = `backup restore latest --from s3://backups/first --identity ${keyOf(site)} --create --yes`;
     expect((await run(empty, restore)).stderr).toContain('newer backup in s3://backups/second');

@@ -33,6 +33,6 @@ test('a cluster of 0.1 keeps its machines, nodes and labels', { timeout: 300_000
     { name: 'node1', datacenter: expect.stringMatching(/^local:/), labels: { tier: 'web', after: 'upgrade' } },
     { name: 'node2', datacenter: expect.stringMatching(/^local:/), labels: {} },
   ]);
-  await site.done('swarm backup');
+  await site.done('backup create');
   await site.done('doctor');
 });

@@ -128,15 +128,15 @@ test('does not contact a backup store from the cluster’s folder without consen
   const place = { to: 's3://backups/theirs', nodes: [], endpoint: url, region: 'us-east-1' };
   const file = path.join(fixture.folder, '.belt/theirs/backups.json');
   writeFileSync(file, JSON.stringify([place]));
-  const { stderr } = await fixture.belt('swarm', 'backup', 'verify', 'latest');
+  const { stderr } = await fixture.belt('backup', 'verify', 'latest');
   expect(calls).toEqual([]);
   expect(stderr).toContain(`backups.endpoint sends your credentials to ${url}`);
   expect(await fixture.belt('cluster', 'config', '--trust', '--yes')).toMatchObject({ exit: 0 });
-  await fixture.belt('swarm', 'backup', 'verify', 'latest');
+  await fixture.belt('backup', 'verify', 'latest');
   expect(calls).toHaveLength(1);
   // The region is part of Amazon S3's host name.
   writeFileSync(file, JSON.stringify([{ ...place, endpoint: null, region: 'x@thief.example/' }]));
-  expect(await fixture.belt('swarm', 'backup', 'verify', 'latest')).toMatchObject({
+  expect(await fixture.belt('backup', 'verify', 'latest')).toMatchObject({
     exit: 1,
     stderr: expect.stringContaining('backups.json is corrupt') as string,
   });

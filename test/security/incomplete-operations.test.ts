@@ -12,9 +12,6 @@ vi.mock(import('../../src/operations/certs/rotate-authority.ts'), async (origina
 }));
 vi.mock('../../src/operations/metrics/exporter-certificate.ts', () => ({ tryRenewingExporter: async () => null }));
 vi.mock('../../src/operations/controller/install-controller.ts', () => ({ tryUpdatingController: async () => null }));
-vi.mock('../../src/operations/backup-schedules/superseded/schedule-backups.ts', () => ({
-  reencryptSchedule: async () => null,
-}));
 vi.mock('../../src/operations/tokens/manage-tokens.ts', () => ({ warnOfEndingTokens: async () => undefined }));
 vi.mock('../../src/operations/invitations/manage-invitations.ts', () => ({
   warnOfEndingInvitations: async () => [],

@@ -144,12 +144,7 @@ describe('facts', { timeout: 300_000 }, () => {
 
   test('no kind of backup creates a second key', async () => {
     await run(site, `backup create --to ${store}`);
-    for (const command of [
-      'backup create --to second',
-      'swarm backup',
-      'swarm backup --every 1h --to node:mg0',
-      'volume backup',
-    ])
+    for (const command of ['backup create --to second', `backup create --to ${store}-2 --name other`])
       expect(await stale.quick(command)).toMatchObject({
         code: 5,
         stderr: expect.stringContaining('already has a backup key'),
@@ -169,13 +164,6 @@ describe('facts', { timeout: 300_000 }, () => {
     expect((await site.quick('backup create --to third')).code).toBe(5);
     await run(site, `backup create --to ${store} --new-key`);
     expect((await run(site, 'swarm status --json')).stdout).not.toContain('backup key');
-  });
-
-  test("latest finds the backups of a colleague's swarm backup schedule", async () => {
-    await run(site, 'swarm backup --every 1h --to node:mg0');
-    const verify = `swarm backup verify latest --identity ${site.folder}/.belt/default/backup.key --json`;
-    expect((await run(bob, verify)).stdout).toContain('mg0:');
-    await run(site, 'swarm backup --every off');
     await run(site, 'backup create');
   });
 

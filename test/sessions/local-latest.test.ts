@@ -3,6 +3,7 @@ import { cpSync, mkdirSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+import { stateFileIn } from '../formats/old-writer.ts';
 
 const LIMIT = { timeout: 300_000 };
 const site = new CrashSite();
@@ -14,7 +15,7 @@ beforeAll(async () => {
   for (const command of ['create 512mb mg0', 'swarm init mg0']) await site.done(command);
   for (const name of ['oldFile', 'full', 'newFile']) {
     mkdirSync(`${site.folder}/${name}`);
-    await site.done(name === 'full' ? `backup create --to ${name}` : `swarm backup ${name}`);
+    await (name === 'full' ? site.done(`backup create --to ${name}`) : stateFileIn(site, { folder: name }));
     ids[name] = (await site.done(`backup ls --quiet --from ${name}`)).trim();
   }
   await site.done('rm mg0 --force --yes');

@@ -1,7 +1,7 @@
 /** The library against real agents. The tests share one swarm and run in order. */
 import { execFile } from 'node:child_process';
 import { EventEmitter, getMaxListeners, setMaxListeners } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -47,7 +47,7 @@ groups:
 });
 
 test('reports the status and the nodes', async () => {
-  expect(await belt.swarmStatus(place)).toMatchObject({ quorum: 2, workers: { ready: 1, total: 1 }, backup: null });
+  expect(await belt.swarmStatus(place)).toMatchObject({ quorum: 2, workers: { ready: 1, total: 1 }, backups: null });
   const { nodes, stale } = await belt.listNodes(place);
   expect(stale).toBeNull();
   expect(nodes.map(({ name }) => name).sort()).toEqual(['mg0', 'mg1', 'mg2', 'web1']);
@@ -100,9 +100,11 @@ test('rejects invalid requests and aborted calls before it changes anything', as
     () => belt.drainNodes(place, { names: 'web1', timeout: 'soon' }),
     () => belt.upgradeNodes(place, { names: 'web1' }),
     () => belt.upgradeNodes(place, { names: 'web1', reboot: true, force: 'no' }),
-    () => belt.backupSwarm(place, { recipients: ['nobody'] }),
-    () => belt.verifyBackup(place, { file: '-' }),
-    () => belt.restoreSwarm(confirmed, { file: 'latest' }),
+    () => belt.createBackup(place, { recipients: ['nobody'] }),
+    () => belt.checkBackup(place, { from: '-' }),
+    () => belt.scheduleBackups(place, { to: '/mnt', every: '1h' }),
+    () => belt.restoreVolume(place, { volume: '../x' }),
+    () => belt.restoreBackup(confirmed, { id: '../x' }),
     () => belt.rebuildSwarm(confirmed, { managers: 'web1', create: true }),
   ])
     expect(await codeOf(call()), String(call)).toBe('usage');
@@ -140,12 +142,10 @@ test('runs the previewed steps of an upgrade, and records it in the journal', as
 });
 
 test('writes and verifies a backup, and refuses to restore it over a running swarm', async () => {
-  const backup = await belt.backupSwarm(place);
-  expect(backup).toMatchObject({ cluster: 'default', nodes: 4, quorum: true, docker: null, failure: null });
-  expect(existsSync(backup.file)).toBe(true);
-  expect(await codeOf(belt.backupSwarm(place, { file: backup.file }))).toBe('usage');
-  expect(await belt.verifyBackup(place, { file: 'latest' })).toMatchObject({ takenAt: backup.takenAt, nodes: 4 });
-  expect(await codeOf(belt.restoreSwarm(confirmed, { file: 'latest', create: true }))).toBe('refused');
+  const backup = await belt.createBackup(place);
+  expect(backup).toMatchObject({ cluster: 'default', nodes: 4, status: 'complete', failure: null });
+  expect(await belt.checkBackup(place)).toMatchObject({ takenAt: backup.takenAt, nodes: 4 });
+  expect(await codeOf(belt.restoreBackup(confirmed, { id: 'latest', create: true }))).toBe('refused');
   expect(await example('--yes')).toMatch(/^The swarm has a quorum/);
 });
 
@@ -160,13 +160,13 @@ test('rebuilds a swarm that has lost quorum', async () => {
 });
 
 test('the example restores the latest backup when no manager is left', async () => {
-  await belt.backupSwarm(place);
+  await belt.createBackup(place);
   await belt.removeMachines(confirmed, 'mg0', { force: true });
   await expect(belt.rebuildSwarm(confirmed)).rejects.toMatchObject({ code: 'failed', reason: 'no_survivor' });
-  const request = { file: 'latest', create: true };
-  expect(acts(await belt.previewRestore(place, request))).toContain('restore');
-  expect(await codeOf(belt.restoreSwarm(place, request))).toBe('protected');
+  const request = { id: 'latest', create: true };
+  expect(acts(await belt.previewBackupRestore(place, request))).toContain('restore');
+  expect(await codeOf(belt.restoreBackup(place, request))).toBe('protected');
   expect(await example('--yes')).toMatch(/^restore mg0: [\s\S]*Restored from the latest backup\.\n$/m);
-  expect(await belt.restoreSwarm(confirmed, request)).toMatchObject({ manager: 'mg0', already: true, failure: null });
+  expect(await belt.restoreBackup(confirmed, request)).toMatchObject({ already: true, failure: null });
   expect((await worker()).labels).toEqual({ tier: 'web' });
 });

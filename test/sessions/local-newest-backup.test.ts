@@ -1,7 +1,8 @@
-/** belt's advice leads to the newest backup, whether `swarm backup` or `backup create` wrote it. */
+/** belt's advice leads to the newest backup, whether that is a state file of an earlier release or a full one. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+import { stateFileIn } from '../formats/old-writer.ts';
 
 const LIMIT = { timeout: 300_000 };
 const site = new CrashSite();
@@ -11,7 +12,8 @@ const label = async () => JSON.parse(await site.done('swarm nodes --json'))[0].l
 const suggested = ({ stderr }) => /^next: belt (.*)$/m.exec(stderr)[1];
 
 beforeAll(async () => {
-  for (const command of ['create 512mb mg0', 'swarm init mg0', 'swarm backup']) await site.done(command);
+  for (const command of ['create 512mb mg0', 'swarm init mg0']) await site.done(command);
+  await stateFileIn(site);
 }, LIMIT.timeout);
 afterAll(async () => {
   await site.end();
@@ -24,16 +26,13 @@ test('the hint of swarm status restores a backup that is newer than the file', L
   await site.done('rm mg0 --force --yes');
   const namesBackup = { code: 0, stderr: expect.stringContaining(`Using backup ${id}`) };
 
-  expect(await site.done('backup ls')).toMatch(new RegExp(`${id}.*\\n.*from belt swarm backup`));
+  expect(await site.done('backup ls')).toMatch(new RegExp(`${id}.*\\n.*state file`));
 
   // The example scripts pass a directory, and have no cluster folder.
   const folder = `${site.folder}/.belt/default`;
-  const scripted = `swarm restore ${folder}/backups --identity ${folder}/backup.key`;
+  const scripted = `backup restore --from ${folder}/backups --identity ${folder}/backup.key`;
   expect(await empty.quick(`${scripted} --create --dry-run`)).toMatchObject(namesBackup);
-  expect(JSON.parse(await empty.done(`${scripted} --folder-only --json`))).toEqual({
-    cluster: 'default',
-    created: true,
-  });
+  expect(JSON.parse(await empty.done(`${scripted} --folder-only --json`))).toEqual({ cluster: 'default' });
 
   const hint = suggested(await site.quick('swarm status'));
   expect(await site.done(`${hint} --dry-run`)).toContain(`Using backup ${id}`);
@@ -43,7 +42,7 @@ test('the hint of swarm status restores a backup that is newer than the file', L
 
 test('backup restore names a newer file, and its hint restores that file', LIMIT, async () => {
   await site.done('swarm label mg0 since=file');
-  await site.done('swarm backup');
+  await stateFileIn(site);
   await site.done('rm mg0 --force --yes');
   const stderr = expect.stringContaining('Z.age has newer');
 
@@ -72,8 +71,9 @@ test('the backup commands accept the ID of a file', LIMIT, async () => {
 });
 
 test('a newer file in a default destination outside the folder counts too', LIMIT, async () => {
-  for (const command of ['backup create --to safe', 'swarm backup safe', 'rm mg0 --force --yes'])
-    await site.done(command);
+  await site.done('backup create --to safe');
+  await stateFileIn(site, { folder: 'safe' });
+  await site.done('rm mg0 --force --yes');
 
   const refused = await site.quick('backup restore latest --create --dry-run');
   expect(refused).toMatchObject({ code: 5, stderr: expect.stringMatching(/safe\/\S+Z\.age has newer/) });

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { takeLock } from '../../src/state/lock.ts';
 import { CrashSite, MAIN } from '../crash/crash.ts';
+import { stateFileIn } from '../formats/old-writer.ts';
 
 const site = new CrashSite();
 const shell = async (line) =>
@@ -60,22 +61,20 @@ test('rm gets to its confirmation only with consent to the loss of quorum', asyn
   expect([await codeOf('--json'), await codeOf('--json --allow-quorum-loss')]).toEqual(['refused', 'protected']);
 });
 
-test('a rotation of the CA asks for a new backup, and doctor and status report the old one until then', async () => {
+test('a rotation of the CA asks for a new backup, and a state file from before it requires --force', async () => {
   await site.done('swarm availability drain mg2');
-  await site.done('swarm backup');
+  await stateFileIn(site);
   expect((await site.belt(['certs', 'rotate', '--yes'])).stderr).toMatch(/no longer accepted.*belt backup create/);
-  expect(await json('doctor')).toMatchObject([{ finding: 'rejected backup', next: 'belt swarm backup' }]);
-  expect((await site.belt(['doctor', '--strict'])).code).toBe(1);
-  expect((await json('swarm status')).warnings).toContainEqual(expect.stringContaining('previous CA'));
-  await site.done('swarm backup verify latest --force');
-  await site.done('swarm backup');
+  expect(await site.quick('backup verify')).toMatchObject({ code: 5, stderr: expect.stringContaining('not trusted') });
+  await site.done('backup verify latest --force');
+  await site.done('backup create');
   expect(await json('doctor --strict')).toEqual([]);
 }, 120_000);
 
 test('a restore brings back the journal and the availability of managers', async () => {
   const before = await json('swarm journal');
   await site.done('rm --yes --force mg[0:2]');
-  await site.done('swarm restore latest --create --yes');
+  await site.done('backup restore latest --create --yes');
   expect((await json('swarm nodes')).filter(({ availability }) => availability === 'drain')).toMatchObject([
     { name: 'mg2' },
   ]);

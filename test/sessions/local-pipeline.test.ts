@@ -90,10 +90,10 @@ test('apply and restore do not wait for a machine that is still booting', async 
   expect(await applying).toMatchObject({ exit: 0 });
   expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
 
-  expect(await belt('swarm backup')).toMatchObject({ exit: 0 });
+  expect(await belt('backup create')).toMatchObject({ exit: 0 });
   await destroyAll();
   booting.add('node2');
-  const restoring = belt('swarm restore latest --create --yes');
+  const restoring = belt('backup restore latest --create --yes');
   await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), POLL);
   booting.delete('node2');
   expect(await restoring).toMatchObject({ exit: 0 });

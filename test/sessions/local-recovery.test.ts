@@ -50,7 +50,7 @@ test('managers are lost: all but one, then all', { timeout: 300_000 }, async () 
   await site.done('swarm form 3/3 mg[0:2]');
   await site.done('swarm join mg0 node[1:3]');
   await site.done('swarm label node1 disk=ssd');
-  await site.done('swarm backup');
+  await site.done('backup create');
   const images = async () => [...new Set(JSON.parse(await site.done('ls --json')).map(({ image }) => image))];
   const advice = async (range) =>
     /^belt: warning: Failed to remove.*$/m.exec((await site.quick(`rm --yes --force ${range}`)).stderr)?.[0];
@@ -92,7 +92,7 @@ test('a datacenter is lost', { timeout: 300_000 }, async () => {
 });
 
 test('everything is lost, and the folder too', { timeout: 300_000 }, async () => {
-  await site.done('swarm backup');
+  await site.done('backup create');
   const printed = await site.done('backup script');
   const machines = JSON.parse(await site.done('ls --json')) as { name: string }[];
   const before = await nodes(site);
@@ -110,8 +110,8 @@ test('everything is lost, and the folder too', { timeout: 300_000 }, async () =>
 
 test('everything is lost, and is restored on another cloud', { timeout: 300_000 }, async () => {
   const backups = path.join(site.folder, '.belt/default/backups');
-  const mixed = await otherSite.belt(['swarm', 'restore', backups, '--folder-only', '--create']);
-  expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('cannot be combined') });
+  const mixed = await otherSite.belt(['backup', 'restore', '--from', backups, '--folder-only', '--create']);
+  expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('cannot be used with') });
   script(otherSite, example('another-cloud'), backups, path.join(other.folder, 'my.key'), 'local', 'r,s,t');
   expect(await nodes(otherSite)).toEqual([
     ...['mg0 manager', 'mg1 manager', 'mg3 manager', 'node1 worker ssd', 'node2 worker', 'node4 worker'],

@@ -51,7 +51,7 @@ test('commands execute the steps that --dry-run prints', { timeout: 240_000 }, a
   expect(await stepsOf('swarm leave --drain node3')).toEqual(['drain node3', 'leave node3']);
   expect(await stepsOf('rm node[3:4]')).toEqual(['destroy node3 node4']);
   expect(await stepsOf('rm --drain node2')).toEqual(['drain node2', 'destroy node2', 'forget node2']);
-  await site.done('swarm backup b.age');
+  await site.done('backup create');
   await site.done('rm --yes --force mg[2:3]');
   expect(await stepsOf('swarm rebuild --create')).toEqual([
     'rebuild mg1',
@@ -63,5 +63,5 @@ test('commands execute the steps that --dry-run prints', { timeout: 240_000 }, a
     'join mg2 mg3',
   ]);
   await site.done('rm --yes --force mg[1:3]');
-  expect(await stepsOf('swarm restore b.age --create')).toContain('restore mg1');
+  expect(await stepsOf('backup restore --create')).toContain('restore mg1');
 });

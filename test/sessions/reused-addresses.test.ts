@@ -47,7 +47,7 @@ test('a rebuild and a restore succeed while another cluster answers at the old a
   const neighbor = neighborOf(site);
   await site.done('create 512mb mg[0:2] --region a,b,c');
   await site.done('swarm form 3/3 mg[0:2]');
-  await site.done('swarm backup');
+  await site.done('backup create');
   const takeOver = async (lost, range, destroy) => {
     const addresses = await addressesOf(site, lost);
     await destroy();
@@ -71,7 +71,7 @@ test('a rebuild and a restore succeed while another cluster answers at the old a
     code: 5,
     stderr: expect.stringMatching(/mg2 no longer has the address .*belt recover/s),
   });
-  await site.done('swarm restore latest --create --yes');
+  await site.done('backup restore latest --create --yes');
   expect(await managersOf(site)).toBe(3);
 });
 
@@ -119,9 +119,9 @@ test('an outdated folder does not restore while managers that it has never seen 
   const site = openSite();
   await site.done('create 512mb mg0');
   await site.done('swarm init mg0');
-  await site.done('swarm backup');
+  await site.done('backup create');
   const [beforeRotation, afterRotation, afterReuse] = [colleagueOf(site), colleagueOf(site), colleagueOf(site)];
-  const restore = (folder, flag = '--yes') => folder.belt(['swarm', 'restore', 'latest', '--create', flag]);
+  const restore = (folder, flag = '--yes') => folder.belt(['backup', 'restore', 'latest', '--create', flag]);
   const replace = async (old, successor) => {
     reuseAddresses(site);
     await site.done(`create 512mb ${successor}`);
@@ -134,7 +134,7 @@ test('an outdated folder does not restore while managers that it has never seen 
   await replace('mg0', 'mg1');
   // The variable disables the optional listing, as a slow cloud would.
   expect(
-    await beforeRotation.belt(['swarm', 'restore', 'latest', '--create', '--yes'], { BELT_NO_CLOUD: '1' }),
+    await beforeRotation.belt(['backup', 'restore', 'latest', '--create', '--yes'], { BELT_NO_CLOUD: '1' }),
   ).toMatchObject({
     code: 5,
     stderr: expect.stringContaining('mg1 is still a manager'),

@@ -38,16 +38,20 @@ test('a worker stops a restore from an outdated folder without a cloud, unless i
   const belt = await cutOff(site, 'mg1', outdated);
   const noCloud = { BELT_NO_CLOUD: '1' };
 
-  const commands = ['swarm restore latest spare --yes', 'backup restore --managers spare --dry-run'];
+  const commands = ['backup restore latest --managers spare --yes', 'backup restore --managers spare --dry-run'];
   for (const result of await Promise.all(commands.map((command) => belt(command, noCloud))))
     expect(result).toMatchObject(refusedBy('node1'));
   expect(await nodesOf(site)).toMatchObject([{ name: 'mg1' }, { status: 'ready', labels: { disk: 'ssd' } }]);
 
-  expect(await belt('swarm restore latest spare --yes --allow-split-brain', noCloud)).toMatchObject({
+  expect(await belt('backup restore latest --managers spare --yes --allow-split-brain', noCloud)).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining('node1: rejoined as a worker'),
+    stdout: expect.stringContaining('Restored cluster'),
     stderr: expect.stringMatching(/Cannot verify .*the cloud did not list.*last backed up/s),
   });
+  expect(JSON.parse((await belt('swarm nodes --json', noCloud)).stdout)).toMatchObject([
+    { name: 'spare', role: 'manager' },
+    { name: 'node1', status: 'ready' },
+  ]);
 });
 
 test('a follower stops a rebuild, unless it has --from and --force', LIMIT, async () => {

@@ -50,8 +50,6 @@ test.each<[typed: string[], offered: string]>([
   [['create', '1gb', 'x', '--region=sgp1,n'], '--region=sgp1,nyc3'],
   [['--host', 'mg0,no'], 'mg0,node1 mg0,node2 mg0,node[1:2]'],
   [['swarm', 'availability', 'd'], 'drain'],
-  [['swarm', 'restore', ''], 'latest'],
-  [['swarm', 'backup', 'verify', ''], ''],
   [['cp', 'mg'], 'mg0:'],
   [['create', '51'], '512mb'],
   [['create', '512mb', 'no'], ''],

@@ -1,4 +1,4 @@
-/** Schedules of cluster and volume backups to a real S3 server. They stay active until the cluster is lost. */
+/** Backups to a real S3 server. The chapter `rotation` schedules them. */
 import { expect, test } from 'vitest';
 
 import { databaseNode } from './clients.ts';
@@ -13,44 +13,24 @@ export const awaitCompleteBackup = (cluster, since) =>
     return new Date(lastComplete.takenAt) > since && lastComplete;
   });
 
-/** Waits for a scheduled cluster backup that is newer than `since`, and verifies the newest one in the bucket. */
-export async function awaitClusterBackup(cluster, since) {
-  await eventually('a new cluster backup', async () => {
-    const { last, problem, first } = (await cluster.read('swarm status')).backup;
-    return problem === null && !first && new Date(last.at) > since;
-  });
-  await cluster.belt(`swarm backup verify ${DESTINATION}`);
-}
-
-/** Waits for a scheduled backup of the database that is newer than `since`. */
-export const awaitVolumeBackup = (cluster, since) =>
-  eventually('a new volume backup', async () => {
-    const { last } = (await cluster.read('swarm status')).volumeBackups;
-    return last.some(({ volume, at }) => volume === 'app_data' && new Date(at) > since);
-  });
+/** The destination of the backups that an operator takes. */
+export const MANUAL = 's3://backups/manual';
 
 export function backups(cluster) {
-  const archives = async () => (await cluster.s3.keys()).filter((key) => key.endsWith('.age'));
+  const stateFiles = async () => (await cluster.s3.keys()).filter((key) => /^manual\/.*\/state\//.test(key));
 
-  test('a volume schedule takes its first backup at once', async () => {
-    await cluster.belt(`volume backup app_data --every 1m --keep 2 --to ${DESTINATION}`);
-    const { schedule, last } = (await cluster.json('swarm status')).volumeBackups;
-    expect(schedule).toMatchObject({ everyMs: 60_000 });
-    expect(last).toContainEqual(expect.objectContaining({ volume: 'app_data', node: await databaseNode(cluster) }));
-    expect(await archives()).toContainEqual(expect.stringContaining('/app_data/'));
+  test('a backup has the database', async () => {
+    const { status, data } = await cluster.json(`backup create --to ${MANUAL}`);
+    expect(status).toBe('complete');
+    expect(data).toContainEqual(expect.objectContaining({ name: 'app_data', node: await databaseNode(cluster) }));
+    expect(await stateFiles()).toHaveLength(1);
   });
 
-  test('the managers back up the cluster by themselves, and prune the older backup', async () => {
-    const { url, env } = cluster.s3;
-    const stored = async () => (await archives()).filter((key) => !key.includes('/app_data/'));
-    cluster.write('s3.key', `${env.AWS_ACCESS_KEY_ID}\n${env.AWS_SECRET_ACCESS_KEY}\n`);
-    await cluster.belt(`swarm backup --every 1h --keep 1 --to ${DESTINATION} --endpoint ${url} --store-key <s3.key`);
-    const first = await stored();
-    expect(first).not.toEqual([]);
-    const since = Date.now();
-    await cluster.belt('swarm token --rotate worker');
-    await awaitClusterBackup(cluster, since);
-    await eventually('the first backup is pruned', async () => !(await stored()).includes(first[0]));
-    expect(await stored()).toHaveLength(1);
+  test('the older backup is removed, and the newer one stays intact', async () => {
+    const [first] = await stateFiles();
+    await cluster.belt('backup create');
+    await cluster.belt(`backup rm ${/([\d-]+)\.age$/.exec(first)[1]} --yes`);
+    expect(await stateFiles()).toEqual([expect.not.stringContaining(first)]);
+    await cluster.belt('backup verify --read-data');
   });
 }

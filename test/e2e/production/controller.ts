@@ -1,7 +1,6 @@
 /** The controller on the managers, which stays installed until the cluster is lost. */
 import { expect, test } from 'vitest';
 
-import { awaitVolumeBackup } from './backups.ts';
 import { databaseNode, expectPages, withWrites } from './clients.ts';
 import { eventually, MANAGERS } from './cluster.ts';
 
@@ -15,12 +14,10 @@ export function awaitCheck(cluster) {
 }
 
 export function controller(cluster) {
-  test('controller install starts a controller on every manager, which runs the volume schedule', async () => {
-    const since = Date.now();
+  test('controller install starts a controller on every manager', async () => {
     await cluster.belt('controller install --yes --every 8s');
     const { active, standby } = await awaitCheck(cluster);
     expect([active, ...standby].sort()).toEqual(MANAGERS);
-    await awaitVolumeBackup(cluster, since);
   });
 
   test('a destroyed worker is replaced, gets its image from the managers and joins the balancer', async () => {

@@ -80,7 +80,7 @@ export function data(cluster) {
   });
 
   test('a dead node leads to the backup, and its copy is set aside when it returns', async () => {
-    await cluster.belt('volume backup ledger_rows');
+    await cluster.belt('backup create');
     await append('db', 'x');
     cluster.expectOutage();
     await cluster.belt(`kill ${home}`);
@@ -96,13 +96,14 @@ export function data(cluster) {
     await eventually(`${home} is ready`, async () =>
       (await cluster.inside('mg0', `docker node inspect -f '{{.Status.State}}' ${home}`)).includes('ready'),
     );
-    expect((await cluster.json('volume backup ledger_rows --keep 1')).backups).toMatchObject([{ node: other }]);
+    const { data } = await cluster.json('backup create');
+    expect(data.filter(({ name }) => name === 'ledger_rows')).toMatchObject([{ node: other }]);
   });
 
   test('each overwrite keeps the data that it replaces', async () => {
     for (const row of ['d', 'e']) {
       await append('db', row);
-      await cluster.belt('volume restore ledger_rows --overwrite --yes');
+      await cluster.belt('backup restore --volume ledger_rows --overwrite --yes');
     }
     expect(await rows('db')).toBe('abc');
     expect(await copies()).toEqual([
@@ -126,7 +127,7 @@ export function data(cluster) {
   test('commands leave journal entries, and their dry runs change nothing', async () => {
     const actions = (await cluster.read('swarm journal -n 100')).map(({ action, state }) => `${action} ${state}`);
     expect(actions).toEqual(
-      expect.arrayContaining(['stack deploy done', 'stack deploy failed', 'belt kill done', 'belt volume backup done']),
+      expect.arrayContaining(['stack deploy done', 'stack deploy failed', 'belt kill done', 'backup done']),
     );
     await expectDryRuns(cluster, { node: home, stack: 'ledger', volume: 'ledger_rows' });
   });

@@ -145,7 +145,7 @@ export function monitoring(cluster) {
 
   test("every query of Grafana's dashboard returns data", async () => {
     expect((await alertArrives('Watchdog')).annotations.command).toBe('belt stack ps monitoring');
-    await cluster.belt('swarm backup');
+    await cluster.belt('backup create');
     await hasResults('belt_backup_last_success_timestamp_seconds > 0', 1);
     const { panels } = JSON.parse(readFileSync(file('monitoring/grafana/belt.json'), 'utf8'));
     for (const { expr } of panels.flatMap(({ targets }) => targets)) {

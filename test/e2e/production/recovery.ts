@@ -2,7 +2,7 @@
 import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
-import { awaitClusterBackup, awaitCompleteBackup, DESTINATION } from './backups.ts';
+import { awaitCompleteBackup, DESTINATION, MANUAL } from './backups.ts';
 import { balancer, expectPages, withWrites } from './clients.ts';
 import { MANAGERS } from './cluster.ts';
 
@@ -11,7 +11,6 @@ export function rebuild(cluster) {
     const workers = await cluster.workers();
     const containers = () => Promise.all(workers.map((name) => cluster.inside(name, 'docker ps -qf name=app_')));
     const before = await containers();
-    const since = Date.now();
     await withWrites(cluster, async () => {
       await cluster.destroy('mg0', 'mg2');
       await cluster.belt('swarm rebuild --create --yes');
@@ -19,7 +18,7 @@ export function rebuild(cluster) {
     });
     expect(await containers()).toEqual(before);
     await expectPages(cluster);
-    await awaitClusterBackup(cluster, since);
+    await cluster.belt(`backup create --to ${MANUAL}`);
   });
 }
 

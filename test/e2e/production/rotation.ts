@@ -1,7 +1,7 @@
-/** A CA rotation under the application, the controller and the backup schedules. */
+/** A CA rotation under the application, the controller and the backup schedule. */
 import { expect, test } from 'vitest';
 
-import { awaitClusterBackup, awaitCompleteBackup, DESTINATION } from './backups.ts';
+import { awaitCompleteBackup, DESTINATION } from './backups.ts';
 import { forgetWritesAfter, withRequests, withWrites } from './clients.ts';
 import { awaitCheck } from './controller.ts';
 
@@ -19,7 +19,7 @@ export function rotation(cluster) {
     });
   });
 
-  test('certs rotate fails no request, and the controller and cluster backups continue', async () => {
+  test('certs rotate fails no request, and the controller and backups continue', async () => {
     const since = Date.now();
     const writer = await withWrites(cluster, async () => {
       await withRequests(cluster, () => cluster.belt('certs rotate --yes'));
@@ -30,7 +30,6 @@ export function rotation(cluster) {
     await cluster.belt(`backup verify ${first.id} --read-data`);
     forgetWritesAfter(cluster, writer, Date.parse(second.takenAt));
     await awaitCheck(cluster);
-    await awaitClusterBackup(cluster, since);
     expect((await cluster.nodes()).map(({ status }) => status)).toEqual(Array(5).fill('ready'));
   });
 }

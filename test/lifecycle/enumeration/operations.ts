@@ -53,17 +53,14 @@ export const OPERATIONS = {
     (simulation, current) =>
       isAllOn(simulation) && hasFullBackup(simulation) && backUp(`${DEPLOY} --backup`)(simulation, current),
   ],
-  archive: [backUp(`volume backup ${VOLUME} --to @bucket`)],
+  archive: [backUp(`old archives ${VOLUME} --to @bucket`)],
   'restore the oldest': [
     (simulation) => {
       const [oldest] = backupsOf(simulation, { withArchives: false });
       return oldest && { command: `backup restore ${oldest.id} ${REPLACE}`, rows: oldest.data.rows };
     },
   ],
-  'restore latest': [
-    restoreLatest(`backup restore ${REPLACE}`),
-    restoreLatest(`volume restore ${VOLUME} latest --overwrite`),
-  ],
+  'restore latest': [restoreLatest(`backup restore ${REPLACE}`)],
   move: [
     moveBy((_, spare) => ({ command: `volume move ${VOLUME} ${spare}` })),
     moveBy((node) => ({ command: `swarm drain ${node} --move-volumes`, after: [`swarm activate ${node}`] })),

@@ -7,6 +7,8 @@ const labeled = (service, labels) => edit(service, { labels });
 const shaped = (name, shape) => assume({ shapes: { [name]: shape } });
 const SCHEDULE = 'backup schedule --every 1h --to @bucket --timeout 1s';
 const KEEP = 'keep --once';
+const UPGRADE = 'swarm upgrade --agent mg0';
+const REPLACEMENT = 'backup schedule --every 1h --to s3://backups/volumes --keep 3';
 
 export const BACKUP_STORIES = {
   'a backup before a deployment names what it has and what it leaves out': [
@@ -30,7 +32,6 @@ export const BACKUP_STORIES = {
     setUp(labeled('db', { 'belt.backup.dump': 'dump', 'belt.backup.pause': 'false' })),
     start('wiki'),
     ok(CREATE),
-    ok('volume backup shop_data --to @bucket'),
     setUp(labeled('db', { 'belt.backup.dump': 'dump | gzip', 'belt.backup.timeout': '5m' }), DEPLOY),
     ok(CREATE, 'lacks pipefail'),
     setUp(labeled('db', { 'belt.backup.dump': 'false' }), DEPLOY),
@@ -101,8 +102,6 @@ export const BACKUP_STORIES = {
     ok(`${CREATE} --cold`),
     breaks('script engine/copy-swarm', 'tar: write error', ALWAYS),
     run(CREATE, 3, 'on mg0: tar: write error'),
-    run('swarm backup', 3, "does not contain Docker's Swarm state"),
-    ok('swarm backup verify latest'),
     REPAIR,
     lose(),
     refused(`backup restore @newest ${FROM} --create`, 5, '--force'),
@@ -131,9 +130,9 @@ export const BACKUP_STORIES = {
     run(`backup prune ${LAST_ONLY}`, 3),
     REPAIR,
     ok(`backup prune ${LAST_ONLY}`),
-    setUp('volume backup --to @bucket', WRITE),
+    setUp(WRITE, CREATE),
     breaks('bucket remove .*shop_data', 'Access denied', ALWAYS),
-    ok('volume backup --to @bucket --keep 1', 'Failed to delete'),
+    run(`backup prune ${LAST_ONLY}`, 1, 'Access denied'),
   ],
   'missing and truncated files are found': [
     start('db', 'wiki'),
@@ -178,7 +177,6 @@ export const BACKUP_STORIES = {
     { do: 'delete-files', matching: 'bob/.*backup.key' },
     byBob(refused(CREATE, 2, 'backup.key not found')),
     byBob(refused('backup create --to s3://backups/other', 5, 'already has a backup key')),
-    byBob(refused('swarm backup', 5, 'already has a backup key')),
     byBob(refused(SCHEDULE, 2)),
     byBob(ok('backup create --to s3://backups/other --new-key')),
     ok('swarm status', "not the cluster's backup key"),
@@ -187,7 +185,7 @@ export const BACKUP_STORIES = {
     byBob(ok('backup schedule --every 1h --to s3://backups/other --timeout 1s')),
     refused(`${CREATE} --new-key`, 5, 'only belt backup schedule'),
     { do: 'delete-files', matching: 'alice/.*ca.key' },
-    refused('swarm backup', 1, 'requires the CA key'),
+    refused(CREATE, 1, 'requires the CA key'),
   ],
   'a schedule continues if a new controller never becomes active': [
     start('db'),
@@ -230,30 +228,50 @@ export const BACKUP_STORIES = {
     wait(7_200),
     ok('swarm status', 'overdue'),
   ],
-  'the schedule of the managers is set, renewed and restored': [
+  'an old schedule stops an upgrade until it is replaced': [
     start('db'),
-    refused('swarm backup --every 6h --to /mnt', 2),
-    refused('swarm backup --every 6h --to node:node1', 2, 'not a manager'),
-    breaks('agent backups.schedule', 'Unknown call', { code: 'bad_request' }),
-    run('swarm backup --every 6h --to node:mg0', 5, 'too old'),
-    ok('swarm backup --every 6h --to node:mg0', 'lost with the managers'),
-    ok('swarm backup --every 6h --keep 3 --to @bucket --dry-run'),
-    ok('swarm backup --every 6h --keep 3 --to @bucket', 's3:PutObject'),
-    ok('volume backup --to @bucket --every 1h'),
-    ok('apply'),
+    setUp({ do: 'old-schedule', places: ['node:mg0'] }),
+    refused(UPGRADE, 5, 'backup schedule --every 6h --to s3://BUCKET/PREFIX --keep 3'),
+    setUp('old schedule --to @bucket'),
+    refused(UPGRADE, 5, `belt ${REPLACEMENT}`),
+    refused(`${UPGRADE} --dry-run`, 5, `belt ${REPLACEMENT}`),
+    ok('swarm status', 'no longer runs', REPLACEMENT),
+    run('doctor --strict', 1, 'no longer runs'),
+    ok(`${REPLACEMENT} --dry-run`),
+    ok('swarm status', 'no longer runs'),
+    ok(`${REPLACEMENT} --timeout 1s`),
+    { ...ok(KEEP), isBackupDue: true },
+    ok('swarm status', '!no longer runs'),
+  ],
+  'an old schedule is reported after a restore, until backups are disabled': [
+    start('db'),
+    setUp({ do: 'old-schedule', places: ['s3://backups/volumes'] }, 'old schedule', CREATE),
+    lose(),
+    ok(`${RESTORE} --create`, 'no longer runs', REPLACEMENT),
+    ok('swarm status', 'no longer runs', REPLACEMENT),
     setUp(CREATE),
     lose(),
-    ok(`${RESTORE} --create`),
-    ok('swarm status'),
-    ok('swarm backup --every off'),
+    ok(`${RESTORE} --create`, 'no longer runs', REPLACEMENT),
+    ok('backup schedule --every off'),
+    ok('swarm status', '!no longer runs'),
+  ],
+  'the current schedule stays when an old one beside it is removed': [
+    start('db'),
+    setUp(`${SCHEDULE} --keep last=2`, { do: 'old-schedule', places: ['node:mg0'] }),
+    refused(
+      UPGRADE,
+      5,
+      '--every 1h --to s3://backups/volumes --keep last=2,daily=7,weekly=4,monthly=0',
+      '!--every off',
+    ),
   ],
   'the recovery script names the destination': [start('db'), setUp(CREATE), ok('backup script')],
-  'doctor reports a damaged state file': [
+  'verify reports a damaged state file': [
     start('db'),
-    ok('swarm backup --volumes'),
-    ok('swarm backup verify latest'),
+    setUp('old state --volumes'),
+    ok('backup verify'),
     ok('backup script'),
     { do: 'truncate-file', matching: 'alice/.*/backups/[^/]*age$' },
-    ok('doctor', 'cannot be restored'),
+    run('backup verify', 1, 'not a usable backup'),
   ],
 };

@@ -92,7 +92,7 @@ export const DATABASE_STORIES = {
     setUp(run(REPLACE, 1, 'Nothing was replaced'), rows(2), loadWith('load')),
     setUp(killed(REPLACE), wait(130), ok(REPLACE, 'Loaded the dump'), rows(1)),
     setUp(ok(`${REPLACE} --accept-unpaused`, 'may be corrupt', '!Loaded')),
-    setUp('volume backup shop_data --to @bucket', ok('volume restore shop_data --overwrite', 'Loaded the dump')),
+    setUp('old archives shop_data --to @bucket', ok(REPLACE, 'Loaded the dump')),
   ],
   'database: files without a pause or a dump are held only if they changed': [
     setUp(edit('db', { labels: UNPAUSED }), DEPLOY, WRITE, CREATE, ok(REPLACE, '!without a pause')),

@@ -40,6 +40,14 @@ export const STORY_EVENTS = {
     const [key] = objectsIn(world, '/owners/');
     world.bucket[key.replace(/owners\/\d+/, `owners/${Date.now() + 1}`)] = world.bucket[key];
   },
+  /** Leaves the managers' schedule of belt 0.8. */
+  'old-schedule': ({ world }, { places }) => {
+    world.belt.schedule = { everyMs: 6 * 3_600_000, keep: 3, places, recipients: [], last: null };
+  },
+  /** Copies the newest matching object. */
+  'copy-object': ({ world }, { matching, to }) => {
+    world.bucket[to] = world.bucket[objectsIn(world, matching).at(-1)];
+  },
   /** Leaves what belt 0.5 would have written. */
   'drop-stamps': ({ world }) => {
     for (const key of objectsIn(world, 'switches.json')) delete world.bucket[key];

@@ -108,7 +108,6 @@ export const VOLUME_STORIES = {
     { ...refused('rm @queue', 5, 'anonymous volume'), adopts: true },
     refused('swarm upgrade --reboot @queue', 5),
     ok('swarm drain @queue --dry-run'),
-    refused('volume backup shop_none --dry-run', 1),
     breaks('engine GET /containers/\\w{64}', 'Docker is busy', { code: 'timeout', ...ALWAYS }),
     run(DEPLOY, 5, 'Cannot check whether'),
     REPAIR,
@@ -144,7 +143,6 @@ export const VOLUME_STORIES = {
     run('volume ls', 3, 'never reported'),
     refused('rm node3', 5, 'may hold data'),
     run(CREATE, 3, 'may have data'),
-    run('volume backup --to @bucket', 3, 'may have volumes'),
   ],
   'a list from a shortened report is incomplete': [
     assume({ reportedItems: 0 }),

@@ -149,17 +149,6 @@ const readNote = (world, { name }) => ({
   now: clock.now,
 });
 
-const scheduleStatus = ({ everyMs, keep, places }) => ({
-  everyMs,
-  keep,
-  places: places.map(({ to }) => to),
-  last: { name: 'first', at: new Date().toISOString(), bytes: 1, by: 'mg0' },
-  kept: 1,
-  outdated: 0,
-  problem: null,
-  first: false,
-});
-
 const pack = (backup) => gzipSync(JSON.stringify(backup)).toString('base64');
 const unpack = (text) => JSON.parse(gunzipSync(Buffer.from(text, 'base64')));
 
@@ -328,7 +317,7 @@ export const AGENT_CALLS = {
       reported: world.belt.engines.warnings,
       rebuilding: isRebuilding(world),
       network: { kind: 'private', subnet: null },
-      backup: world.belt.schedule ? scheduleStatus(world.belt.schedule) : null,
+      backup: world.belt.schedule ?? null,
       raft: LOG,
       engines: {
         ...engineHints(world),
@@ -337,12 +326,7 @@ export const AGENT_CALLS = {
       },
     };
   },
-  // The managers' own schedule is stored, but takes no backups here.
   'backups.schedule': ({ belt }, { schedule }) => Object.assign(belt, { schedule }) && CHANGED,
-  'backups.reseal': ({ belt }) => {
-    const { left: _left, ...schedule } = belt.schedule;
-    return { schedule };
-  },
   'token.show': (_world, { role }) => ({ token: role }),
   'certs.list': ({ state }) => ({ certificates: state.certificates ?? [], signed: null }),
   // Nodes have no certificates here, so a rotation only changes the operator's files.

@@ -9,7 +9,7 @@ import { addRetired } from '../../../src/operations/backup-store/backup-trust.ts
 import { fileSource, openCopy } from '../../../src/operations/backup/restore/source.ts';
 import { stampOf } from '../../../src/planning/volumes/backups.ts';
 import { signerIn } from '../../../src/swarm/recovery/backup-keys.ts';
-import { signManifest } from '../../../src/swarm/volumes/backup-archive.ts';
+import { signManifest } from '../../formats/old-writer.ts';
 import { ownCertificate } from '../../../src/workspace/cluster-credentials.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { newCluster } from '../../../src/workspace/new-cluster.ts';

@@ -21,7 +21,7 @@ test('recreates a lost machine that was created after the backup', async () => {
   };
   const place = { driver: 'local', region: 'a', datacenter: 'local:a', size: '1gb', privateIpv4: null };
   const agents = { nodes: [{ name: 'mg0', role: 'manager', ...place } as const], takenAt: new Date(0).toISOString() };
-  const ws = new Workspace(ports, SILENT, {}, 'swarm restore');
+  const ws = new Workspace(ports, SILENT, {}, 'backup restore');
   const recreation = await planRecreation(ws, { agents, machines: [] }, { create: true });
   expect([namesIn(recreation), recreation.gone]).toEqual([['mg0'], ['mg0']]);
 });

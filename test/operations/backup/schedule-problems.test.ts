@@ -1,10 +1,6 @@
 import { expect, test } from 'vitest';
 
-import {
-  backupProblems,
-  swarmBackupProblems,
-  volumeBackupProblems,
-} from '../../../src/operations/backup-schedules/schedule-problems.ts';
+import { backupProblems } from '../../../src/operations/backup-schedules/schedule-problems.ts';
 
 const HOUR = 3_600_000;
 const NOW = 100 * HOUR;
@@ -46,33 +42,4 @@ test.each([
   const result = backupProblems({ ...state, ...change }, NOW);
   expect(idsOf(result)).toEqual(ids.map((id) => `backup/${id}`));
   expect(result.unknown).toEqual(unknown.map((id) => `backup/${id}`));
-});
-
-test.each([
-  [2, null, []],
-  [3, null, [/overdue$/]],
-  [1, 'full', [/failing: full/]],
-  [null, null, [/yet$/]],
-])('a swarm backup that is %s hours old, with the error %s', (hours, problem, messages) => {
-  const status = { last: hours && { at: new Date(ago(hours)).toISOString() }, everyMs: HOUR, problem };
-  expect(swarmBackupProblems(status, NOW).problems).toMatchObject(
-    messages.map((one) => ({ message: expect.stringMatching(one) })),
-  );
-});
-
-test.each([
-  [{}, []],
-  [{ dueAt: ago(1) }, ['overdue']],
-  [{ problem: 'down' }, ['failing', 'failing/old/a']],
-  [{ problem: 'down', volumes: ['old'] }, ['failing', 'failing/old/a']],
-  [{ problem: 'down', volumes: ['new'] }, ['failing']],
-])('a volume schedule with %j', (change, ids) => {
-  const schedule = { everyMs: HOUR, dueAt: NOW, problem: null, volumes: [], ...change };
-  const copies = [
-    { volume: 'new', node: 'a', at: ago(2) },
-    { volume: 'old', node: 'a', at: ago(3) },
-  ];
-  const result = volumeBackupProblems({ schedule, last: copies }, NOW);
-  expect(idsOf(result)).toEqual(ids.map((id) => `volume-backup/${id}`));
-  expect(result.succeededAt).toEqual({ 'volume-backup/failing': ago(2) });
 });

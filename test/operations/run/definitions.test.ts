@@ -8,6 +8,6 @@ test('every definition belongs to a command', () => {
   expect(Object.keys(OPERATIONS).filter((name) => !names.has(name))).toEqual([]);
 });
 
-test.each(['backup restore', 'swarm restore', 'swarm rebuild'])('%s updates the Docker context', (name) => {
+test.each(['backup restore', 'swarm rebuild'])('%s updates the Docker context', (name) => {
   expect(definitionOf(name).movesContext).toBe(true);
 });

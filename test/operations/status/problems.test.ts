@@ -115,13 +115,10 @@ test.each([
   expect(await noticesOf([FAILING, state, FAILING, WORKING])).toEqual(['+backup/failing', '', '', '-backup/failing']);
 });
 
-test('a schedule of belt swarm backup is one problem until a backup succeeds', async () => {
-  const at = (now, lastAt, problem) => ({
-    now,
-    status: { backup: { everyMs: HOUR, last: { at: new Date(lastAt).toISOString() }, problem } },
-  });
-  const states = [at(HOUR, 0, 'denied'), at(HOUR, 0, null), at(3 * HOUR, 0, 'denied'), at(4 * HOUR, 4 * HOUR, null)];
-  expect(await noticesOf(states)).toEqual(['+swarm-backup/schedule', '', '', '-swarm-backup/schedule']);
+test('a schedule of an earlier release is a problem until it is removed', async () => {
+  const old = { everyMs: HOUR, keep: 1, places: ['node:mg0'], recipients: [], last: null };
+  const states = [{ ...WORKING, status: { backup: old } }, WORKING];
+  expect(await noticesOf(states)).toEqual(['+backup/old-schedule', '-backup/old-schedule']);
 });
 
 test('a check that fails is a problem of its own', async () => {

@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest';
 import { coverData } from '../../../src/planning/backups/coverage.ts';
 import { planHomes } from '../../../src/planning/stacks/homes.ts';
-import { planBackup } from '../../../src/planning/volumes/backups.ts';
 import { whyNoHome, whyNotPin } from '../../../src/planning/volumes/rules.ts';
 
 function viewWith(beta, task) {
@@ -38,7 +37,6 @@ test.each([
   expect(() => deploy('db')).toThrow('beta, which belt does not manage');
   expect(whyNotPin('pg', 'alpha', view).message).toContain('beta');
   expect(coverData(view).missing.filter(({ part }) => part === 'data')).toMatchObject([{ name: 'pg' }]);
-  expect(planBackup([], view).errors).toHaveLength(1);
 });
 
 test('a skipped node that never used the data is ignored', () => {

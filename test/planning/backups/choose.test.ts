@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
-import { chooseBackup, noBackups } from '../../../src/planning/backups/choose.ts';
+import { chooseBackup, newestFull, noBackups } from '../../../src/planning/backups/choose.ts';
 import { chooseData } from '../../../src/planning/backups/choose-data.ts';
 import { stampOf } from '../../../src/planning/volumes/backups.ts';
 
@@ -51,37 +51,36 @@ const REQUESTS = {
   drill: { purpose: 'open' },
   restoreFrom: { purpose: 'restore', location: 'safe' },
   restore: { purpose: 'restore' },
-  swarmRestore: { purpose: 'newest' },
 };
 
 describe('latest', () => {
   test.each`
-    history                 | show             | drill              | restoreFrom        | restore            | swarmRestore
-    ${''}                   | ${'failed'}      | ${'failed'}        | ${'failed'}        | ${'failed'}        | ${'failed'}
-    ${'full'}               | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'file'}               | ${'file'}        | ${'file'}          | ${'file'}          | ${'file'}          | ${'file'}
-    ${'archive'}            | ${'archive'}     | ${'archive'}       | ${'refused'}       | ${'refused'}       | ${'refused'}
-    ${'file full'}          | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'full file'}          | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}       | ${'file!'}
-    ${'archive full'}       | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'full archive'}       | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'archive file'}       | ${'file'}        | ${'file'}          | ${'file'}          | ${'file'}          | ${'file'}
-    ${'file archive'}       | ${'file'}        | ${'file'}          | ${'file'}          | ${'file'}          | ${'file'}
-    ${'file full archive'}  | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'file archive full'}  | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'archive file full'}  | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'full file archive'}  | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}       | ${'file!'}
-    ${'full archive file'}  | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}       | ${'file!'}
-    ${'archive full file'}  | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}       | ${'file!'}
-    ${'full undone'}        | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'full stateless'}     | ${'full!'}       | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'stateless'}          | ${'stateless'}   | ${'refused'}       | ${'refused'}       | ${'refused'}       | ${'refused'}
-    ${'file stateless'}     | ${'stateless'}   | ${'refused'}       | ${'refused'}       | ${'refused'}       | ${'file'}
-    ${'full damaged'}       | ${'damaged'}     | ${'state_damaged'} | ${'state_damaged'} | ${'state_damaged'} | ${'state_damaged'}
-    ${'full unreadable'}    | ${'state_newer'} | ${'state_newer'}   | ${'state_newer'}   | ${'state_newer'}   | ${'state_newer'}
-    ${'unreadable full'}    | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}          | ${'full'}
-    ${'full brokenFile'}    | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'full!'}         | ${'full!'}
-    ${'full untrustedFile'} | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'full!'}         | ${'refused'}
+    history                 | show             | drill              | restoreFrom        | restore
+    ${''}                   | ${'failed'}      | ${'failed'}        | ${'failed'}        | ${'failed'}
+    ${'full'}               | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'file'}               | ${'file'}        | ${'file'}          | ${'file'}          | ${'file'}
+    ${'archive'}            | ${'archive'}     | ${'archive'}       | ${'refused'}       | ${'refused'}
+    ${'file full'}          | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'full file'}          | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}
+    ${'archive full'}       | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'full archive'}       | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'archive file'}       | ${'file'}        | ${'file'}          | ${'file'}          | ${'file'}
+    ${'file archive'}       | ${'file'}        | ${'file'}          | ${'file'}          | ${'file'}
+    ${'file full archive'}  | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'file archive full'}  | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'archive file full'}  | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'full file archive'}  | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}
+    ${'full archive file'}  | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}
+    ${'archive full file'}  | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'refused'}
+    ${'full undone'}        | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'full stateless'}     | ${'full!'}       | ${'full'}          | ${'full'}          | ${'full'}
+    ${'stateless'}          | ${'stateless'}   | ${'refused'}       | ${'refused'}       | ${'refused'}
+    ${'file stateless'}     | ${'stateless'}   | ${'refused'}       | ${'refused'}       | ${'refused'}
+    ${'full damaged'}       | ${'damaged'}     | ${'state_damaged'} | ${'state_damaged'} | ${'state_damaged'}
+    ${'full unreadable'}    | ${'state_newer'} | ${'state_newer'}   | ${'state_newer'}   | ${'state_newer'}
+    ${'unreadable full'}    | ${'full'}        | ${'full'}          | ${'full'}          | ${'full'}
+    ${'full brokenFile'}    | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'full!'}
+    ${'full untrustedFile'} | ${'full!'}       | ${'full!'}         | ${'full!'}         | ${'full!'}
   `('after "$history"', ({ history, ...expected }) => {
     const results = Object.entries(REQUESTS).map(([name, request]) => [name, outcome(listOf(history), request)]);
     expect(Object.fromEntries(results)).toEqual(expected);
@@ -113,6 +112,12 @@ describe('latest', () => {
     expect(result.hint.commands.map((words) => words[3])).toEqual(ids);
     for (const words of result.hint.commands) expect(words.slice(-3)).toEqual([...machines, '--dry-run']);
   });
+});
+
+test('the data beside a state file comes from the destination with the newest full backup', () => {
+  const catalog = (history, start) => ({ entries: entriesOf(history, start), historyError: null, movedTo: null });
+  expect(newestFull([catalog('full', 0), catalog('damaged', 2), catalog('full undone', 1)]).kind).toBe('damaged');
+  expect(newestFull([])).toBeNull();
 });
 
 test('an ID selects any backup, also one that a restore has abandoned', () => {

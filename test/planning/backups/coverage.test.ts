@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 
 import { coverData } from '../../../src/planning/backups/coverage.ts';
 import { protectedItems } from '../../../src/planning/volumes/at-risk.ts';
-import { planBackup } from '../../../src/planning/volumes/backups.ts';
 import { live, node, observed, service, task, volume } from '../volumes/builders.ts';
 
 const OFF = { skipsBackup: true };
@@ -24,7 +23,6 @@ test.each([
   for (const source of ['live', 'report']) {
     const view = viewOf(services, { ...host, data: { ...host.data, source, at: 0 } });
     expect(coverData(view)).toEqual({ sets: [], missing: [], skipped: [{ name: 'pg', node: 'a' }] });
-    expect(planBackup([], view)).toEqual({ snapshots: [], errors: [] });
     expect(protectedItems(view.hosts[0], view.workload)).toHaveLength(1);
   }
 });

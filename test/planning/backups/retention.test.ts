@@ -3,8 +3,6 @@ import { expect, test } from 'vitest';
 import { shrinkWarnings, dataToRestore } from '../../../src/planning/backups/coverage.ts';
 import { nextBackupId } from '../../../src/planning/backups/manifest.ts';
 import { expiredBackups, largeBackups } from '../../../src/planning/backups/retention.ts';
-import { lastLargeBackups, stampOf, surplusFiles } from '../../../src/planning/volumes/backups.ts';
-import { currentBackups } from '../../../src/planning/volumes/current-backups.ts';
 import { readVolumeBackups, recordBackups } from '../../../src/swarm/volumes/backup-record.ts';
 
 const HOUR = 3_600_000;
@@ -82,26 +80,6 @@ test('IDs keep their order after a wrong clock', () => {
     '19700101-010000',
     '21000101-000000',
   ]);
-});
-
-test('--keep spares the archives of a cluster backup, and the last large one', () => {
-  const [included, old, large, small, current] = [1, 2, 3, 4, 5].map((hour) => `${stampOf(hour * HOUR)}_n1`);
-  const sizes = [included, old, large, small, current].map((base, at) => ({
-    name: `${base}.tar.gz.age`,
-    bytes: at < 3 ? 1e6 : 300,
-  }));
-  const files = [`${included}.keep`, ...[included, old, large, small, current].map((base) => `${base}.json`)];
-  expect(surplusFiles(files, 1, stampOf(5 * HOUR), undefined, lastLargeBackups(sizes))).toEqual([
-    `${old}.json`,
-    `${small}.json`,
-  ]);
-});
-
-test("status shows a superseded copy's backup only if the current copy came from it", () => {
-  const last = [{ volume: 'db', node: 'old', at: 5 }];
-  const record = (backup) => [{ name: 'db', copies: [{ node: 'new', state: 'current', backup }] }];
-  expect(currentBackups(last, record(null))).toEqual([]);
-  expect(currentBackups(last, record({ node: 'old', at: 5 }))).toEqual([{ volume: 'db', node: 'new', at: 5 }]);
 });
 
 test('the cluster records the age of thousands of volume backups', async () => {

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest';
 
-import { newestBackup, parseName, planBackup, surplusFiles } from '../../../src/planning/volumes/backups.ts';
+import { newestBackup, parseName } from '../../../src/planning/volumes/backups.ts';
 import { chooseTargets, withoutMoved } from '../../../src/planning/volumes/evacuate.ts';
 import { canReturn, planMove } from '../../../src/planning/volumes/move.ts';
 import { planRestore } from '../../../src/planning/volumes/restore.ts';
 import { live, node, observed, service, task, volume } from './builders.ts';
 import { statefulTasks } from '../../../src/planning/volumes/at-risk.ts';
+import { coverData } from '../../../src/planning/backups/coverage.ts';
 
 const PIN = { 'belt.volume.pg': 'true' };
 const mounts = (...names) => names.map((source) => ({ kind: 'volume', source }));
@@ -166,23 +167,19 @@ describe('a backup', () => {
       ],
     };
     const services = [db({ mounts: mounts('pg', 'wal'), labels: { 'belt.backup.dump': 'pg_dumpall' } })];
-    expect(planBackup([], view({ data, services })).snapshots).toEqual([
-      {
+    expect(coverData(view({ data, services })).sets).toContainEqual(
+      expect.objectContaining({
         node: 'a',
         volumes: ['pg', 'wal'],
         dumps: [{ volume: 'pg', service: 'db', command: 'pg_dumpall' }],
         pauses: true,
-      },
-    ]);
-    expect(planBackup(['typo', 'pg'], view())).toMatchObject({
-      errors: [refusal('failed', /typo/)],
-      snapshots: [{ volumes: ['pg'] }],
-    });
+      }),
+    );
   });
 
   test('skips the pause only if every service opts out', () => {
     const out = db({ labels: { 'belt.backup.pause': 'false' } });
-    const pauses = (...services) => planBackup([], view({ services })).snapshots[0].pauses;
+    const pauses = (...services) => coverData(view({ services })).sets[0].pauses;
     expect([pauses(out), pauses(out, service('other', { mounts: mounts('pg') })), pauses()]).toEqual([
       false,
       true,
@@ -190,11 +187,7 @@ describe('a backup', () => {
     ]);
   });
 
-  test('retention counts only complete runs, and leaves other files and later runs alone', () => {
-    const run = (day) => [`${stamp(day)}_a.json`, `${stamp(day)}_a.tar.gz.age`];
-    const partial = `${stamp(3)}_a.tar.gz.age.part`;
-    const files = [...run(1), ...run(2), partial, ...run(4), ...run(5), 'notes.txt'];
-    expect(surplusFiles(files, 2, stamp(4))).toEqual([...run(1), partial]);
+  test('ignores a file that is not named like an archive', () => {
     expect(parseName('../x.json')).toBeNull();
   });
 

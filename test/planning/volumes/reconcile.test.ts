@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 
-import { backupsOfHome, planBackup, stampOf, surplusFiles } from '../../../src/planning/volumes/backups.ts';
+import { backupsOfHome, stampOf } from '../../../src/planning/volumes/backups.ts';
 import { repairsFor, whyNoHome, whyNotPin } from '../../../src/planning/volumes/rules.ts';
 import { live, node, observed, service, task, volume } from './builders.ts';
+import { coverData } from '../../../src/planning/backups/coverage.ts';
 
 const PINNED = { constraints: ['node.labels.belt.volume.pg==true'] };
 const BACKUP = { volume: 'pg', node: 'a', at: 1_000, to: null };
@@ -93,14 +94,12 @@ test('a lost volume names its backup and the restore command, and its outdated c
     expect.stringMatching(/Last backup: .* ago/),
     'belt backup restore --volume pg --node b',
   ]);
-  expect(planBackup([], view)).toMatchObject({ snapshots: [], errors: [{ message }] });
+  expect(coverData(view)).toMatchObject({ sets: [], missing: [{ name: 'pg' }] });
 });
 
 test('backups of a copy that started empty never displace the last backup of the lost one', () => {
   const entry = history({}, FREE, { a: 'new data runs' }).record.get('pg');
   const stamps = [BACKUP.at, 120_000, 180_000].map(stampOf);
-  const files = stamps.map((stamp) => `${stamp}_a.json`);
-  expect(surplusFiles(files, 1, stamps[2], entry)).toEqual([files[1]]);
   expect(
     backupsOfHome(
       stamps.map((stamp) => ({ stamp, node: 'a' })),

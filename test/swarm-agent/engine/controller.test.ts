@@ -7,8 +7,13 @@ import { nodeRows } from '../../../src/swarm-agent/control/view.ts';
 import { EngineController } from '../../../src/swarm-agent/engine/controller.ts';
 import { EngineFollower } from '../../../src/swarm-agent/engine/follower.ts';
 import { refreshNodes } from '../../../src/swarm-agent/engine/overlay-mtu.ts';
-import { securityFingerprint } from '../../../src/swarm-agent/store/backup-schedule.ts';
-import { AGREED_SETTING, changeRole, removeNode, leaveBehind } from '../../../src/swarm-agent/store/engine-settings.ts';
+import {
+  AGREED_SETTING,
+  LOCKED_BY,
+  changeRole,
+  removeNode,
+  leaveBehind,
+} from '../../../src/swarm-agent/store/engine-settings.ts';
 import type { RaftStatus } from '../../../src/swarm-agent/raft/types.ts';
 import { type Change, command } from '../../../src/swarm-agent/store/commands.ts';
 import { createSealer } from '../../../src/swarm-agent/store/sealer.ts';
@@ -412,14 +417,14 @@ describe('afterwards', () => {
     expect(asked[0]).toBe('rotated');
   });
 
-  test('backups made before a user changed the unlock key count as outdated', async () => {
+  test('each change of the unlock key is recorded without the key', async () => {
     const { swarm } = cluster.engines.get('m0')!;
-    const seen = new Set([securityFingerprint(cluster.state.tables)]);
+    const seen = new Set([cluster.state.tables.settings.get(LOCKED_BY)?.value]);
     swarm!.autolock = true;
     for (const key of ['first', 'second']) {
       swarm!.unlockKey = key;
       await cluster.run(40_000);
-      seen.add(securityFingerprint(cluster.state.tables));
+      seen.add(cluster.state.tables.settings.get(LOCKED_BY)?.value);
     }
     expect(seen.size).toBe(3);
     expect(JSON.stringify([...cluster.state.tables.settings.values()])).not.toContain('second');

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { formatMetrics } from '../../../src/planning/metrics/exposition.ts';
 import { clusterMetrics } from '../../../src/swarm-agent/metrics/cluster.ts';
 import { Tables } from '../../../src/swarm-agent/store/tables.ts';
+import { newCopy } from '../../../src/planning/volumes/copies.ts';
 
 function metricsOf(records) {
   const tables = new Tables();
@@ -13,11 +14,17 @@ function metricsOf(records) {
 
 test("operators' records become metrics, also when they are compressed", () => {
   const groups = { groups: { web: {}, db: {} }, history: { paused: { db: { why: 'failed', at: 1 } } } };
-  const last = [{ volume: 'pg', node: 'node1', at: 40_000, bytes: 1, to: null }];
+  const copy = (node, state) => ({
+    ...newCopy({ name: node, nodeId: node, machine: null }, 0),
+    state,
+    backup: { at: 40_000, node, to: null },
+  });
+  const copies = [copy('node1', 'current'), copy('node2', 'superseded')];
   const lines = metricsOf({
     groups: `~${deflateRawSync(JSON.stringify(groups)).toString('base64')}`,
     lease: JSON.stringify({ command: 'keep', since: new Date(90_000).toISOString() }),
-    'volume-backups': JSON.stringify({ version: 1, schedule: null, last }),
+    data: JSON.stringify({ pages: 1 }),
+    'data-0': JSON.stringify([{ name: 'pg', perNode: false, copies, retained: [] }]),
   });
   expect(lines).toEqual(
     expect.arrayContaining([
@@ -27,6 +34,7 @@ test("operators' records become metrics, also when they are compressed", () => {
       'belt_volume_backup_age_seconds{volume="pg",node="node1"} 60',
     ]),
   );
+  expect(lines.join()).not.toContain('node2');
 });
 
 test('an invalid record costs only its own metrics', () => {

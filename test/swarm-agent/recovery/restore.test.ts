@@ -16,7 +16,7 @@ afterEach(() => harness.close());
 
 const backUp = async (from: TestMachine): Promise<Backup> =>
   unpackBackup((await harness.client.call(from.endpoint, 'node.backup', {})).backup);
-/** As `swarm restore` does: the CA's key over SSH, then the call. */
+/** As `backup restore` does: the CA's key over SSH, then the call. */
 async function restore(on: TestMachine, backup: Backup, epoch = 1000): Promise<{ id: string; already: boolean }> {
   writeText(on.files.paths.caKey, exportKey(harness.ca));
   return harness.client.call(on.endpoint, 'node.restore', { backup: await packBackup(backup), epoch });

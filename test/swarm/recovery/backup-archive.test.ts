@@ -31,7 +31,7 @@ import {
   decrypt,
 } from '../../../src/swarm/recovery/backup-keys.ts';
 import { packBackup } from '../../../src/swarm-agent/protocol/backup.ts';
-import { MEMBER, packMembers } from '../../../src/swarm-agent/protocol/encrypted-archive.ts';
+import { MEMBER, packMembers } from '../../../src/swarm/recovery/encrypted-archive.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const NOW = Date.parse('2026-01-01T00:00:00.000Z');

@@ -178,7 +178,7 @@ describe('a copy', () => {
 
   test('suggests --cold for a large directory, which stops the engine only during the copy', async () => {
     stub('cp', 'exec sleep 10');
-    await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toMatchObject({ next: 'belt swarm backup --cold' });
+    await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toMatchObject({ next: 'belt backup create --cold' });
     rmSync(path.join(root, 'bin/cp'));
     stub('systemctl', `[ "$1" = show ] && echo ${daemon.pid} || echo "$*" >>"$ROOT/units"`);
     await checkFolder((await copySwarm(connection, MACHINE, { cold: true, signal: SIGNAL })).folder, 'copy');

@@ -4,7 +4,8 @@ import { expect, test } from 'vitest';
 
 import { createAuthority, signKey } from '../../../src/certs/authority.ts';
 import { newKey } from '../../../src/certs/csr.ts';
-import { decrypt, encrypt, readManifest, signManifest } from '../../../src/swarm/volumes/backup-archive.ts';
+import { decrypt, encrypt, readManifest } from '../../../src/swarm/volumes/backup-archive.ts';
+import { signManifest } from '../../formats/old-writer.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const NOW = Date.parse('2026-01-01T00:00:00.000Z');

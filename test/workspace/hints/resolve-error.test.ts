@@ -17,7 +17,7 @@ test.each([
     'belt ls\n  or: ssh -p 22 me@h',
   ],
   [{ hint: cmd`belt ssh <name>` }, 'Failed', 'belt ssh node1'],
-  [{ hint: cmd`belt swarm backup <file>` }, 'Failed', 'belt swarm backup --help'],
+  [{ hint: cmd`belt cluster export <file>` }, 'Failed', 'belt cluster export --help'],
   [{ hint: cmd`belt rm node1` }, 'Failed', 'belt rm --help'],
   [{ hint: { commands: [cmd`belt rm node1`], verbatim: true } }, 'Failed', 'belt rm node1'],
   [{ hint: { rerun: true } }, 'Failed. Rerun the command.', 'belt start node1'],
