@@ -15,8 +15,7 @@ const workplace: Workplace = {
   },
 };
 
-const { machines, failure } = await createMachines(workplace, { size: '512mb', names: ['mg[0:2]', 'node[1:2]'] });
-if (failure !== null) throw failure;
+const { machines } = await createMachines(workplace, { size: '512mb', names: ['mg[0:2]', 'node[1:2]'] });
 console.log(`${machines.length} machines`);
 
 const managers = await formSwarm(workplace, { topology: '3/1', names: 'mg[0:2]' });

@@ -39,9 +39,8 @@ async function recover(): Promise<void> {
   for (const step of steps) console.log(`${step.do} ${step.on.join(',')}: ${step.why}`);
   if (!process.argv.includes('--yes')) return console.log('Pass --yes to run these steps.');
 
-  const { failure, warnings } = await (rebuild ? rebuildSwarm(place, { create: true }) : restoreBackup(place, backup));
+  const { warnings } = await (rebuild ? rebuildSwarm(place, { create: true }) : restoreBackup(place, backup));
   for (const warning of warnings) console.error(`warning: ${warning}`);
-  if (failure !== null) throw failure;
   console.log(rebuild ? 'Rebuilt from a surviving manager.' : 'Restored from the latest backup.');
 }
 

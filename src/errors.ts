@@ -33,6 +33,7 @@ export interface BeltErrorDetails {
   readonly retryable?: boolean | undefined;
   /** How long the other side asked us to wait, milliseconds. */
   readonly retryAfterMs?: number | undefined;
+  readonly result?: unknown;
 }
 
 /** A failure a person can act on. The message says what failed and why, on one line, without secrets. */
@@ -48,6 +49,8 @@ export class BeltError extends Error {
   readonly reason: string | undefined;
   readonly retryable: boolean;
   readonly retryAfterMs: number | undefined;
+  /** The result of a library call that has run to its end, but has failed in part or as a whole. */
+  readonly result: unknown;
 
   constructor(code: ErrorCode, message: string, details: BeltErrorDetails = {}) {
     super(message, details.cause === undefined ? {} : { cause: details.cause });
@@ -63,6 +66,7 @@ export class BeltError extends Error {
     this.reason = details.reason;
     this.retryable = details.retryable ?? ERROR_CODES[code].retryable;
     this.retryAfterMs = details.retryAfterMs;
+    this.result = details.result;
   }
 
   /** The status a command that ends with this error exits with. */

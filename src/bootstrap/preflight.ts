@@ -8,7 +8,7 @@ import type { HostFacts } from './host-facts.ts';
 import { evaluateConfig } from './evaluate-config.ts';
 import { engineWarnings, evaluateEngine } from './evaluate-engine.ts';
 import type { DesiredState } from './desired-state.ts';
-import { CLOCK_SKEW_MAX_MS } from '../certs/clock-skew.ts';
+import { CLOCK_SKEW_MAX_MS } from '../certs/profiles.ts';
 
 /** A problem that blocks bootstrap. `reason` is a sentence fragment, and `hint` is the command that fixes it. */
 export interface BootstrapBlocker {

@@ -42,6 +42,8 @@ export const LIFETIME_MS: Readonly<Record<Role, number>> = {
 export const AUTHORITY_LIFETIME_MS = 3650 * DAY_MS;
 /** Certificates start this much in the past, so that a machine whose clock is behind accepts a fresh one. */
 export const BACKDATE_MS = 300_000;
+/** How far the signer's clock may differ from a machine's. One minute of the backdating is reserved for delivery. */
+export const CLOCK_SKEW_MAX_MS = BACKDATE_MS - 60_000;
 
 const CLUSTER = /^[0-9a-f]{32}$/;
 /** What may stand as a name in a certificate. */

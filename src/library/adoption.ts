@@ -8,6 +8,8 @@ import type { Workspace } from '../workspace/workspace.ts';
 import { libraryFunction } from './call.ts';
 import { type Checked, FLAG, optionalRequest, requiredRequest, TEXT } from './request.ts';
 import type { Workplace } from './workplace.ts';
+import { adoptionFailure } from '../operations/adoption/adoption-failure.ts';
+import { requireSuccess } from './failed-result.ts';
 
 export interface AdoptRequest {
   /** `[USER@]HOST[:PORT]` of a manager, or the name of a machine. */
@@ -56,7 +58,10 @@ function plan(ws: Workspace, { logins, ...rest }: Checked<typeof ADOPT>): Promis
 export const adoptSwarm: (place: Workplace, request: AdoptRequest) => Promise<AdoptResult> = libraryFunction(
   'swarm adopt',
   [requiredRequest(ADOPT)],
-  async (ws, request) => adopt(ws, await plan(ws, request)),
+  async (ws, request) => {
+    const adopted = await adopt(ws, await plan(ws, request));
+    return requireSuccess(adopted, adoptionFailure(adopted));
+  },
 );
 
 /** The dry run of {@link adoptSwarm}. */

@@ -47,6 +47,8 @@ import { drillBackup as drill } from '../operations/backup/drill/drill-backup.ts
 import { restoreFromBackup } from '../operations/backup/restore/restore-cluster.ts';
 import { extractData } from '../operations/backup/data/extract-data.ts';
 import { abandonRestore as abandon } from '../operations/backup/restore/restore-record.ts';
+import { drillFailure, pruneFailure } from '../operations/backup/failures.ts';
+import { requireSuccess } from './failed-result.ts';
 
 const OPTIONAL = v.optional(TEXT);
 const SELECTOR = { ...BACKUP_LOCATION, id: v.optional(TEXT, 'latest'), force: FLAG };
@@ -98,7 +100,7 @@ const timed = <T extends { readonly timeout: string }>(request: T): T & { timeou
   timeoutMs: parseDuration(request.timeout, 'timeout'),
 });
 
-/** Backs up everything. A partial backup has a `failure`. Rejects if no backup was written. */
+/** Backs up everything. Rejects if the backup is partial. */
 export const createBackup: (
   place: Workplace,
   request?: CreateBackupRequest,
@@ -129,7 +131,7 @@ export const showBackup: (place: Workplace, request?: BackupSelector) => Promise
   },
 );
 
-/** `belt backup verify`. A partial, damaged or overdue backup has a `failure`. */
+/** `belt backup verify`. Rejects for a partial, damaged or overdue backup. */
 export const checkBackup: (
   place: Workplace,
   request?: BackupSelector & { readonly readData?: boolean },
@@ -150,9 +152,9 @@ export const pruneBackups: (
 ) => Promise<PruneReport> = libraryFunction(
   'backup prune',
   [optionalRequest({ ...BACKUP_LOCATION, keep: v.optional(KeepPolicy) })],
-  (ws, request) => {
-    const { keep, ...choice } = request;
-    return pruneDestination(ws, located(choice), keep);
+  async (ws, { keep, ...choice }) => {
+    const report = await pruneDestination(ws, located(choice), keep);
+    return requireSuccess(report, pruneFailure(report));
   },
 );
 
@@ -163,9 +165,9 @@ export const removeBackups: (
 ) => Promise<PruneReport> = libraryFunction(
   'backup rm',
   [requiredRequest({ ...BACKUP_LOCATION, ids: NAMES })],
-  (ws, request) => {
-    const { ids, ...choice } = request;
-    return removeFromCatalog(ws, located(choice), listOf(ids));
+  async (ws, { ids, ...choice }) => {
+    const report = await removeFromCatalog(ws, located(choice), listOf(ids));
+    return requireSuccess(report, pruneFailure(report));
   },
 );
 
@@ -184,16 +186,16 @@ export const scheduleBackups: (
   },
 );
 
-/** Restores a backup on this computer. The drill has passed if `problems` is empty. */
+/** Restores a backup on this computer. Rejects if the drill finds a problem. */
 export const drillBackup: (
   place: Workplace,
   request?: BackupSelector & { readonly services?: boolean; readonly timeout?: string },
 ) => Promise<DrillReport> = libraryFunction(
   'backup drill',
   [optionalRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT })],
-  (ws, request) => {
-    const options = timed(located(request));
-    return drill(ws, options);
+  async (ws, request) => {
+    const report = await drill(ws, timed(located(request)));
+    return requireSuccess(report, drillFailure(report));
   },
 );
 
@@ -206,7 +208,7 @@ async function runRestore(ws: Workspace, request: Checked<typeof RESTORE>): Prom
 export const previewBackupRestore: (place: Workplace, request: RestoreBackupRequest) => Promise<Preview> =
   previewFunction('backup restore', [requiredRequest(RESTORE)], runRestore);
 
-/** Restores the whole cluster after confirmation. `failure` is null only if the application is healthy again. */
+/** Restores the whole cluster after confirmation. Rejects unless the application is healthy again. */
 export const restoreBackup: (place: Workplace, request: RestoreBackupRequest) => Promise<RestoreBackupResult> =
   libraryFunction('backup restore', [requiredRequest(RESTORE)], runRestore);
 

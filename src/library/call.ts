@@ -10,6 +10,7 @@ import type { Preview } from './preview.ts';
 import { withKinds } from '../operations/run/with-kinds.ts';
 import { checkedListener, checkPlace } from './check-place.ts';
 import { type ArgumentsOf, type Parameter, readArguments } from './request.ts';
+import { failureOf, requireSuccess } from './failed-result.ts';
 
 type Operation<Args extends readonly unknown[], Result> = (workspace: Workspace, ...args: Args) => Promise<Result>;
 type LibraryFunction<Result> = (place: Workplace, ...args: unknown[]) => Promise<Result>;
@@ -27,7 +28,11 @@ export function libraryFunction<const List extends readonly Parameter[], Result>
   return async (place, ...given) => {
     checkPlace(place);
     const args = readArguments(parameters, given);
-    return await on(place, name, (ws) => act(ws, ...args), { dryRun });
+    const run = async (ws: Workspace): Promise<Result> => {
+      const result = await act(ws, ...args);
+      return requireSuccess(result, failureOf(result));
+    };
+    return await on(place, name, run, { dryRun });
   };
 }
 

@@ -44,8 +44,8 @@ function runForm(ws: Workspace, { topology, names, drain }: Checked<typeof FORM>
 }
 
 /**
- * Forms a swarm of managers in a topology such as `5/3`. Returns one outcome per machine. Rejects if the operation
- * cannot start.
+ * Forms a swarm of managers in a topology such as `5/3`. Returns one outcome per machine. Rejects if any
+ * machine fails.
  */
 export const formSwarm: (place: Workplace, request: FormRequest) => Promise<Outcome<Joined>[]> = libraryFunction(
   'swarm form',
@@ -64,7 +64,7 @@ function runJoin(ws: Workspace, { by, names, role }: Checked<typeof JOIN>): Prom
   return join(ws, { by, names: expandRanges(listOf(names)), role });
 }
 
-/** Joins machines through the manager `by`. Returns one outcome per machine. Rejects if the operation cannot start. */
+/** Joins machines through the manager `by`. Returns one outcome per machine. Rejects if any machine fails. */
 export const joinSwarm: (place: Workplace, request: JoinRequest) => Promise<Outcome<Joined>[]> = libraryFunction(
   'swarm join',
   [requiredRequest(JOIN)],

@@ -19,6 +19,7 @@ describe('facts', () => {
     expect(parseFacts('node1', lines)).toEqual({
       root: '',
       arch: 'x86_64',
+      aheadMs: null,
       service: 'systemd',
       hostname: 'node1',
       host: expect.objectContaining({ family: ['debian'], packager: null }),

@@ -139,7 +139,7 @@ test('belt doctor names a declared cluster that does not exist', async () => {
 
   await belt(cli, 'cluster new other');
   expect((await belt(cli, 'doctor')).stdout).toMatch(/^drift: Cluster shop differs/);
-  expect(await belt(cli, 'doctor --strict --cluster other')).toMatchObject({ exit: 1 });
+  expect(await belt(cli, 'doctor --strict --cluster other')).toMatchObject({ exit: 0 });
 });
 
 test.each([

@@ -75,7 +75,10 @@ describe('belt backup', { timeout: 300_000 }, () => {
     const intact = readFileSync(file);
     writeFileSync(file, intact.with(70, intact[70] ^ 1));
     for (const readData of [false, true]) {
-      expect(await belt.checkBackup(place, { readData })).toMatchObject({ failure: { code: 'state_damaged' } });
+      await expect(belt.checkBackup(place, { readData })).rejects.toMatchObject({
+        code: 'state_damaged',
+        result: { status: 'damaged' },
+      });
       expect(await statuses()).toEqual(['damaged', 'complete']);
     }
     expect(await site.done('swarm status --json')).toContain(first.id);

@@ -23,6 +23,7 @@ import { abandonRestore } from '../../operations/backup/restore/restore-record.t
 import { extractData } from '../../operations/backup/data/extract-data.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { drillBackup } from '../../operations/backup/drill/drill-backup.ts';
+import { drillFailure } from '../../operations/backup/failures.ts';
 
 /** The parser takes the second server in `--onto root@a root@b` for an argument. */
 function readTargets(args: {
@@ -215,13 +216,7 @@ export const drill = defineCommand({
       for (const { name, node } of result.data) ui.text(`${name} of ${node}: restored, checksums match`);
       for (const name of result.services ?? []) ui.text(`Service ${name}: started`);
     });
-    if (result.problems.length > 0)
-      throw new BeltError(
-        result.held.length === result.problems.length ? 'partly' : 'failed',
-        `The drill failed.\n${result.problems.join('\n')}`,
-        {
-          hint: cmd`belt backup verify --read-data`,
-        },
-      );
+    const failure = drillFailure(result);
+    if (failure !== null) throw failure;
   },
 });

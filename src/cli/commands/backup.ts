@@ -30,6 +30,7 @@ import { LIST, showList } from '../views/list.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { type CatalogRow, listCatalog, showBackup, verifyAnyBackup } from '../../operations/backup/list-catalog.ts';
 import { removeFromCatalog } from '../../operations/backup/remove-backups.ts';
+import { pruneFailure } from '../../operations/backup/failures.ts';
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
 const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;
@@ -171,8 +172,8 @@ function showPruned(ctx: Context, result: PruneResult): void {
   ctx.ui.report(result, (ui) =>
     ui.line(`Removed ${counted(result.removed.length, 'backup')}, kept ${result.kept.length}`),
   );
-  if (result.warnings.length > 0)
-    throw new BeltError('partly', result.warnings.join('\n'), { hint: 'The next prune tries again.' });
+  const failure = pruneFailure(result);
+  if (failure !== null) throw failure;
 }
 
 export const prune = defineCommand({

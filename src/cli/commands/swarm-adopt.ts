@@ -8,6 +8,7 @@ import { counted } from '../../range/counted.ts';
 import { defineCommand } from '../command.ts';
 import type { Columns } from '../output/table.ts';
 import { STEP_COLUMNS } from '../views/steps.ts';
+import { adoptionFailure } from '../../operations/adoption/adoption-failure.ts';
 
 function parseLogins(list: string | undefined): Map<string, string> {
   return new Map(
@@ -35,19 +36,6 @@ function lockOutLines({ lockOut }: Adopted): string[] {
     ...commands.map((one) => `      ${one}`),
   ]);
   return ['', 'The lost folder still has full access. If its computer was stolen, lock it out:', ...steps];
-}
-
-function skippedError({ skipped, lockOut }: Adopted): BeltError {
-  const reasons = skipped.map(({ name, reason }) => `  ${name}: ${reason}`).join('\n');
-  const otherLogin = 'with --node NODE=USER@HOST if they need another login';
-  if (lockOut !== undefined)
-    return new BeltError('partly', `The folder was recreated, but these machines lack its SSH key:\n${reasons}`, {
-      hint: { rerun: true, text: `Rerun the command when they are reachable, ${otherLogin}.` },
-    });
-
-  return new BeltError('partly', `Not adopted:\n${reasons}`, {
-    hint: { rerun: true, text: `They stay in the swarm. Rerun the command to add them, ${otherLogin}.` },
-  });
 }
 
 export const command = defineCommand({
@@ -88,6 +76,7 @@ export const command = defineCommand({
       if (adopted.skipped.length === 0)
         ui.note(`next: ${'found' in plan && plan.found.workload === null ? 'belt deploy' : 'belt swarm status'}`);
     });
-    if (adopted.skipped.length > 0) throw skippedError(adopted);
+    const failure = adoptionFailure(adopted);
+    if (failure !== null) throw failure;
   },
 });

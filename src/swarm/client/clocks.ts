@@ -1,8 +1,9 @@
 /** Reads the time of the cluster. Whatever signs a certificate or finds one expired asks here first. */
-import { type ClockOffsets, commonOffset, requireSameTime } from '../../certs/clock-skew.ts';
+import { type ClockOffsets, commonOffset, requireSameTime } from '../../planning/metrics/clock-skew.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { vitalsOf } from '../../planning/metrics/vitals.ts';
 import type { Swarm } from './swarm.ts';
+import { gather } from '../../concurrency/fan-out.ts';
 
 const ASKED_MAX = 5;
 const TIMEOUT_MS = 5_000;
@@ -15,8 +16,9 @@ async function readOffset(swarm: Swarm, name: string, now: () => number): Promis
   if (isBeltError(answer)) return [];
 
   const to = now();
-  const { parseNodeText } = await import('../metrics/node-text.ts');
-  const { clockOffsetMs } = vitalsOf(parseNodeText(answer.text), from, to);
+  const { parseMetrics } = await import('../../planning/metrics/exposition.ts');
+  const [time = ''] = /^node_time_seconds .{1,32}$/m.exec(answer.text) ?? [];
+  const { clockOffsetMs } = vitalsOf(parseMetrics(`${time}\n`), from, to);
   return clockOffsetMs === null ? [] : [[name, clockOffsetMs]];
 }
 
@@ -26,7 +28,7 @@ async function askClocks(swarm: Swarm, now: () => number): Promise<ClockOffsets>
   const names = swarm.cache.managers.length > 0 ? managers : swarm.cache.bootstrapped;
 
   const known = names.filter((name) => swarm.machine(name) !== undefined).slice(0, ASKED_MAX);
-  return new Map((await Promise.all(known.map((name) => readOffset(swarm, name, now)))).flat());
+  return new Map(await gather(known, ASKED_MAX, (name) => readOffset(swarm, name, now)));
 }
 
 /** The clocks of the managers that answer, or of a few agents if there is no swarm yet. It asks once for each `swarm`. */

@@ -1,10 +1,8 @@
 /** Compares this computer's clock with the machines', which are the ones that judge a certificate's dates. Pure. */
-import { BeltError, cmd } from '../errors.ts';
-import { compressNames } from '../range/compress.ts';
-import { spanOf } from '../range/counted.ts';
-
-/** Certificates are backdated by five minutes, of which one is reserved for delivery. */
-export const CLOCK_SKEW_MAX_MS = 240_000;
+import { BeltError, cmd } from '../../errors.ts';
+import { compressNames } from '../../range/compress.ts';
+import { spanOf } from '../../range/counted.ts';
+import { CLOCK_SKEW_MAX_MS } from '../../certs/profiles.ts';
 
 /** How far each machine's clock is ahead of this computer's, in ms. */
 export type ClockOffsets = ReadonlyMap<string, number>;
