@@ -102,7 +102,9 @@ async function runUpgrade(ws: Workspace, request: Checked<typeof UPGRADE>): Prom
   const timeoutMs = parseDuration(timeout, 'timeout');
   const ranges = await rangesOf(ws, names);
   const wanted = readUpgrade(ws, { ...rest, ranges, parallel: String(parallel), 'healthy-for': healthyFor });
-  return upgrade(ws, wanted, { timeoutMs, surge });
+  const run = (own: Workspace) => upgrade(own, wanted, { timeoutMs, surge });
+  if (wanted.agent) return run(ws);
+  return (await import('../operations/run/old-agents.ts')).refuseOldAgents(ws, run);
 }
 
 /** Runs a rolling upgrade, and stops at the first node that is unhealthy afterwards. The data guard applies. */

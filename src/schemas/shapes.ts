@@ -192,6 +192,8 @@ export const Health = v.object({
   storage: v.optional(v.nullable(Storage), null),
   /** Whether daemon.json lets container logs grow without a limit. Missing without an engine, and in older releases. */
   hasUnboundedLogs: v.optional(v.boolean()),
+  /** This agent's version, or on a manager the oldest one of any node. Agents up to 0.8.0 do not send it. */
+  oldestAgent: v.optional(shortText),
 });
 export type Health = v.InferOutput<typeof Health>;
 

@@ -4,6 +4,7 @@ import { lostMachines, withoutPresumed } from '../planning/machines/deferred.ts'
 import { hideLost } from '../provision/hide-lost.ts';
 import type { LostMachine } from '../state/deferred-entry.ts';
 import { readDeferredFile } from '../state/deferred-file.ts';
+import type { AgentCheck } from '../swarm/client/agent-check.ts';
 import type { AgentClientOptions } from '../swarm/client/agent-client.ts';
 import { existsSync } from 'node:fs';
 import type { Readable } from 'node:stream';
@@ -168,6 +169,8 @@ export interface Choice {
   readonly prepared?: Map<string, boolean> | undefined;
   /** Shares connections to managers and their answers between the steps of a command. */
   readonly link?: AgentClientOptions['link'];
+  /** Looks for agents below the minimum version when the command first uses the swarm. */
+  readonly agentCheck?: AgentCheck | undefined;
   /** Spares the steps of a recovery their own waits for machines that are presumed lost. */
   readonly silence?: SilenceWatch | undefined;
   /** Keeps one SSH login for each machine. Only for a command that neither restarts machines nor changes their keys. */

@@ -3,6 +3,8 @@ import { BeltError } from '../../errors.ts';
 import { readUpgrade } from '../../operations/upgrade/upgrade-request.ts';
 import { upgradeNodes } from '../../operations/upgrade/upgrade-nodes.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';
+import { refuseOldAgents } from '../../operations/run/old-agents.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { defineCommand } from '../command.ts';
 import { showChanged } from '../views/steps.ts';
 import { DATA_LOSS, readChangeOptions, flag, ROLLING, text, textOr, QUORUM_LOSS } from '../options.ts';
@@ -32,7 +34,8 @@ export const command = defineCommand({
     if (args['move-volumes'] && args.image === undefined)
       throw new BeltError('usage', '--move-volumes requires --image');
     const request = readUpgrade(ctx, args);
-    const changed = await upgradeNodes(ctx, request, readChangeOptions(args));
+    const upgrade = (ws: Workspace) => upgradeNodes(ws, request, readChangeOptions(args));
+    const changed = await (request.agent ? upgrade(ctx) : refuseOldAgents(ctx, upgrade));
     return showChanged(ctx, changed, await checkServices(ctx));
   },
 });

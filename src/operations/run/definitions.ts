@@ -22,14 +22,20 @@ export interface OperationDefinition {
   readonly catchesUp?: 'brief' | 'patient';
   /** Without quorum, it asks the clouds and the machines for the cause. */
   readonly explainsOutage?: true;
+  /** What it does with agents below the minimum version. By default, it refuses when it first uses the swarm. */
+  readonly oldAgents?: 'allow' | 'upgrade';
 }
 
+/** It is part of an upgrade, or the operator must be able to reach or remove a cluster without one. */
+const ANY_AGENT = { oldAgents: 'allow' } as const;
+/** An outage is no time for a refusal. */
+const RECOVERS = { oldAgents: 'upgrade' } as const;
 /** Uses no machines of the current cluster. */
-const OFFLINE = { inventory: 'cached' } as const;
+const OFFLINE = { inventory: 'cached', ...ANY_AGENT } as const;
 /** Refreshes the inventory itself, after it has selected a cluster or with the clouds' lists. */
 const OWN_REFRESH = { inventory: 'cached' } as const;
 /** Operators use it to find out why the managers are down. */
-const DIAGNOSTIC = { inventory: 'quick' } as const;
+const DIAGNOSTIC = { inventory: 'quick', ...ANY_AGENT } as const;
 /** Runs before a swarm exists, and treats unrecorded machines in its own way. */
 const EARLY = { inventory: 'shared' } as const;
 const TOKEN = { takesToken: true } as const;
@@ -44,46 +50,56 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   apply: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT, readsFirst: 'none' },
   backup: EARLY,
   'backup create': { ...CATCHES_UP, readsFirst: 'backup' },
+  'backup drill': ANY_AGENT,
   'backup extract': OFFLINE,
-  'backup restore': { ...MOVES_CONTEXT, ...CATCHES_UP },
-  bootstrap: { ...EARLY, precedesSwarm: true },
+  'backup ls': ANY_AGENT,
+  'backup restore': { ...MOVES_CONTEXT, ...CATCHES_UP, ...RECOVERS },
+  'backup schedule': ANY_AGENT,
+  'backup show': ANY_AGENT,
+  'backup verify': ANY_AGENT,
+  bootstrap: { ...EARLY, precedesSwarm: true, ...ANY_AGENT },
   certs: MOVES_CONTEXT,
-  'cluster config': EARLY,
+  'certs renew': ANY_AGENT,
+  'cluster config': { ...EARLY, ...ANY_AGENT },
   'cluster detach': OWN_REFRESH,
   'cluster import': OFFLINE,
   'cluster ls': OFFLINE,
   'cluster new': OFFLINE,
-  'cluster rm': OWN_REFRESH,
-  'cluster update': EARLY,
+  'cluster rm': { ...OWN_REFRESH, ...ANY_AGENT },
+  'cluster update': { ...EARLY, ...ANY_AGENT },
   'cluster use': OFFLINE,
   completion: OFFLINE,
+  context: ANY_AGENT,
   'controller policy': OFFLINE,
   cp: DIAGNOSTIC,
   create: { ...EARLY, ...CATCHES_UP, precedesSwarm: true, readsFirst: 'lease' },
   deploy: RELEASE,
-  destroy: OWN_REFRESH,
+  destroy: { ...OWN_REFRESH, ...ANY_AGENT },
   'disk ls': DIAGNOSTIC,
+  docker: ANY_AGENT,
   doctor: { ...EARLY, precedesSwarm: true },
   'domain ls': { ...TOKEN, readsFirst: 'none' },
   driver: OFFLINE,
+  env: ANY_AGENT,
   exec: DIAGNOSTIC,
   group: OWN_REFRESH,
   'group scale': { readsFirst: 'none' },
   'image ls': { ...TOKEN, readsFirst: 'none' },
   'image push': TOKEN,
   init: EARLY,
-  inventory: OWN_REFRESH,
-  ip: OWN_REFRESH,
+  inventory: { ...OWN_REFRESH, ...ANY_AGENT },
+  ip: { ...OWN_REFRESH, ...ANY_AGENT },
   keep: { ...OWN_REFRESH, ...MOVES_CONTEXT },
-  kill: MOVES_CONTEXT,
+  kill: { ...MOVES_CONTEXT, ...ANY_AGENT },
   'lb ls': OWN_REFRESH,
   logs: DIAGNOSTIC,
   ls: DIAGNOSTIC,
   'network apply': { catchesUp: 'patient' },
+  pause: ANY_AGENT,
   plan: { ...OWN_REFRESH, precedesSwarm: true, readsFirst: 'none' },
-  recover: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT },
+  recover: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT, ...RECOVERS },
   restart: MOVES_CONTEXT,
-  rm: MOVES_CONTEXT,
+  rm: { ...MOVES_CONTEXT, ...ANY_AGENT },
   'service logs': { ...TOKEN, readsFirst: 'logs' },
   'service ls': { ...TOKEN, readsFirst: 'counts' },
   'service ps': { ...TOKEN, readsFirst: 'tasks' },
@@ -91,7 +107,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   sizes: OFFLINE,
   snapshot: EARLY,
   ssh: DIAGNOSTIC,
-  'ssh-config': OWN_REFRESH,
+  'ssh-config': { ...OWN_REFRESH, ...ANY_AGENT },
   'stack config': OFFLINE,
   'stack deploy': RELEASE,
   'stack env': TOKEN,
@@ -101,7 +117,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'stack ps': { ...TOKEN, readsFirst: 'none' },
   'stack rm': TOKEN,
   'stack rollback': RELEASE,
-  start: MOVES_CONTEXT,
+  start: { ...MOVES_CONTEXT, ...ANY_AGENT },
   status: DIAGNOSTIC,
   stop: MOVES_CONTEXT,
   swarm: MOVES_CONTEXT,
@@ -109,12 +125,14 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'swarm form': { ...EARLY, ...JOINS, addsManagers: true },
   'swarm init': EARLY,
   'swarm join': JOINS,
-  'swarm nodes': { readsFirst: 'nodes' },
+  'swarm nodes': { readsFirst: 'nodes', ...ANY_AGENT },
   'swarm promote': CATCHES_UP,
-  'swarm rebuild': { ...OWN_REFRESH, ...CATCHES_UP },
+  'swarm rebuild': { ...OWN_REFRESH, ...CATCHES_UP, ...RECOVERS },
   'swarm replace': CATCHES_UP,
   'swarm status': { readsFirst: 'status', explainsOutage: true },
+  'swarm upgrade': ANY_AGENT,
   topology: OFFLINE,
+  unpause: ANY_AGENT,
   use: OFFLINE,
   'volume ls': { readsFirst: 'none' },
 };

@@ -97,6 +97,14 @@ async function saveAccessChange(ws: Workspace): Promise<void> {
   await (await import('../backup-store/save-access.ts')).saveAccessSettings(ws);
 }
 
+async function withAgentCheck<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
+  const { oldAgents } = definitionOf(ws.command);
+  if (oldAgents === 'allow') return act(ws);
+
+  const { refuseOldAgents, upgradeOldAgents } = await import('./old-agents.ts');
+  return oldAgents === 'upgrade' ? upgradeOldAgents(ws, act) : refuseOldAgents(ws, act);
+}
+
 async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
   const { inventory, precedesSwarm, movesContext, readsFirst, catchesUp, explainsOutage } = definitionOf(ws.command);
   // An operation that refreshes the inventory itself may select another cluster first.
@@ -106,7 +114,7 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     await (await import('../../workspace/inventory/refresh.ts')).refreshBeforeCommand(ws, inventory);
   const restore = inventory === 'cached' ? undefined : await noticeRestore(ws);
 
-  const result = await withCommandJournal(ws, () => act(ws)).catch(async (error: unknown) => {
+  const result = await withCommandJournal(ws, () => withAgentCheck(ws, act)).catch(async (error: unknown) => {
     if (!ws.signal.aborted) await saveAccessChange(ws);
     if (error instanceof DryRun || isBeltError(error, 'no_quorum')) await warnIfReplaced(ws);
     const hasNoSwarm = isBeltError(error) && error.reason === NO_SWARM;

@@ -4,6 +4,7 @@
  * is pure.
  */
 import { compareNames } from '../../range/compare-names.ts';
+import { oldestVersion } from '../nodes/agent-version.ts';
 import { noQuorum, quorumOf } from '../topology/quorum.ts';
 import { BeltError, cmd, CONNECT_FAILURE, isSlowResponse, NO_SWARM } from '../../errors.ts';
 import { type Command, type Hint, RECOVER } from '../../hint.ts';
@@ -40,6 +41,8 @@ export interface Survey {
   readonly agreed: boolean;
   /** Why machines did not answer, by name. */
   readonly failures?: ReadonlyMap<string, BeltError>;
+  /** The oldest agent version that the reachable managers know of. Undefined if one of them does not report it. */
+  readonly oldestAgent?: string | undefined;
 }
 
 /**
@@ -112,7 +115,13 @@ export function judgeSurvey(answers: readonly Answer[], known: readonly KnownMan
   const agreed = ids.size > 0 && best.near >= quorumOf(ids.size);
   const others = answers.filter(({ health }) => health !== null && health.role !== 'manager');
   const left = voters.map(({ name }) => name).filter((name) => others.some(({ machine }) => machine === name));
-  return { voters, reachable, left, leader: leaderOf(here, voters), epoch, wrong, agreed, failures };
+  const oldestAgent = oldestAgentIn(answers.filter(({ machine }) => reachable.includes(machine)));
+  return { voters, reachable, left, leader: leaderOf(here, voters), epoch, wrong, agreed, failures, oldestAgent };
+}
+
+function oldestAgentIn(answers: readonly Answer[]): string | undefined {
+  const versions = answers.flatMap(({ health }) => health?.oldestAgent ?? []);
+  return versions[0] === undefined || versions.length < answers.length ? undefined : oldestVersion(versions[0], versions);
 }
 
 interface Backed {

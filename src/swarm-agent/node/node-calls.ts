@@ -1,4 +1,5 @@
 /** The node plane: what the agent that is asked answers itself, quorum or not. */
+import { oldestVersion } from '../../planning/nodes/agent-version.ts';
 import type { TaskFence } from '../recovery/task-fence.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import { BeltError, cmd } from '../../errors.ts';
@@ -193,6 +194,7 @@ function healthOf(agent: AgentHandle): Omit<Health, 'state'> {
   // One that takes no part any more hears of none.
   if (raft?.leader === null && raft.role !== 'failed')
     problems.push(agentProblem('no-leader', 'the managers have no leader'));
+  const versions = Array.from(manager?.group.state.tables.nodes.values() ?? [], ({ agentVersion }) => agentVersion);
   return {
     machine: identity.config.machine,
     nodeId: identity.node?.id ?? null,
@@ -206,6 +208,7 @@ function healthOf(agent: AgentHandle): Omit<Health, 'state'> {
     level: COMMAND_LEVEL,
     mesh: manager === null ? null : subnetInUse(manager.group.state.tables),
     storage: agent.attachment.storage,
+    oldestAgent: oldestVersion(agent.ports.version, versions),
     ...(agent.ports.engine.socketPath === null ? {} : { hasUnboundedLogs: hasUnboundedLogs() }),
   };
 }

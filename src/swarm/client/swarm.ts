@@ -26,6 +26,7 @@ import {
   type OperatorCredentials,
 } from './agent-client.ts';
 import type { AgentCache, KnownManager } from './agent-cache.ts';
+import type { AgentCheck, UncheckedSwarm } from './agent-check.ts';
 import { Tunnels } from './tunnels.ts';
 import {
   callEngine,
@@ -73,6 +74,8 @@ export interface SwarmOptions extends SurveyorOptions {
   readonly engines?: EnginePort | undefined;
   /** Without it, requests to Docker wait for no leader. */
   readonly election?: ElectionWatch | undefined;
+  /** Without it, agents of any version are used. */
+  readonly agentCheck?: AgentCheck | undefined;
 }
 
 /** The timeout for the first attempt at a TCP connection, ms. */
@@ -85,6 +88,8 @@ const SECRET_CALLS: ReadonlySet<ClusterCall> = new Set(['ca.rotate']);
 type FormerCall = 'node.leave' | 'node.health' | 'node.data';
 /** Failures that say that a repeat was not carried out. */
 const UNDONE: ReadonlySet<ErrorCode> = new Set(['no_quorum', 'unreachable', 'timeout']);
+
+const newRequestId = (): string => randomBytes(16).toString('hex');
 
 export class Swarm {
   readonly #options: SwarmOptions;
@@ -255,13 +260,14 @@ export class Swarm {
     params: CallParams<N>,
     options: AgentCallOptions = {},
   ): Promise<CallResult<N>> {
-    const request = options.request ?? randomBytes(16).toString('hex');
+    const request = options.request ?? newRequestId();
     const signal = options.signal ?? this.#options.signal;
     let survey = await this.#requireQuorum(call);
     const deadline = performance.now() + (options.timeoutMs ?? ELECTION.forMs);
 
     for (let isFirst = true; ; isFirst = false) {
       try {
+        await this.#options.agentCheck?.checkCluster(this.#unchecked(), survey);
         return await this.#askManagers(survey, call, params, { ...options, request });
       } catch (error) {
         if (!isBeltError(error, 'no_quorum') || performance.now() >= deadline) throw error;
@@ -282,6 +288,27 @@ export class Swarm {
     if (!hasQuorum(survey)) throw quorumError(survey, this);
     if (SECRET_CALLS.has(call) && !survey.agreed) throw notAgreed(survey);
     return survey;
+  }
+
+  /** Runs the command's {@link AgentCheck}, if the managers can list the nodes. */
+  async checkAgents(): Promise<void> {
+    const { agentCheck } = this.#options;
+    if (agentCheck === undefined) return;
+    const survey = await this.survey();
+    if (!hasQuorum(survey)) return;
+
+    await agentCheck.checkCluster(this.#unchecked(), survey).catch((error: unknown) => {
+      // Docker can answer while the agents have no leader. The next call checks again.
+      if (!isBeltError(error, 'no_quorum')) throw error;
+    });
+  }
+
+  #unchecked(): UncheckedSwarm {
+    return {
+      cluster: async (call, params) => this.#askManagers(await this.survey(), call, params, { request: newRequestId() }),
+      node: (name, call, params, options) => this.node(name, call, params, options),
+      signal: this.#options.signal,
+    };
   }
 
   async #askManagers<N extends ClusterCall>(
@@ -319,6 +346,7 @@ export class Swarm {
     if (survey.voters.length === 0) throw noSwarm();
     const managers = this.#surveyor.managersOf(survey);
     if (managers.length === 0) throw quorumError(survey, this);
+    await this.checkAgents();
 
     const engines = managers.map((manager) => withCheckedNetworks((one) => this.#sendToEngine(manager, one, signal)));
     // Docker has the same managers as belt, so it cannot elect a leader without belt's quorum.
@@ -361,6 +389,7 @@ export class Swarm {
   }
 
   async #firstManager(): Promise<AgentEndpoint | undefined> {
+    await this.checkAgents();
     const survey = await this.survey();
     return hasQuorum(survey) ? this.#surveyor.managersOf(survey)[0] : undefined;
   }
@@ -428,8 +457,10 @@ export class Swarm {
   }
 
   /** The health of machines, null for those that do not answer; many at once. */
-  healths(names: readonly string[], timeoutMs?: number): Promise<Answer[]> {
-    return this.#surveyor.healths(names, timeoutMs);
+  async healths(names: readonly string[], timeoutMs?: number): Promise<Answer[]> {
+    const answers = await this.#surveyor.healths(names, timeoutMs);
+    await this.#options.agentCheck?.checkAnswers(this.#unchecked(), answers);
+    return answers;
   }
 
   /** The first of the two attempts that {@link healths} makes. */

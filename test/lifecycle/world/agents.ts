@@ -1,4 +1,5 @@
 /** The agents' calls. Raft has its own simulator, so the managers share one state here. */
+import { MINIMUM_AGENT_VERSION } from '../../../src/planning/nodes/agent-version.ts';
 import { deflateRawSync, gunzipSync, gzipSync } from 'node:zlib';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -104,7 +105,7 @@ function addNode(world, machine, role, availability) {
     datacenter,
     labels: {},
     engine: 'docker',
-    agentVersion: '0.3.0',
+    agentVersion: MINIMUM_AGENT_VERSION,
     address: `${ip}:2380`,
     nodeAddress: ip,
     joinedAt: new Date().toISOString(),
@@ -180,6 +181,7 @@ export const AGENT_CALLS = {
       state: null,
       problems: [],
       level: 1,
+      oldestAgent: MINIMUM_AGENT_VERSION,
       mesh: null,
       storage: null,
     };
@@ -189,7 +191,7 @@ export const AGENT_CALLS = {
     hostname: name,
     engine: 'docker',
     engineVersion: ENGINE_VERSION,
-    agentVersion: '0.3.0',
+    agentVersion: MINIMUM_AGENT_VERSION,
     cpus: 2,
     memoryMb: 1024,
     startedAt: new Date(changedAt).toISOString(),

@@ -1,0 +1,86 @@
+/** What a command does when it meets agents below the minimum version. */
+import { BeltError, failureIn } from '../../errors.ts';
+import { outcomeError } from '../../machines/outcome-error.ts';
+import { type AgentVersion, describeOldAgents, oldAgentsError } from '../../planning/nodes/agent-version.ts';
+import { AgentCheck } from '../../swarm/client/agent-check.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+
+type Act<T> = (ws: Workspace) => Promise<T>;
+
+type Attempt<T> = { readonly result: T } | { readonly old: readonly AgentVersion[] };
+
+interface AttemptOptions {
+  readonly checksAnswers: boolean;
+  /** Machines whose agents do not stop the command. */
+  readonly ignored: ReadonlySet<string>;
+}
+
+/**
+ * Runs `act`, and interrupts it like Ctrl-C when it meets an old agent. Many steps tolerate a failed call, so they would
+ * continue after an ordinary error.
+ */
+async function attempt<T>(ws: Workspace, act: Act<T>, { checksAnswers, ignored }: AttemptOptions): Promise<Attempt<T>> {
+  const stop = new AbortController();
+  const found = new Map<string, AgentVersion>();
+  const onOldAgents = (agents: readonly AgentVersion[]): void => {
+    for (const agent of agents) if (!ignored.has(agent.name)) found.set(agent.name, agent);
+    if (found.size === 0) return;
+
+    stop.abort(new BeltError('interrupted', describeOldAgents([...found.values()])));
+    throw stop.signal.reason;
+  };
+
+  const agentCheck = new AgentCheck({ onOldAgents, checksAnswers, dryRun: ws.choice.dryRun === true });
+  try {
+    const result = await act(ws.with({ agentCheck }, { signal: AbortSignal.any([ws.signal, stop.signal]) }));
+    if (found.size === 0) return { result };
+  } catch (error) {
+    if (found.size === 0 || ws.signal.aborted) throw error;
+  }
+  return { old: [...found.values()] };
+}
+
+/** Throws `refused` with the upgrade command as soon as `act` uses a swarm that has an old agent. */
+export async function refuseOldAgents<T>(ws: Workspace, act: Act<T>): Promise<T> {
+  const outcome = await attempt(ws, act, { checksAnswers: false, ignored: new Set() });
+  if ('old' in outcome) throw oldAgentsError(outcome.old);
+  return outcome.result;
+}
+
+/** For a recovery: upgrades the old agents that `act` meets, over SSH and without quorum, and runs it again. */
+export async function upgradeOldAgents<T>(ws: Workspace, act: Act<T>): Promise<T> {
+  if (ws.choice.dryRun) return act(ws.with({ agentCheck: previewCheck(ws) }));
+
+  const tried = new Set<string>();
+  for (;;) {
+    const outcome = await attempt(ws, act, { checksAnswers: true, ignored: tried });
+    if ('result' in outcome) return outcome.result;
+
+    await upgrade(ws.with({}), outcome.old);
+    for (const { name } of outcome.old) tried.add(name);
+    ws.recent.clear();
+  }
+}
+
+function previewCheck(ws: Workspace): AgentCheck {
+  const reported = new Set<string>();
+  const onOldAgents = (agents: readonly AgentVersion[]): void => {
+    const others = agents.filter(({ name }) => !reported.has(name));
+    for (const { name } of others) reported.add(name);
+    if (others.length > 0) ws.tell('agent_problem', `${describeOldAgents(others)} The recovery upgrades it first.`);
+  };
+  return new AgentCheck({ onOldAgents, checksAnswers: true, dryRun: true });
+}
+
+/** A machine that cannot be upgraded must not block the recovery of the others. */
+async function upgrade(ws: Workspace, agents: readonly AgentVersion[]): Promise<void> {
+  const message = `${describeOldAgents(agents)} Upgrade it now? Tasks keep running.`;
+  await ws.ask({ code: 'recover', message, default: true });
+
+  const { bootstrapMachines } = await import('../machines/bootstrap-machines.ts');
+  const names = agents.map(({ name }) => name);
+  const failure = await bootstrapMachines(ws, names, { anew: false, restartEngine: false, acceptNewHostKey: false })
+    .then((outcomes) => outcomeError(outcomes, 'upgraded'))
+    .catch(failureIn);
+  if (failure !== null) ws.tell('agent_problem', `The recovery continues with old agents: ${failure.message}`);
+}
