@@ -13,11 +13,7 @@ const isBlock = (value: unknown): value is Block =>
 
 const OPERATOR_COMMENT = '# For backups: ';
 
-/** Keys that a controller must not read, but must include in its backups, as a comment without secrets. */
-export const operatorComment = (keys: Block): string =>
-  Object.keys(keys).length === 0 ? '' : `${OPERATOR_COMMENT}${JSON.stringify(withoutSecrets('', keys))}\n`;
-
-/** The keys of an {@link operatorComment} in a controller's configuration, as a file of their own. */
+/** Up to 0.8.0, a controller's configuration has some keys in a comment. Returns them as a file of their own. */
 export const operatorKeysIn = (content: string): string[] =>
   content.split('\n').flatMap((line) => (line.startsWith(OPERATOR_COMMENT) ? line.slice(OPERATOR_COMMENT.length) : []));
 

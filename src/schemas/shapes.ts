@@ -182,8 +182,8 @@ export const Health = v.object({
   state: v.optional(v.nullable(v.object({ index: count, hash: shortText })), null),
   /** What is wrong, one sentence each; empty when all is well. */
   problems: v.array(v.string()),
-  /** The same as data. Earlier releases do not send it. */
-  reported: v.optional(v.array(AgentProblem)),
+  /** The same as data. */
+  reported: v.optional(v.array(AgentProblem), []),
   /** The newest level of the cluster's commands that the agent's release understands. */
   level: v.optional(count, 1),
   /** Manager: the block of the mesh's addresses; null where the cluster has no mesh. */
@@ -245,8 +245,8 @@ export const SwarmStatus = v.object({
   reachable: count,
   tolerates: v.object({ nodes: count, datacenters: v.array(v.string()) }),
   warnings: v.array(v.string()),
-  /** The same as data. Earlier releases do not send it. */
-  reported: v.optional(v.array(AgentProblem)),
+  /** The same as data. */
+  reported: v.optional(v.array(AgentProblem), []),
   /** Whether the engines' half of a rebuild is still to come by itself. */
   rebuilding: v.optional(v.boolean(), false),
   /** Whether Docker's swarm existed before belt. Missing after a restore, and with earlier releases. */

@@ -116,7 +116,7 @@ function withGracePeriod(ws: Workspace): Disposable & { readonly ws: Workspace }
   };
 }
 
-function acquire(ws: Workspace, graceful: Workspace, swarm: Swarm, waitMs: number): Promise<Lease | null> {
+function acquire(ws: Workspace, graceful: Workspace, swarm: Swarm, waitMs: number): Promise<Lease> {
   return acquireLease(swarm, {
     who: operatorOf(ws.cluster().files),
     folder: folderId(ws),

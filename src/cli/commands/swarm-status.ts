@@ -91,7 +91,7 @@ function showProblems(ui: Ui, { status, problems, awaitedWorkers, unchecked }: S
   };
 
   const explained = new Set(problems.flatMap(({ cause, message }) => (cause === undefined ? [] : message)));
-  const unreachable = new Set(status.reported?.flatMap(({ kind, message }) => (kind === 'unreachable' ? message : [])));
+  const unreachable = new Set(status.reported.flatMap(({ kind, message }) => (kind === 'unreachable' ? message : [])));
   for (const warning of status.warnings) if (!explained.has(warning) && !unreachable.has(warning)) ui.warn(warning);
 
   const down = roots.flatMap(({ id, subject }) => (subject !== null && isInScope(id, ['node']) ? subject.name : []));

@@ -21,7 +21,6 @@ import { checkUserData } from '../machines/user-data.ts';
 import { withSizes } from '../groups/group-sizes.ts';
 import { type ProviderLoss, providerLosses } from '../../planning/groups/outages.ts';
 import { declaredDrivers, driverIn } from '../../planning/groups/providers.ts';
-import { requiredFormat } from '../../planning/groups/specification.ts';
 import { orderable, orderedAt } from '../groups/offers.ts';
 import { type PlanPrices, planPrices } from './plan-prices.ts';
 import { clusterChanges } from '../declaration/declared-facts.ts';
@@ -169,11 +168,6 @@ async function warnAboutRisks({ ws, declared, groupState }: GroupContext): Promi
     ws.tell(
       'controller_problem',
       `The controller requires access to ${added.join(', ')}. Run belt controller install after belt apply.`,
-    );
-  else if (requiredFormat(Object.values(declared.groups)) > requiredFormat(Object.values(applied)))
-    ws.tell(
-      'controller',
-      'A controller of an earlier release cannot read these groups. belt controller install updates it.',
     );
 }
 

@@ -74,7 +74,6 @@ export class Autoscaler {
     return withSwarm(ws, ws.cluster(), async (swarm) => {
       const usage = await this.#measure(ws, swarm, new Set(nodes.map(({ name }) => name)));
       const stored = await scalingRecord.read(swarm);
-      if (stored === null) return UNSCALED;
       const input = scalingInput(groups, cluster, usage, stored.value, stored.now ?? ws.ports.now());
       if (groups !== null && (await undoInterrupted(ws, swarm, cluster, input.state))) return UNSCALED;
       const decision = await decideSparingData(ws, swarm, cluster, { ...input, everyMs: this.#everyMs });

@@ -1,7 +1,6 @@
 /** The problems of the backup schedule, from its record. Times are in ms since 1970. Pure. */
 import { cmd } from '../../hint.ts';
 import { type CheckResult, type Problem, warning } from '../../planning/problems/problem.ts';
-import { OTHER } from '../../planning/problems/former-ids.ts';
 import type { MissingPart } from '../../planning/backups/manifest.ts';
 import { type BackupState, PARTS_MAX } from '../../swarm/backups/record.ts';
 import { spanOf } from '../../range/counted.ts';
@@ -25,7 +24,7 @@ function lastBackupProblems(last: BackupState['last']): { problems: Problem[]; u
   const rest = parts.length === PARTS_MAX ? ['more parts may be missing'] : missing.slice(parts.length);
   if (rest.length > 0) {
     const message = `The last backup is partial: ${rest.map((why) => why.replace(/\.$/, '')).join('; ')}`;
-    problems.push(warning(`backup/partial/${OTHER}`, message, cmd`belt backup create`));
+    problems.push(warning('backup/partial/other', message, cmd`belt backup create`));
   }
   if (warnings.length > 0) problems.push(warning('backup/warning', warnings.join(' '), cmd`belt backup show ${id}`));
 

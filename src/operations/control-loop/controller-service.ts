@@ -93,7 +93,7 @@ export class ControllerService {
     const { machine, revision } = this.#own;
     const installation = await readInstallation(swarm);
     const stored = await activityRecord.read(swarm);
-    if (installation === null || stored === null) return 'uninstalled';
+    if (installation === null) return 'uninstalled';
     const { id } = readNodeFile(this.#root);
     if (this.#recorded !== certificate || installation.managers[machine] !== id) {
       // A manager that was removed while it was off still has its key.

@@ -48,7 +48,6 @@ async function publish(swarm: RecordClient, observed: Observation): Promise<void
 /** A notice is recorded after the webhook has accepted it, so a crash can repeat one but never loses one. */
 async function deliver(swarm: RecordClient, channel: Channel, observed: Observation): Promise<string | null> {
   const stored = await noticesRecord.read(swarm);
-  if (stored === null) return null;
   const moment = { now: stored.now ?? 0, settleMs: channel.settleMs };
   let problems = trackProblems(stored.value.problems, observed, moment);
   let base = await noticesRecord.write(swarm, { version: 1, isEnabled: true, problems }, stored);
@@ -67,7 +66,7 @@ async function answerTest(ws: WorkspaceView, swarm: RecordClient): Promise<void>
   const stored = await testRecord.read(swarm);
   // The operator may have changed the URLs just before the request.
   const channel = openChannel(ws);
-  if (stored?.value.isRequested !== true || channel === null) return;
+  if (!stored.value.isRequested || channel === null) return;
 
   const about = tracked(
     {

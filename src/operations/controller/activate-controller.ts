@@ -82,7 +82,7 @@ async function discardUnused(access: SwarmAccess, managers: Managers): Promise<v
 }
 
 async function leaderTime({ swarm }: SwarmAccess): Promise<number> {
-  return (await activityRecord.read(swarm))?.now ?? 0;
+  return (await activityRecord.read(swarm)).now ?? 0;
 }
 
 /** Waits for a heartbeat from after `since`. */

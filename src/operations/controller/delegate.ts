@@ -15,7 +15,7 @@ const HEARTBEAT_MS = 120_000;
 /** Why the controller cannot change the cloud now, or null. */
 export async function whyNoDelegate(swarm: RecordClient): Promise<string | null> {
   const [status, activity] = await Promise.all([readControllerStatus(swarm), activityRecord.read(swarm)]);
-  return status?.heals && activity !== null && (activity.now ?? 0) - activity.value.heartbeatAt < HEARTBEAT_MS
+  return status?.heals && (activity.now ?? 0) - activity.value.heartbeatAt < HEARTBEAT_MS
     ? null
     : 'a deploy token changes it only through an active controller (belt controller install)';
 }
@@ -46,7 +46,7 @@ export function delegateRollout(
       const stored = await rolloutRecord.read(swarm).catch(failureIn);
       // The managers may be electing a leader.
       if (isBeltError(stored)) return null;
-      const failure = stored?.value?.id === id ? stored.value.result : 'another deployment replaced the request';
+      const failure = stored.value?.id === id ? stored.value.result : 'another deployment replaced the request';
       return failure === null ? null : { failure };
     };
     const { failure } = (await lookFor(check, { forMs: timeoutMs, everyMs: 1_000 }, ws.signal)) ?? {

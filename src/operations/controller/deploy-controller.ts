@@ -154,7 +154,7 @@ export async function canReconfigure(ws: Workspace, installation: Installation):
   const health = await withSwarm(ws, ws.cluster(), (swarm) => healthRecord.read(swarm));
   return (
     away.length === 0 &&
-    health?.value?.revision === installation.revision &&
+    health.value?.revision === installation.revision &&
     voters.every(({ name, id }) => installation.managers[name] === id)
   );
 }

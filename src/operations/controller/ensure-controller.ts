@@ -37,7 +37,7 @@ export async function ensureController(ws: Workspace, need: ControllerNeed): Pro
   );
   // A controller without this record is from a release that has no duties.
   const health = await withSwarm(ws, ws.cluster(), (swarm) => healthRecord.read(swarm));
-  if (changes.length === 0 && health?.value?.revision === installation.revision) return;
+  if (changes.length === 0 && health.value?.revision === installation.revision) return;
   const added = confirmed ? [] : changes.flatMap(({ value, label }) => (value === null ? [] : [label]));
   if (added.length > 0) listCredentials(ws, [...new Set(added)]);
   endDryRun(ws, stepOn('update', Object.keys(installation.managers), `update the controller to ${purpose}`));

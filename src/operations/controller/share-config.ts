@@ -6,18 +6,10 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { learnFacts } from '../../workspace/facts/learn.ts';
 
-/** Keys that only the operator's commands read. A controller of an earlier release would reject them. */
-const OPERATOR_KEYS: readonly string[] = ['notify', 'trust', 'backup'];
-
 /** The configuration as YAML, without secrets. */
 export async function controllerConfig(ws: WorkspaceView): Promise<string> {
   const { configText } = await import('../../config/config-text.ts');
-  const { operatorComment } = await import('../../config/portable-config.ts');
-  const settings = await ws.settings();
-  const top = Object.fromEntries(Object.entries(settings.top).filter(([key]) => !OPERATOR_KEYS.includes(key)));
-  const own = Object.entries(settings.top).filter(([key, { fromFile }]) => fromFile && OPERATOR_KEYS.includes(key));
-  const forBackups = operatorComment(Object.fromEntries(own.map(([key, { value }]) => [key, value])));
-  return (await configText({ ...settings, top }, false)).text + forBackups;
+  return (await configText(await ws.settings(), false)).text;
 }
 
 /** Does nothing if the cluster has no controller, or if this is the controller. Secrets are left out. */

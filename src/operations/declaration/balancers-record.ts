@@ -23,5 +23,5 @@ const Stored = v.object({ declared: v.record(v.string(), Declared), former: v.ar
 export const balancersRecord = new ClusterRecord<StoredBalancers>('load-balancers', Stored, { empty: NO_BALANCERS });
 
 export async function readStored(swarm: RecordClient): Promise<StoredBalancers> {
-  return (await balancersRecord.read(swarm))?.value ?? NO_BALANCERS;
+  return await balancersRecord.value(swarm);
 }

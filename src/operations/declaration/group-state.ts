@@ -6,16 +6,11 @@ import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';
 
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { defaultNames, GroupEntry, Limits, requiredFormat } from '../../planning/groups/specification.ts';
+import { defaultNames, GroupEntry, Limits } from '../../planning/groups/specification.ts';
 import { type History, NO_HISTORY } from '../../planning/groups/observed-state.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
-import {
-  ClusterRecord,
-  managersTooOld,
-  type RecordClient,
-  type RecordVersion,
-} from '../../swarm/records/cluster-record.ts';
+import { ClusterRecord, type RecordClient, type RecordVersion } from '../../swarm/records/cluster-record.ts';
 import { withoutSetup } from '../../planning/groups/setup-specification.ts';
 import { RESTORED_PAUSE } from '../../planning/backups/specification.ts';
 
@@ -75,8 +70,9 @@ const EMPTY: StoredGroups = {
   former: {},
   surplus: {},
 };
+const FORMAT = { version: 4 } as const;
 const record = new ClusterRecord<StoredGroups>('groups', StoredGroups, {
-  version: 4,
+  ...FORMAT,
   empty: EMPTY,
   tooLarge: () =>
     new BeltError('config', 'The groups are too large to store in the cluster', {
@@ -90,9 +86,9 @@ export class GroupState {
   /** The leader's time minus this process's monotonic time, in ms. Null until a leader has reported its time. */
   #clockOffset: number | null = null;
 
-  /** Reads the state. Rejects with `refused` if the managers are too old, and `state_newer` if it is invalid. */
+  /** Reads the state. Rejects with `state_newer` if it is invalid. */
   static async read(swarm: RecordClient): Promise<GroupState> {
-    const { value, now, ...version } = (await record.read(swarm)) ?? managersTooOld('groups');
+    const { value, now, ...version } = await record.read(swarm);
     const state = new GroupState();
     [state.#stored, state.#version] = [value, version];
     state.#clockOffset = now === undefined ? null : now - performance.now();
@@ -141,25 +137,11 @@ export class GroupState {
     const { history } = this.#stored;
     const ranged = { ...history, troubles: byRanges(history.troubles), engines: byRanges(history.engines) };
     try {
-      this.#version = await record.write(
-        swarm,
-        { ...formatOf(this.#stored), ...this.#stored, history: ranged },
-        this.#version,
-      );
+      this.#version = await record.write(swarm, { ...FORMAT, ...this.#stored, history: ranged }, this.#version);
     } catch (error) {
-      if (isBeltError(error, 'bad_request')) managersTooOld('groups');
       throw isBeltError(error, 'refused') ? conflict(error) : error;
     }
   }
-}
-
-/** A newer format is only written when it is required, so that earlier releases can still manage other clusters. */
-function formatOf({ groups, earlier, former, limits, hasAliases }: StoredGroups): { readonly version?: number } {
-  if (hasAliases === true) return { version: 4 };
-
-  const entries = [groups, earlier, former].flatMap((all) => Object.values(all));
-  const version = Math.max(requiredFormat(entries), typeof limits.price === 'object' ? 2 : 1);
-  return version === 1 ? {} : { version };
 }
 
 /** Stores equal values once, under the range of their machines, because a record holds only 60,000 characters. */

@@ -1,16 +1,12 @@
 /** Only the cluster file may change the size or image of a machine in a group. */
-import { BeltError, isBeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import { namesOf } from '../../planning/groups/specification.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { GroupState } from './group-state.ts';
 
-/** The group state, or null if the managers are too old to store one. */
-export const readGroupsIfAny = (swarm: Pick<Swarm, 'cluster'>): Promise<GroupState | null> =>
-  GroupState.read(swarm).catch((error: unknown) => (isBeltError(error, 'refused') ? null : Promise.reject(error)));
-
 /** Throws `refused` if one of the names belongs to a group. */
 export async function requireUndeclared(swarm: Pick<Swarm, 'cluster'>, names: readonly string[]): Promise<void> {
-  for (const [group, entry] of Object.entries((await readGroupsIfAny(swarm))?.current.groups ?? {})) {
+  for (const [group, entry] of Object.entries((await GroupState.read(swarm)).current.groups)) {
     const groupNames = namesOf(group, entry);
     const name = names.find((one) => groupNames.includes(one));
     if (name !== undefined)

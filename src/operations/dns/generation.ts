@@ -18,7 +18,7 @@ export async function startGeneration(
     (dns, now) => ({ ...dns, takeovers: [], isHeld, generation: Math.max(now, after + 1, (dns.generation ?? 0) + 1) }),
     ws.signal,
   );
-  noteFacts(ws, { [FACT]: stored?.generation ?? 0 });
+  noteFacts(ws, { [FACT]: stored.generation });
   await publishFacts(ws, swarm);
 }
 

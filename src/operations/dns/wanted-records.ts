@@ -44,7 +44,7 @@ export interface WantedZone {
 /** Null unless belt manages a zone. */
 export async function readWantedZone(ws: WorkspaceView, swarm: RouteClient): Promise<WantedZone | null> {
   const stored = await dnsRecord.read(swarm);
-  if (stored?.value.entry == null) return null;
+  if (stored.value.entry == null) return null;
 
   const { entry, takeovers, isHeld, generation } = stored.value;
   const now = stored.now ?? ws.ports.now();

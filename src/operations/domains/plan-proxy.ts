@@ -83,11 +83,6 @@ async function requireProxyAgents(
     nameOf: ({ name }) => name,
   });
 
-  const old = compressNames(outcomes.flatMap((one) => (!one.ok && one.error.code === 'bad_request' ? one.name : [])));
-  if (old !== '')
-    throw new BeltError('refused', `The agent on ${old} is too old for domains`, {
-      hint: cmd`belt swarm upgrade --agent ${old}`,
-    });
   return outcomes.flatMap((one) => (one.ok && one.value.loaded !== null ? one.name : []));
 }
 

@@ -76,7 +76,7 @@ export async function syncProxies(
   { isQuick = false } = {},
 ): Promise<BeltError[] | null> {
   const stored = await proxyRecord.read(swarm);
-  if (!stored?.value.isEnabled) return null;
+  if (!stored.value.isEnabled) return null;
 
   const now = stored.now ?? ws.ports.now();
   const [{ routes }, { nodes, chosen }, state, dns] = await Promise.all([

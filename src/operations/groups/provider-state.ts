@@ -24,8 +24,7 @@ type Stored = v.InferOutput<typeof Stored>;
 const EMPTY: Stored = { outages: {}, prices: {}, firewalls: '' };
 const record = new ClusterRecord<Stored>('providers', Stored, { empty: EMPTY });
 
-const read = (ws: Workspace): Promise<Stored> =>
-  withSwarm(ws, ws.cluster(), async (swarm) => (await record.read(swarm))?.value ?? EMPTY);
+const read = (ws: Workspace): Promise<Stored> => withSwarm(ws, ws.cluster(), (swarm) => record.value(swarm));
 
 export async function lastKnownPrice(ws: Workspace, group: string, driver: string): Promise<number | null> {
   return (await read(ws)).prices[`${group} ${driver}`] ?? null;

@@ -11,7 +11,7 @@ import { DRAIN_MS } from '../../swarm/tasks/drain.ts';
 import type { ChangeResult, ChangeOptions } from '../nodes/change-nodes.ts';
 import { converge } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
-import { readGroupsIfAny } from '../declaration/undeclared.ts';
+import { GroupState } from '../declaration/group-state.ts';
 import { noteReplacement } from './note-replacement.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext, type GroupContext } from './context.ts';
@@ -44,10 +44,10 @@ async function replaceDeclaredManager(
 }
 
 async function stateOf(swarm: Swarm, name: string, now: number): Promise<'due' | 'done' | 'other'> {
-  const page = (await readGroupsIfAny(swarm))?.current;
-  const isDeclared = Object.entries(page?.groups ?? {}).some(
+  const page = (await GroupState.read(swarm)).current;
+  const isDeclared = Object.entries(page.groups).some(
     ([group, entry]) =>
-      entry.role === 'manager' && page?.history.paused[group] === undefined && namesOf(group, entry).includes(name),
+      entry.role === 'manager' && page.history.paused[group] === undefined && namesOf(group, entry).includes(name),
   );
   if (!isDeclared) return 'other';
   const { fleet } = await readFleet(swarm);

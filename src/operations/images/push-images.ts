@@ -223,14 +223,10 @@ export async function publishImages(
   stores: readonly ImageStore[],
   images: readonly StoredImage[],
 ): Promise<void> {
-  await updateCatalog(
-    swarm,
-    (listed) => [
-      ...listed.filter((one) => !images.some(({ name, digest }) => name === one.name && digest === one.digest)),
-      ...images,
-    ],
-    stores,
-  );
+  await updateCatalog(swarm, (listed) => [
+    ...listed.filter((one) => !images.some(({ name, digest }) => name === one.name && digest === one.digest)),
+    ...images,
+  ]);
   const copies = await requiredCopies(swarm);
   const replicate = async (): Promise<void> => {
     let short = images;

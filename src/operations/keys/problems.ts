@@ -11,7 +11,7 @@ const keyCheck: ProblemCheck = {
     const { diskExists, keyIdsOf } = await import('../../workspace/former-managers.ts');
     const { files, state } = ws.cluster();
     const own = keyIdsOf(files);
-    const { ssh = null, former = [] } = (await keysRecord.read(swarm))?.value ?? {};
+    const { ssh = null, former = [] } = await keysRecord.value(swarm);
 
     const problems: Problem[] = [];
     for (const manager of former.filter((one) => diskExists(one, state))) {

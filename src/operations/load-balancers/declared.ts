@@ -5,7 +5,7 @@ import { defaultNames, type GroupEntry } from '../../planning/groups/specificati
 import type { DeclaredBalancer, DeclaredBalancers } from '../../planning/load-balancers/model.ts';
 import type { BalancerEntries, BalancerEntry } from '../../planning/load-balancers/specification.ts';
 import type { LoadBalancers } from '../../provision/load-balancers.ts';
-import { managersTooOld, type RecordClient } from '../../swarm/records/cluster-record.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { balancersRecord, type StoredBalancers } from '../declaration/balancers-record.ts';
 import { groupDrivers, withoutDriver } from '../../planning/groups/providers.ts';
@@ -13,7 +13,7 @@ import { groupDrivers, withoutDriver } from '../../planning/groups/providers.ts'
 export { balancersRecord, NO_BALANCERS, readStored, type StoredBalancers } from '../declaration/balancers-record.ts';
 
 export async function writeStored(swarm: RecordClient, stored: StoredBalancers): Promise<void> {
-  if ((await balancersRecord.update(swarm, () => stored)) === null) managersTooOld('load balancers');
+  await balancersRecord.update(swarm, () => stored);
 }
 
 /** The drivers to ask for the cluster's balancers. Empty for a cluster that has none, so that no cloud is called. */

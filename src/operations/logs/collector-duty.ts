@@ -50,7 +50,7 @@ async function attempt(
 export async function collectIfDue(whole: Workspace, swarm: Swarm, { entry }: LogStore): Promise<string | null> {
   const text = controllerSecret(whole, LOG_STORE_SECRET);
   const stored = await collectorRecord.read(swarm);
-  if (text === null || stored === null) return null;
+  if (text === null) return null;
 
   const { value: state, now = whole.ports.now() } = stored;
   if (state.requestedAt <= state.ranAt && Math.abs(now - state.ranAt) < INTERVAL_MS) return null;

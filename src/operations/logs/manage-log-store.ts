@@ -6,7 +6,6 @@ import { parseSection } from '../../config/sections.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { pick } from '../../planning/stacks/compose.ts';
 import { clusterExists } from '../../state/cluster.ts';
-import { managersTooOld } from '../../swarm/records/cluster-record.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
@@ -63,7 +62,7 @@ export async function setLogStore(whole: Workspace, entry: LogStoreEntry): Promi
   const { to, keep } = entry;
 
   await withLeasedSwarm(whole, async (ws, swarm) => {
-    const before = ((await logStoreRecord.read(swarm)) ?? managersTooOld('stored logs')).value;
+    const before = await logStoreRecord.value(swarm);
     const access = await accessForCollector(ws, entry, before?.resolved);
     propose(ws, stepOn('update', [ws.clusterName], `have the controller store logs in ${to} for ${keep}`));
 

@@ -21,7 +21,7 @@ export async function collectNow(ws: WorkspaceView, swarm: RecordClient, forMs: 
   const request = await collectorRecord.merge(swarm, (state, now) => ({ ...state, requestedAt: now }), ws.signal);
   const check = async () => {
     const state = await collectorRecord.value(swarm);
-    return state.ranAt >= (request?.requestedAt ?? 0) ? state : null;
+    return state.ranAt >= request.requestedAt ? state : null;
   };
 
   const state = await lookFor(check, { forMs, everyMs: 500 }, ws.signal);
@@ -33,7 +33,7 @@ export function isCollecting(ws: WorkspaceView, swarm: RecordClient): Promise<bo
   const answer =
     ws.choice.grant === undefined
       ? readLogStoreQuickly(ws, swarm).then((store) => store?.isEnabled === true)
-      : collectorRecord.read(swarm).then((stored) => stored?.text != null);
+      : collectorRecord.read(swarm).then((stored) => stored.text !== null);
   return answer.catch((error: unknown) => failureIn(error) && false);
 }
 
@@ -48,7 +48,7 @@ export async function collectBeforeRemoval(
   const forMs = Math.max(0, Math.min(limitMs, REMOVAL_MS));
   const collect = async (): Promise<string | null> => {
     const stored = await collectorRecord.read(swarm);
-    return (stored && collectorFailure(stored.value, stored.now ?? 0)) ?? collectNow(ws, swarm, forMs);
+    return collectorFailure(stored.value, stored.now ?? 0) ?? collectNow(ws, swarm, forMs);
   };
   const why = await collect().catch((error: unknown) => failureIn(error).message);
   if (why !== null) ws.tell('logs_omitted', `Failed to store the latest logs: ${why}`);

@@ -2,10 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 
-import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
+import { asBeltError, BeltError, cmd } from '../../errors.ts';
 import { templateFolder } from '../../files/template.ts';
 import { alertmanagerConfig } from '../../planning/metrics/alertmanager.ts';
-import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import {
@@ -47,7 +46,7 @@ export function deployMonitor(
   return withLeasedSwarm(whole, async (ws, swarm) => {
     const [{ nodes }, existing] = await Promise.all([swarm.cluster('cluster.nodes', {}), listMonitorSecrets(swarm)]);
     await refuseForeignStack(swarm, existing);
-    const arch = await requireCurrentAgents(swarm, nodes);
+    const arch = await managerArchitecture(swarm);
     endDryRun(ws, stepOn('deploy', [MONITOR_STACK], 'create or update the monitoring stack and its secrets'));
     try {
       const secrets = await prepareSecrets(ws, swarm, existing, alertmanager);
@@ -115,18 +114,9 @@ async function refuseForeignStack(swarm: Swarm, secrets: readonly MonitorSecret[
   });
 }
 
-/** Returns the managers' CPU architecture. Throws `refused` if their agents cannot relay metrics. */
-async function requireCurrentAgents(swarm: Swarm, nodes: readonly NodeRow[]): Promise<string> {
+async function managerArchitecture(swarm: Swarm): Promise<string> {
   const { leader, reachable } = await swarm.survey();
   const manager = leader ?? reachable[0] ?? '';
-  await swarm.node(manager, 'node.managers', {}).catch((error: unknown) => {
-    if (!isBeltError(error, 'bad_request')) throw error;
-    const upgrade = cmd`belt swarm upgrade --agent ${compressNames(nodes.map(({ name }) => name))}`;
-    throw new BeltError('refused', `The agent on ${manager} is too old for the monitoring stack`, {
-      machine: manager,
-      hint: { commands: [upgrade], verbatim: true },
-    });
-  });
   return (await swarm.node(manager, 'node.facts', {})).arch;
 }
 

@@ -1,5 +1,5 @@
 /** Observes, plans, confirms and runs changes to a running swarm's nodes. The planners are in src/planning/steps. */
-import { isBeltError, BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import { type Fleet, managersIn } from '../../planning/steps/fleet.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
@@ -349,10 +349,7 @@ function nodeActions(
       await openPaths(ws, store, { leaving: on });
     },
     lead: async ({ on: [node = ''] }) => {
-      await swarm.cluster('nodes.lead', { node }).catch((error: unknown) => {
-        // Managers of the previous release lack this call. They transfer leadership by themselves when they stop.
-        if (!isBeltError(error, 'bad_request')) throw error;
-      });
+      await swarm.cluster('nodes.lead', { node });
       swarm.forgetSurvey();
     },
     leave: async ({ on }) => {

@@ -15,7 +15,7 @@ export const notifications: ResourceKind = {
   restore: null,
   removal: null,
   detach: async (_ws, swarm) =>
-    (await noticesRecord.read(swarm))?.value.isEnabled ? ['Notifications and the heartbeat end.'] : [],
+    (await noticesRecord.value(swarm)).isEnabled ? ['Notifications and the heartbeat end.'] : [],
   lastingKeys: null,
   release: null,
   beforeRemoval: null,

@@ -18,7 +18,7 @@ import type { ResourceChange } from '../declaration/resource-kind.ts';
 const TEST = { forMs: 150_000, everyMs: 500 } as const;
 
 export async function areNoticesEnabled(swarm: RecordClient): Promise<boolean> {
-  return (await noticesRecord.read(swarm))?.value.isEnabled === true && (await readInstallation(swarm)) !== null;
+  return (await noticesRecord.value(swarm)).isEnabled && (await readInstallation(swarm)) !== null;
 }
 
 /** `belt apply` enables notifications if this computer has a URL. It only warns about an invalid one. */
@@ -70,8 +70,8 @@ export function testNotices(ws: WorkspaceView): Promise<void> {
 async function runTest(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
   await testRecord.merge(swarm, (test) => ({ ...test, isRequested: true, failure: null }), ws.signal);
   const check = async (): Promise<{ readonly failure: string | null } | null> => {
-    const test = (await testRecord.read(swarm))?.value;
-    return test?.isRequested === false ? test : null;
+    const test = await testRecord.value(swarm);
+    return test.isRequested ? null : test;
   };
   const answer = await ws.during('check', 'Waiting for the managers to send a test', null, () =>
     lookFor(check, TEST, ws.signal),
@@ -97,7 +97,7 @@ export interface ProblemRow extends Pick<Tracked, 'id' | 'severity' | 'subject' 
 export function listProblems(ws: WorkspaceView): Promise<ProblemRow[]> {
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     await requireEnabled(swarm);
-    return ((await noticesRecord.read(swarm))?.value.problems ?? []).map(({ state, endedAt, since, ...problem }) => ({
+    return (await noticesRecord.value(swarm)).problems.map(({ state, endedAt, since, ...problem }) => ({
       ...problem,
       since: new Date(since).toISOString(),
       status: ({ new: 'pending', due: 'undelivered', sent: endedAt === null ? 'notified' : 'ending' } as const)[state],

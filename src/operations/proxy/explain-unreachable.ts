@@ -21,7 +21,7 @@ export async function findRunningTask(
   return task === undefined || node === undefined ? null : { task, node };
 }
 
-/** Null if no task runs, or if its sockets cannot be read, as with an agent of an earlier release. */
+/** Null if no task runs, or if its sockets cannot be read. */
 async function readListeners(swarm: Swarm, { stack, service }: Backend): Promise<TaskListeners | null> {
   const read = async (): Promise<TaskListeners | null> => {
     const running = await findRunningTask(swarm, { stack, service });

@@ -1,11 +1,11 @@
 /** What a release does for domains: it refuses clashes, installs the proxy, and waits until its URLs answer. */
 import type { ProxyInstallation } from './install-proxy.ts';
-import { isBeltError, failureIn, cmd, BeltError } from '../../errors.ts';
+import { failureIn, cmd, BeltError } from '../../errors.ts';
 import { domainsIn, ROUTES_MAX, PROXY_PORTS, PROXY, DOMAIN_LABEL, siteOf } from '../../planning/domains/label.ts';
 import type { Deadline } from '../../workspace/deadline.ts';
 import type { DomainHealth } from '../../planning/domains/health.ts';
 import { type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
-import { proxyRecord, type StoredProxy, NO_PROXY } from '../../swarm/domains/records.ts';
+import { proxyRecord } from '../../swarm/domains/records.ts';
 import type { KindRelease, ReleaseInput } from '../declaration/release-kind.ts';
 import { movingDomains, urlExposure, withHeldDomains, withoutDomains } from '../../planning/stacks/handover.ts';
 import { LiveNetwork } from '../../planning/stacks/immutable.ts';
@@ -16,7 +16,6 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { describeDomainProblem } from '../domains/problems.ts';
 import { newClashes, hasClaims } from '../../planning/domains/claims.ts';
-import { OPTION_LABELS } from '../../planning/domains/route-options.ts';
 import { isPin } from '../../planning/volumes/pin-label.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 import { readInstallation } from '../../swarm/controller/record.ts';
@@ -63,12 +62,8 @@ async function refuseForToken(swarm: Swarm, wanted: readonly LiveSpec[]): Promis
   const { leader, reachable } = await swarm.survey();
   const denials: string[] = [];
   for (const { Name, Labels } of wanted) {
-    const answer = await swarm
-      .node(leader ?? reachable[0] ?? '', 'node.route-denials', { Name, Labels })
-      .catch(failureIn);
-    // Agents of earlier releases do not judge routes.
-    if (isBeltError(answer) && answer.code !== 'bad_request') throw answer;
-    if (!isBeltError(answer)) denials.push(...answer.denials.map((denial) => `${Name}: ${denial}`));
+    const answer = await swarm.node(leader ?? reachable[0] ?? '', 'node.route-denials', { Name, Labels });
+    denials.push(...answer.denials.map((denial) => `${Name}: ${denial}`));
   }
 
   if (denials.length > 0)
@@ -103,7 +98,7 @@ async function replacesProxy({ ws, swarm, stack, file, removed }: ReleaseInput):
   const hint = `Remove the port. A service with ${DOMAIN_LABEL} receives its requests from the proxy.`;
   if (hasDomains(file)) throw new BeltError('refused', message, { hint });
 
-  const { isEnabled, deployed } = await readProxy(swarm);
+  const { isEnabled, deployed } = await proxyRecord.value(swarm);
   if (!isEnabled) return false;
   if (ws.choice.grant !== undefined) throw new BeltError('refused', message, { hint });
 
@@ -130,7 +125,7 @@ function yieldingServices({ file, live, removed }: ReleaseInput): LiveService[] 
 /** Whether a rollback to `earlier` requires the proxy's ports, and leaves no domain in the cluster. */
 async function undoReplacesProxy({ ws, swarm, stack }: ReleaseInput, earlier: readonly LiveSpec[]): Promise<boolean> {
   if (ws.choice.grant !== undefined || !earlier.some(hasProxyPorts) || earlier.some(isRouted)) return false;
-  if (!(await readProxy(swarm)).isEnabled) return false;
+  if (!(await proxyRecord.value(swarm)).isEnabled) return false;
   return (await readRouteTable(swarm)).routes.every((route) => route.stack === stack);
 }
 
@@ -141,12 +136,6 @@ export async function yieldProxyPorts(ws: Workspace, swarm: Swarm, takeover: Tak
   if (hasProxyPort(takeover)) await (await portHandover()).returnPortsToProject(ws, swarm, takeover.node);
 }
 
-/** Agents of earlier releases deny a token this record. */
-const readProxy = (swarm: Swarm): Promise<StoredProxy> =>
-  proxyRecord
-    .value(swarm)
-    .catch((error: unknown) => (isBeltError(error, 'forbidden') ? NO_PROXY : Promise.reject(error)));
-
 /** Returns the installation of the proxy, if the release requires one. Throws `refused` and `forbidden`. */
 async function planProxyFor(input: ReleaseInput): Promise<ProxyInstallation | null> {
   const { ws, swarm, file, wanted } = input;
@@ -154,7 +143,7 @@ async function planProxyFor(input: ReleaseInput): Promise<ProxyInstallation | nu
   if (!hasDomains(file)) return null;
 
   const yielding = yieldingServices(input).map(({ Spec }) => Spec.Name);
-  const { deployed } = await readProxy(swarm);
+  const { deployed } = await proxyRecord.value(swarm);
   if (ws.choice.grant !== undefined) {
     if (deployed !== null) return null;
     throw new BeltError('forbidden', `${DOMAIN_LABEL} requires the proxy, which a deploy token cannot install`, {
@@ -166,18 +155,6 @@ async function planProxyFor(input: ReleaseInput): Promise<ProxyInstallation | nu
   }
 
   const [services, controller] = await Promise.all([readLiveServices(swarm, PROXY), readInstallation(swarm)]);
-  const hasOptions = Object.values(file.services).some(({ deploy }) =>
-    OPTION_LABELS.some((key) => key in deploy.labels),
-  );
-  if (
-    hasOptions &&
-    controller !== null &&
-    controller.version !== (await import('../../swarm-agent/bundle.ts')).buildVersion()
-  )
-    ws.tell(
-      'domain_problem',
-      `A controller of an earlier release ignores ${OPTION_LABELS.join(' and ')}. Run: belt controller install`,
-    );
   if (deployed !== null && services.length > 0 && controller !== null) return null;
   return (await installer()).planInstallation(ws, swarm, null, { yielding, project: input.takeover?.stack });
 }

@@ -17,8 +17,8 @@ import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
 const NODES_AT_ONCE = 50;
 const CALL_MS = 30_000;
-/** The agent is too old for the call, or the caller has no access to it. The check for conflicts warns about those. */
-const CANNOT_ASK: readonly string[] = ['bad_request', 'forbidden', 'unknown_machine'];
+/** The caller has no access to the node. The check for conflicts warns about those. */
+const CANNOT_ASK: readonly string[] = ['forbidden', 'unknown_machine'];
 
 export interface ServerReport {
   readonly conflicts: readonly NodeConflict[];
@@ -56,10 +56,6 @@ async function claimsByNode(
     const pinned = { ...node, labels: { ...node.labels, ...Object.fromEntries(added) } };
     return claims.filter(({ constraints }) => constraints.every((one) => satisfiesConstraint(pinned, one)));
   };
-}
-
-function whyUnchecked(node: string, { code, message }: BeltError): string {
-  return code === 'bad_request' ? `its agent is too old (belt swarm upgrade --agent ${node})` : message;
 }
 
 /** A node that does not answer is still checked for the ports of SSH, belt and Docker. */
@@ -100,7 +96,7 @@ export async function findServerConflicts(
   const asked = nodes.filter(({ name }) => scope.nodes?.includes(name) ?? true);
   const outcomes = await runAll(asked, check, { limit: NODES_AT_ONCE, signal: ws.signal, nameOf: ({ name }) => name });
   ws.signal.throwIfAborted();
-  for (const one of outcomes) if (!one.ok) unchecked.set(one.name, whyUnchecked(one.name, one.error));
+  for (const one of outcomes) if (!one.ok) unchecked.set(one.name, one.error.message);
 
   return { conflicts: conflicts.toSorted((a, b) => a.node.localeCompare(b.node)), paths, unchecked };
 }

@@ -23,7 +23,6 @@ export class CapacityWaits {
 
   async mayGrow(swarm: Swarm): Promise<boolean> {
     if (this.#left === 0) return false;
-    // Agents of an earlier release do not let a deploy token read this.
     const scaling = await readScaling(swarm).catch(failureIn);
     return 'hasGroups' in scaling && scaling.hasGroups;
   }

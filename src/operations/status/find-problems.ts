@@ -4,8 +4,8 @@
  * A `ProblemCheck` owns scopes of IDs, and returns their `Problem` values. Each feature exports its checks from
  * `problems.ts`, and this module runs them for status, doctor, the dashboard, metrics, notifications and `--hook`.
  * Checks share their reads through `context.read()`. A check that fails leaves its scopes unknown, and nothing in them
- * is resolved. Agents report a kind with each warning; `status/old-agents.ts` reads the text of earlier ones. The
- * dashboard follows nodes and services with its own faster sources.
+ * is resolved. Agents report a kind with each warning. The dashboard follows nodes and services with its own faster
+ * sources.
  */
 import { cmd } from '../../hint.ts';
 import {
@@ -55,8 +55,8 @@ export const CHECKS: readonly ProblemCheck[] = [
   ...KINDS.flatMap(({ problems }) => problems),
 ];
 
-/** A reader's certificate and an older agent cannot answer every check. Lost quorum is reported once, elsewhere. */
-const EXPECTED_FAILURES: readonly string[] = ['forbidden', 'bad_request', 'no_quorum'];
+/** A reader's certificate cannot answer every check. Lost quorum is reported once, elsewhere. */
+const EXPECTED_FAILURES: readonly string[] = ['forbidden', 'no_quorum'];
 const READ_ONLY = "Failed to run some checks: they require an operator's certificate, and this one is read-only";
 
 async function runCheck(check: ProblemCheck, context: CheckContext): Promise<CheckResult> {

@@ -3,10 +3,8 @@ import { cmd, type Command, formatCommand, RECOVER } from '../../hint.ts';
 import { shellLine, type CheckResult, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import type { AgentProblem } from '../../schemas/agent-problem.ts';
-import { OTHER } from '../../planning/problems/former-ids.ts';
 import { placeProblem, unreachablePlaces } from '../../planning/recovery/outages.ts';
 import { readAbsentWorkers } from './absent-workers.ts';
-import { fromOldAgent } from './old-agents.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { JOURNAL_MAX } from '../../swarm/records/journal.ts';
@@ -63,8 +61,8 @@ function leaderProblem({ kind, name: reported, message }: AgentProblem): Problem
 export const leaderCheck = {
   scopes: ['swarm'],
   run({ status }: Pick<CheckContext, 'status'>): CheckResult {
-    const reported = status.reported ?? status.warnings.map(fromOldAgent);
-    const isBlind = reported.some(({ kind }) => kind === 'docker-state' || kind === OTHER);
+    const { reported } = status;
+    const isBlind = reported.some(({ kind }) => kind === 'docker-state');
     const problemOf = (one: AgentProblem): Problem => {
       const isDeadEntry = one.kind === 'unmanaged' && status.engines?.down.includes(one.name ?? '');
       return isDeadEntry ? { ...leaderProblem(one), commands: [RECOVER] } : leaderProblem(one);
@@ -82,7 +80,7 @@ export const readManagerHealths = ({ swarm, status }: CheckContext): Promise<rea
 /** A manager that Raft cannot reach may still answer, and report why. A command in its words is not trusted. */
 export function problemsOfAgents(answers: readonly Answer[]): Problem[] {
   return answers.flatMap(({ machine, health }) => {
-    const reported = health?.reported ?? health?.problems.map(fromOldAgent) ?? [];
+    const reported = health?.reported ?? [];
     const subject = { kind: 'node', name: machine };
     return reported
       .slice(0, PROBLEMS_MAX)

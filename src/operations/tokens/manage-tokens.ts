@@ -1,7 +1,6 @@
 import { signKey } from '../../certs/authority.ts';
 import { newKey } from '../../certs/csr.ts';
 import { CERTIFIED_NAME, AUTHORITY_LIFETIME_MS } from '../../certs/profiles.ts';
-import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
 import { requireHostPort } from '../../net/addresses.ts';
@@ -14,7 +13,6 @@ import {
   owns,
 } from '../../planning/tokens/grant.ts';
 import { serviceDenials, describeDenials } from '../../planning/tokens/policy.ts';
-import { compressNames } from '../../range/compress.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
@@ -29,7 +27,6 @@ import { policyViewOf } from '../stacks/policy-view.ts';
 import { grantsRecord } from '../../swarm/records/tokens.ts';
 import { PROXY } from '../../planning/domains/label.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
-import { mayAnswer } from '../../planning/nodes/liveness.ts';
 import { clusterTime, requireCorrectClock } from '../../swarm/client/clocks.ts';
 
 export interface TokenRequest extends Grant {
@@ -101,21 +98,6 @@ export function listTokens(ws: WorkspaceView): Promise<TokenRow[]> {
   return withSwarm(ws, ws.cluster(), (swarm) => validTokens(ws, swarm));
 }
 
-/** Only agents that know tokens know this call, and they refuse it to an operator. */
-async function requireNewAgents(ws: WorkspaceView, swarm: Swarm): Promise<void> {
-  const nodes = (await swarm.cluster('cluster.nodes', {})).nodes.filter(mayAnswer);
-  const outcomes = await runAll(nodes, ({ name }) => swarm.node(name, 'volumes.pin' as 'node.facts', {}), {
-    limit: 50,
-    signal: ws.signal,
-    nameOf: ({ name }) => name,
-  });
-  const old = compressNames(outcomes.flatMap((one) => (!one.ok && one.error.code === 'bad_request' ? one.name : [])));
-  if (old !== '')
-    throw new BeltError('refused', `The agent on ${old} is too old for deploy tokens`, {
-      hint: { commands: [cmd`belt swarm upgrade --agent ${old}`], verbatim: true },
-    });
-}
-
 /** Warns now about what would fail in the pipeline later. */
 async function warnOfGaps(ws: WorkspaceView, swarm: Swarm, grant: Grant): Promise<void> {
   const view = await policyViewOf(ws, swarm);
@@ -141,7 +123,6 @@ export async function issueToken(ws: Workspace, request: TokenRequest): Promise<
   const { name, stacks, allow, lifetimeMs } = request;
   const grant = encodeGrant({ stacks, allow });
   return withSwarmAccess(ws, async ({ swarm, authority, roots, cluster }) => {
-    await requireNewAgents(ws, swarm);
     await requireCorrectClock(swarm, ws.ports.now);
     await warnOfGaps(ws, swarm, { stacks, allow });
     for (const earlier of (await validTokens(ws, swarm)).filter((one) => one.name === name))

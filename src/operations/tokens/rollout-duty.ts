@@ -11,8 +11,8 @@ import { rolloutRecord } from '../../swarm/records/tokens.ts';
 export async function runTokenRollout(ws: Workspace): Promise<null> {
   await withSwarm(ws, ws.cluster(), async (swarm) => {
     const stored = await rolloutRecord.read(swarm);
-    const request = stored?.value;
-    if (!stored || request?.result !== null) return;
+    const request = stored.value;
+    if (request?.result !== null) return;
     const { id, service, isUndo, timeoutMs } = request;
     const takenBy = `${ws.ports.env['BELT_CONTROLLER'] ?? 'keep'} ${stored.revision}`;
     if (isBeltError(await rolloutRecord.write(swarm, { ...request, takenBy }, stored).catch(failureIn))) return;

@@ -18,7 +18,7 @@ import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { MeshPhase } from '../../schemas/mesh-phase.ts';
-import { moveOnlyNode, raftAddress, wantedAddresses } from '../../swarm/network/move-only-node.ts';
+import { moveOnlyNode, raftAddress } from '../../swarm/network/move-only-node.ts';
 import { chooseMesh } from '../../swarm/network/subnets.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { openPaths, planPaths } from '../../workspace/network/network-plan.ts';
@@ -94,8 +94,6 @@ async function prepare(
   };
   const isSettled = network.kind === to && [undefined, finalPhase(to)].includes(network.phase);
   const due = isSettled ? [] : await pendingNodes(target, names);
-  // A migration to the mesh installs the current agent first.
-  if (target.isSingle && to === 'private') for (const name of due) await wantedAddresses(access.swarm, name);
   const action = `network migrate ${to}`;
   const { unverified, failing } = healthBaseline(context, names, ws.ports.now());
   const idle = [

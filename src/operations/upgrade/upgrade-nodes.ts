@@ -13,7 +13,6 @@ import { throwFailure } from '../../machines/outcome-error.ts';
 import type { Action, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { baselineWarnings, keptBaseline } from '../../swarm/nodes/health-baseline.ts';
-import { stepsDone } from '../../swarm/records/journal.ts';
 import { leftDrained } from '../../swarm/records/pending-reverts.ts';
 import { requireAmong } from '../../swarm/client/nodes.ts';
 import { RESPONSE_TIMEOUT_MS, awaitReachable } from '../../swarm/nodes/read-fleet.ts';
@@ -146,7 +145,7 @@ async function prepareUpgrade(
   const machines = await requireMachines(ws, ws.cluster(open.store), present);
   const due = await pendingChanges(ws, request, changeContext, machines);
   const drains = request.drain && changeContext.workload !== null;
-  const restarted = reboot ? await restartedBefore(ws, request, changeContext) : [];
+  const restarted = reboot ? await readRestarts(access.swarm, names) : [];
   const { unverified, failing } = healthBaseline(changeContext, present, ws.ports.now());
   const { steps, on, pausesQuorum } =
     round === undefined
@@ -183,12 +182,6 @@ function jobWarnings({ rows, workload }: NodeChangeContext, names: readonly stri
   const ids = new Set(rows.flatMap(({ name, dockerId }) => (requested.has(name) ? (dockerId ?? []) : [])));
   const jobs = workload === null ? [] : lossesOn(ids, workload).filter(({ service }) => service.mode === 'job');
   return jobs.map(({ service }) => `Job ${service.name} is running. The drain of its node waits until it finishes.`);
-}
-
-/** Returns the nodes that earlier runs restarted. With managers of belt 0.2, only the journal has that. */
-async function restartedBefore(ws: WorkspaceView, request: UpgradeOptions, { access: { swarm } }: NodeChangeContext) {
-  const command = { action: 'swarm reboot', subject: request.names };
-  return (await readRestarts(swarm, request.names)) ?? stepsDone(swarm, command, rollActionOf(request), ws.ports.now());
 }
 
 /** Extends an operation to record the nodes that `operation` restarts, for a later run. */

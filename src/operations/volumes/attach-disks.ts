@@ -24,7 +24,7 @@ export const ATTACH_MS = 120_000;
 export async function readFailovers(ws: Workspace, access: VolumeAccess, delayMs: number): Promise<Failover[]> {
   const { swarm } = access;
   const stored = await diskRecord.read(swarm);
-  if (stored === null || currentDisks(stored.value).length === 0) return [];
+  if (currentDisks(stored.value).length === 0) return [];
 
   let view = await readVolumeView(access, { scan: () => false });
   const cloud = new CloudDisks(ws, access, { timeoutMs: ATTACH_MS, report: () => undefined });

@@ -6,7 +6,7 @@ import { durationMs, storedDuration } from '../../input/duration.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { parseTopology } from '../topology/parse.ts';
 import { SETUP_ENTRIES } from './setup-specification.ts';
-import { driverIn, groupDrivers, HOSTS_DRIVER, namesDriver } from './providers.ts';
+import { driverIn, groupDrivers, HOSTS_DRIVER } from './providers.ts';
 
 /** The maximum size of a group, which is the size of the largest range. */
 const MACHINES_MAX = 10_000;
@@ -308,18 +308,6 @@ export function withPrepare(
       prepare && entry.role !== 'none' ? { ...entry, prepare } : entry,
     ]),
   );
-}
-
-/** The oldest format of the stored groups that can hold these groups. */
-export function requiredFormat(entries: readonly GroupEntry[]): 1 | 2 | 3 {
-  if (entries.some(({ prepare }) => prepare !== undefined)) return 3;
-  return entries.some(requiresFormat2) ? 2 : 1;
-}
-
-/** Whether the group uses a form that format 1 of the stored groups does not have. */
-function requiresFormat2(entry: GroupEntry): boolean {
-  const { autoscale, size, image } = entry;
-  return namesDriver(entry) || autoscale !== undefined || typeof size !== 'string' || typeof image === 'object';
 }
 
 function entryIssues(fields: ValidFields): SpecIssue[] {

@@ -77,7 +77,7 @@ function networkUsage(now: Counters, before: Counters | undefined, seconds: numb
   };
 }
 
-/** Null if the metrics have no host figures, as with agents of earlier releases. */
+/** Null if the metrics have no host figures. */
 export function usageOf(
   node: string,
   metrics: readonly Metric[],

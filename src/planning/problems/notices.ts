@@ -1,8 +1,7 @@
 /** Decides when a problem is notified: once when it begins, and once when it ends. Pure. */
 import * as v from 'valibot';
 
-import { successorScopes } from './former-ids.ts';
-import { firstCommand, isInScope, type Observation, type Problem, SEVERITIES, warning, wasChecked } from './problem.ts';
+import { firstCommand, type Observation, type Problem, SEVERITIES, warning, wasChecked } from './problem.ts';
 import { cmd } from '../../hint.ts';
 
 /** The record must hold all tracked problems. Further ones are counted in a problem of their own. */
@@ -57,8 +56,7 @@ export function trackProblems(before: readonly Tracked[], observed: Observation,
   const kept = before.flatMap((one): Tracked | [] => {
     const problem = current.get(one.id);
     if (problem === undefined) {
-      if (isContinued(one, observed)) return one.state === 'sent' ? { ...one, endedAt: null } : [];
-      if (!isSeenGone(one, observed)) return one;
+      if (one.id !== MORE && !wasChecked(observed, one.id, one.since)) return one;
       // A service in a restart loop is healthy at some of the checks.
       return one.state === 'new' && hasEnded(one, { now, settleMs }) ? [] : { ...one, endedAt: one.endedAt ?? now };
     }
@@ -66,25 +64,6 @@ export function trackProblems(before: readonly Tracked[], observed: Observation,
     return isDue ? { ...tracked(problem, one.since), state: 'due' } : { ...one, endedAt: null };
   });
   return [...kept, ...added.map((problem) => tracked(problem, now))];
-}
-
-const successorsOf = ({ id, severity }: Tracked): readonly string[] | null =>
-  id === MORE ? [] : successorScopes(id, severity === undefined);
-
-/** Whether the problem may still exist under another ID. */
-function isContinued(one: Tracked, { problems }: Observation): boolean {
-  const scopes = successorsOf(one) ?? [];
-  return problems.some(({ id }) => isInScope(id, scopes));
-}
-
-function isSeenGone(one: Tracked, observed: Observation): boolean {
-  const scopes = successorsOf(one);
-  if (scopes === null) return wasChecked(observed, one.id, one.since);
-
-  const { unknown = [], succeededAt = {} } = observed;
-  const unproven = Object.entries(succeededAt).flatMap(([scope, at]) => (at < one.since ? scope : []));
-  const unseen = [...unknown, ...unproven];
-  return !unseen.some((scope) => isInScope(scope, scopes)) && !scopes.some((scope) => isInScope(scope, unseen));
 }
 
 export function tracked(problem: Problem, since: number): Tracked {

@@ -121,7 +121,9 @@ export function judgeSurvey(answers: readonly Answer[], known: readonly KnownMan
 
 function oldestAgentIn(answers: readonly Answer[]): string | undefined {
   const versions = answers.flatMap(({ health }) => health?.oldestAgent ?? []);
-  return versions[0] === undefined || versions.length < answers.length ? undefined : oldestVersion(versions[0], versions);
+  return versions[0] === undefined || versions.length < answers.length
+    ? undefined
+    : oldestVersion(versions[0], versions);
 }
 
 interface Backed {

@@ -1,6 +1,6 @@
 /** Decides which stored env file an edit belongs to, and what each file can refer to. Pure. */
 import { formatEnvFile } from './env-file.ts';
-import { assignedIn, referencesIn } from './statements.ts';
+import { assignedIn } from './statements.ts';
 import { DOT_ENV, type StackStore, type StoredFile, storedPaths, type Values, valuesOf } from './store.ts';
 
 export const importedFile = ({ files }: StackStore, file: string): StoredFile | undefined =>
@@ -11,10 +11,6 @@ export function storedFile(store: StackStore, path: string): StoredFile {
   const text = formatEnvFile(valuesOf(store, path));
   return importedFile(store, path) ?? { path, text, isRaw: false, follows: [], inherited: [], sources: [] };
 }
-
-/** belt 0.6 would put every variable into `.env`, and would drop the references with its next change. */
-export const requiresVersion2 = (store: StackStore): boolean =>
-  store.variables.some(({ file }) => file !== undefined) || store.files.some((file) => referencesIn(file).length > 0);
 
 /** The values outside a file that its references find. As in Compose, those of `.env` win over the file's own. */
 export function surroundingsOf(store: StackStore, file: StoredFile): Values {

@@ -81,8 +81,6 @@ export function whyDiskUnavailable(
   };
 }
 
-/** An earlier agent reports a disk's volume like any other, so belt could not tell where the disk is. */
-export function diskHostProblems({ name, data }: VolumeHost): string[] {
-  if (data.source !== 'live') return [`${name} is unreachable.`];
-  return data.knowsDisks ? [] : [`The agent on ${name} is too old for disks. Run belt swarm upgrade --agent ${name}.`];
-}
+/** belt cannot tell where a disk is without the node's own report. */
+export const diskHostProblems = ({ name, data }: VolumeHost): string[] =>
+  data.source === 'live' ? [] : [`${name} is unreachable.`];

@@ -66,7 +66,7 @@ export interface DataScan {
 /** What belt knows about the data on one machine. */
 export type NodeData =
   /** The node answered just now. */
-  | ({ readonly source: 'live'; readonly knowsDisks?: boolean | undefined } & DataScan)
+  | ({ readonly source: 'live' } & DataScan)
   /** The node is unreachable. This is its last report, received `at` ms since 1970. */
   | ({ readonly source: 'report'; readonly at: number } & DataScan)
   /** The node is unreachable and has no report. */

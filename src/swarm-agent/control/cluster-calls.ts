@@ -76,7 +76,7 @@ export class ClusterCalls {
     await this.#options.group.read();
     const status = swarmStatus(this.#options.sight());
     const { warnings, rebuilding, diagnosis } = this.#options.engines();
-    const reported = [...(status.reported ?? []), ...warnings];
+    const reported = [...status.reported, ...warnings];
     const engines = summarizeEngines(
       [...this.#options.group.state.tables.nodes.values()],
       this.#options.dockerNodes(),

@@ -333,7 +333,6 @@ export class Manager {
       });
     this.#sessions.open(context, {
       revokedUpTo: told.epoch === this.group.epoch ? told.revokedUpTo : 0,
-      takesChanges: told.takesChanges,
     });
     void this.enrolment
       .forgetManagerCertificates(node.id)

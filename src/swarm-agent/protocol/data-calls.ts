@@ -57,6 +57,7 @@ export const DATA_CALLS = {
     roles: ['operator', 'deployer'],
     write: false,
     params: v.object({ paths: v.optional(v.pipe(v.array(HostPath), v.maxLength(DATA_LIMITS.paths)), []) }),
+    // The CLI and the controller of 0.8.0 require `knowsDisks` before they use a disk.
     result: v.object({ engine: v.boolean(), knowsDisks: v.optional(v.boolean()), ...scan }),
     does: 'list the volumes and bind mounts on this node',
   },

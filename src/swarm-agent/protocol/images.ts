@@ -77,7 +77,7 @@ export const StoreStatus = v.object({
   /** The manifests of the catalog whose blobs are all on this manager. */
   complete: v.pipe(v.array(Digest), v.maxLength(IMAGE_LIMITS.images)),
   bytes: Bytes,
-  /** Missing if the manager's release cannot read a paged catalog. */
+  /** Always set. The CLI of 0.8.0 requires it before it writes a paged catalog. */
   paged: v.optional(v.boolean()),
 });
 export type StoreStatus = v.InferOutput<typeof StoreStatus>;

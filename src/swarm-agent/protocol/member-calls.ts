@@ -36,7 +36,7 @@ export const MEMBER_CALLS = {
       /** The epoch and revision of the last revocations that the worker received. */
       epoch: Epoch,
       revokedUpTo: Count,
-      /** Whether the worker accepts membership deltas. Agents of 0.2 receive all fields every time. */
+      /** Workers always set it. Without it, a leader of 0.8.0 would send the whole membership after every change. */
       takesChanges: v.optional(v.boolean(), false),
     }),
     result: v.object({ leader: v.nullable(ManagerAddress) }),

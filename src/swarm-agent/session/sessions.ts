@@ -24,7 +24,6 @@ interface Session {
   told: string;
   /** That membership; null before the first. */
   sent: Membership | null;
-  readonly takesChanges: boolean;
   /** The version it has confirmed to follow: none that it was not sent. */
   version: number;
   /** Up to which revision it was told what is revoked. */
@@ -157,12 +156,9 @@ export class Sessions {
 
   /**
    * Opens the session of the calling worker; an older one of the same worker ends. `revokedUpTo`: the revision up to
-   * which it knows what is revoked; `takesChanges`: it is told what changes of its membership, not all of it again.
+   * which it knows what is revoked.
    */
-  open(
-    { caller, serial, stream }: CallContext,
-    knows: { readonly revokedUpTo: number; readonly takesChanges: boolean },
-  ): void {
+  open({ caller, serial, stream }: CallContext, knows: { readonly revokedUpTo: number }): void {
     const { clock } = this.#options;
     if (this.#open.size >= SESSIONS_MAX)
       throw new BeltError('refused', `Too many open sessions (limit: ${SESSIONS_MAX})`, {
@@ -250,21 +246,21 @@ export class Sessions {
         new BeltError('certificate', 'The node was removed from the cluster', { hint: cmd`belt swarm join` }),
       );
     }
-    const { sent, takesChanges } = session;
+    const { sent } = session;
     // It was told something newer since this round began.
     if (sent !== null && sent.version > membership.version) return;
     session.told = digest;
     session.sent = membership;
     session.revokedUpTo = membership.revoked.upTo;
     session.owed ??= { version: membership.version, since: this.#options.clock.monotonic() };
-    if (sent === null || !takesChanges) return this.#send(session, { membership });
+    if (sent === null) return this.#send(session, { membership });
     const mesh = this.#meshChange(sent.mesh, membership.mesh);
     this.#send(session, { changes: changesOf(sent, membership), ...(mesh === null ? {} : { mesh }) });
   }
 
-  /** Tells a worker that its leader lives, and how often to beat where that has changed; agents of 0.2 beat as ever. */
+  /** Tells a worker that its leader lives, and how often to beat where that has changed. */
   #echo(session: Session): void {
-    const beatMs = session.takesChanges ? beatMsOf(this.#open.size) : LIVENESS.beatMs;
+    const beatMs = beatMsOf(this.#open.size);
     this.#send(session, beatMs === session.beatMs ? {} : { beatMs });
     session.beatMs = beatMs;
   }

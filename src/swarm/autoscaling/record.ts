@@ -8,5 +8,4 @@ export const scalingRecord = new ClusterRecord<ScalingState>('autoscaling', Scal
   invalid: NO_SCALING,
 });
 
-export const readScaling = async (swarm: RecordClient): Promise<ScalingState> =>
-  (await scalingRecord.read(swarm))?.value ?? NO_SCALING;
+export const readScaling = (swarm: RecordClient): Promise<ScalingState> => scalingRecord.value(swarm);

@@ -70,11 +70,11 @@ async function read<T>(
   return readDocument(keys, name, String(await readWhole(store, name, bytesMax)), schema);
 }
 
+const MANIFEST_VERSION = 2;
+
 export function writeManifest({ store, keys }: Destination, manifest: BackupManifest): Promise<void> {
   const name = manifestFile(manifest.id);
-  // belt 0.4 would prune a named backup. It deletes neither a newer manifest nor any data while one exists.
-  const version = manifest.name === undefined ? 1 : 2;
-  return store.put(name, signDocument(keys, name, v.parse(BackupManifest, manifest), version));
+  return store.put(name, signDocument(keys, name, v.parse(BackupManifest, manifest), MANIFEST_VERSION));
 }
 
 /** belt 0.5 only knows the first file, and would drop the stamps when it rewrites that. */

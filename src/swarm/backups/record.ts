@@ -1,11 +1,10 @@
 /** The cluster record `backups`: the schedule, the last results, and the claim of the run in progress. */
 import * as v from 'valibot';
 
-import { whileFailing } from '../../concurrency/poll.ts';
 import { MissingPart, backupCondition, type CatalogEntry } from '../../planning/backups/manifest.ts';
 import { OldSchedule } from '../../planning/backups/old-schedule.ts';
 import { BackupEntry } from '../../planning/backups/specification.ts';
-import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
+import { ClusterRecord, type RecordClient } from '../records/cluster-record.ts';
 import { isBeltError } from '../../errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { lastKnownRecords } from '../volumes/data-record.ts';
@@ -74,16 +73,17 @@ export const backupsRecord = new ClusterRecord<BackupState>('backups', BackupSta
 /** `now` is the leader's time, ms since 1970. */
 export async function readBackupState(swarm: RecordClient): Promise<BackupState & { readonly now: number }> {
   const stored = await backupsRecord.read(swarm);
-  return { ...(stored?.value ?? EMPTY), now: stored?.now ?? Date.now() };
+  return { ...stored.value, now: stored.now ?? Date.now() };
 }
 
-export async function updateBackupState(
+export function updateBackupState(
   swarm: RecordClient,
   change: (state: BackupState, now: number) => Partial<BackupState>,
 ): Promise<BackupState> {
-  const update = () => backupsRecord.update(swarm, (state, now) => ({ ...state, ...change(state, now || Date.now()) }));
-  return (
-    (await whileFailing('refused', update, CONFLICTS, new AbortController().signal)) ?? managersTooOld('belt backup')
+  return backupsRecord.merge(
+    swarm,
+    (state, now) => ({ ...state, ...change(state, now || Date.now()) }),
+    new AbortController().signal,
   );
 }
 

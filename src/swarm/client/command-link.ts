@@ -4,7 +4,7 @@
  * An operation with `readsFirst` in its definition gets a `CommandLink`, by which its steps share one connection to
  * each manager, a recent survey, and answers.
  *
- * - A small request to a manager's engine or image store: `Swarm` relays it over that connection. Older agents, workers
+ * - A small request to a manager's engine or image store: `Swarm` relays it over that connection. Workers
  *   and streams get a connection of their own.
  * - Independent reads: `readAhead()` sends them together. The code that needs an answer repeats the read, and finds it.
  * - Reads that depend on each other: `read-together.ts` has the agent run them in order, each with the caller's rights.

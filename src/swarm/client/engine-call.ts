@@ -68,7 +68,7 @@ export async function callEngine(agent: AgentEndpoint, request: EngineRequest, c
   }
 }
 
-/** Like {@link callEngine}, over the open connection to the agent. Null if there is none, or the agent is too old. */
+/** Like {@link callEngine}, over the open connection to the agent. Null if there is none. */
 export async function relayToEngine(
   relay: AgentRelay,
   agent: AgentEndpoint,

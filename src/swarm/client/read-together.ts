@@ -1,7 +1,7 @@
 /**
  * Has a manager run reads that depend on each other, in one round trip. The steps only predict what the caller's own
  * code reads next. That code gets a client which answers from the observation, and sends any other request as usual.
- * A wrong prediction, a failed read or an older agent therefore costs time, and changes no result.
+ * A wrong prediction or a failed read therefore costs time, and changes no result.
  */
 import * as v from 'valibot';
 

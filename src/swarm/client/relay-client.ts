@@ -1,6 +1,6 @@
 /**
  * The calling end of `node.request` and `node.observe`, which use the open connection to a manager in place of a new
- * one. A result of null means that the caller must do without, for example because the agent is too old.
+ * one. A result of null means that the caller must do without.
  */
 import { Readable } from 'node:stream';
 
@@ -33,11 +33,9 @@ export const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 /** The agent has not begun a call that fails with one of these. */
 const NOT_BEGUN: ReadonlySet<ErrorCode> = new Set(['bad_request', 'forbidden', 'refused', 'certificate']);
 
-const tooOld = new WeakSet<CallClient>();
 const stalled = new WeakSet<CallClient>();
 
-const isUsable = (client: CallClient): boolean =>
-  !tooOld.has(client) && !(stalled.has(client) && client.silentMs >= RELAY_MS.silent);
+const isUsable = (client: CallClient): boolean => !(stalled.has(client) && client.silentMs >= RELAY_MS.silent);
 
 /** Collects a body. A chunk above the limit throws, which closes the connection. */
 class Body {
@@ -82,7 +80,6 @@ async function exchange<N extends 'node.request' | 'node.observe'>(
   try {
     return await client.call(name, params, { ...options, signal });
   } catch (error) {
-    if (isBeltError(error, 'bad_request')) tooOld.add(client);
     if (!silence.signal.aborted) throw error;
     stalled.add(client);
     throw new BeltError('unreachable', `the agent did not respond within ${silentMs / 1000}s`);

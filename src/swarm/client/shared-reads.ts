@@ -85,4 +85,4 @@ export class SharedReads {
   }
 }
 
-const isLasting = (error: unknown): boolean => isBeltError(error, 'forbidden') || isBeltError(error, 'bad_request');
+const isLasting = (error: unknown): boolean => isBeltError(error, 'forbidden');

@@ -305,7 +305,8 @@ export class Swarm {
 
   #unchecked(): UncheckedSwarm {
     return {
-      cluster: async (call, params) => this.#askManagers(await this.survey(), call, params, { request: newRequestId() }),
+      cluster: async (call, params) =>
+        this.#askManagers(await this.survey(), call, params, { request: newRequestId() }),
       node: (name, call, params, options) => this.node(name, call, params, options),
       signal: this.#options.signal,
     };

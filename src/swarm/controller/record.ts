@@ -41,7 +41,7 @@ export const activityRecord = new ClusterRecord('controller-activity', Activity,
 
 /** Null if the controller is not installed. */
 export async function readInstallation(swarm: RecordClient): Promise<Installation | null> {
-  return (await installationRecord.read(swarm))?.value ?? null;
+  return await installationRecord.value(swarm);
 }
 
 /** What the released controller's records have no keys for. It applies only to the installation's `revision`. */
@@ -62,6 +62,6 @@ export const healthRecord = new ClusterRecord<ControllerHealth | null>('controll
 });
 
 export async function readHealth(swarm: RecordClient, { revision }: Installation): Promise<ControllerHealth> {
-  const stored = (await healthRecord.read(swarm))?.value;
+  const stored = await healthRecord.value(swarm);
   return stored?.revision === revision ? stored : { version: 1, revision, heals: true, succeededAt: null, duties: {} };
 }

@@ -9,7 +9,7 @@ import type { RecordClient } from '../records/cluster-record.ts';
 import type { Sealer } from '../../swarm-agent/store/sealer.ts';
 import type { StoredCertificate } from '../../planning/domains/renewal.ts';
 import { createSealer } from '../../swarm-agent/store/sealer.ts';
-import { managersTooOld } from '../records/cluster-record.ts';
+import { assert } from '../../errors.ts';
 import { proxyKeysRecord } from './records.ts';
 import { sharedKey } from '../stacks/objects.ts';
 
@@ -69,7 +69,9 @@ export class KeyRing {
         this.decrypt(keys.account) === null ? { ...keys, account: this.#sealer.seal(PURPOSE, newSiteKey()) } : keys,
       signal,
     );
-    return { account: this.decrypt(stored?.account) ?? managersTooOld('domains'), own: this.pairOf(stored?.own) };
+    const account = this.decrypt(stored.account);
+    assert(account !== null, 'the record has an account key that this ring can decrypt');
+    return { account, own: this.pairOf(stored.own) };
   }
 }
 

@@ -7,34 +7,20 @@ import { together } from '../../concurrency/together.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { hostOf } from '../../net/addresses.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
-import { infoFacts } from '../../planning/engines/engine-info.ts';
 import type { ObservedEngines, ObservedNode } from '../../planning/engines/findings.ts';
 import { isMember, isVoting, type ListedNode, toMember } from '../../planning/engines/members.ts';
 import { judgeQuorum } from '../../planning/engines/quorum.ts';
 import { isAgentReady, mayAnswer } from '../../planning/nodes/liveness.ts';
 import type { EngineFacts } from '../../schemas/engine-facts.ts';
-import { ENGINE_STOPPED, type EngineRequest } from '../client/engine-call.ts';
+import type { EngineRequest } from '../client/engine-call.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { rewriteNode } from '../nodes/docker-write.ts';
 
 /** Docker blocks for 20 s without a leader. A long list gets more time, and so does an agent whose engine hangs, ms. */
-const TIMEOUT_MS = { list: 5_000, write: 10_000, perNode: 1, agent: 12_000, probe: 4_000 } as const;
+const TIMEOUT_MS = { list: 5_000, write: 10_000, perNode: 1, agent: 12_000 } as const;
 /** The number of agents that are asked at once, and in one reading. Managers come first. */
 const ASKED = { atOnce: 50, max: 200 } as const;
-
-const text = v.optional(v.pipe(v.string(), v.maxLength(4_096)), '');
-const ApiInfo = v.object({
-  ContainersRunning: v.optional(v.number()),
-  Swarm: v.object({
-    LocalNodeState: v.string(),
-    NodeID: text,
-    NodeAddr: text,
-    Error: text,
-    ControlAvailable: v.optional(v.boolean(), false),
-    Cluster: v.nullish(v.object({ ID: text }), null),
-  }),
-});
 
 export interface EngineReading {
   readonly swarm: Swarm;
@@ -98,30 +84,9 @@ async function readRows({ swarm }: EngineReading): Promise<readonly NodeRow[]> {
   return nodes.map((row) => ({ ...row, status: 'unknown' }));
 }
 
-/** The facts that the Engine API shows, for an agent of an earlier release. */
-async function probeEngine({ swarm, signal }: EngineReading, name: string): Promise<EngineFacts> {
-  const deadline = within(TIMEOUT_MS.probe, signal);
-  const get = (path: string): Promise<unknown> =>
-    swarm.engineOn(swarm.endpoint(name), { method: 'GET', path, isProbe: true }, deadline);
-
-  try {
-    await get('/version');
-  } catch (error) {
-    if (isBeltError(error) && error.reason === ENGINE_STOPPED) return { api: 'refused', info: null };
-    if (!deadline.aborted || signal.aborted) throw error;
-    return { api: 'timeout', info: null };
-  }
-
-  const info = v.safeParse(ApiInfo, await get('/info').catch(() => null));
-  return { api: 'up', info: info.success ? infoFacts(info.output) : null };
-}
-
 /** Rejects if the agent is unreachable. Null if the machine has no engine. */
 export async function readFacts(reading: EngineReading, name: string): Promise<EngineFacts | null> {
-  const answer = await reading.swarm.node(name, 'node.engine', {}, { timeoutMs: TIMEOUT_MS.agent }).catch(failureIn);
-  if (!isBeltError(answer)) return answer.facts;
-  if (answer.code !== 'bad_request') throw answer;
-  return probeEngine(reading, name);
+  return (await reading.swarm.node(name, 'node.engine', {}, { timeoutMs: TIMEOUT_MS.agent })).facts;
 }
 
 /** The nodes whose facts can change the diagnosis. A healthy swarm has none, so it costs one round trip. */

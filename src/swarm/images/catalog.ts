@@ -14,7 +14,7 @@ import {
   type StoreStatus,
 } from '../../swarm-agent/protocol/images.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { ClusterRecord, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
+import { ClusterRecord, type RecordClient } from '../records/cluster-record.ts';
 import { ImageStore } from './store-client.ts';
 import { PagedRecord } from '../records/paged-record.ts';
 import { readTokenImages } from './token-images.ts';
@@ -33,8 +33,8 @@ export async function readCatalog(swarm: RecordClient): Promise<readonly StoredI
 }
 
 async function readOwnCatalog(swarm: RecordClient): Promise<readonly StoredImage[]> {
-  const catalog = (await CATALOG.read(swarm))?.value;
-  return catalog?.version === 2 ? oldestFirst(await PAGES.read(swarm)) : (catalog?.images ?? []);
+  const catalog = await CATALOG.value(swarm);
+  return catalog.version === 2 ? oldestFirst(await PAGES.read(swarm)) : catalog.images;
 }
 
 function withinLimit(images: StoredImage[]): StoredImage[] {
@@ -44,21 +44,16 @@ function withinLimit(images: StoredImage[]): StoredImage[] {
   });
 }
 
-/** Throws `refused` if the result has more images than the catalog, or one of the managers' `stores`, can hold. */
+/** Throws `refused` if the result has more images than the catalog can hold. */
 export async function updateCatalog(
   swarm: RecordClient,
   change: (images: readonly StoredImage[]) => StoredImage[],
-  stores: readonly Pick<ImageStore, 'manager' | 'status'>[] = [],
 ): Promise<void> {
-  const stored = (await CATALOG.read(swarm)) ?? managersTooOld('storing images');
+  const stored = await CATALOG.read(swarm);
   if (stored.value.version === 2) return PAGES.update(swarm, (listed) => withinLimit(change(oldestFirst(listed))));
   const images = withinLimit(change(stored.value.images));
   const isPaged = images.length > IMAGE_LIMITS.unpaged;
-  if (isPaged) {
-    for (const store of stores)
-      if ((await store.status(null)).paged !== true) managersTooOld(`storing more than ${IMAGE_LIMITS.unpaged} images`);
-    await PAGES.update(swarm, () => images);
-  }
+  if (isPaged) await PAGES.update(swarm, () => images);
   await CATALOG.write(swarm, isPaged ? { version: 2 } : { version: 1, images }, stored);
 }
 

@@ -144,11 +144,6 @@ export class ImageStore {
     const { manager: machine } = this;
     if (this.#signal.aborted) return interruption(this.#signal);
     if (isBeltError(error)) return error;
-    if ((error as NodeJS.ErrnoException).code === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL')
-      return new BeltError('bad_request', `The agent on ${machine} is too old to store images`, {
-        machine,
-        hint: { commands: [cmd`belt swarm upgrade --agent @role=manager,@role=worker`], verbatim: true },
-      });
     return new BeltError(
       'unreachable',
       `Failed to reach the image store on ${machine}: ${asBeltError(error).message}`,

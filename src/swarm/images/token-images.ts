@@ -7,7 +7,7 @@ import { ClusterRecord, type RecordClient } from '../records/cluster-record.ts';
 const INDEX = new ClusterRecord(TOKEN_IMAGES, TokenCatalogs, { empty: { version: 1, records: [] } });
 
 async function catalogs(swarm: RecordClient): Promise<ClusterRecord<ImageCatalog>[]> {
-  const names = (await INDEX.read(swarm))?.value.records ?? [];
+  const names = (await INDEX.value(swarm)).records;
   return names.map((name) => new ClusterRecord(name, ImageCatalog, { empty: { version: 1, images: [] } }));
 }
 
@@ -24,7 +24,7 @@ export async function readTokenImages(swarm: RecordClient): Promise<StoredImage[
     { read: { call: 'notes.read', params: { name: TOKEN_IMAGES } } },
     { read: { call: 'notes.read', params: { name: PLACEHOLDER } }, each: { step: 0, field: ['text', 'records'] } },
   ]);
-  for (const catalog of await catalogs(together)) images.push(...((await catalog.read(together))?.value.images ?? []));
+  for (const catalog of await catalogs(together)) images.push(...(await catalog.value(together)).images);
   return images.map(untrusted);
 }
 

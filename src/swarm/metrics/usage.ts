@@ -1,6 +1,6 @@
 /** Reads the resource usage of nodes and their tasks from the agents. Needs no quorum. */
 import { runAll } from '../../concurrency/run-all.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { parseMetrics } from '../../planning/metrics/exposition.ts';
 import { type NodeUsage, type UsageCounters, usageOf } from '../../planning/metrics/usage.ts';
 import type { Swarm } from '../client/swarm.ts';
@@ -38,11 +38,7 @@ export class UsageReader {
   async #readNode(name: string): Promise<NodeUsage> {
     const { text } = await this.#swarm.node(name, 'node.metrics', {}, { timeoutMs: TIMEOUT_MS });
     const read = usageOf(name, parseMetrics(text), this.#previous.get(name));
-    if (read === null)
-      throw new BeltError('refused', `The agent on ${name} is too old to report resource usage`, {
-        machine: name,
-        hint: { commands: [cmd`belt swarm upgrade --agent ${name}`], verbatim: true },
-      });
+    if (read === null) throw new BeltError('failed', `The metrics of ${name} have no host figures`, { machine: name });
     this.#previous.set(name, read.counters);
     return read.usage;
   }

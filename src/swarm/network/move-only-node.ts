@@ -2,31 +2,28 @@
  * Changes the address of a swarm's only node. Any other node changes its address by leaving and rejoining, but here no
  * second node could hold Docker's Swarm state meanwhile.
  */
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { readTemplate, renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { requireHostPort } from '../../net/addresses.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
-import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import { runScript } from '../client/machine-script.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { readList } from '../stacks/read-stack.ts';
+import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { compactDockerLog } from './compact-log.ts';
 
 const MOVE_MS = 300_000;
 
-/** The addresses that the node's engine should use in the current phase of the mesh. Throws `refused` for an old agent. */
+/** The addresses that the node's engine should use in the current phase of the mesh. */
 export async function wantedAddresses(
   swarm: Swarm,
   name: string,
 ): Promise<NonNullable<CallResult<'node.network'>['wanted']>> {
   const { wanted } = await swarm.node(name, 'node.network', {});
-  if (wanted !== undefined) return wanted;
-  throw new BeltError('refused', `The agent on ${name} is too old to migrate a single node`, {
-    machine: name,
-    hint: cmd`belt swarm upgrade --agent ${name}`,
-  });
+  if (wanted === undefined) throw new BeltError('failed', `${name} did not report its addresses`, { machine: name });
+  return wanted;
 }
 
 /** The address that Docker gives to a node that joins. It changes last, so it shows whether a move has finished. */

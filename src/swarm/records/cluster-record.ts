@@ -64,25 +64,20 @@ export class ClusterRecord<T> implements NamedRecord {
   }
 
   /**
-   * Returns the value, its version and the leader's time (ms since 1970), or null if the managers run a release
-   * without records. Rejects if the call fails, and with `state_newer` if the stored value is invalid.
+   * Returns the value, its version and the leader's time (ms since 1970). Rejects if the call fails, and with
+   * `state_newer` if the stored value is invalid.
    */
   async read(swarm: RecordClient) {
-    const stored = await swarm.cluster('notes.read', { name: this.name }).catch((error: unknown) => {
-      if (isBeltError(error, 'bad_request')) return null;
-      throw error;
-    });
-    return stored && { ...stored, value: stored.text === null ? this.#options.empty : this.#parse(stored.text) };
+    const stored = await swarm.cluster('notes.read', { name: this.name });
+    return { ...stored, value: stored.text === null ? this.#options.empty : this.#parse(stored.text) };
   }
 
-  /** The value alone. It is empty if the managers have no records. */
   async value(swarm: RecordClient): Promise<T> {
-    const stored = await this.read(swarm);
-    return stored === null ? this.#options.empty : stored.value;
+    return (await this.read(swarm)).value;
   }
 
   /** Like {@link update}, for a writer without the lease. `change` runs again after a conflict. */
-  merge(swarm: RecordClient, change: (value: T, now: number) => T, signal: AbortSignal): Promise<T | null> {
+  merge(swarm: RecordClient, change: (value: T, now: number) => T, signal: AbortSignal): Promise<T> {
     return whileFailing('refused', () => this.update(swarm, change), CONFLICTS, signal);
   }
 
@@ -95,10 +90,9 @@ export class ClusterRecord<T> implements NamedRecord {
     return { text, revision: (await swarm.cluster('notes.write', params, options)).revision };
   }
 
-  /** Reads, changes and writes the record. Returns the new value, or null if the managers have no records. */
-  async update(swarm: RecordClient, change: (value: T, now: number) => T): Promise<T | null> {
+  /** Reads, changes and writes the record. Returns the new value. */
+  async update(swarm: RecordClient, change: (value: T, now: number) => T): Promise<T> {
     const stored = await this.read(swarm);
-    if (stored === null) return null;
     const value = change(stored.value, stored.now ?? 0);
     if (JSON.stringify(value) !== JSON.stringify(stored.value)) await this.write(swarm, value, stored);
     return value;
@@ -119,11 +113,4 @@ export class ClusterRecord<T> implements NamedRecord {
       throw new BeltError('state_newer', message, { cause, hint: cmd`belt version` });
     }
   }
-}
-
-/** Throws `refused` for a `feature` that cannot work with managers that have no records. */
-export function managersTooOld(feature: string): never {
-  throw new BeltError('refused', `The managers run an older belt release that does not support ${feature}`, {
-    hint: cmd`belt swarm upgrade --agent <range>`,
-  });
 }

@@ -1,10 +1,9 @@
 /** The cluster record `invitations`. Operators and the controller change it without the lease. */
 import * as v from 'valibot';
 
-import { whileFailing } from '../../concurrency/poll.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { Invitation } from '../../planning/invitations/invitation.ts';
-import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from './cluster-record.ts';
+import { ClusterRecord, type RecordClient } from './cluster-record.ts';
 
 const Stored = v.object({ version: v.literal(1), invitations: v.array(Invitation) });
 
@@ -24,7 +23,7 @@ export interface Invitations {
 
 export async function readInvitations(swarm: RecordClient): Promise<Invitations> {
   const stored = await invitationsRecord.read(swarm);
-  return { invitations: stored?.value.invitations ?? [], now: stored?.now ?? Date.now() };
+  return { invitations: stored.value.invitations, now: stored.now ?? Date.now() };
 }
 
 /** `change` runs again after a concurrent write. */
@@ -33,7 +32,10 @@ export async function updateInvitations(
   signal: AbortSignal,
   change: (invitations: readonly Invitation[], now: number) => Invitation[],
 ): Promise<Invitation[]> {
-  const update = () =>
-    invitationsRecord.update(swarm, (stored, now) => ({ ...stored, invitations: change(stored.invitations, now) }));
-  return (await whileFailing('refused', update, CONFLICTS, signal))?.invitations ?? managersTooOld('invitations');
+  const { invitations } = await invitationsRecord.merge(
+    swarm,
+    (stored, now) => ({ ...stored, invitations: change(stored.invitations, now) }),
+    signal,
+  );
+  return invitations;
 }

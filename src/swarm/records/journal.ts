@@ -80,20 +80,15 @@ async function runInEntry<T>(
   act: (reportFailure: (message: string) => void) => Promise<T>,
   resumeDataOf?: ResumeDataOf,
 ): Promise<T> {
-  // Earlier releases expand every subject as a range, so other names go into the reason.
+  // A subject is read as a range, so other names go into the reason.
   const on = subjects.filter((name) => nameProblem(name) === null);
   const others = subjects.filter((name) => nameProblem(name) !== null);
   const why = others.length === 0 ? reason : `${others.join(', ')}: ${reason}`;
   const ids: string[] = [];
-  try {
-    for (const part of partsOf(on, resumeDataOf)) {
-      const id = randomBytes(16).toString('hex');
-      await swarm.cluster('journal.begin', { id, action, why: redact(why).slice(0, LENGTH.text), ...part });
-      ids.push(id);
-    }
-  } catch (error) {
-    // Managers of the previous release have no such call, and an upgrade must still be able to replace them.
-    if (!isBeltError(error, 'bad_request')) throw error;
+  for (const part of partsOf(on, resumeDataOf)) {
+    const id = randomBytes(16).toString('hex');
+    await swarm.cluster('journal.begin', { id, action, why: redact(why).slice(0, LENGTH.text), ...part });
+    ids.push(id);
   }
   let failure: string | null = null;
   try {
@@ -186,19 +181,4 @@ export function withJournalEntry<T>(
   act: () => Promise<T>,
 ): Promise<T> {
   return runInEntry(swarm, { action, on: subject, why: command }, act, () => JSON.stringify(keeps));
-}
-
-/** The names on which the step `act` has run since this operation last finished, as far as the journal goes back. */
-export async function stepsDone(
-  swarm: Pick<Swarm, 'cluster'>,
-  key: OperationKey,
-  act: Act,
-  now: number,
-): Promise<string[]> {
-  const recent = (await journalOf(swarm)).filter(({ intendedAt }) => now - Date.parse(intendedAt) <= RESUME_MS);
-  const isRun = isRunOf(key);
-  const ended = recent.findIndex((entry) => isRun(entry) && entry.state === 'done');
-  const since = ended < 0 ? recent : recent.slice(0, ended);
-  const steps = since.slice(0, since.findLastIndex(isRun) + 1);
-  return steps.flatMap((entry) => (entry.action === act && entry.state === 'done' ? namesOfEntry(entry) : []));
 }

@@ -16,7 +16,7 @@ import { pausePoll } from '../../concurrency/poll.ts';
 const LeaseRecord = v.object({
   /** The name in the operator's certificate. */
   who: v.string(),
-  /** See {@link LeaseOptions}. belt 0.2 does not write it. */
+  /** See {@link LeaseOptions}. */
   folder: v.optional(v.string()),
   /** The command without its arguments, such as `apply`. */
   command: v.string(),
@@ -74,7 +74,7 @@ export interface LeaseOptions {
 }
 
 export class Lease {
-  /** The previous holder's directory. Null if there was no holder, or it ran an older release. */
+  /** The previous holder's directory. Null if there was no holder. */
   readonly previousFolder: string | null;
   readonly #swarm: RecordClient;
   readonly #reconnect: LeaseOptions['reconnect'];
@@ -154,8 +154,8 @@ export class Lease {
 /** How many races for a free lease may be lost before giving up. */
 const RACES_MAX = 50;
 
-/** Acquires the lease, or rejects with `locked` and names the holder. Null if the managers are too old for leases. */
-export async function acquireLease(swarm: RecordClient, options: LeaseOptions): Promise<Lease | null> {
+/** Acquires the lease, or rejects with `locked` and names the holder. */
+export async function acquireLease(swarm: RecordClient, options: LeaseOptions): Promise<Lease> {
   const { timeoutMs, signal, pace = monotonic } = options;
   const hint = cmd`belt swarm journal -f`;
   const began = pace.now();
@@ -167,7 +167,6 @@ export async function acquireLease(swarm: RecordClient, options: LeaseOptions): 
   };
   for (let lost = 0; lost < RACES_MAX; ) {
     const stored = await record.read(swarm).catch(throwIfHeld);
-    if (stored === null) return null;
     const { value: held, revision } = stored;
     const now = pace.now();
     if (seen.revision !== revision) seen = { revision, at: now };
@@ -201,7 +200,7 @@ export async function acquireLease(swarm: RecordClient, options: LeaseOptions): 
 
 /** Whether the lease is held. A holder that died on another computer counts until another operator takes over. */
 export async function isLeaseHeld(swarm: RecordClient): Promise<boolean> {
-  const held = (await record.read(swarm))?.value ?? null;
+  const held = await record.value(swarm);
   return held !== null && !held.free && !isGone(held);
 }
 

@@ -30,8 +30,8 @@ const BACKUP_TIMEOUT_MS = 30_000;
 const NO_LEADER = ['no_quorum', 'timeout', 'unreachable'] as const;
 
 /**
- * Reads the lost managers. A rebuild is planned without quorum, so the list is empty if no leader answers, and also if
- * the managers are too old to store it. Any other failure rejects.
+ * Reads the lost managers. A rebuild is planned without quorum, so the list is empty if no leader answers.
+ * Any other failure rejects.
  */
 export async function readLostManagers(swarm: RecordClient): Promise<{ readonly lost: readonly LostManager[] }> {
   const stored = await record.read(swarm).catch((error: unknown) => {
@@ -59,12 +59,12 @@ export async function recordedManagers(
   );
 }
 
-/** Updates the lost managers and returns the new list. Requires quorum. Managers that are too old store nothing. */
-export async function updateLostManagers(
+/** Updates the lost managers and returns the new list. Requires quorum. */
+export function updateLostManagers(
   swarm: RecordClient,
   change: (lost: readonly LostManager[]) => readonly LostManager[],
 ): Promise<readonly LostManager[]> {
-  return (await record.update(swarm, change)) ?? change([]);
+  return record.update(swarm, change);
 }
 
 /** Returns the managers that are not replaced yet. A successor replaces one by name, else by datacenter. */

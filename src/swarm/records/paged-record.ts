@@ -38,14 +38,14 @@ export class PagedRecord<T> implements NamedRecord {
   }
 
   async storedNames(swarm: RecordClient): Promise<string[]> {
-    const length = (await this.#index.read(swarm))?.value.pages ?? 0;
+    const length = (await this.#index.value(swarm)).pages;
     return [...Array.from({ length }, (_, at) => this.#page(at).name), this.name];
   }
 
   /** Returns every entry, or none if the managers have no records. */
   async read(swarm: RecordClient): Promise<T[]> {
     const together = await this.#readTogether(swarm);
-    return this.#entriesOf(await this.#readPages(together, 0, (await this.#index.read(together))?.value.pages ?? 0));
+    return this.#entriesOf(await this.#readPages(together, 0, (await this.#index.value(together)).pages));
   }
 
   /** Reads the index and then its pages in one round trip. */
@@ -71,7 +71,7 @@ export class PagedRecord<T> implements NamedRecord {
     // With a digest, the pages are rarely needed.
     const together = digest === '' ? await this.#readTogether(swarm) : swarm;
     const head = await this.#index.read(together);
-    if (head === null || (digest !== '' && head.value.digest === digest)) return;
+    if (digest !== '' && head.value.digest === digest) return;
     const stored = await this.#readPages(together, 0, head.value.pages);
     const pages = this.#layOut(stored, change(this.#entriesOf(stored), head.now ?? 0));
     if (pages.length === 0 && digest === '') return;
@@ -118,7 +118,7 @@ export class PagedRecord<T> implements NamedRecord {
   async #readPages(swarm: RecordClient, from: number, to: number): Promise<Page<T>[]> {
     const pages: Page<T>[] = [];
     const read = async (at: number): Promise<never[]> => {
-      pages[at - from] = (await this.#page(at).read(swarm)) ?? { value: [], revision: 0 };
+      pages[at - from] = await this.#page(at).read(swarm);
       return [];
     };
     const numbers = Array.from({ length: to - from }, (_, at) => from + at);

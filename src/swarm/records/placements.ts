@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
-import { ClusterRecord, managersTooOld, type RecordClient } from './cluster-record.ts';
+import { ClusterRecord, type RecordClient } from './cluster-record.ts';
 
 const Placement = v.object({
   /** The cloud ID of the machine that is replaced. */
@@ -29,19 +29,15 @@ const record = new ClusterRecord<Placements>('seats', v.record(v.string(), Place
     new BeltError('refused', 'Too many nodes and labels to recreate at once', { hint: 'Use a smaller --parallel.' }),
 });
 
-/** Reads the saved placements. Rejects with `refused` if the managers are too old to store them. */
-export async function readPlacements(swarm: RecordClient): Promise<Placements> {
-  return (await record.read(swarm))?.value ?? managersTooOld('recreating nodes');
-}
+export const readPlacements = (swarm: RecordClient): Promise<Placements> => record.value(swarm);
 
-/** Saves `added` and deletes `removed`. Also rejects with `refused` if the result is too large to store. */
+/** Saves `added` and deletes `removed`. Rejects with `refused` if the result is too large to store. */
 export async function savePlacements(
   swarm: RecordClient,
   added: Placements,
   removed: readonly string[] = [],
 ): Promise<void> {
-  const saved = await record.update(swarm, (before) =>
+  await record.update(swarm, (before) =>
     Object.fromEntries(Object.entries({ ...before, ...added }).filter(([name]) => !removed.includes(name))),
   );
-  if (saved === null) managersTooOld('recreating nodes');
 }

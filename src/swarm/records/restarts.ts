@@ -17,10 +17,9 @@ const record = new ClusterRecord('restarts', Restarts, { empty: {} });
 const keyOf = (targets: readonly string[]): string =>
   createHash('sha256').update(targets.toSorted().join()).digest('hex').slice(0, 16);
 
-/** Returns the `targets` that earlier runs restarted, if the last was within a day. Null if managers are too old. */
-export async function readRestarts(swarm: RecordClient, targets: readonly string[]): Promise<string[] | null> {
+/** Returns the `targets` that earlier runs restarted, if the last was within a day. */
+export async function readRestarts(swarm: RecordClient, targets: readonly string[]): Promise<string[]> {
   const stored = await record.read(swarm);
-  if (stored === null) return null;
   const entry = stored.value[keyOf(targets)];
   return entry === undefined || (stored.now ?? 0) - entry.at > RESUME_MS ? [] : expandRanges([entry.names]);
 }

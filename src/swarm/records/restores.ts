@@ -19,10 +19,10 @@ const restoresRecord = new ClusterRecord<Restores>(RESTORES_RECORD, Restores, { 
 const historyRecord = new PagedRecord<RestoreMark>('restore-history', RestoreMark, markKey);
 const switchesRecord = new PagedRecord<DataSwitch>('switches', DataSwitch, ({ stamp }) => stamp.id);
 
-/** Empty for a caller that may not read the record: a reader, or a deploy token with older agents. */
+/** Empty for a caller that may not read the record: a reader. */
 export async function readRestores(swarm: RecordClient): Promise<Restores> {
   try {
-    return (await restoresRecord.read(swarm))?.value ?? NO_RESTORES;
+    return await restoresRecord.value(swarm);
   } catch (error) {
     if (isBeltError(error, 'forbidden')) return NO_RESTORES;
     throw error;

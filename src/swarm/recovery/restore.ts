@@ -17,7 +17,7 @@ import { bootstrapAll, throwBootstrapFailures, unbootstrapped, unprepared } from
 import { handOverAuthority } from '../client/install-authority.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { FullBackup } from './backup-archive.ts';
-import { bringNodes, type GoesOn, rejoinNodes, type StepSight } from './rebuild.ts';
+import { bringNodes, rejoinNodes, type StepSight } from './rebuild.ts';
 import { packForRestore } from './restore-pack.ts';
 import type { NodePlan } from '../../planning/recovery/restore-nodes.ts';
 import { activateFirstManager, restoreNodeSettings } from './restore-node-settings.ts';
@@ -72,7 +72,7 @@ export class RestoreWork {
       rejoin: async ({ on }) => {
         report({ done: 0, failed: 0, total: on.length, note: 'reconnecting nodes' });
         const engine = this.#backupOn(target()).docker?.facts.address ?? null;
-        this.#rejoined.push(...(await rejoinAll(sight, on, { address: agentAddress(target()), engine })));
+        this.#rejoined.push(...(await rejoinNodes(sight, on, { address: agentAddress(target()), engine })));
       },
       join: async ({ on, as }) => {
         const address = agentAddress(target());
@@ -160,13 +160,12 @@ const knowsMore = (machine: string, cause: BeltError): BeltError =>
 
 /**
  * A manager that answers is either what a run before this one left, or of a swarm that lives, as one that was restored
- * before does. Throws `refused` for the latter. Managers of an older release are believed.
+ * before does. Throws `refused` for the latter.
  */
 export async function needSameRestore(swarm: Swarm, manager: string, { agents }: FullBackup): Promise<void> {
   const question = { backup: await packForRestore(agents) };
   await swarm.node(manager, 'node.restorable', question, { timeoutMs: RESTORE_MS }).catch((error: unknown) => {
-    if (isBeltError(error, 'refused')) throw knowsMore(manager, error);
-    if (!isBeltError(error, 'bad_request')) throw error;
+    throw isBeltError(error, 'refused') ? knowsMore(manager, error) : error;
   });
 }
 
@@ -223,22 +222,6 @@ async function seat(
   };
   await using connection = await connections.connect(target, signal);
   return await putSwarm(connection, target, seating, signal);
-}
-
-/** An agent of 0.2.0 takes a manager at a lost one's address for an impostor: it is made a newer one first. */
-async function rejoinAll(sight: StepSight, names: readonly string[], manager: GoesOn): Promise<Outcome<string>[]> {
-  const { access, machines, report } = sight;
-  const first = await rejoinNodes(sight, names, manager);
-  const wary = first.flatMap(({ name, ...one }) => (!one.ok && one.error.code === 'certificate' ? [name] : []));
-  if (wary.length === 0) return first;
-  await bootstrapAll(
-    access,
-    wary.flatMap((name) => machines.get(name) ?? []),
-    {},
-    report,
-  );
-  const second = new Map((await rejoinNodes(sight, wary, manager)).map((one) => [one.name, one]));
-  return first.map((one) => second.get(one.name) ?? one);
 }
 
 /** `strangers`, nodes that the backup does not know or knows as other machines, leave first. */

@@ -1,7 +1,7 @@
 /** The record of a Compose project whose move to a stack has begun, and has neither succeeded nor been undone. */
 import * as v from 'valibot';
 
-import { BeltError, isBeltError } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { Takeover } from '../../planning/servers/takeover.ts';
 import { TAKEOVER_RECORD } from '../../swarm-agent/protocol/conflict-calls.ts';
 import type { Swarm } from '../client/swarm.ts';
@@ -21,11 +21,7 @@ const takeoverRecord = new ClusterRecord(
 
 /** A record counts only while its node is in the swarm, and until its stack has a successful release. */
 export async function readTakeover(swarm: Swarm): Promise<Takeover | null> {
-  const stored = await takeoverRecord.value(swarm).catch((error: unknown) => {
-    // Agents of earlier releases deny a deploy token this record. They cannot start a takeover either.
-    if (isBeltError(error, 'forbidden')) return NONE;
-    throw error;
-  });
+  const stored = await takeoverRecord.value(swarm);
   if (!('stack' in stored)) return null;
 
   const [{ nodes }, releases] = await Promise.all([

@@ -14,7 +14,6 @@ import { GUARD_CONTENT, LABEL, StoredConfig } from '../../swarm-agent/protocol/r
 import { createSealer, type Sealer } from '../../swarm-agent/store/sealer.ts';
 import { removeUnlessInUse, secretNamingKey } from './objects.ts';
 import { type EngineApi, readList } from './read-stack.ts';
-import { requiresVersion2 } from '../../planning/variables/stored-files.ts';
 
 type Config = v.InferOutput<typeof StoredConfig>;
 
@@ -49,13 +48,13 @@ export const stacksWithValues = (index: StoreIndex): string[] =>
 const sealerOf = (key: Buffer): Sealer => createSealer(createHmac('sha256', key).update('stack variables').digest());
 
 /** Compresses the JSON if it is too large. Throws `usage` if the variables still exceed the size of a config. */
-function encode(stack: string, store: StackStore): { version: number; text: string } {
+function encode(stack: string, store: StackStore): string {
   const json = JSON.stringify(store);
   const bytes = Buffer.byteLength(json);
-  if (bytes <= CONTENT_BYTES_MAX) return { version: requiresVersion2(store) ? 2 : 1, text: json };
+  if (bytes <= CONTENT_BYTES_MAX) return json;
 
   const text = bytes <= JSON_BYTES_MAX ? brotliCompressSync(json).toString('base64') : null;
-  if (text !== null && text.length <= CONTENT_BYTES_MAX) return { version: 2, text };
+  if (text !== null && text.length <= CONTENT_BYTES_MAX) return text;
   throw new BeltError('usage', `The variables of stack ${stack} would exceed ${CONTENT_BYTES_MAX >> 10} KB`, {
     hint: 'Put large content into a config or a secret.',
   });
@@ -115,9 +114,9 @@ export async function writeStore(swarm: EngineApi, index: StoreIndex, stack: str
   const guard = guardOf(index, stack);
 
   if (store.revision > 0 && !existing.some(({ Spec }) => Spec.Name === name)) {
-    const { version, text } = encode(stack, store);
+    const text = encode(stack, store);
     const content = sealerOf(await secretNamingKey(swarm, true)).seal(name, text);
-    await create(name, labels, Buffer.from(JSON.stringify({ version, content })));
+    await create(name, labels, Buffer.from(JSON.stringify({ version: 2, content })));
   }
   if (hasValues(store) && guard === undefined)
     await create(guardName(stack), { ...labels, [LABEL.stack]: stack }, GUARD_CONTENT);

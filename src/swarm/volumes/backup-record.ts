@@ -7,7 +7,7 @@ import {
   VolumeBackups,
   OLDER_VOLUME_BACKUPS,
 } from '../../swarm-agent/protocol/volume-backups.ts';
-import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
+import { ClusterRecord, CONFLICTS, type RecordClient } from '../records/cluster-record.ts';
 import { PagedRecord } from '../records/paged-record.ts';
 
 const EMPTY: VolumeBackups = { version: 1, schedule: null, last: [] };
@@ -26,25 +26,22 @@ async function withOlder(swarm: RecordClient, record: VolumeBackups): Promise<Vo
 }
 
 export async function readVolumeBackups(swarm: RecordClient): Promise<VolumeBackups> {
-  return withOlder(swarm, (await volumeBackupsRecord.read(swarm))?.value ?? EMPTY);
+  return withOlder(swarm, await volumeBackupsRecord.value(swarm));
 }
 
-/** `change` gets the leader's time in ms since 1970. Throws `refused` if the managers are too old. */
+/** `change` gets the leader's time in ms since 1970. */
 export async function updateVolumeBackups(
   swarm: RecordClient,
   change: (record: VolumeBackups, now: number) => VolumeBackups,
 ): Promise<void> {
-  const update = async (): Promise<true | null> => {
+  const update = async (): Promise<void> => {
     const stored = await volumeBackupsRecord.read(swarm);
-    if (stored === null) return null;
     const before = await withOlder(swarm, stored.value);
     const [record, older] = fitted(change(before, stored.now ?? 0));
     if (older.length > 0 || before !== stored.value) await OLDER.update(swarm, () => older);
     if (JSON.stringify(record) !== JSON.stringify(stored.value)) await volumeBackupsRecord.write(swarm, record, stored);
-    return true;
   };
-  const written = await whileFailing('refused', update, CONFLICTS, new AbortController().signal);
-  if (written === null) managersTooOld('volume backups');
+  await whileFailing('refused', update, CONFLICTS, new AbortController().signal);
 }
 
 /** The record with the newest entries that fit into one note, and the other entries. */

@@ -33,15 +33,13 @@ const split = (entry: DataEntry): Part[] =>
     part,
   }));
 
-const isUnsupported = ({ code }: BeltError): boolean => code === 'bad_request' || code === 'forbidden';
-
 export const readDataRecord = async (swarm: RecordClient): Promise<DataRecord> => joined(await RECORD.read(swarm));
 
 /**
  * Reads records from one manager's own state, which works without quorum and with a read-only certificate. They are
- * empty if no manager is reachable. A read rejects if it fails on every reachable manager.
+ * empty if no manager is reachable, or access is denied. A read rejects if it fails on every reachable manager.
  */
-export function lastKnownRecords(swarm: Pick<Swarm, 'node' | 'survey' | 'cluster'>): RecordClient {
+export function lastKnownRecords(swarm: Pick<Swarm, 'node' | 'survey'>): RecordClient {
   const read = async (_call: string, params: { readonly name: string }): Promise<unknown> => {
     const { leader, reachable } = await swarm.survey();
     const failures: BeltError[] = [];
@@ -50,13 +48,7 @@ export function lastKnownRecords(swarm: Pick<Swarm, 'node' | 'survey' | 'cluster
       if (!isBeltError(result)) return result;
       failures.push(result);
     }
-    // Agents of earlier releases serve records only to operators, and with quorum.
-    if (leader !== null && failures.some(isUnsupported)) {
-      const result = await swarm.cluster('notes.read', params).catch(failureIn);
-      if (!isBeltError(result)) return result;
-      failures.push(result);
-    }
-    const failure = failures.find((one) => !isUnsupported(one));
+    const failure = failures.find(({ code }) => code !== 'forbidden');
     if (failure !== undefined) throw failure;
     return { text: null, revision: 0 };
   };

@@ -8,8 +8,7 @@ import {
   DISKS_RECORD,
   withDisk,
 } from '../../planning/disks/record.ts';
-import { ClusterRecord, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
-import { isBeltError } from '../../errors.ts';
+import { ClusterRecord, type RecordClient } from '../records/cluster-record.ts';
 
 export const diskRecord = new ClusterRecord<DiskRecord>(DISKS_RECORD, DiskRecord, {
   empty: { version: 1, disks: [], powerOffs: [] },
@@ -20,13 +19,7 @@ export const diskRequestRecord = new ClusterRecord<DiskRequest | null>(DISK_REQU
 });
 
 export async function readDisks(swarm: RecordClient): Promise<DiskEntry[]> {
-  try {
-    return (await diskRecord.value(swarm)).disks;
-  } catch (error) {
-    // Agents from before disks deny the record to deploy tokens.
-    if (isBeltError(error, 'forbidden')) return [];
-    throw error;
-  }
+  return (await diskRecord.value(swarm)).disks;
 }
 
 /** Requires the lease. `now` is the leader's time. */
@@ -34,8 +27,7 @@ export async function editDisks(
   swarm: RecordClient,
   edit: (disks: readonly DiskEntry[], now: number) => DiskEntry[],
 ): Promise<void> {
-  const stored = await diskRecord.update(swarm, (record, now) => ({ ...record, disks: edit(record.disks, now) }));
-  if (stored === null) managersTooOld('disks');
+  await diskRecord.update(swarm, (record, now) => ({ ...record, disks: edit(record.disks, now) }));
 }
 
 export async function saveDisk(swarm: RecordClient, disk: DiskEntry): Promise<DiskEntry> {

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import * as v from 'valibot';
 
-import { BeltError, isBeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { quoteWord } from '../../quote.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -73,16 +73,11 @@ export async function placeHolds(
       const entry = randomBytes(16).toString('hex');
       const why = `keeps its tasks with their data while ${host.name} is unavailable`;
       // This also ends the entry of an earlier hold of the service, which the new one extends.
-      await swarm.cluster('journal.begin', { id: entry, action: 'hold', subject: service.name, why }).catch(ignoreOld);
+      await swarm.cluster('journal.begin', { id: entry, action: 'hold', subject: service.name, why });
       await updateService(swarm, service.id, (spec) => withHold(spec, hold, node, entry));
       for (const { id } of tasks) held.add(id);
     }
   return held;
-}
-
-/** Managers of release 0.2 do not accept journal entries from operators. */
-function ignoreOld(error: unknown): void {
-  if (!isBeltError(error, 'bad_request')) throw error;
 }
 
 function withHold(spec: ServiceSpec, hold: Hold, node: Stored['nodes'][number], entry: string): ServiceSpec {

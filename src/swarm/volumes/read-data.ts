@@ -1,16 +1,14 @@
 /** Reads the data on nodes: from each node itself, or from its last report if it does not answer. */
 import { interruption } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { isBeltError } from '../../errors.ts';
 import { DATA_LIMITS } from '../../swarm-agent/protocol/data-calls.ts';
-import { candidatesOf, ENGINE_LISTS, unreadItem, volumeSizes } from '../../planning/volumes/engine-lists.ts';
 import type { NodeData } from '../../planning/volumes/model.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { isPinLabel, pinLabel } from '../../planning/volumes/pin-label.ts';
 import { isSpotLabel } from '../../planning/nodes/spot.ts';
 
-export type DataSwarm = Pick<Swarm, 'node' | 'former' | 'engineOn' | 'endpoint' | 'survey' | 'machine'>;
+export type DataSwarm = Pick<Swarm, 'node' | 'former' | 'survey' | 'machine'>;
 
 export interface DataTarget {
   readonly name: string;
@@ -63,24 +61,10 @@ export async function withOwnPins(
 
 async function askNode(swarm: DataSwarm, { name, isNode }: DataTarget, paths: string[]): Promise<NodeData> {
   const options = { timeoutMs: TIMEOUT_MS.scan };
-  try {
-    const { engine, ...scan } = await (isNode
-      ? swarm.node(name, 'node.data', { paths }, options)
-      : swarm.former(name, 'node.data', { paths }, options));
-    return engine ? { source: 'live', ...scan } : { source: 'none' };
-  } catch (error) {
-    if (!isBeltError(error, 'bad_request')) throw error;
-    return askEngine(swarm, name);
-  }
-}
-
-/** For agents of older releases. The engine cannot look into bind mounts, so each one in use counts as data. */
-async function askEngine(swarm: DataSwarm, name: string): Promise<NodeData> {
-  if ((await swarm.node(name, 'node.facts', {})).engine === 'none') return { source: 'none' };
-  const get = (path: string): Promise<unknown> => swarm.engineOn(swarm.endpoint(name), { method: 'GET', path });
-  const candidates = candidatesOf(await get(ENGINE_LISTS.volumes), await get(ENGINE_LISTS.containers));
-  const sizes = volumeSizes(candidates.length === 0 ? null : await get(ENGINE_LISTS.usage).catch(() => null));
-  return { source: 'live', items: candidates.map((candidate) => unreadItem(candidate, sizes)), omitted: 0 };
+  const { engine, ...scan } = await (isNode
+    ? swarm.node(name, 'node.data', { paths }, options)
+    : swarm.former(name, 'node.data', { paths }, options));
+  return engine ? { source: 'live', ...scan } : { source: 'none' };
 }
 
 /** The newest report of each name that any reachable manager has. */
@@ -123,6 +107,5 @@ async function readReports(
   };
   const options = { limit: CONCURRENCY, signal, nameOf: (name: string) => name };
   const outcomes = await runAll(survey?.reachable ?? [], readFrom, options);
-  // A manager of an older release rejects the call, and has no reports.
-  return { reports: newest, answered: outcomes.some((one) => one.ok || one.error.code === 'bad_request') };
+  return { reports: newest, answered: outcomes.some(({ ok }) => ok) };
 }

@@ -37,9 +37,7 @@ export async function confirmFacts(ws: WorkspaceView, options: ConfirmOptions = 
   const failure = await withSwarm(ws, ws.cluster(), attempt).catch(failureIn);
 
   if (failure === null) return null;
-  // The agents of earlier releases deny this record to tokens.
-  const isRequired = ws.choice.grant !== undefined && failure.code !== 'forbidden';
-  if (isRequired || failure.code === 'state_newer') throw failure;
+  if (ws.choice.grant !== undefined || failure.code === 'state_newer') throw failure;
   return failure;
 }
 
@@ -47,7 +45,5 @@ export async function confirmFacts(ws: WorkspaceView, options: ConfirmOptions = 
 export async function confirmGuard(ws: WorkspaceView, key: string): Promise<void> {
   const failure = await confirmFacts(ws);
   if (failure === null) return;
-  const isOldAgent = ws.choice.grant !== undefined;
-  const cause = isOldAgent ? 'the managers run an earlier release of belt' : failure.message;
-  ws.tell('settings_unconfirmed', `Using the last known value of the setting '${key}': ${cause}`);
+  ws.tell('settings_unconfirmed', `Using the last known value of the setting '${key}': ${failure.message}`);
 }

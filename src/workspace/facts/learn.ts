@@ -68,5 +68,5 @@ export async function cacheFacts(ws: WorkspaceView, facts: Facts): Promise<void>
 /** Makes `ws.settings()` current with one read. It takes no lock, and writes only news. Rejects if the call fails. */
 export async function learnFacts(ws: WorkspaceView, client: RecordClient): Promise<void> {
   const stored = await factsRecord.read(client);
-  if (stored !== null) await cacheFacts(ws, stored.value.facts);
+  await cacheFacts(ws, stored.value.facts);
 }

@@ -63,7 +63,6 @@ async function storeFacts(client: RecordClient, facts: Facts, stored: Stored): P
  */
 export async function reconcileFacts(ws: WorkspaceView, client: RecordClient): Promise<void> {
   const stored = await factsRecord.read(client);
-  if (stored === null) return;
   await cacheFacts(ws, stored.value.facts);
   if (ws.choice.dryRun === true || !isOperator(ws)) return;
 
@@ -76,7 +75,6 @@ export async function reconcileFacts(ws: WorkspaceView, client: RecordClient): P
 
 async function publishOnce(ws: WorkspaceView, client: RecordClient, choose: FactChoice): Promise<void> {
   const stored = await factsRecord.read(client);
-  if (stored === null) return;
   const settings = await readFileSettings(ws);
   const cache = readFactsCache(ws);
   const known = newestFacts(stored.value.facts, cache.facts);

@@ -27,7 +27,7 @@ import type { SharedRecords } from './managers.ts';
 import { cloudWaitMs, type Inventory, type InventoryNeed, type InventoryOptions, managerWait } from './needs.ts';
 import type { Answers } from './store.ts';
 
-/** `withheld`: the managers are too old to have records, or this certificate may not read them. */
+/** `withheld`: this certificate may not read them. */
 type ManagersAnswer = SharedRecords | 'unchanged' | 'withheld' | 'no answer';
 
 // Most commands find that nothing has changed, and do without these modules.
@@ -63,7 +63,7 @@ function isBlank({ hostKeys, orders }: Readonly<ClusterState>): boolean {
   return Object.keys(hostKeys).length === 0 && Object.keys(orders).length === 0;
 }
 
-const isWithheld = ({ code }: BeltError): boolean => code === 'forbidden' || code === 'bad_request';
+const isWithheld = ({ code }: BeltError): boolean => code === 'forbidden';
 
 class Refresh {
   readonly #ws: Workspace;

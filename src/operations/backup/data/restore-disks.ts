@@ -112,7 +112,7 @@ export async function writeDiskRecord(swarm: Swarm, disks: ObservedDisks, witnes
   if (disks.saved.length === 0) return;
 
   const stored = await diskRecord.read(swarm);
-  if (stored?.text === null)
+  if (stored.text === null)
     await diskRecord.write(swarm, { ...stored.value, disks: restoredDiskRecord(disks, witnesses) }, stored);
 }
 

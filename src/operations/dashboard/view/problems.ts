@@ -191,19 +191,12 @@ function serviceProblems(services: readonly Service[]): Problem[] {
 }
 
 /** Why a card of the page is empty. */
-function setupNotices({ observed: { machines, managers, checks, usage } }: Facts): Problem[] {
+function setupNotices({ observed: { machines, managers, checks } }: Facts): Problem[] {
   const status = managers?.error === null ? managers.status : null;
   const backup = [cmd`belt backup create`];
   const hasNoBackup =
     status !== null && status.backup === null && machines?.backupAt === null && checks?.backups == null;
-  const old = [...(usage?.failures ?? [])].flatMap(([name, { code }]) => (code === 'refused' ? name : []));
-  const upgrade = cmd`belt swarm upgrade --agent ${compressNames(old)}`;
-  return [
-    ...(hasNoBackup
-      ? [problem('backup/none', 'notice', 'No backup is scheduled or stored on this computer', backup)]
-      : []),
-    ...(old.length > 0
-      ? [problem('agent/outdated', 'notice', 'Some agents are too old to report their load', [upgrade])]
-      : []),
-  ];
+  return hasNoBackup
+    ? [problem('backup/none', 'notice', 'No backup is scheduled or stored on this computer', backup)]
+    : [];
 }
