@@ -1,7 +1,7 @@
 /** The part of the configuration that a backup includes. */
 import { expect, test } from 'vitest';
 
-import { operatorComment, operatorKeysIn, portableConfig } from '../../src/config/portable-config.ts';
+import { operatorKeysIn, portableConfig } from '../../src/config/portable-config.ts';
 
 test('merges the files and omits secrets', () =>
   expect(
@@ -14,8 +14,8 @@ test('merges the files and omits secrets', () =>
 
 test('is empty if there are no settings', () => expect(portableConfig(['# only a comment\n'])).toBe(''));
 
-test("a controller's backups include the keys that it does not read", () => {
-  const text = `driver: ec2\n${operatorComment({ trust: ['a'], token: 'secret' })}`;
+test("a controller's backups include the keys that 0.8.0 has stored in a comment", () => {
+  const text = 'driver: ec2\n# For backups: {"trust":["a"]}\n';
   expect(portableConfig([text])).toBe('driver: ec2\n');
   expect(portableConfig(operatorKeysIn(text))).toBe('trust:\n  - a\n');
 });

@@ -52,8 +52,6 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
 
   test('upgrades to the current agent without losing a request or a label', async () => {
     expect(new Set((await nodes()).map(({ agentVersion }) => agentVersion))).toEqual(new Set([RELEASE]));
-    const keep = await session.tried('swarm unlock-key --keep');
-    expect(keep).toMatchObject({ code: 5, stderr: expect.stringContaining('agents are too old') as string });
     await client.readStats();
     const written = { last: 0, refused: [] as number[] };
     const writing = (async () => {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { baseImageTags, withBaseImage } from '../../src/machines/base-image.ts';
 import { checkLabel } from '../../src/operations/machines/snapshots.ts';
-import { requiredFormat, withPrepare } from '../../src/planning/groups/specification.ts';
+import { withPrepare } from '../../src/planning/groups/specification.ts';
 import {
   imageFor,
   imageKey,
@@ -60,13 +60,12 @@ test.each([null, 'debian-13', 'Debian 13 (générique)', `/subscriptions/${'x'.r
   },
 );
 
-test('a group overrides the top-level key, and only a prepared group raises the stored format', () => {
+test('a group overrides the top-level key, and plain machines are not prepared', () => {
   const size = '1gb';
   const { web, db, plain } = withPrepare(
     { web: { size }, db: { size, prepare: false }, plain: { size, role: 'none' } },
     true,
   );
   expect(web.prepare).toBe(true);
-  expect(requiredFormat([db, plain])).toBe(1);
-  expect(requiredFormat([web])).toBe(3);
+  expect([db.prepare, plain.prepare]).not.toContain(true);
 });

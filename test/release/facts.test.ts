@@ -1,10 +1,9 @@
-/** A cluster of d74d8bfe gets its facts from its folders and its schedule, and that release keeps working. */
+/** A cluster of d74d8bfe gets its facts from its folders and its schedule. */
 import { copyFileSync, existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { ObjectStore } from '../../src/files/object-store.ts';
 import { readBackupState } from '../../src/swarm/backups/record.ts';
-import { activityRecord, readInstallation } from '../../src/swarm/controller/record.ts';
 import { withSwarm } from '../../src/workspace/swarm-session.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { motoFound, startMoto } from '../fakes/moto.ts';
@@ -38,6 +37,7 @@ describe.skipIf(!motoFound)('facts after an upgrade', { timeout: 900_000 }, () =
     stale = copyOf(site);
     clusterFile(site, `protected: true\n${schedule('first')}`);
     await old('apply --yes');
+    await site.done('bootstrap mg0');
   }, 900_000);
   afterAll(async () => {
     for (const one of [empty, site]) await one.quick('cluster rm default --yes --force', { BELT_PROTECTED: 'false' });
@@ -58,21 +58,6 @@ describe.skipIf(!motoFound)('facts after an upgrade', { timeout: 900_000 }, () =
       'backup-destination': { to: 's3://backups/first' },
     });
     expect(await setting(stale, 'protected')).toBe(true);
-  });
-
-  test('the released controller gets a changed fact, and the released CLI still works', async () => {
-    await run(stale, 'cluster update members_from=anywhere');
-    const changedAt = Date.now();
-    expect((await read(readInstallation)).config).toContain('members_from: anywhere');
-    const activity = async () => (await read((swarm) => activityRecord.read(swarm))).value;
-    await expect.poll(async () => (await activity()).checkedAt, WAIT).toBeGreaterThan(changedAt);
-    expect((await activity()).problem).toBeNull();
-
-    await run(site, 'backup create');
-    expect(await old('backup verify')).toContain('complete');
-    await old('cluster update rename_hosts=true');
-    await run(site, 'swarm activate mg0');
-    expect(await setting(stale, 'rename_hosts')).toBe(true);
   });
 
   test('an old cluster file neither ends the schedule nor moves it back', async () => {

@@ -1,5 +1,5 @@
 /**
- * Agents of release 0.2.0 and current agents in one cluster. The old agents form it and are upgraded one by one during
+ * Agents of the previous release and current agents in one cluster. The old agents form it and are upgraded one by one during
  * label writes, so both messages and stored data mix the two versions.
  */
 import { readFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { SILENT } from '../../src/workspace/listener.ts';
 import { withSwarm } from '../../src/workspace/swarm-session.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { CrashSite } from '../crash/crash.ts';
-import { RELEASE, releasedAgent, releasedBelt } from './released-agent.ts';
+import { RELEASE, RELEASE_COMMIT, releasedBelt } from './released-agent.ts';
 
 /** The leader is killed after this node's upgrade, while the cluster has managers of both releases. */
 const HALF_WAY = 'node2';
@@ -56,46 +56,18 @@ function newSite(): CrashSite {
   return site;
 }
 
-test(`agents of ${RELEASE} accept four certificate roles, which do not include reader`, {
-  timeout: 60_000,
-}, () => {
-  const site = new CrashSite();
-  onTestFinished(() => site.remove());
-  const released = readFileSync(releasedAgent(site.folder), 'utf8');
-  expect(released).toContain('["operator","machine","worker","manager"]');
-  expect(released).toMatch(/\.includes\([\w$]+\)\|\|![\w$]+\.test\([\w$]+\)\)throw new [\w$]+\("certificate"/);
-});
-
-test(`agents of ${RELEASE} and current agents form one cluster`, { timeout: 300_000 }, async () => {
+test(`a cluster of ${RELEASE} upgrades in place under writes`, { timeout: 300_000 }, async () => {
   const site = newSite();
-  site.env['BELT_TEST_AGENT'] = releasedAgent(site.folder);
-  await site.done('create 512mb mg[0:2] node[1:3] --region a,b,c');
-  await site.done('swarm form 3/3 mg[0:2]');
-  await site.done('swarm join mg0 node[1:3]');
-  expect(new Set((await nodesOf(site)).map(({ agentVersion }) => agentVersion))).toEqual(new Set([RELEASE]));
-  expect(await site.done('swarm nodes')).toMatch(/AGENT STATUS[\s\S]* 0\.2\.0 +outdated/);
-  delete site.env['BELT_TEST_AGENT'];
-  const early = await site.belt(['swarm', 'unlock-key', '--keep']);
-  expect([early.code, early.stderr]).toEqual([5, expect.stringMatching(/too old.*\nnext: belt swarm upgrade/)]);
-  await upgradeUnderWrites(site);
-});
-
-test('a cluster created by 623212b7 upgrades in place under writes', { timeout: 300_000 }, async () => {
-  const site = newSite();
-  const old = releasedBelt(site, '623212b7');
+  const old = releasedBelt(site, RELEASE_COMMIT);
   await old('create 512mb mg[0:2] node[1:3] --region a,b,c');
   await old('swarm form 3/3 mg[0:2]');
   await old('swarm join mg0 node[1:3]');
-  await old('create 512mb gone --region a');
-  await old('swarm join mg0 gone');
-  await upgradeUnderWrites(site);
+  for (const node of await nodesOf(site)) {
+    expect(node.agentVersion).toBe(RELEASE);
+    expect(node).not.toMatchObject({ agentStatus: 'current' });
+  }
 
-  // The removal makes the new agents rewrite revoked.json. The old agent must still start from those files.
-  await site.done('swarm leave gone --yes');
-  await old('bootstrap mg1 node1');
-  await expect
-    .poll(async () => (await nodesOf(site)).map(({ status }) => status), { timeout: 60_000 })
-    .toEqual(Array(MACHINES.length).fill('ready'));
+  await upgradeUnderWrites(site);
 });
 
 async function upgradeUnderWrites(site: CrashSite): Promise<void> {

@@ -2,12 +2,12 @@
 import { expect, onTestFinished, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
-import { releasedBelt } from './released-agent.ts';
+import { RELEASE_COMMIT, releasedBelt } from './released-agent.ts';
 
 test('the agent of the only manager is upgraded without a flag', { timeout: 900_000 }, async () => {
   const site = new CrashSite();
   onTestFinished(() => site.end());
-  const old = releasedBelt(site, '078ddfa0');
+  const old = releasedBelt(site, RELEASE_COMMIT);
   await old('create 512mb mg0');
   await old('swarm init mg0');
 

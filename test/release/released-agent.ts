@@ -5,8 +5,9 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-export const RELEASE = '0.2.0';
-const RELEASE_COMMIT = '2e1f4e6b';
+/** The oldest release whose agents are operated. */
+export const RELEASE = '0.8.0';
+export const RELEASE_COMMIT = '2b548d29';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 /** Unpacks `commit` below `folder`, and returns its root. */

@@ -497,7 +497,6 @@ export const honestTypes: Rule = ({ path, text }) =>
 
 /** Where others' words, which have no code, are read once and get a reason, and where texts are laid out. */
 const READS_WORDS: readonly RegExp[] = [
-  /^src\/operations\/status\/old-agents\.ts$/,
   /^drivers\/\w+\/errors\.ts$/,
   /^src\/files\/object-store-replies\.ts$/,
   /^src\/ssh\/(channel|client)\.ts$/,

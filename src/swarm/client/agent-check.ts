@@ -17,7 +17,12 @@ const CONCURRENCY = 50;
 /** Its calls must not start the check again. */
 export interface UncheckedSwarm {
   cluster<N extends ClusterCall>(call: N, params: CallParams<N>): Promise<CallResult<N>>;
-  node<N extends NodeCall>(name: string, call: N, params: CallParams<N>, options: AgentCallOptions): Promise<CallResult<N>>;
+  node<N extends NodeCall>(
+    name: string,
+    call: N,
+    params: CallParams<N>,
+    options: AgentCallOptions,
+  ): Promise<CallResult<N>>;
   readonly signal: AbortSignal;
 }
 

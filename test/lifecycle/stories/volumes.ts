@@ -126,15 +126,6 @@ export const VOLUME_STORIES = {
     REPAIR,
     ok(DEPLOY, 'is pinned'),
   ],
-  'an older agent reports its data through its engine': [
-    start('db', 'files'),
-    breaks('agent node.data$', 'Unknown call', { code: 'bad_request', ...ALWAYS }),
-    breaks('agent node.data-record', 'Unknown call', { code: 'bad_request', ...ALWAYS }),
-    breaks('engine GET /system/df', 'Docker is busy', { code: 'engine', ...ALWAYS }),
-    ok('volume ls'),
-    refused('rm node1', 5, 'only copy'),
-    refused('rm node2', 5, 'only copy'),
-  ],
   'a node that has never reported may hold data': [
     start('db'),
     setUp(CREATE),

@@ -6,7 +6,7 @@ import { inferBindings, planRebinding } from '../../../src/planning/variables/bi
 import { describeEnvError } from '../../../src/planning/variables/env-errors.ts';
 import { mergeTexts, referencesIn, withValue } from '../../../src/planning/variables/statements.ts';
 import { EMPTY_STORE, editStore } from '../../../src/planning/variables/store.ts';
-import { filesToEdit, requiresVersion2, storedFile } from '../../../src/planning/variables/stored-files.ts';
+import { filesToEdit, storedFile } from '../../../src/planning/variables/stored-files.ts';
 
 const mapOf = (values) => new Map(Object.entries(values));
 const storeOf = (files, start = EMPTY_STORE) =>
@@ -34,12 +34,12 @@ test('an edit goes to the files that agree on the variable', () => {
   expect(filesToEdit(storeOf({ 'a.env': { PW: '1' } }), 'NEW', 'x')).toEqual(['a.env']);
 });
 
-test('only what belt 0.6 would misread requires version 2', () => {
+test('a value that was only set is literal, and an imported one can refer to others', () => {
   const literal = storeOf({ '.env': { A: '$B' } });
   const referring = editStore(literal, { imported: { ...storedFile(literal, '.env'), text: 'A=$B' } });
 
   expect(referencesIn(storedFile(literal, '.env'))).toEqual([]);
-  expect([literal, referring, storeOf({ 'db.env': { A: '1' } })].map(requiresVersion2)).toEqual([false, true, true]);
+  expect(referencesIn(storedFile(referring, '.env'))).toHaveLength(1);
 });
 
 test('an error has the line where a quote opens, and no value', () => {

@@ -8,7 +8,6 @@ const fail = (code) => () => Promise.reject(new BeltError(code, 'failed'));
 
 test.each([
   ['one manager answers', { mg0: fail('timeout'), mg1: answer }, ['web1']],
-  ['the managers run an older release', { mg0: fail('bad_request') }, ['db1', 'web1']],
   ['every manager times out', { mg0: fail('timeout'), mg1: fail('timeout') }, []],
   ['no manager is reachable', {}, []],
 ])('machines that are known to have no report when %s', async (_what, managers, expected) => {

@@ -60,7 +60,7 @@ test('looks up a change once for all workers, and sends a small delta to those t
       end: () => undefined,
     };
     const context = { ...ownCall('member.session', name, null, 0), stream };
-    sessions.open({ ...context, caller: { role: 'worker', name } }, { revokedUpTo: 5, takesChanges: number > 0 });
+    sessions.open({ ...context, caller: { role: 'worker', name } }, { revokedUpTo: 5 });
   }
   lookedUp = 0;
   for (let write = 8; write < 20; write++) {
@@ -77,8 +77,6 @@ test('looks up a change once for all workers, and sends a small delta to those t
   expect(sent.get('w1')!.slice(1)).toEqual([
     '{"changes":{"version":19,"mesh":19},"mesh":{"epoch":0,"after":6,"upTo":19,"members":[]}}',
   ]);
-  // A 0.2 agent still receives the full membership.
-  expect(JSON.parse(sent.get('w0')![1]!)).toEqual({ membership });
 });
 
 test('batches mesh changes while they arrive, and sends them soon after the last', () => {
@@ -95,7 +93,7 @@ test('batches mesh changes while they arrive, and sends them soon after the last
     const send = (event: object): boolean => Boolean(number === 0 && 'mesh' in event && notifiedAt.push(clock.time));
     const stream = { send, onNote: () => undefined, onClose: () => undefined, end: () => undefined };
     const context = { ...ownCall('member.session', `w${number}`, null, 0), stream };
-    sessions.open(context, { revokedUpTo: 5, takesChanges: true });
+    sessions.open(context, { revokedUpTo: 5 });
   }
   for (let at = 0; at < 2500; at += 250) {
     clock.after(at, () => {
@@ -121,7 +119,7 @@ test.each([
 /** Sessions with a fixed membership. `open` returns the messages sent to a worker and its heartbeat function. */
 function fixedSessions(clock: ManualClock): {
   sessions: Sessions;
-  open: (name: string, takesChanges?: boolean) => { sent: object[]; beat(): void };
+  open: (name: string) => { sent: object[]; beat(): void };
 } {
   const sessions = new Sessions({
     clock,
@@ -129,7 +127,7 @@ function fixedSessions(clock: ManualClock): {
     revokedAt: () => 5,
     mesh: { change: () => null },
   });
-  const open = (name: string, takesChanges = true) => {
+  const open = (name: string) => {
     const sent: object[] = [];
     let note: (body: unknown) => void = () => undefined;
     const stream = {
@@ -139,7 +137,7 @@ function fixedSessions(clock: ManualClock): {
       end: () => undefined,
     };
     const context = { ...ownCall('member.session', name, null, 0), stream };
-    sessions.open({ ...context, caller: { role: 'worker', name } }, { revokedUpTo: 5, takesChanges });
+    sessions.open({ ...context, caller: { role: 'worker', name } }, { revokedUpTo: 5 });
     return { sent, beat: () => note({ version: 7 }) };
   };
   return { sessions, open };
@@ -174,17 +172,6 @@ test('lengthens the heartbeat interval and the timeout for thousands of workers'
     'ready',
     'down',
   ]);
-});
-
-test('keeps the original interval and timeout for a 0.2 agent in a large cluster', () => {
-  const clock = new ManualClock();
-  const { sessions, open } = fixedSessions(clock);
-  const { sent, beat } = open('old', false);
-  for (let number = 0; number < 4200; number++) open(`w${number}`);
-  for (; clock.time <= 4 * LIVENESS.beatMs; clock.time += LIVENESS.beatMs) beat();
-  expect(sent).toEqual([{ membership: BEFORE }, {}, {}]);
-  const expiresAt = clock.time - LIVENESS.beatMs + LIVENESS.silentMs;
-  expect([expiresAt, expiresAt + 1].map((now) => sessions.liveness.status('old', now))).toEqual(['ready', 'down']);
 });
 
 test('redirects thousands of workers to the next leader in batches, and answers heartbeats meanwhile', () => {

@@ -37,13 +37,5 @@ test('holds ten releases of 300 stacks with three images each, and the managers 
   expect(readPagedRecord(swarm, IMAGE_PAGES, StoredImage).toSorted((a, b) => a.pushedAt - b.pushedAt)).toEqual(
     IMAGES.slice(100),
   );
-  // An agent of an earlier release then deletes no blob.
   expect(readRecord(swarm, 'images', ImageCatalog)).toBeNull();
-});
-
-test('is not paged while a manager runs an earlier release', async () => {
-  const swarm = managers();
-  const old = { manager: 'mg1', status: async () => ({ complete: [], bytes: 0 }) };
-  await expect(updateCatalog(swarm, () => IMAGES.slice(0, 161), [old])).rejects.toMatchObject({ code: 'refused' });
-  expect(await readCatalog(swarm)).toEqual([]);
 });

@@ -7,7 +7,7 @@ import { ClusterRecord, type RecordClient } from '../../../src/swarm/records/clu
 import { isLeaseHeld } from '../../../src/swarm/records/lease.ts';
 import { updateLostManagers, readLostManagers } from '../../../src/swarm/records/lost-managers.ts';
 import { savePlacements, readPlacements } from '../../../src/swarm/records/placements.ts';
-import { recordRestarts, readRestarts } from '../../../src/swarm/records/restarts.ts';
+import { readRestarts } from '../../../src/swarm/records/restarts.ts';
 import { NOTE_MAX } from '../../../src/swarm-agent/protocol/journal-calls.ts';
 
 /** Managers that store one record, with compare-and-swap. */
@@ -68,13 +68,4 @@ test('a failed read is an error', async () => {
 test('without quorum, a rebuild can be planned but the lost managers cannot be updated', async () => {
   expect(await readLostManagers(failing('no_quorum'))).toEqual({ lost: [] });
   await expect(updateLostManagers(failing('no_quorum'), (lost) => lost)).rejects.toMatchObject({ code: 'no_quorum' });
-});
-
-test('managers without records refuse only the features that require them', async () => {
-  const old = failing('bad_request');
-  expect(await Promise.all([readRestarts(old, ['a']), isLeaseHeld(old)])).toEqual([null, false]);
-  expect(await updateLostManagers(old, (lost) => lost)).toEqual([]);
-  await recordRestarts(old, ['a'], ['a']);
-  for (const use of [readPlacements, GroupState.read, () => savePlacements(old, {}), () => new GroupState().write(old)])
-    await expect(use(old)).rejects.toMatchObject({ code: 'refused', next: 'belt swarm upgrade --agent RANGE' });
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 import { StepList } from '../../../src/planning/steps/step.ts';
 import { expandRanges } from '../../../src/range/expand.ts';
-import { journalDecision, stepsDone } from '../../../src/swarm/records/journal.ts';
+import { journalDecision } from '../../../src/swarm/records/journal.ts';
 import { revertRecords, pendingRevertsIn } from '../../../src/swarm/records/pending-reverts.ts';
 import { beginSurge } from '../../../src/swarm/tasks/surge.ts';
 import { JOURNAL_CALLS } from '../../../src/swarm-agent/protocol/journal-calls.ts';
@@ -54,18 +54,4 @@ test('records a surge for any number of nodes', async () => {
   const swarm = { ...createFixture(), engine: docker.engine.bind(docker) };
   await beginSurge(swarm, { id: 'web', name: 'web', from: 1, to: 2 }, expandRanges(['web[1:500]-eu']));
   expect(docker.services.get('web')?.replicas).toBe(2);
-});
-
-test.each([
-  ['two runs that died', ['reboot c', 'run failed', 'reboot b', 'run failed', 'reboot a', 'run done'], ['c', 'b']],
-  ['a completed run', ['reboot a', 'run done'], []],
-  ['another command’s steps before the first run', ['reboot b', 'run intended', 'reboot a'], ['b']],
-])('reads a command’s completed steps from the journal: %s', async (_, newestFirst, done) => {
-  const entries = newestFirst.map((text) => {
-    const [what, word] = text.split(' ');
-    const entry = what === 'run' ? { action: 'command', subject: 'web[1:5000]', state: word } : { subject: word };
-    return { action: what, state: 'done', intendedAt: new Date(0).toISOString(), ...entry };
-  });
-  const swarm = { cluster: (async () => ({ entries })) as never };
-  expect(await stepsDone(swarm, { action: 'command', subject: NAMES }, 'reboot', 0)).toEqual(done);
 });

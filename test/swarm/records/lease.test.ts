@@ -134,21 +134,6 @@ test('is released even if the manager that granted it was demoted', async () => 
   expect(JSON.parse(note.text ?? '{}')).toMatchObject({ free: true });
 });
 
-test('is skipped if the managers are too old to support notes', async () => {
-  const old = { cluster: () => Promise.reject(new BeltError('bad_request', 'unknown call')) };
-  const by = { who: 'bob', folder: 'b' };
-  const { signal } = new AbortController();
-  const options = {
-    ...by,
-    command: 'upgrade',
-    timeoutMs: 0,
-    signal,
-    now: () => 0,
-    reconnect: () => Promise.reject(new Error()),
-  };
-  expect(await acquireLease(old as never, options)).toBeNull();
-});
-
 test('is not taken from another computer with the same host name', async () => {
   const { note, acquire } = cluster();
   const held = { who: 'bob', command: 'apply', since: '', hostname: hostname(), pid: 4_000_000, startTime: '1' };
