@@ -198,6 +198,9 @@ export class SimulatedCluster {
       workers: { ready: workers.filter(isUp).length, total: workers.length },
       tolerates: { datacenters: reachable.length === 3 ? voters.map(({ datacenter }) => datacenter) : [] },
       warnings: voters.filter((one) => !isUp(one)).map(({ name }) => `manager ${name} is unreachable`),
+      reported: voters
+        .filter((one) => !isUp(one))
+        .map(({ name }) => ({ kind: 'unreachable', name, message: `manager ${name} is unreachable` })),
       backup: { everyMs: 6 * 3_600_000, last: { at: ago(130) }, problem: null },
       engines: {
         versions: [{ version: '28.5.2', role: 'worker', names: this.nodes.map(({ name }) => name) }],

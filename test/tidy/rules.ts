@@ -62,7 +62,14 @@ const MIDDLE = [
   'src/planning/swarm/',
 ];
 /** The planners that work from the agents' answers. */
-const PLANS = ['src/errors.ts', 'src/machines/', 'src/range/', 'src/planning/', 'src/schemas/'];
+const PLANS = [
+  'src/errors.ts',
+  'src/input/release-version.ts',
+  'src/machines/',
+  'src/range/',
+  'src/planning/',
+  'src/schemas/',
+];
 const DRIVER = [
   'src/errors.ts',
   'src/concurrency/',
@@ -136,6 +143,7 @@ const FLOORS = (
         'src/planning/domains/',
         'src/planning/engines/',
         'src/http/metadata.ts',
+        'src/input/release-version.ts',
         'src/planning/nodes/',
         'src/planning/metrics/',
         'src/planning/facts/fact.ts',

@@ -1,7 +1,7 @@
 /** What a command does when it meets agents below the minimum version. */
 import { BeltError, failureIn } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import { type AgentVersion, describeOldAgents, oldAgentsError } from '../../planning/nodes/agent-version.ts';
+import { type AgentVersion, describeOldAgents, oldAgentsError } from '../../planning/swarm/agent-version.ts';
 import { AgentCheck } from '../../swarm/client/agent-check.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 

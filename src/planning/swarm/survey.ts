@@ -4,7 +4,7 @@
  * is pure.
  */
 import { compareNames } from '../../range/compare-names.ts';
-import { oldestVersion } from '../nodes/agent-version.ts';
+import { oldestVersion } from '../../input/release-version.ts';
 import { noQuorum, quorumOf } from '../topology/quorum.ts';
 import { BeltError, cmd, CONNECT_FAILURE, isSlowResponse, NO_SWARM } from '../../errors.ts';
 import { type Command, type Hint, RECOVER } from '../../hint.ts';

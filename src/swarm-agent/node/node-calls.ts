@@ -1,5 +1,5 @@
 /** The node plane: what the agent that is asked answers itself, quorum or not. */
-import { oldestVersion } from '../../planning/nodes/agent-version.ts';
+import { oldestVersion } from '../../input/release-version.ts';
 import type { TaskFence } from '../recovery/task-fence.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import { BeltError, cmd } from '../../errors.ts';

@@ -6,7 +6,7 @@
  */
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
-import { type AgentVersion, isSupported } from '../../planning/nodes/agent-version.ts';
+import { type AgentVersion, isSupported } from '../../planning/swarm/agent-version.ts';
 import type { Answer, Survey } from '../../planning/swarm/survey.ts';
 import type { CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { AgentCallOptions, ClusterCall, NodeCall } from './agent-client.ts';

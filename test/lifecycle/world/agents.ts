@@ -1,5 +1,5 @@
 /** The agents' calls. Raft has its own simulator, so the managers share one state here. */
-import { MINIMUM_AGENT_VERSION } from '../../../src/planning/nodes/agent-version.ts';
+import { MINIMUM_AGENT_VERSION } from '../../../src/planning/swarm/agent-version.ts';
 import { deflateRawSync, gunzipSync, gzipSync } from 'node:zlib';
 
 import { BeltError } from '../../../src/errors.ts';

@@ -4,7 +4,14 @@ import { findProblems } from '../../../src/operations/status/find-problems.ts';
 import { readUnavailableData } from '../../../src/operations/volumes/problems.ts';
 import { checkContext } from '../../../src/workspace/problem-check.ts';
 
-const STATUS = { workers: { ready: 0, total: 0 }, managers: [], warnings: [], engines: null, backup: null };
+const STATUS = {
+  workers: { ready: 0, total: 0 },
+  managers: [],
+  warnings: [],
+  reported: [],
+  engines: null,
+  backup: null,
+};
 
 /** A record that is an error cannot be read. */
 export function observe({ status = {}, records = {}, services = [], data = [], healths = [], nodes = [], now = 0 }) {

@@ -127,34 +127,17 @@ test('a check that fails is a problem of its own', async () => {
 });
 
 const LOW_DISK = 'low disk space (90 MB of 9 GB free). Run belt rm all';
+const lowDisk = (message) => ({ problems: [message], reported: [{ kind: 'low-disk-space', name: null, message }] });
 const agent = (health) => ({ healths: [{ machine: 'mg1', health }] });
 
-test.each([
-  ['cluster/scheduled-backups-are-failing', 'backup/failing', FAILING],
-  ['cluster/the-controller-failed-to-run-scheduled-jobs', 'job/a', jobs({ a: 'exit 2' })],
-  [
-    'cluster/web1-was-demoted-with-docker',
-    'swarm/demoted/web1',
-    { status: { warnings: ['web1 was demoted with docker, so'] } },
-  ],
-  [
-    'agent/mg1/the-certificate-has-expired',
-    'agent/mg1/certificate',
-    agent({ problems: ['the certificate has expired'] }),
-  ],
-])('the released notice %s ends together with %s', async (id, successor, state) => {
+test('a stored notice whose ID is no longer in use is resolved', async () => {
+  const id = 'cluster/scheduled-backups-are-failing';
   const open = [{ id, message: '', command: '', since: 0, endedAt: null, state: 'sent' }];
-  expect(await noticesOf([state, state, WORKING], open)).toEqual([`+${successor}`, '', `-${id} -${successor}`]);
+  expect(await noticesOf([WORKING], open)).toEqual([`-${id}`]);
 });
 
-test("an agent's problem keeps its ID while the agent is upgraded", async () => {
-  const reported = [{ kind: 'low-disk-space', name: null, message: 'other words' }];
-  const healths = [
-    { problems: [LOW_DISK] },
-    null,
-    { problems: ['other words'], reported },
-    { problems: [], reported: [] },
-  ];
+test("an agent's problem keeps its ID when its wording changes", async () => {
+  const healths = [lowDisk(LOW_DISK), null, lowDisk('other words'), { problems: [], reported: [] }];
   expect(await noticesOf(healths.map(agent))).toEqual([
     '+agent/mg1/low-disk-space',
     '',
@@ -168,7 +151,7 @@ test('the hook gets each problem once, and again if it returns', async () => {
   const hook = new ControllerHook(null, 0);
   const events = [];
   hook.notify = async (_ws, { event, id }) => events.push(`${event} ${id}`);
-  for (const state of [FAILING, { ...FAILING, ...agent({ problems: [LOW_DISK] }) }, WORKING, FAILING])
+  for (const state of [FAILING, { ...FAILING, ...agent(lowDisk(LOW_DISK)) }, WORKING, FAILING])
     await hook.report({ ports: { now: () => NOW } }, await observe({ now: NOW, ...state }));
   expect(events).toEqual(['backup backup/failing', 'problem agent/mg1/low-disk-space', 'backup backup/failing']);
 });

@@ -15,17 +15,14 @@ function importOf(kilobytes) {
   return editStore(EMPTY_STORE, { values, imported });
 }
 
-test.each([
-  [100, 1],
-  [256, 2],
-])('an import of %i KB fits into a config of version %i', async (kilobytes, version) => {
+test.each([[100], [256]])('an import of %i KB fits into a config', async (kilobytes) => {
   const store = importOf(kilobytes);
   const configs = [];
   await writeStore({ engine: async ({ body }) => configs.push({ Spec: body }) }, [], 'shop', store);
 
   const content = Buffer.from(configs[0].Spec.Data, 'base64');
   expect(content.length).toBeLessThan(500 * 1024);
-  expect(JSON.parse(content).version).toBe(version);
+  expect(JSON.parse(content).version).toBe(2);
   expect(await openStore(configs, 'shop', async () => KEY)).toEqual(store);
 });
 

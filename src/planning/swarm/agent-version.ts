@@ -1,6 +1,6 @@
 /** The oldest agent that this release operates, and the advice for older ones. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
-import { isNewer } from '../../input/release-version.ts';
+import { isBefore, releaseOf } from '../../input/release-version.ts';
 import { compressNames } from '../../range/compress.ts';
 
 export const MINIMUM_AGENT_VERSION = '0.8.0';
@@ -13,17 +13,7 @@ export interface AgentVersion {
   readonly agentVersion: string;
 }
 
-const releaseOf = (agentVersion: string): string => agentVersion.split('+')[0] ?? '';
-
-const isBefore = (agentVersion: string, other: string): boolean => isNewer(releaseOf(other), releaseOf(agentVersion));
-
 export const isSupported = (agentVersion: string): boolean => !isBefore(agentVersion, MINIMUM_AGENT_VERSION);
-
-export function oldestVersion(first: string, others: Iterable<string>): string {
-  let oldest = first;
-  for (const version of new Set(others)) if (isBefore(version, oldest)) oldest = version;
-  return oldest;
-}
 
 export function describeOldAgents(agents: readonly AgentVersion[]): string {
   const releases = new Set(agents.map(({ agentVersion }) => releaseOf(agentVersion)));
