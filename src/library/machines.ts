@@ -77,7 +77,7 @@ export const createMachines: (place: Workplace, request: CreateRequest) => Promi
   async (ws, request) => {
     const resolved = await resolve(ws, request);
     await confirmCreate(ws, resolved);
-    return create(ws, resolved, { wait: request.wait !== false, rollback: request.rollback });
+    return create(ws, resolved, { wait: request.wait !== false, rollback: request.rollback, isStandalone: true });
   },
 );
 

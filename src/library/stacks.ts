@@ -58,7 +58,7 @@ export interface RollbackRequest extends ReleaseRequest {
   readonly stack: string;
   /** Default: the previous successful release. */
   readonly release?: number;
-  /** The values of the stored variables that have changed since. Default: the listener chooses, or else `release`. */
+  /** The values of the stored variables that have changed since. Required unless the listener chooses. */
   readonly variables?: 'current' | 'release';
 }
 

@@ -1,7 +1,7 @@
 /** Machines in bulk: look first, write the intent down, let the driver make them, save each as it comes. */
 import { failed } from '../machines/outcome.ts';
 import { createInjectedKey } from './injected-key.ts';
-import { asBeltError, BeltError, type Outcome, cmd } from '../errors.ts';
+import { asBeltError, BeltError, isBeltError, type Outcome, cmd } from '../errors.ts';
 import { realPace } from '../concurrency/clock.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { StateStore } from '../state/store.ts';
@@ -14,6 +14,7 @@ import {
   unsettledNames,
 } from './create-plan.ts';
 import type { ClusterTag, Machine } from '../machines/machine.ts';
+import { compressNames } from '../range/compress.ts';
 import { nameProblem } from '../range/names.ts';
 import type { Created, Driver } from './driver.ts';
 import { type Lister, sweep } from './fleet.ts';
@@ -148,10 +149,22 @@ export async function executeCreate(
       ...(await executeOrder(order, deps, (ok) => {
         counts[ok ? 'done' : 'failed'] += 1;
         onProgress(counts.done, counts.failed);
-      })),
+      }).catch((error: unknown) => Promise.reject(explainUnrecorded(error, plan)))),
     );
   }
   return outcomes;
+}
+
+/** Adds to a `disk` error that the plan's machines were ordered before it. Other errors are unchanged. */
+export function explainUnrecorded(error: unknown, { orders }: CreatePlan): unknown {
+  const names = orders.flatMap(({ machines }) => machines.map(({ name }) => name));
+  if (!isBeltError(error, 'disk') || names.length === 0) return error;
+
+  const fact = `These machines were ordered, and may be billed: ${compressNames(names)}`;
+  return new BeltError('partly', `Failed to record the new machines: ${error.message}\n${fact}`, {
+    cause: error,
+    hint: error.hint,
+  });
 }
 
 const outcomeOf = (created: Created): Outcome<Machine> =>

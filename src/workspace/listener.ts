@@ -14,6 +14,7 @@ export const EVENTS = {
   host_moved: 'note',
   machine_booting: 'note',
   machines_billed: 'warning',
+  price: 'note',
   driver_chosen: 'note',
   key_overruled: 'warning',
   setting_outdated: 'warning',
@@ -200,9 +201,9 @@ export interface Question {
   readonly instead?: string;
 }
 
-/** A question whose two answers both continue the operation. belt stores an answer that applies to later ones. */
+/** A question that `--yes` does not answer. belt stores an answer that applies to later operations. */
 export interface Preference {
-  readonly code: 'override_file' | 'data_directory' | 'server_variables' | 'current_variables';
+  readonly code: 'override_file' | 'data_directory' | 'server_variables' | 'current_variables' | 'large_order';
   readonly message: string;
   /** The recommended answer. */
   readonly default: boolean;
@@ -214,7 +215,7 @@ export interface Listener {
   ask(question: Question): Promise<boolean>;
   /** True if every confirmation is given in advance, as with `--yes`. No time then passes at a prompt. */
   readonly confirmsInAdvance?: boolean | undefined;
-  /** Returns null if nobody can answer. belt then warns, and stores nothing. */
+  /** Returns null if nobody can answer. belt then continues where that is safe, and otherwise fails. */
   choose?(preference: Preference): Promise<boolean | null>;
   /** Runs `action`, which reports its progress. Resolves and rejects as `action` does. */
   during<T>(task: LongTask, action: (report: Report) => Promise<T>): Promise<T>;

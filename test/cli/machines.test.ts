@@ -17,7 +17,7 @@ describe('create', () => {
   test('makes machines, shows the table of the book, and writes .gitignore first', async () => {
     using on = stage();
     const result = await on.belt('create', '512mb', 'node[1:3]', '--region', 'a,b');
-    expect(result).toMatchObject({ exit: 0, stderr: SHARED });
+    expect(result).toMatchObject({ exit: 0, stderr: `${SHARED}Creating 3 machines node[1:3] for 0.015 per hour\n` });
     expect(result.stdout.split('\n').map((line) => line.split(/ +/))).toEqual([
       ['NAME', 'IPv4', 'MEMORY', 'REGION', 'IMAGE', 'STATUS'],
       ['node1', '127.9.0.2', '512', 'a', '-', 'active'],
@@ -32,7 +32,10 @@ describe('create', () => {
     using on = stage();
     await on.belt('create', '512mb', 'node[1:2]');
     const again = await on.belt('create', '512mb', 'node[1:3]');
-    expect(again).toMatchObject({ exit: 0, stderr: 'node[1:2]: already created, skipping\n' });
+    expect(again).toMatchObject({
+      exit: 0,
+      stderr: 'node[1:2]: already created, skipping\nCreating machine node3 for 0.005 per hour\n',
+    });
     expect(on.cloud.names()).toEqual(['node1', 'node2', 'node3']);
     expect(on.cloud.calls.filter((call) => call.startsWith('create'))).toEqual(['create 2', 'create 1']);
     expect((await on.belt('create', '1gb', 'node[1:2]')).stderr).toBe('node[1:2]: already created as m512, skipping\n');
@@ -59,7 +62,7 @@ describe('create', () => {
     const result = await on.belt('create', '512mb', 'node[1:3]');
     expect(result.exit).toBe(3);
     expect(result.stderr.replace(SHARED, '')).toBe(
-      "belt: 1 of 3 machines were not created:\n  node2: no capacity\nRerun the command to retry the machines that failed.\nnext: belt create 512mb 'node[1:3]'\n",
+      "Creating 3 machines node[1:3] for 0.015 per hour\nbelt: 1 of 3 machines were not created:\n  node2: no capacity\nRerun the command to retry the machines that failed.\nnext: belt create 512mb 'node[1:3]'\n",
     );
     expect(on.cloud.names()).toEqual(['node1', 'node3']);
   });
@@ -103,7 +106,7 @@ describe('create', () => {
     await on.belt('create', '512mb', 'node[1:2]');
     on.cloud.machines.clear();
     expect((await on.belt('create', '512mb', 'node[2:3]')).stderr).toMatch(
-      /^belt: warning: Recreating node2, .*another account.*\n$/,
+      /^belt: warning: Recreating node2, .*another account.*\nCreating 2 machines/,
     );
     const { exit, stderr } = await on.belt('cluster', 'rm', 'default', '--yes');
     expect([exit, stderr]).toEqual([5, expect.stringMatching(/^belt: node1 not found on local.*another account/)]);

@@ -30,7 +30,7 @@ export const command = defineCommand({
     const asked = await resolveCreateRequest(ctx, args);
     if (args['dry-run']) return showPlan(ctx, await previewCreate(ctx, asked));
     await confirmCreate(ctx, asked);
-    const { machines, failure } = await createMachines(ctx, asked, args);
+    const { machines, failure } = await createMachines(ctx, asked, { ...args, isStandalone: true });
     propose(
       ctx,
       stepOn(

@@ -1,9 +1,11 @@
 /** Estimates the hourly price of new machines, and the API calls and time to create them under rate limits. */
-import { DRIVERS, isBilled } from '../../../drivers/registry.ts';
+import { currencyOf, DRIVERS, isBilled } from '../../../drivers/registry.ts';
 import type { Estimate } from '../../concurrency/rate-limit.ts';
 import type { OrderedMachine } from '../../machines/machine.ts';
 import type { ResolvedSize } from '../../provision/sizes.ts';
+import { compressNames } from '../../range/compress.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import type { ResolvedRequest } from './create-request.ts';
 
 /** Shorter estimates are not shown, ms. */
 const MIN_SHOWN_MS = 5_000;
@@ -45,4 +47,35 @@ export async function pricesOf(
   if (fetchSpotPrices === null) return ({ pricePerHour }) => pricePerHour;
   const prices = await fetchSpotPrices([...new Set(sizes.map(({ type }) => type))], [...new Set(regions)], ctx.signal);
   return ({ type }, region) => prices.get(`${region}/${type}`) ?? null;
+}
+
+/** The hourly price of some of a request's machines, or null if the cloud does not report it. */
+export async function totalPrice(
+  ws: WorkspaceView,
+  { driver, size, ask }: ResolvedRequest,
+  machines: readonly OrderedMachine[],
+): Promise<number | null> {
+  if (machines.length === 0) return 0;
+
+  const regions = machines.map(({ region }) => region);
+  const priceOf = await pricesOf(ws, driver.name, ask.spot, [size], regions);
+  const prices = regions.map((region) => priceOf(size, region));
+  return prices.every((price) => price !== null) ? prices.reduce((sum, price) => sum + price, 0) : null;
+}
+
+export function describePrice(driver: string, price: number | null): string {
+  if (price === null) return 'an unknown price';
+  const currency = currencyOf(driver);
+  return `${price.toFixed(3)}${currency === '' || currency === driver ? '' : ` ${currency}`} per hour`;
+}
+
+export function describeMachines(machines: readonly { readonly name: string }[]): string {
+  const names = compressNames(machines.map(({ name }) => name));
+  return machines.length === 1 ? `machine ${names}` : `${machines.length} machines ${names}`;
+}
+
+/** Reports what the request's machines can cost beyond their hourly price. */
+export function reportExtraCharge(ws: WorkspaceView, { driver, size, options }: ResolvedRequest): void {
+  const charge = DRIVERS[driver.name]?.extraCharge?.(size.type, options) ?? null;
+  if (charge !== null) ws.tell('price', charge);
 }

@@ -1,14 +1,14 @@
 /** Creates machines in bulk. Skips existing ones, waits for new ones, and optionally rolls back on failure. */
 import { randomBytes } from 'node:crypto';
 
+import { interruption } from '../../concurrency/clock.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import { clusterPublicKey } from '../../state/cluster.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { awaitStatus } from '../../provision/await-status.ts';
-import { destroyMachines } from '../../provision/bulk.ts';
-import { type CreateDeps, executeCreate, prepareCreate } from '../../provision/create.ts';
+import { type CreateDeps, executeCreate, explainUnrecorded, prepareCreate } from '../../provision/create.ts';
 import { record } from '../../state/machine-records.ts';
 import { type CreatePlan, planCreate } from '../../provision/create-plan.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
@@ -25,7 +25,16 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from './create-request.ts';
 import { requireQuotas, warnAboutQuotas, warnAboutScale } from './create-quota.ts';
-import { estimateOf, formatMinDuration } from './create-cost.ts';
+import {
+  describeMachines,
+  describePrice,
+  estimateOf,
+  formatMinDuration,
+  reportExtraCharge,
+  totalPrice,
+} from './create-cost.ts';
+import { yieldToNamesakes } from './created-twice.ts';
+import { type FailedCreate, rollBackCreate } from './roll-back-create.ts';
 import { checkUserData, cloudInitFile } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
 import { protectProject } from '../keys/ignore-files.ts';
@@ -33,8 +42,10 @@ import { protectProject } from '../keys/ignore-files.ts';
 export interface CreateOptions {
   /** Whether to wait until the machines are active, up to the request's timeout. */
   readonly wait: boolean;
-  /** Whether to remove the machines that this run created if any machine cannot be created. */
+  /** Whether to remove the machines that this run created if any machine cannot be created, or does not start. */
   readonly rollback: boolean;
+  /** Set by `belt create`, which has shown no plan with a price, and has no later round that finds duplicates. */
+  readonly isStandalone?: boolean;
 }
 
 export interface CreateResult {
@@ -132,6 +143,7 @@ async function createFromImage(
   if (plan.orders.length > 0) {
     const network = await planNetworkForCreate(ws, plan);
     warnAboutNetwork(ws, network);
+    reportExtraCharge(ws, request);
     if (network.hasRules(driver.name)) await recordRules(open.store, network.plan);
   }
   // Later, a cloud's usage may still count machines that the cluster has just removed or ordered.
@@ -141,19 +153,51 @@ async function createFromImage(
   await warnAboutScale(ws, request, Object.values(open.store.state.machines));
   reportExisting(ws, plan, request);
   warnAboutDroppedRecords(ws, plan, deps);
+  if (choice.isStandalone) await reportPrice(ws, request, plan);
+
   const created = await executePlan(ws, request, plan, deps);
   const failure = outcomeError(created, 'created');
-  if (failure !== null && choice.rollback) await rollBack(ws, deps, created, failure);
-  const fresh = created.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  const booting = plan.existing.filter((machine) => machine.driver === driver.name && machine.status === 'new');
-  const waited =
-    choice.wait && !ws.signal.aborted ? await waitActive(ws, deps, [...fresh, ...booting], request.timeoutMs) : [];
+  if (failure !== null && choice.rollback) await rollBackCreate(ws, deps, { plan, created, failure });
+
+  const started = await awaitCreated(ws, deps, request, choice, { plan, created }).catch(async (error: unknown) => {
+    if (!choice.rollback || !ws.signal.aborted) throw explainUnrecorded(error, plan);
+    return rollBackCreate(ws, deps, { plan, created, failure: interruption(ws.signal) });
+  });
+  if (started !== null && choice.rollback) await rollBackCreate(ws, deps, { plan, created, failure: started });
+
   const { machines } = deps.store.state;
   return {
     machines: names.flatMap((name) => machines[name] ?? []),
-    failure: failure === null ? startupError(waited) : asPartialFailure(failure, created.length < names.length),
+    failure: failure === null ? started : asPartialFailure(failure, created.length < names.length),
     refused: created.filter((outcome) => !outcome.ok),
   };
+}
+
+/** Waits for the requested machines if the caller wants that. Returns why some are not active, or null. */
+async function awaitCreated(
+  ws: WorkspaceView,
+  deps: CreateDeps,
+  { timeoutMs }: ResolvedRequest,
+  choice: CreateOptions,
+  { plan, created }: Omit<FailedCreate, 'failure'>,
+): Promise<BeltError | null> {
+  if (ws.signal.aborted) return choice.rollback ? interruption(ws.signal) : null;
+
+  const fresh = created.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
+  const booting = plan.existing.filter(({ driver, status }) => driver === deps.driver.name && status === 'new');
+  const kept = choice.isStandalone ? await yieldToNamesakes(ws, deps, fresh) : [];
+  const expected = new Map([...fresh, ...booting, ...kept].map((machine) => [machine.name, machine]));
+
+  const waited = choice.wait ? await waitActive(ws, deps, [...expected.values()], timeoutMs) : [];
+  await deps.store.flush();
+  return startupError(waited);
+}
+
+async function reportPrice(ws: WorkspaceView, request: ResolvedRequest, { orders }: CreatePlan): Promise<void> {
+  const machines = orders.flatMap((order) => order.machines);
+  const price = await totalPrice(ws, request, machines);
+  if (price !== null && price > 0)
+    ws.tell('price', `Creating ${describeMachines(machines)} for ${describePrice(request.driver.name, price)}`);
 }
 
 async function depsOf(
@@ -281,24 +325,4 @@ function asPartialFailure(failure: BeltError, hadOthers: boolean): BeltError {
   return hadOthers && failure.code === 'failed'
     ? new BeltError('partly', failure.message, { hint: failure.hint })
     : failure;
-}
-
-async function rollBack(
-  ws: WorkspaceView,
-  deps: CreateDeps,
-  created: readonly Outcome<Machine>[],
-  failure: BeltError,
-): Promise<never> {
-  const fresh = created.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  const removed = await ws.during('roll_back', 'rolling back', fresh.length, () =>
-    destroyMachines(deps.store, fresh, ws),
-  );
-  const remaining = removed.filter((outcome) => !outcome.ok).length;
-  const summary =
-    remaining === 0
-      ? `Rolled back: removed the ${fresh.length} machines that this command created.`
-      : `Rollback failed: ${remaining} of the ${fresh.length} machines that this command created were not removed.`;
-  throw new BeltError(remaining === 0 ? 'failed' : 'partly', `${failure.message}\n${summary}`, {
-    hint: remaining === 0 ? failure.hint : cmd`belt doctor`,
-  });
 }

@@ -10,7 +10,7 @@ import {
 import type { Workspace } from '../../workspace/workspace.ts';
 import { warnAboutQuotas } from './create-quota.ts';
 import type { ResolvedRequest } from './create-request.ts';
-import { estimateOf, type PriceOf, pricesOf } from './create-cost.ts';
+import { estimateOf, type PriceOf, pricesOf, reportExtraCharge } from './create-cost.ts';
 import { planMachines } from './create-machines.ts';
 
 /** The machines of one order in one location. */
@@ -46,7 +46,10 @@ export async function previewCreate(ws: Workspace, request: ResolvedRequest): Pr
   const estimate = await estimateOf(driver.name, options, ordered);
   const create = rowsOf(plan, size, await pricesOf(ws, driver.name, ask.spot, [size], regions));
   const network = await planNetworkForCreate(ws, plan);
-  if (create.length > 0) warnAboutNetwork(ws, network);
+  if (create.length > 0) {
+    warnAboutNetwork(ws, network);
+    reportExtraCharge(ws, request);
+  }
   const pricePerHour = create.reduce<number | null>(
     (sum, row) => (sum === null || row.pricePerHour === null ? null : sum + row.pricePerHour),
     0,
