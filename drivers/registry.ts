@@ -25,6 +25,8 @@ interface Registered {
   readonly block: () => Promise<DriverBlock>;
   /** Fills in what the options leave to files of the cloud's own clients. */
   readonly complete?: (options: never, context: OptionContext) => Promise<Record<string, unknown>>;
+  /** What a machine of this type can cost beyond its hourly price, or null. */
+  readonly extraCharge?: (type: string, options: Readonly<Record<string, unknown>>) => string | null;
   /** Defaults that a cluster keeps because its machines were created with them. They replace the schema's. */
   readonly keptDefaults?: (state: ClusterState) => Promise<Record<string, unknown>>;
   /** `options` were checked by the block's schema. */
@@ -149,6 +151,11 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     variables: 'AWS_',
     currency: 'USD',
     userDataMax: 16_384,
+    keptDefaults: async (state) => (await import('./ec2/kept-defaults.ts')).keptDefaults(state),
+    extraCharge: (type, options) =>
+      /^t[3-9]/.test(type) && options['cpu_credits'] === undefined
+        ? `By default, EC2 bills ${type} for CPU credits above its baseline. To throttle it instead, set ec2.cpu_credits=standard.`
+        : null,
     complete: async (options, context) => (await import('./ec2/default-region.ts')).withRegion(options, context),
     block: async () => {
       const { Ec2Options, ENVIRONMENT } = await import('./ec2/options.ts');

@@ -16,6 +16,8 @@ import { type AzureApi, CONCURRENCY, type Lane, type PagedList } from './api.ts'
 /** How long a page may take before the regions are asked too, ms. */
 const STALL_MS = 2_000;
 
+const MACHINES = 'Microsoft.Compute/virtualMachines';
+
 type Request = { readonly abortSignal: AbortSignal };
 
 export interface Located {
@@ -85,6 +87,8 @@ async function listEitherWay<T>(api: AzureApi, listing: Listing<T>, signal: Abor
 const isOutage = ({ down }: Answers<unknown>): boolean =>
   [...down.values()].every(({ code }) => code === 'driver_unavailable');
 
+const isForbidden = (error: unknown): boolean => isBeltError(error) && error.reason === 'AuthorizationFailed';
+
 const isMissing = (error: unknown): boolean =>
   isBeltError(error) && /^(Resource|ResourceGroup)?NotFound$/.test(error.reason ?? '');
 
@@ -152,13 +156,22 @@ export function listMachines<K>(
     vm.id?.toLowerCase().includes(`/resourcegroups/${group}/`) ? [keep(vm)] : [];
 
   const byRegion = async (limit: AbortSignal): Promise<Answers<K>> => {
-    const indexed = await indexOf(api, group, 'Microsoft.Compute/virtualMachines', limit);
+    const indexed = await indexOf(api, group, MACHINES, limit);
     const regions = [...new Set([...api.regions, ...indexed.map(({ region }) => region)])];
     const listIn = (region: string) => (once: AzureApi, abortSignal: AbortSignal) =>
-      once.all('listVm', () => virtualMachines.listByLocation(region, { abortSignal }), abortSignal, keepOwn);
-    return listRegions(api.watch.options, regions, async (region) =>
-      (await api.lookIn(region, listIn(region), limit)).flat(),
-    );
+      once
+        .all('listVm', () => virtualMachines.listByLocation(region, { abortSignal }), abortSignal, keepOwn)
+        .catch((error: unknown) => (isForbidden(error) ? null : Promise.reject(error)));
+    const read = (name: string, request: Request): Promise<VirtualMachine> => virtualMachines.get(group, name, request);
+
+    return listRegions(api.watch.options, regions, async (region) => {
+      const listed = await api.lookIn(region, listIn(region), limit);
+      if (listed !== null) return listed.flat();
+
+      // A role that may read the group's machines can still lack the right to the region's list.
+      const own = indexed.filter((one) => one.region === region);
+      return [...requireAll(await readEach(api, { ...kind, type: MACHINES, read }, own, limit))];
+    });
   };
   return listEitherWay(
     api,

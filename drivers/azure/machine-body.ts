@@ -3,7 +3,7 @@ import type { VirtualMachine, VirtualMachineScaleSet } from '@azure/arm-compute'
 import { BeltError, failureIn } from '../../src/errors.ts';
 import type { CreateOrder } from '../../src/provision/driver.ts';
 import { encodeNames } from '../../src/machines/name-runs.ts';
-import { DEFAULT_REGION_TAG } from './default-region.ts';
+import { DEFAULT_REGION_TAG, systemTags } from './default-region.ts';
 import { imageFor, imageReference } from './image.ts';
 import { ownTags } from './network.ts';
 import type { AzureOptions } from './options.ts';
@@ -16,8 +16,9 @@ const TAG_VALUE_MAX = 256;
 /** The newest network API a Flexible scale set's profile may name. */
 const PROFILE_NETWORK_API = '2020-11-01';
 
-function orderTags(order: CreateOrder, { region }: AzureOptions): Record<string, string> {
-  return { ...order.tags, ...ownTags(order), 'belt.order': order.id, [DEFAULT_REGION_TAG]: region };
+function orderTags(order: CreateOrder, { region, image }: AzureOptions): Record<string, string> {
+  const defaults = { [DEFAULT_REGION_TAG]: region, ...systemTags([order.image, image]) };
+  return { ...order.tags, ...ownTags(order), 'belt.order': order.id, ...defaults };
 }
 
 /** Azure accepts Ed25519 keys, and RSA keys from 2048 bits. The user data authorizes all other keys. */

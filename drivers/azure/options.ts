@@ -60,7 +60,7 @@ export const AzureOptions = v.strictObject({
       v.regex(/^[^:]+:[^:]+:[^:]+:[^:]+$/, 'must be publisher:offer:sku:version'),
       hasEffect(IMAGE_EFFECT),
     ),
-    'Canonical:ubuntu-24_04-lts:server:latest',
+    'Debian:debian-13:13-gen2:latest',
   ),
   /** Azure refuses root and admin. */
   ssh_user: v.optional(

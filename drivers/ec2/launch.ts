@@ -13,7 +13,9 @@ import type { ClusterName, ClusterTag, OrderedMachine } from '../../src/machines
 import { decodeNames, encodeNames } from '../../src/machines/name-runs.ts';
 import { contains, requireCidr } from '../../src/net/cidr.ts';
 import { Ec2Failure, type Ec2Region, OURS } from './api.ts';
-import { ENDING_MS, type Image, type Subnet } from './network.ts';
+import type { Image } from './image.ts';
+import { LOGIN_TAG } from './kept-defaults.ts';
+import { ENDING_MS, type Subnet } from './network.ts';
 import type { Ec2Options } from './options.ts';
 import { isArmType } from './types.ts';
 import { isTaggedManager } from '../../src/machines/manager-identity.ts';
@@ -123,12 +125,13 @@ const SPOT = {
   InstanceMarketOptions: { MarketType: 'spot', SpotOptions: { SpotInstanceType: 'one-time' } },
 } as const;
 
-/** The root disk where it differs from the image's: in size, or in that it goes with its instance. */
+/** The root disk has the CA key and the local volumes, so it is encrypted. It is deleted with its instance. */
 function diskOf({ rootDevice, keptRoot }: Image, VolumeSize?: number): Partial<Sdk.RunInstancesCommandInput> {
-  if (VolumeSize === undefined && keptRoot === null) return {};
   const sized =
     VolumeSize === undefined ? { VolumeSize: keptRoot?.VolumeSize } : { VolumeSize, VolumeType: 'gp3' as const };
-  return { BlockDeviceMappings: [{ DeviceName: rootDevice, Ebs: { ...sized, DeleteOnTermination: true } }] };
+  return {
+    BlockDeviceMappings: [{ DeviceName: rootDevice, Ebs: { ...sized, DeleteOnTermination: true, Encrypted: true } }],
+  };
 }
 
 function profileOf({ tags }: CreateOrder, options: Ec2Options): Partial<Sdk.RunInstancesCommandInput> {
@@ -143,7 +146,7 @@ function creditsOf(type: string, { cpu_credits: CpuCredits }: Ec2Options): Parti
 }
 
 /** A machine that is made alone is born with its name. */
-function tagsOf(order: CreateOrder, names: readonly string[]): Sdk.Tag[] {
+function tagsOf(order: CreateOrder, names: readonly string[], { sshUser }: Image): Sdk.Tag[] {
   const [name = '', ...others] = names;
   const tags = {
     ...order.tags,
@@ -151,6 +154,7 @@ function tagsOf(order: CreateOrder, names: readonly string[]): Sdk.Tag[] {
     'belt.cluster-id': order.clusterId,
     'belt.cluster': order.cluster,
     'belt.order': order.id,
+    [LOGIN_TAG]: sshUser,
     'belt.names': encodeNames(names),
     ...(others.length === 0 ? { Name: name } : {}),
   };
@@ -194,7 +198,7 @@ export function runInput(
     ...creditsOf(type, options),
     // IMDSv2 only, and by default not from inside containers: they are one hop further away.
     MetadataOptions: { HttpTokens: 'required', HttpPutResponseHopLimit: options.metadata_hop_limit },
-    TagSpecifications: specify(tagsOf(order, batch.names)),
+    TagSpecifications: specify(tagsOf(order, batch.names, place.image)),
   };
 }
 
@@ -227,7 +231,7 @@ export async function startInstances(
 
 /**
  * A call that a run which died has made already is the same call only with the image that it had then: the newest
- * Ubuntu may be another since.
+ * one may be another since.
  */
 async function startAsBegun(
   region: Ec2Region,

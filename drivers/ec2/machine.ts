@@ -5,11 +5,13 @@ import { decodeNames } from '../../src/machines/name-runs.ts';
 import { BeltError } from '../../src/errors.ts';
 import { mayGetAddress } from '../../src/provision/driver.ts';
 import { OURS } from './api.ts';
+import { FORMER_USER, LOGIN_TAG } from './kept-defaults.ts';
 
 /** What an instance does not say itself. */
 export interface MachineFacts {
   readonly region: string;
-  readonly sshUser: string;
+  /** The configured user, which wins over that of the image. */
+  readonly sshUser: string | undefined;
   /** Whether new machines get a public address. */
   readonly isPublic: boolean;
   readonly nowMs: number;
@@ -33,7 +35,7 @@ export function machineOf(instance: Sdk.Instance, facts: MachineFacts, names?: r
     // The internet gateway translates: the machine sees its private address only.
     publicOnInterface: false,
     sshPort: 22,
-    sshUser: facts.sshUser,
+    sshUser: facts.sshUser ?? imageUser(tags),
     memoryMb: facts.types?.find((type) => type.name === instance.InstanceType)?.memoryMb ?? null,
     region: facts.region,
     datacenter: `ec2:${facts.region}${zone === undefined ? '' : `/${zone}`}`,
@@ -43,6 +45,12 @@ export function machineOf(instance: Sdk.Instance, facts: MachineFacts, names?: r
     createdAt: createdAt(instance)?.toISOString() ?? null,
     tags,
   };
+}
+
+/** The tag ends up in SSH commands, so anything but a user name is ignored. */
+export function imageUser(tags: Readonly<Record<string, string>>): string {
+  const user = tags[LOGIN_TAG] ?? '';
+  return /^[a-z_][a-z0-9_-]{0,31}$/.test(user) ? user : FORMER_USER;
 }
 
 /** `LaunchTime` is the time of the last start. The primary interface is attached once, at creation. */

@@ -13,15 +13,6 @@ import { reconcileGroup, requireGroup, ownTags } from './groups.ts';
 import { tagsOf } from './machine.ts';
 import type { Ec2Options } from './options.ts';
 
-/**
- * Canonical's account, which China and the US government's regions have their own of: images of others may carry any
- * name, so the owner is always part of the question.
- */
-const canonicalIn = (region: string): string =>
-  region.startsWith('cn-') ? '837727238323' : region.startsWith('us-gov-') ? '513442679011' : '099720109477';
-const ubuntuFor = (isArm: boolean): string =>
-  `ubuntu/images/hvm-ssd*/ubuntu-*-24.04-${isArm ? 'arm64' : 'amd64'}-server-*`;
-
 /** An ending instance holds its group and its address for about a minute. */
 export const ENDING_MS = 180_000;
 
@@ -30,45 +21,6 @@ export const keyName = (publicKey: string): string =>
     .update(publicKey.trim().split(/\s+/)[1] ?? '')
     .digest('hex')
     .slice(0, 16)}`;
-export interface Image {
-  readonly id: string;
-  /** Name of the root disk in this image: a disk of another name would be a second one. */
-  readonly rootDevice: string;
-  /** Its root disk, where that would outlive the instance and be billed. */
-  readonly keptRoot: Sdk.EbsBlockDevice | null;
-}
-
-/** The image to start: the given one, or Canonical's newest Ubuntu 24.04. */
-export async function findImage(
-  region: Ec2Region,
-  image: string | undefined,
-  signal: AbortSignal,
-  isArm = false,
-): Promise<Image> {
-  const input =
-    image === undefined
-      ? {
-          Owners: [canonicalIn(region.name)],
-          Filters: [
-            { Name: 'name', Values: [ubuntuFor(isArm)] },
-            { Name: 'state', Values: ['available'] },
-          ],
-        }
-      : { ImageIds: [image] };
-  const reply = await region.describe<Sdk.DescribeImagesCommandOutput>(
-    new region.sdk.DescribeImagesCommand(input),
-    signal,
-  );
-  const newest = (reply.Images ?? []).toSorted((a, b) => (b.CreationDate ?? '').localeCompare(a.CreationDate ?? ''))[0];
-  if (newest?.ImageId === undefined)
-    throw new BeltError('config', `Image ${image ?? 'Ubuntu 24.04'} not found in ${region.name}`, {
-      hint: 'Set ec2.image to the ID of an AMI in this region.',
-      slip: image === undefined ? undefined : { typed: image, meant: 'AMI' },
-    });
-  const rootDevice = newest.RootDeviceName ?? '/dev/sda1';
-  const root = newest.BlockDeviceMappings?.find(({ DeviceName }) => DeviceName === rootDevice);
-  return { id: newest.ImageId, rootDevice, keptRoot: root?.Ebs?.DeleteOnTermination === false ? root.Ebs : null };
-}
 
 /**
  * The name of the account's key pair that an instance gets, undefined where there is no key at all. EC2 takes one: the

@@ -30,15 +30,20 @@ export const Ec2Options = v.strictObject({
   region: v.optional(Region, 'us-east-1'),
   /** Regions that are searched for machines; left out: every region the account has enabled. */
   regions: v.optional(v.pipe(v.array(Region), v.minLength(1))),
-  /** An image id; left out: Canonical's newest Ubuntu 24.04 of the region. */
+  /** An image ID, or a system whose newest image in the region is used. */
   image: v.optional(
     v.pipe(
       v.string(),
-      v.regex(/^ami-[0-9a-f]{8,17}$/, 'must be an AMI ID such as ami-0123456789abcdef0'),
+      v.regex(
+        /^(ami-[0-9a-f]{8,17}|debian-13|ubuntu-24\.04)$/,
+        'must be an AMI ID such as ami-0123456789abcdef0, debian-13 or ubuntu-24.04',
+      ),
       hasEffect(IMAGE_EFFECT),
     ),
+    'debian-13',
   ),
-  ssh_user: v.optional(SshUser, 'ubuntu'),
+  /** Left out: `admin` for Debian's images, and `ubuntu` for others. */
+  ssh_user: v.optional(SshUser),
   /** A key pair of the account that may log in besides the cluster's own. */
   ssh_key_fingerprint: v.optional(Name),
   /** A subnet to use instead of the default VPC's. */
@@ -71,7 +76,7 @@ export const Ec2Options = v.strictObject({
   endpoint: v.optional(Destination),
 });
 /** The block, and the regions where the cluster has recorded or ordered something. */
-export type Ec2Options = v.InferOutput<typeof Ec2Options> & RegionFacts;
+export type Ec2Options = Omit<v.InferOutput<typeof Ec2Options>, 'image'> & { image?: string | undefined } & RegionFacts;
 
 /** Which environment variable gives which key, first found first. */
 export const ENVIRONMENT = {

@@ -17,7 +17,8 @@ import {
 } from '../../src/provision/snapshots.ts';
 import { withinRegion } from '../../src/machines/regional-id.ts';
 import { type Ec2Ports, type Ec2Region, OURS } from './api.ts';
-import { tagsOf } from './machine.ts';
+import { LOGIN_TAG } from './kept-defaults.ts';
+import { imageUser, tagsOf } from './machine.ts';
 import type { Ec2Options } from './options.ts';
 import { CONCURRENCY, Regions } from './regions.ts';
 import { diskDevicesOf } from './disks.ts';
@@ -77,7 +78,7 @@ async function ask(
     Name: nameOnCloud(cluster, machine.name, label),
     NoReboot: true,
     BlockDeviceMappings: omitted.length === 0 ? undefined : omitted,
-    TagSpecifications: [{ ResourceType: 'image', Tags }],
+    TagSpecifications: [{ ResourceType: 'image', Tags: [...Tags, { Key: LOGIN_TAG, Value: imageUser(machine.tags) }] }],
   });
   try {
     await region.call('mutate', command, signal);

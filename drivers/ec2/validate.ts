@@ -6,7 +6,7 @@ import { firewallProblems } from '../../src/provision/firewall.ts';
 import { requireApiReachable } from '../../src/provision/api-reachability.ts';
 import { askFor } from '../../src/provision/secret-prompt.ts';
 import { deniedRegions, disabledRegion } from './account-limits.ts';
-import { findImage } from './network.ts';
+import { findImage } from './image.ts';
 import type { Ec2Options } from './options.ts';
 import type { Regions } from './regions.ts';
 import { RULE_LIMITS } from './rules.ts';

@@ -113,7 +113,7 @@ function firstBoot(region: Region, { key, userData }: Instance): FirstBoot {
   const text = Buffer.from(userData ?? '', 'base64').toString('utf8');
   const own = key === undefined ? [] : [region.keys.get(key)?.text ?? ''];
   return {
-    user: 'ubuntu',
+    user: 'admin',
     authorizedKeys: [...own, ...authorizedKeysOf(text)].map((line) => line.trim()),
     hostKey: hostKeyOf(text),
   };

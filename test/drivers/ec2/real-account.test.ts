@@ -44,6 +44,16 @@ test('only an order of managers gets their profile', async () => {
   expect(instances().map(({ profile }) => profile)).toEqual(['belt-manager', 'belt-node']);
 });
 
+test.each([
+  [undefined, 'admin', '/dev/xvda'],
+  ['ubuntu-24.04', 'ubuntu', '/dev/sda1'],
+])('the image %s gets the user %s and an encrypted root disk', async (image, sshUser, rootDevice) => {
+  const { driver, running, instances } = await account(image && { image });
+  await running();
+  expect(await driver.list(CLUSTER, never)).toMatchObject([{ sshUser }]);
+  expect(instances()).toMatchObject([{ encrypted: [rootDevice] }]);
+});
+
 test('cpu_credits reaches burstable types only', async () => {
   const { driver, instances } = await account({ cpu_credits: 'standard' });
   for (const type of ['t3.nano', 'm6i.4xlarge']) await order(driver, REGION, type);

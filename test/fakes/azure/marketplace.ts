@@ -12,6 +12,8 @@ export const isLocation = (name: string): boolean =>
 const VERSIONS: Readonly<Record<string, readonly string[]>> = {
   'canonical:ubuntu-24_04-lts:server': ['24.04.202409120'],
   'canonical:ubuntu-24_04-lts:server-arm64': ['24.04.202409120'],
+  'debian:debian-13:13-gen2': ['0.20260831.2587'],
+  'debian:debian-13:13-arm64': ['0.20260831.2587'],
   'debian:debian-12:12-gen2': ['0.20240901.1857'],
 };
 

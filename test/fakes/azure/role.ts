@@ -22,7 +22,6 @@ function actionOf(method: string, path: string): string | null {
   const [namespace, ...parts] = path.split(/\/providers\//i)[1]?.split('/') ?? [];
   if (namespace === undefined) return `Microsoft.Resources/subscriptions/resourceGroups/${verb}`;
   if (parts.length === 0) return 'Microsoft.Resources/subscriptions/providers/read';
-  if (parts.at(-1) === 'virtualMachines') return `${namespace}/virtualMachines/${verb}`;
   return [namespace, ...parts.filter((_, at) => at % 2 === 0), verb].join('/');
 }
 

@@ -1,25 +1,43 @@
-/** Images and snapshots of disks: Canonical's one, and those made of instances. */
+/** Images and snapshots of disks: Debian's, Canonical's, and those made of instances. */
 import { filtered, tagSet, texts, type Action } from './query.ts';
 import { tagsOf } from './run-instances.ts';
 import { ARM_IMAGE, Ec2Error, type OwnImage, type Region } from './state.ts';
 import { listOf, textOf, type Xml } from './xml.ts';
 import { volumesOn } from './volumes.ts';
 
-/** The image every region of the fake has, owned by Canonical. */
+/** The image every region of the fake has, owned by Debian. */
 export const FAKE_IMAGE = 'ami-0fa4e0000000000ff';
+export const UBUNTU_IMAGE = 'ami-0fa4e0000000000fd';
+const DEBIAN = '136693071363';
 const canonicalIn = ({ name }: Region): string =>
   name.startsWith('cn-') ? '837727238323' : name.startsWith('us-gov-') ? '513442679011' : '099720109477';
 
-const publicImage = (region: Region, isArm: boolean): Xml => ({
-  imageId: isArm ? ARM_IMAGE : FAKE_IMAGE,
-  imageOwnerId: canonicalIn(region),
-  name: `ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-${isArm ? 'arm64' : 'amd64'}-server-20261101`,
+const publicImage = (imageId: string, imageOwnerId: string, name: string, rootDeviceName: string): Xml => ({
+  imageId,
+  imageOwnerId,
+  name,
   creationDate: '2026-11-01T00:00:00.000Z',
-  architecture: isArm ? 'arm64' : 'x86_64',
-  rootDeviceName: '/dev/sda1',
+  architecture: name.includes('-arm64-') ? 'arm64' : 'x86_64',
+  rootDeviceName,
   imageState: 'available',
   isPublic: true,
 });
+
+/** Debian's account does not exist in China and in the US government's regions. */
+const publicImages = (region: Region): Xml[] => [
+  publicImage(
+    UBUNTU_IMAGE,
+    canonicalIn(region),
+    'ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-20261101',
+    '/dev/sda1',
+  ),
+  ...(/^(cn|us-gov)-/.test(region.name)
+    ? []
+    : [
+        publicImage(FAKE_IMAGE, DEBIAN, 'debian-13-amd64-20261101-2650', '/dev/xvda'),
+        publicImage(ARM_IMAGE, DEBIAN, 'debian-13-arm64-20261101-2650', '/dev/xvda'),
+      ]),
+];
 
 function renderImage(region: Region, image: OwnImage): Xml {
   const kept = image.keptDisks ?? [];
@@ -56,12 +74,16 @@ export const IMAGE_ACTIONS: Readonly<Record<string, Action>> = {
     const [wanted] = texts(p['ImageId']);
     const found = own.find(({ id }) => id === wanted);
     if (found !== undefined) return { imagesSet: [renderImage(region, found)] };
-    if (wanted !== undefined && wanted !== FAKE_IMAGE && wanted !== ARM_IMAGE)
+    const named = publicImages(region).filter(({ imageId }) => imageId === wanted);
+    if (wanted !== undefined && named.length === 0)
       throw new Ec2Error('InvalidAMIID.NotFound', `The image id '[${wanted}]' does not exist`);
-    const isArm = wanted === ARM_IMAGE || JSON.stringify(p).includes('-arm64-');
+    if (wanted !== undefined) return { imagesSet: named };
+    const architecture = JSON.stringify(p).includes('-arm64-') ? 'arm64' : 'x86_64';
     const owners = texts(p['Owner']);
     return {
-      imagesSet: owners.length === 0 || owners.includes(canonicalIn(region)) ? [publicImage(region, isArm)] : [],
+      imagesSet: publicImages(region).filter(
+        (image) => image.architecture === architecture && (owners.length === 0 || owners.includes(image.imageOwnerId)),
+      ),
     };
   },
   CreateImage: (region, p) => {

@@ -173,6 +173,9 @@ function launch(
     hopLimit: textOf(p['MetadataOptions'], 'HttpPutResponseHopLimit') ?? '1',
     profile: profileOf(p),
     credits: textOf(p['CreditSpecification'], 'CpuCredits'),
+    encrypted: listOf(p['BlockDeviceMapping'])
+      .filter((one) => textOf((one as Params)['Ebs'], 'Encrypted') === 'true')
+      .map((one) => textOf(one, 'DeviceName')),
     isProtected: false,
     keptDisks: keptDisksOf(region, p),
   };

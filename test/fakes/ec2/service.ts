@@ -6,7 +6,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { type FakeReply, type FakeRequest, type FakeService, startFake, type RunningFake } from '../http-fake.ts';
 import { scaledClock } from '../limits.ts';
 import { authorize, isAllowed, type Policy } from './iam.ts';
-import { FAKE_IMAGE, IMAGE_ACTIONS } from './images.ts';
+import { FAKE_IMAGE, IMAGE_ACTIONS, UBUNTU_IMAGE } from './images.ts';
 import { pageOf } from './pages.ts';
 import { filtered, texts, tagSet, type Action, type Params } from './query.ts';
 import { DEFAULT_SUBNET, runInstances, tagsOf } from './run-instances.ts';
@@ -369,7 +369,7 @@ const ACTIONS: Record<string, Action> = {
           403,
         );
     }
-    const made = runInstances(region, p, new Set([FAKE_IMAGE, ARM_IMAGE, ...region.images.keys()]));
+    const made = runInstances(region, p, new Set([FAKE_IMAGE, ARM_IMAGE, UBUNTU_IMAGE, ...region.images.keys()]));
     return {
       reservationId: made[0]?.reservation,
       ownerId: '123456789012',

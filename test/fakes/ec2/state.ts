@@ -62,6 +62,8 @@ export interface Instance {
   wasCut?: boolean;
   profile: string | undefined;
   credits: string | undefined;
+  /** The devices that the call asked to encrypt. */
+  encrypted: string[];
   /** Where it is going, and when it arrives. */
   target: 'running' | 'stopped' | 'terminated';
   arrivesMs: number;
