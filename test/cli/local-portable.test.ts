@@ -77,7 +77,7 @@ test("reads BSD's process list, and ignores other users", () => {
 
 test('the hello template uses a base image on macOS', async () => {
   const folder = scratch();
-  await initStack('hello', folder, 'darwin');
+  await initStack({}, 'hello', folder, 'darwin');
   expect(readFileSync(path.join(folder, 'Dockerfile'), 'utf8')).toMatch(/^FROM node:.*COPY server.mjs/s);
   expect(existsSync(path.join(folder, 'runtime'))).toBe(false);
 });

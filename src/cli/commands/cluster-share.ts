@@ -27,7 +27,7 @@ export const exportFile = defineCommand({
     const { encrypted, ...summary } = await exportCluster(ctx, request);
     if (file === null) ctx.ui.raw('stdout', encrypted);
     else {
-      await writeExport(ctx, file, encrypted);
+      writeExport(ctx, file, encrypted);
       ctx.ui.report({ cluster: ctx.clusterName, file, ...summary }, (ui) => {
         const until = minuteOf(summary.notAfter);
         ui.text(

@@ -10,7 +10,7 @@ export const command = defineCommand({
   examples: ['belt stack init hello', 'belt stack init wordpress blog', 'belt stack init traefik'],
   async run(ctx, { template, dir = template }) {
     const folder = path.resolve(ctx.ports.cwd, dir);
-    const { files } = await initStack(template, folder);
+    const { files } = await initStack(ctx, template, folder);
     ctx.ui.report({ template, folder, files }, (ui) => {
       ui.line(`Wrote ${files.join(', ')} to ${dir}`);
       const deploy = template === 'monitoring' ? cmd`belt monitor -c compose.yaml` : cmd`belt deploy`;

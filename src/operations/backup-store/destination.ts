@@ -24,7 +24,7 @@ import {
   type StoreChoice,
   placeClaims,
 } from './store-access.ts';
-import { protectProject } from '../keys/ignore-files.ts';
+import { ignoreSecrets } from '../keys/secret-files.ts';
 import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { requireApproval } from '../../workspace/consent.ts';
 import { DESTINATION_FACT, learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
@@ -74,7 +74,7 @@ const refuseNewerDestination = (ws: WorkspaceView): void => void rememberedLocat
 /** Records that this folder has chosen the destination, which counts as consent. Earlier releases also read it. */
 export function rememberLocation(ws: WorkspaceView, { to, access, store }: OpenDestination, isDefault = true): void {
   refuseNewerDestination(ws);
-  protectProject(ws, [store.location]);
+  ignoreSecrets(ws, [store.location]);
   if (access !== null) rememberPlaces(ws, ws.cluster().files, [{ to, nodes: [], ...access }]);
   if (isDefault) replaceFileSync(rememberedFile(ws), `${JSON.stringify({ version: 1, to })}\n`);
 }

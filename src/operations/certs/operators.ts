@@ -7,7 +7,6 @@ import { newKey } from '../../certs/csr.ts';
 import { factsOf } from '../../certs/identity.ts';
 import { CERTIFIED_NAME } from '../../certs/profiles.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
 import { requireOwnFolder } from '../../files/own-folder.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
@@ -18,10 +17,10 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { encodeState } from '../../state/state-file.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
-import { protectProject } from '../keys/ignore-files.ts';
 import { requireCorrectClock } from '../../swarm/client/clocks.ts';
 import { renewOwnCertificate } from './renew-own.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
+import { writeSecretFiles } from '../keys/secret-files.ts';
 
 /** Another operator, whose certificate, key and root certificate are written to a directory. */
 export interface OtherOperator {
@@ -79,8 +78,8 @@ export async function issueCertificate(
       if (created !== undefined) rmSync(created, { recursive: true });
       throw error;
     });
-    for (const [file, text] of Object.entries(files)) replaceFileSync(path.join(folder, file), text);
-    protectProject(ws, [path.resolve(folder, 'operator.key'), path.resolve(folder, 'state.json')]);
+    const members = Object.entries(files).map(([file, text]) => [path.join(folder, file), text]);
+    writeSecretFiles(ws, Object.fromEntries(members));
     return { ...issued, folder };
   }
   const { name, folder, certificate } = await withSwarmAccess(ws, async (access, { files }) => {

@@ -3,12 +3,11 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { replaceFile } from '../../files/atomic-file.ts';
 import { stampOf } from '../../planning/volumes/backups.ts';
 import { isFolder } from '../../state/find-home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { isStoreUrl } from '../backup-store/store-access.ts';
-import { protectProject } from '../keys/ignore-files.ts';
+import { writeSecretFiles } from '../keys/secret-files.ts';
 
 /** The path of a new export: the named file, or one in the named directory. Throws `usage`. */
 export function newExportFile(ws: WorkspaceView, fileArg: string): string {
@@ -27,8 +26,8 @@ export function newExportFile(ws: WorkspaceView, fileArg: string): string {
   return file;
 }
 
-export async function writeExport(ws: WorkspaceView, file: string, encrypted: Uint8Array): Promise<void> {
-  await replaceFile(file, encrypted);
+export function writeExport(ws: WorkspaceView, file: string, encrypted: Uint8Array): void {
   // One pattern covers all files that are named after their time.
-  protectProject(ws, [file.replace(/[\d-]{10}T[\d-]{12}Z\.age$/, (name) => name.replace(/\d/g, '?'))]);
+  const pattern = file.replace(/[\d-]{10}T[\d-]{12}Z\.age$/, (name) => name.replace(/\d/g, '?'));
+  writeSecretFiles(ws, { [file]: encrypted }, { ignored: [pattern] });
 }

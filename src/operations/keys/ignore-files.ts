@@ -16,7 +16,7 @@ import type { Home } from '../../state/home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { ownSecretFiles } from './own-keys.ts';
 
-type Project = Pick<WorkspaceView, 'home' | 'tell'>;
+export type Project = Pick<WorkspaceView, 'home' | 'tell'>;
 
 const IGNORE = '.dockerignore';
 const DOCKER_FILE = /dockerfile|containerfile|dockerignore|compose.*\.ya?ml$/i;
@@ -27,15 +27,21 @@ const Build = v.object({
 });
 
 /** Resolves the symbolic links in the part of an absolute path that exists. */
-const resolved = (file: string): string =>
+export const resolved = (file: string): string =>
   existsSync(file) ? realpathSync(file) : path.join(resolved(path.dirname(file)), path.basename(file));
-const rootOf = (home: Home): string => resolved(path.dirname(home.folder));
+export const rootOf = (home: Home): string => resolved(path.dirname(home.folder));
 const isInside = (folder: string, file: string): boolean => !/^(\.\.(\/|$)|$)/.test(path.relative(folder, file));
 
-function readIgnoreFile(file: string): string {
+export function readIgnoreFile(file: string): string {
   if (!existsSync(file)) return '';
   if (!statSync(file).isFile()) throw new Error('it is not a regular file');
   return readUserText(file);
+}
+
+/** Throws for a link to another kind of file. Otherwise a cloned project could make belt append to any file. */
+export function writeIgnoreFile(file: string, text: string): void {
+  if (!/\.(docker|container|git)ignore$/.test(resolved(file))) throw new Error('it links to another kind of file');
+  writeUserText(file, text);
 }
 
 /** The absolute paths of the exports, backups and keys that belt wrote into the project. A `?` matches any character. */
@@ -70,9 +76,7 @@ function exclude(ws: Project, context: string, file: string, paths: readonly str
     const text = readIgnoreFile(file);
     const missing = missingPatterns(text, patterns);
     if (missing.length === 0) return;
-    // Otherwise a cloned project could make belt append to any of the user's files.
-    if (!/\.(docker|container|git)ignore$/.test(resolved(file))) throw new Error('it links to another kind of file');
-    writeUserText(file, withPatterns(text, missing));
+    writeIgnoreFile(file, withPatterns(text, missing));
     if (!isQuiet) ws.tell('ignore_file_edited', `Added ${missing.join(', ')} to ${file} to keep secrets out of images`);
   } catch (error) {
     const remedy = `Add ${patterns.join(', ')} to that file, or a build may copy the cluster's keys.`;
@@ -80,17 +84,19 @@ function exclude(ws: Project, context: string, file: string, paths: readonly str
   }
 }
 
-/** Protects a plain `docker build` in the project's directory. `written` are further paths that hold secrets. */
-export function protectProject(ws: Project, written: readonly string[] = []): void {
-  if (!existsSync(ws.home.folder)) return;
-  const root = rootOf(ws.home);
+/** Keeps `paths` out of a plain `docker build` in `root`. */
+export function excludeFromBuilds(ws: Project, root: string, paths: readonly string[]): void {
   const names = readdirSync(root);
-  const paths = [...privatePaths(ws.home), ...written.filter((one) => path.isAbsolute(one)).map(resolved)];
 
   // Without Docker files, the new file changes no build. It is part of the setup then, like `.belt/.gitignore`.
   const isQuiet = !names.some((name) => DOCKER_FILE.test(name));
   for (const name of new Set([IGNORE, ...names.filter((one) => one.endsWith(IGNORE))]))
     exclude(ws, root, path.join(root, name), paths, { isQuiet });
+}
+
+/** Protects a plain `docker build` in the project's directory. */
+export function protectProject(ws: Project): void {
+  if (existsSync(ws.home.folder)) excludeFromBuilds(ws, rootOf(ws.home), privatePaths(ws.home));
 }
 
 /** The local directories that a project's builds read. */

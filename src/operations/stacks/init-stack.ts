@@ -20,11 +20,14 @@ import { readUserText, writeUserText } from '../../files/user-text.ts';
 import { closest } from '../../input/closest.ts';
 import { programOutput, tryProgram } from '../../concurrency/subprocess.ts';
 import { hasOnlyOwnLines } from '../../planning/images/dockerignore.ts';
+import type { Project } from '../keys/ignore-files.ts';
+import { writeSecretFiles } from '../keys/secret-files.ts';
 
 const IGNORE = '.dockerignore';
 
 /** Writes the template to `folder`, with random secrets. Throws `usage` for an unknown template or an existing file. */
 export async function initStack(
+  ws: Project,
   template: string,
   folder: string,
   platform = process.platform,
@@ -50,20 +53,25 @@ export async function initStack(
       hint: 'Specify another DIR.',
     });
 
-  if (hasRuntime) await copyRuntime(path.join(folder, 'runtime'));
-  for (const name of generated) {
-    mkdirSync(path.join(folder, name), { recursive: true, mode: name === 'secrets' ? 0o700 : 0o755 });
-    writeFileSync(path.join(folder, name, '.gitignore'), '*\n');
+  if (hasRuntime) {
+    await copyRuntime(path.join(folder, 'runtime'));
+    writeFileSync(path.join(folder, 'runtime/.gitignore'), '*\n');
   }
-  for (const file of secrets)
-    writeFileSync(path.join(folder, file), randomBytes(24).toString('base64url'), { mode: 0o600 });
 
   cpSync(source, folder, { recursive: true, filter: (file) => !isExtended(path.relative(source, file)) });
   // The last matching line wins, so belt's patterns follow the template's exceptions.
   if (ownPatterns !== null)
     writeUserText(path.join(folder, IGNORE), readFileSync(path.join(source, IGNORE), 'utf8') + ownPatterns);
   if (template === 'hello' && !hasRuntime) useBaseImage(path.join(folder, 'Dockerfile'));
+  if (secrets.length > 0) writeRandomSecrets(ws, folder, secrets);
   return { files };
+}
+
+function writeRandomSecrets(ws: Project, folder: string, names: readonly string[]): void {
+  const directory = path.join(folder, 'secrets');
+  mkdirSync(directory, { mode: 0o700 });
+  const secrets = names.map((name) => [path.join(folder, name), randomBytes(24).toString('base64url')]);
+  writeSecretFiles(ws, Object.fromEntries(secrets), { ignored: [directory], root: folder });
 }
 
 /** The text of the `.dockerignore` that belt wrote for a cluster. Null if there is none, or a user has edited it. */

@@ -1,8 +1,10 @@
-import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
 import { protectBuilds, protectProject } from '../../../src/operations/keys/ignore-files.ts';
+import { ignoreSecrets, writeSecretFiles } from '../../../src/operations/keys/secret-files.ts';
 import { refuseStackWithKeys, screenLocalFiles } from '../../../src/operations/keys/stack-files.ts';
 import { stage } from '../../cli/line.ts';
 import { project } from './project.ts';
@@ -52,7 +54,7 @@ test.each([
 test.each(['parent', 'additional'])('protects a %s context, and leaves others alone', async (kind) => {
   const { ws, at, read, write } = await project();
   write('web/Dockerfile', '');
-  protectProject(ws, [at('ops/[old].age'), 's3://backups']);
+  ignoreSecrets(ws, [at('ops/[old].age'), 's3://backups']);
   const build =
     kind === 'parent'
       ? { context: at('.') }
@@ -82,7 +84,7 @@ test('refuses mounts of a cluster folder, a link to a key and a backup', async (
   const { ws, at, write } = await project();
   for (const file of ['ops/saved/data', 'ops/saved.html']) write(file, '');
   symlinkSync(at('ops/.belt/shop/ca.key'), at('link'));
-  protectProject(ws, [at('ops/saved')]);
+  ignoreSecrets(ws, [at('ops/saved')]);
   const screen = (root, file) => screenLocalFiles(ws.home, at(root), [{ path: file }]);
 
   expect(screen('ops', '.belt/shop/ssh_key').problem).toContain('ssh_key');
@@ -103,4 +105,39 @@ test('names every variable, config and secret that has a key', async () => {
   expect(() => refuseStackWithKeys(ws.home, { name: 'shop', services }, objects)).toThrow(
     /in the settings of service web, config ca.key, secret backup.key$/,
   );
+});
+
+/** The files that `git add .` stages in a new repository. */
+const staged = (cwd) =>
+  execFileSync('sh', ['-c', 'git init -q && git add . && git ls-files -z'], { cwd, encoding: 'utf8' }).split('\0');
+
+test('git stages no secret that a command writes', async () => {
+  using cli = stage();
+  cli.env.HOME = path.join(cli.folder, 'home');
+  cli.cwd = path.join(cli.folder, 'shop');
+  for (const folder of [cli.env.HOME, cli.cwd]) mkdirSync(folder);
+  await cli.belt('cluster', 'new', 'shop');
+  const recipient = (await cli.belt('cluster', 'import')).stdout.trim();
+
+  for (const command of [
+    ['certs', 'operator', 'alice'],
+    ['certs', 'operator', 'bob', '--out', 'team/#bob [new]'],
+    ['cluster', 'export', '.', '--to', recipient],
+    ['stack', 'init', 'portainer'],
+  ])
+    expect(await cli.belt(...command)).toMatchObject({ exit: 0 });
+
+  expect(staged(cli.cwd).filter((file) => !/^$|ignore$|README|compose/.test(file))).toEqual([]);
+  expect(readFileSync(path.join(cli.cwd, 'portainer/.dockerignore'), 'utf8')).toMatch(/^secrets$/m);
+});
+
+test('a secret in another repository is private, and ignored there', async () => {
+  const { ws, at, read, write } = await project();
+  write('other/.gitignore', '*.copy\n!*.copy');
+  staged(at('other'));
+  writeSecretFiles(ws, { [at('other/config.copy')]: 'token: secret' });
+
+  expect(statSync(at('other/config.copy')).mode & 0o777).toBe(0o600);
+  expect(staged(at('other'))).not.toContain('config.copy');
+  expect(patterns(read('other/.dockerignore'))).toContain('config.copy');
 });

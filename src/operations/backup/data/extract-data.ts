@@ -1,7 +1,8 @@
 /** `belt backup extract`: copies files from a backup to this computer. It requires no cluster, and only reads the store. */
-import { existsSync, lstatSync, readdirSync, renameSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { BeltError } from '../../../errors.ts';
+import { ignoreSecrets } from '../../keys/secret-files.ts';
 import { type DataChoice, findData, noVersion } from './find-data.ts';
 import { hasLocalRestic, type LocalSource, localSource, removeUnpacked, unpackLocally } from './local-data.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
@@ -68,6 +69,10 @@ export async function extractData(ws: Workspace, request: ExtractRequest): Promi
     throw new BeltError('failed', 'Extracting this backup requires restic 0.14 or later on this computer', {
       hint: 'Install restic, or restore the data on a node with belt backup restore --as.',
     });
+
+  // The files keep their own modes, so the directory protects them.
+  ignoreSecrets(ws, [to]);
+  mkdirSync(to, { recursive: true, mode: 0o700 });
 
   const staging = path.join(to, STAGING);
   removeUnpacked(staging);

@@ -21,6 +21,7 @@ import { publishFacts, requestKeys } from '../../../workspace/facts/publish.ts';
 import { noteMoves } from '../../../workspace/facts/recoveries.ts';
 import { establishedGeneration } from '../../../workspace/generation/own-generation.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
+import { writeSecretFiles } from '../../keys/secret-files.ts';
 import { balancersRecord, readStored } from '../../declaration/balancers-record.ts';
 import { noteAppliedEdit } from '../../declaration/declared-facts.ts';
 import { findUpward, readDeclared } from '../../declaration/declared.ts';
@@ -163,7 +164,7 @@ function replaceText(ws: Workspace, file: string, text: string): void {
   if (text === before) return;
 
   const copy = `${file}.before-relocate`;
-  writeUserText(copy, before);
+  writeSecretFiles(ws, { [copy]: before });
   writeUserText(file, text);
   ws.tell('relocation', `Updated ${file} for the new regions, and kept a copy as ${path.basename(copy)}`);
 }

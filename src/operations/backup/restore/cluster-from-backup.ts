@@ -14,7 +14,7 @@ import { CA_PASSPHRASE, newCluster } from '../../../workspace/new-cluster.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { OpenBackup } from '../../backup-store/backup-files.ts';
 import { addRetired } from '../../backup-store/backup-trust.ts';
-import { protectProject } from '../../keys/ignore-files.ts';
+import { ignoreSecrets } from '../../keys/secret-files.ts';
 import { cacheFacts } from '../../../workspace/facts/learn.ts';
 import type { Machine } from '../../../machines/machine.ts';
 import { valueAt } from '../../../input/yaml-edit.ts';
@@ -94,7 +94,7 @@ export async function clusterFromBackup(
   });
   await cacheFacts(ws.with({ cluster: name }), folder.facts ?? {});
   if (isTemporary) return;
-  protectProject(ws, identity === undefined ? [] : [path.resolve(ws.ports.cwd, identity)]);
+  ignoreSecrets(ws, identity === undefined ? [] : [path.resolve(ws.ports.cwd, identity)]);
   const digest = caDigest(splitPem(folder.caCertificate)[0] ?? '');
   ws.tell('cluster_from_backup', `Recreated the folder of cluster ${name} from the backup (CA ${digest})`);
 }
@@ -132,7 +132,7 @@ export async function recreateFolder(
     sshKey: current.setup.sshKey ?? setup.sshKey,
     backupKey: `${destination.identities.keys.join('\n')}\n`,
   });
-  if (ws.choice.home === undefined) protectProject(ws, [path.resolve(ws.ports.cwd, destination.identities.file)]);
+  if (ws.choice.home === undefined) ignoreSecrets(ws, [path.resolve(ws.ports.cwd, destination.identities.file)]);
 }
 
 /** An approval belongs to a project, so none can be given in advance for a temporary one. */

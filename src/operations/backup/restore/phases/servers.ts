@@ -17,6 +17,7 @@ import { noteRestoredServers } from '../../../../workspace/facts/recoveries.ts';
 import { withoutGeneration } from '../../../../workspace/generation/own-generation.ts';
 import { agentCache } from '../../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../../workspace/workspace.ts';
+import { writeSecretFiles } from '../../../keys/secret-files.ts';
 import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
 import { noteDescribedFile } from '../../../declaration/declared-facts.ts';
 import { findUpward } from '../../../declaration/declared.ts';
@@ -109,7 +110,7 @@ export async function recordServersInFile(restore: Restore): Promise<void> {
   const after = keys.reduce((text, key) => editYaml(text, key, valueAt(described, key)), before);
   if (after === before) return;
 
-  writeUserText(`${file}.before-restore`, before);
+  writeSecretFiles(ws, { [`${file}.before-restore`]: before });
   writeUserText(file, after);
   ws.tell(
     'cluster_from_backup',
