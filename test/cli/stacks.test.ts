@@ -70,14 +70,20 @@ describe('stack init', () => {
     for (const dir of ['one', 'two']) {
       expect((await fixture.belt('stack', 'init', 'wordpress', dir)).stderr).toContain(`cd ${dir} && belt deploy`);
       const folder = path.join(fixture.folder, dir, 'secrets');
-      expect(readFileSync(path.join(folder, '.gitignore'), 'utf8')).toBe('*\n');
-      for (const name of readdirSync(folder).filter((one) => one !== '.gitignore')) {
+      expect(readFileSync(path.join(folder, '../.gitignore'), 'utf8')).toBe('/secrets\n');
+      for (const name of readdirSync(folder)) {
         expect(statSync(path.join(folder, name)).mode & 0o777).toBe(0o600);
         values.push(readFileSync(path.join(folder, name), 'utf8'));
       }
     }
     expect(values[0]).toMatch(/^[\w-]{32}$/);
     expect([...new Set(values)]).toEqual(values);
+  });
+
+  test.each(['portainer', 'monitoring'])('%s publishes no login', async (template) => {
+    using fixture = stage();
+    await fixture.belt('stack', 'init', template, '.');
+    expect(readFileSync(path.join(fixture.folder, 'compose.yaml'), 'utf8')).not.toMatch(/^ +ports:/m);
   });
 
   test('writes nothing if one of its files exists', async () => {

@@ -15,7 +15,6 @@ import { OPTIONS, sh, skipReason, until } from './stage.ts';
 
 const DOMAIN = `blog.${ZONE}`;
 const TITLE = 'Notes of a swarm';
-const PASSWORD = randomBytes(12).toString('hex');
 const PLUGIN = `<?php
 /* Plugin Name: Greeting */
 add_action('wp_head', function () { echo '<!-- greeting is active -->'; });
@@ -45,7 +44,7 @@ describe.skipIf(skipReason !== null)('the wordpress template', { timeout: 1_800_
 
     await user.belt('stack init wordpress .');
     const base = await ensureImage(connect(OPTIONS), OPTIONS, AbortSignal.timeout(600_000));
-    writeFileSync(file('.env'), `BASE=${base}\n`);
+    writeFileSync(file('.env'), `BASE=${base}\nTITLE=${TITLE}\n`);
 
     // WordPress must reach neither wordpress.org nor a public resolver.
     appendFileSync(file('wordpress/config.php'), "define('WP_HTTP_BLOCK_EXTERNAL', true);\n");
@@ -59,18 +58,18 @@ describe.skipIf(skipReason !== null)('the wordpress template', { timeout: 1_800_
   });
 
   test('publishes port 80 without a domain', async () => {
-    const config = await user.belt('stack config');
+    const config = await user.belt('stack config --override');
     expect(config).toMatch(/published: "?80/);
     expect(config).not.toContain('belt.domain');
   });
 
-  test('serves the installation at its domain, with HTTPS links', async () => {
+  test('is installed before its first visitor, and serves its domain, with HTTPS links', async () => {
     appendFileSync(file('.env'), `DOMAIN=${DOMAIN}\n`);
-    expect(await user.belt('deploy --yes --timeout 20m')).toContain(`https://${DOMAIN}`);
+    expect(await user.belt('deploy --override --yes --timeout 20m')).toContain(`https://${DOMAIN}`);
 
-    const account = `user_name=owner&admin_password=${PASSWORD}&admin_password2=${PASSWORD}&admin_email=ops@${ZONE}`;
+    const account = `user_name=visitor&admin_password=theirs&admin_password2=theirs&admin_email=ops@${ZONE}`;
     const form = `-d '${account}' --data-urlencode 'weblog_title=${TITLE}'`;
-    expect(await browse('wp-admin/install.php?step=2', form)).toContain('Success!');
+    expect(await browse('wp-admin/install.php?step=2', form)).toContain('Already Installed');
 
     const home = await browse('');
     expect(home).toContain(`<title>${TITLE}`);
@@ -83,7 +82,7 @@ describe.skipIf(skipReason !== null)('the wordpress template', { timeout: 1_800_
     writeFileSync(file('greeting/assets.bin'), randomBytes(5_000_000));
     await must(user, 'zip -qr greeting.zip greeting');
 
-    await browse('wp-login.php', `-d 'log=owner&pwd=${PASSWORD}'`);
+    await browse('wp-login.php', `-d 'log=admin&pwd=${readFileSync(file('secrets/admin_password'), 'utf8')}'`);
     const [, nonce] = /name="_wpnonce" value="(\w+)"/.exec(await browse('wp-admin/plugin-install.php?tab=upload'));
     const upload = `-F _wpnonce=${nonce} -F pluginzip=@greeting.zip`;
     const installed = await browse('wp-admin/update.php?action=upload-plugin', upload);

@@ -45,11 +45,9 @@ services:
     secrets: [alertmanager]
     deploy: *deploy
 
-  # The only published service. Prometheus and Alertmanager have no login, so use them through Grafana.
+  # Its login is plain HTTP, so no port is published. Use `belt service forward monitoring_grafana 3000`.
   grafana:
     image: grafana/grafana:12.1.0
-    ports:
-      - "3000:3000"
     environment:
       GF_SECURITY_ADMIN_PASSWORD__FILE: /run/secrets/grafana_password
       GF_AUTH_ANONYMOUS_ENABLED: "false"
@@ -60,9 +58,7 @@ services:
       - ./grafana/dashboards.yml:/etc/grafana/provisioning/dashboards/belt.yml:ro
       - ./grafana/belt.json:/etc/grafana/dashboards/belt.json:ro
     secrets: [grafana_password]
-    deploy:
-      <<: *deploy
-      endpoint_mode: vip
+    deploy: *deploy
 
 volumes:
   prometheus:

@@ -5,7 +5,6 @@ services:
     image: portainer/portainer-ce:lts
     command: [-H, "tcp://tasks.agent:9001", --tlsskipverify, --admin-password-file, /run/secrets/admin_password]
     secrets: [admin_password]
-    ports: ["9000:9000"]
     networks: [default, agents]
     volumes:
       - data:/data

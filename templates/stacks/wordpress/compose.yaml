@@ -10,7 +10,11 @@ services:
     build:
       context: wordpress
       args: *build-args
-    secrets: [db_password, salt]
+    environment:
+      TITLE: ${TITLE:-My site}
+      ADMIN_EMAIL: ${ADMIN_EMAIL:-admin@example.com}
+    secrets: [admin_password, db_password, salt]
+    depends_on: [db]
     volumes:
       - content:/var/lib/wordpress/wp-content
     healthcheck:
@@ -40,6 +44,8 @@ volumes:
   db:
 
 secrets:
+  admin_password:
+    file: secrets/admin_password
   db_password:
     file: secrets/db_password
   salt:
