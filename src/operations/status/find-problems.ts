@@ -33,6 +33,7 @@ import { CERTIFICATE_CHECKS } from '../certs/problems.ts';
 import { KEY_CHECKS } from '../keys/problems.ts';
 import { DISK_CHECKS } from '../images/problems.ts';
 import { SERVER_CHECKS } from '../servers/problems.ts';
+import { ENGINE_UPDATE_CHECK } from '../upgrade/problems.ts';
 import { KINDS } from '../resources/kinds.ts';
 import { withCauses } from '../../planning/problems/causes.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
@@ -43,6 +44,7 @@ export const CHECKS: readonly ProblemCheck[] = [
   ...VOLUME_CHECKS,
   ...ENGINE_CHECKS,
   OVERLAY_CHECK,
+  ENGINE_UPDATE_CHECK,
   ...SERVICE_CHECKS,
   ...SERVER_CHECKS,
   ...GROUP_CHECKS,
