@@ -102,8 +102,23 @@ test.each([
   ['unknown option keep.weeky', 'pruneBackups', { keep: { weeky: 1 } }],
   ['expected an object', 'applyCluster', Promise.resolve({})],
   ['expected an object', 'deployStack', []],
+  ['expected an object', 'applyCluster', new Map([['file', 'a.yml']])],
+  ['keep: expected no instance', 'pruneBackups', { keep: new Map() }],
 ])('reports "%s" for %s', async (text, name, request) => {
   await expect(FUNCTIONS[name]({ folder: emptyFolder(), driver: 'local' }, request)).rejects.toMatchObject(usage(text));
+});
+
+test.each([
+  ['expected an object', new URL('file:///srv/staging/')],
+  ['folder: must not contain a NUL', { folder: 'a\0b' }],
+])('reports "%s" for a place', async (text, place) => {
+  await expect(belt.listMachines(place)).rejects.toMatchObject(usage(text));
+});
+
+test('an error lists only the first problems', async () => {
+  const request = Object.fromEntries(Array.from({ length: 10_000 }, (_, at) => [`option${at}`, 1]));
+  const { message } = await belt.applyCluster({ folder: emptyFolder() }, request).catch((error) => error);
+  expect(message).toMatch(/^.{1,500}and 9990 more/);
 });
 
 test('previews change nothing, and only true confirms', async () => {

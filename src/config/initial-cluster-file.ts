@@ -1,4 +1,6 @@
 /** The cluster file that `belt init` writes, with the chosen values and further options as comments. Pure. */
+import { stringify } from 'yaml';
+
 import { parseTopology } from '../planning/topology/parse.ts';
 import { FILL_IN } from './fill-in.ts';
 
@@ -20,6 +22,16 @@ export interface InitialFileOptions {
 
 export const HEADING = "# Run 'belt plan' to preview the changes in this file, and 'belt apply' to apply them.";
 
+/** A value as one line of YAML, quoted if it would otherwise be read as something else. */
+const yamlOf = (value: string | readonly string[]): string =>
+  stringify(value, {
+    collectionStyle: 'flow',
+    flowCollectionPadding: false,
+    blockQuote: false,
+    doubleQuotedAsJSON: true,
+    lineWidth: 0,
+  }).trimEnd();
+
 /** The range has spare names, because an update creates new machines before it removes the old ones. */
 function workerNames(workers: number): string {
   const last = [99, 999].find((limit) => workers * 1.1 <= limit) ?? 10_000;
@@ -32,7 +44,7 @@ function allowFromLines(allowFrom: string | null): string {
     allowFrom === FILL_IN
       ? `Replace ${FILL_IN} with your public address, such as 203.0.113.7.`
       : 'This is your current address; you can add other addresses and networks.';
-  return `# Addresses that may reach the machines. ${advice}\nallow_from: [${allowFrom}]\n`;
+  return `# Addresses that may reach the machines. ${advice}\nallow_from: ${yamlOf([allowFrom])}\n`;
 }
 
 const IMAGE_LINES = `openstack:
@@ -47,7 +59,6 @@ const HOSTS_LINES = `generic:
 
 export function renderInitialFile(options: InitialFileOptions): string {
   const { cluster, driver, topology, regions, size, workers, workerSize, allowFrom } = options;
-  const regionList = `[${regions.join(', ')}]`;
   const regionAdvice = regions.includes(FILL_IN) ? `    # Replace each ${FILL_IN} with another region or zone.\n` : '';
   const managerNames = parseTopology(topology).managers < 10 ? 'mg[0:9]' : 'mg[0:99]';
   const workerRegions = regions.filter((region) => region !== FILL_IN);
@@ -57,24 +68,24 @@ export function renderInitialFile(options: InitialFileOptions): string {
   if (options.lacksHosts) from += HOSTS_LINES;
 
   return `${HEADING}
-cluster: ${cluster}
+cluster: ${yamlOf(cluster)}
 
 # Any key of .belt.yml is allowed here, except secrets. Set those in the environment.
-driver: ${driver}
+driver: ${yamlOf(driver)}
 ${from}
 groups:
   managers:
     role: manager
-    # Managers/datacenters. Run 'belt topology ${topology}' to see which failures this tolerates.
-    topology: ${topology}
-${regionAdvice}    regions: ${regionList}
-    size: ${size}
+    # Managers/datacenters. Run 'belt topology ${topology.trim()}' to see which failures this tolerates.
+    topology: ${yamlOf(topology)}
+${regionAdvice}    regions: ${yamlOf(regions)}
+    size: ${yamlOf(size)}
     # Machines with these names belong to the group.
     names: ${managerNames}
   workers:
     count: ${workers}
-    regions: [${workerRegions.join(', ')}]
-    size: ${workerSize}
+    regions: ${yamlOf(workerRegions)}
+    size: ${yamlOf(workerSize)}
     names: ${workerNames(workers)}
     #labels: { tier: web }
     #spot: true

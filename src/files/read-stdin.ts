@@ -1,7 +1,8 @@
 /** Reads a secret from stdin. */
 import { BeltError } from '../errors.ts';
+import { decodeBytes } from './user-text.ts';
 
-/** Reads all of stdin as text. Throws `usage` if stdin is a terminal or exceeds `bytesMax`. */
+/** Reads all of stdin as text, in the encodings of a file. Throws `usage` if stdin is a terminal or exceeds `bytesMax`. */
 export async function readStdin(bytesMax: number): Promise<string> {
   if (process.stdin.isTTY)
     throw new BeltError('usage', 'Refusing to read a secret from the terminal, which would echo it', {
@@ -15,5 +16,5 @@ export async function readStdin(bytesMax: number): Promise<string> {
       throw new BeltError('usage', 'stdin is too long for a secret', { hint: 'Pipe only the secret.' });
     chunks.push(chunk);
   }
-  return Buffer.concat(chunks).toString('utf8');
+  return decodeBytes(Buffer.concat(chunks));
 }

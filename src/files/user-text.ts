@@ -32,13 +32,17 @@ export function readUserText(file: string): string {
   const bytes = readHead(file, LIMITS.fileBytes.max + 1);
   if (bytes.length > LIMITS.fileBytes.max)
     throw new BeltError('config', `${file} ${exceeds('fileBytes')}`, {
-      hint: { commands: [cmd`ls -lL ${file}`], verbatim: true },
+      // A pipe such as /dev/fd/63 no longer exists when the user reads the hint.
+      hint: statSync(file).isFile()
+        ? { commands: [cmd`ls -lL ${file}`], verbatim: true }
+        : 'Check the command that prints it.',
     });
   return decodeUserText(bytes);
 }
 
-export const decodeUserText = (bytes: Buffer): string =>
-  new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
+export const decodeBytes = (bytes: Buffer): string => new TextDecoder(encodingOf(bytes)).decode(bytes);
+
+export const decodeUserText = (bytes: Buffer): string => decodeBytes(bytes).replace(/\r\n?/g, '\n');
 
 /** Encodes `text` like the file that it replaces. Unchanged lines keep their exact bytes and line endings. */
 function encodeLike(old: Buffer, text: string): Buffer {

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { BeltError } from '../errors.ts';
 import { completeListener, type Listener, type Question } from '../workspace/listener.ts';
-import { FLAG, isObject, readOptions } from './request.ts';
+import { ANY_TEXT, FLAG, isObject, readOptions } from './request.ts';
 import type { Workplace } from './workplace.ts';
 
 const METHODS = ['tell', 'ask', 'choose', 'during', 'step', 'stepDone'] satisfies (keyof Listener)[];
@@ -17,9 +17,9 @@ const isEnvironment = (value: unknown): boolean =>
 
 /** The messages of `env` and `listener` do not quote the value, which can hold credentials. */
 const PLACE = {
-  folder: v.optional(v.string()),
-  cluster: v.optional(v.string()),
-  driver: v.optional(v.string()),
+  folder: v.optional(ANY_TEXT),
+  cluster: v.optional(ANY_TEXT),
+  driver: v.optional(ANY_TEXT),
   allowDataLoss: FLAG,
   acceptUnpaused: FLAG,
   env: v.optional(v.custom(isEnvironment, 'expected an object whose values are strings')),

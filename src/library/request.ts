@@ -4,7 +4,9 @@ import * as v from 'valibot';
 import { BeltError } from '../errors.ts';
 
 export const FLAG = v.optional(v.boolean(), false);
-export const TEXT = v.pipe(v.string(), v.nonEmpty('must not be empty'));
+/** The file system and other programs reject a NUL with an error that names no option. */
+export const ANY_TEXT = v.pipe(v.string(), v.excludes('\0', 'must not contain a NUL character'));
+export const TEXT = v.pipe(ANY_TEXT, v.nonEmpty('must not be empty'));
 export const NAMES = v.union([TEXT, v.pipe(v.array(TEXT), v.nonEmpty('must not be empty'))]);
 /** Like `NAMES`, but a list may be empty. */
 export const ANY_NAMES = v.union([TEXT, v.array(TEXT)]);
@@ -32,6 +34,31 @@ export type Checked<Entries extends v.ObjectEntries> = v.InferOutput<v.StrictObj
 export const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
+/**
+ * A URL, a map or a promise has no keys of its own, so it would select every default. An object from another realm has
+ * another `Object.prototype`.
+ */
+export function isPlainObject(value: unknown): value is Record<string, unknown> {
+  if (!isObject(value)) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+/** A built-in object whose content is not in its keys, such as a map. */
+const isKeyless = (value: unknown): boolean =>
+  isObject(value) && !isPlainObject(value) && Object.prototype.toString.call(value) !== '[object Object]';
+
+/** The options that take such an object. */
+const INSTANCES = ['signal', 'listener'];
+
+const PROBLEMS_MAX = 10;
+const PROBLEM_LENGTH_MAX = 300;
+
+function listProblems(problems: readonly string[]): string {
+  const shown = problems.slice(0, PROBLEMS_MAX).map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
+  return shown.join('; ') + (problems.length > PROBLEMS_MAX ? `; and ${problems.length - PROBLEMS_MAX} more` : '');
+}
+
 /** Returns the object with its defaults. Throws `usage` with every unknown, missing or mistyped option. */
 export function readOptions<Entries extends v.ObjectEntries>(
   label: string,
@@ -41,10 +68,12 @@ export function readOptions<Entries extends v.ObjectEntries>(
   const invalid = (problems: readonly string[]): BeltError =>
     new BeltError(
       'usage',
-      `Invalid ${label}: ${problems.join('; ')}. Valid options: ${Object.keys(entries).join(', ')}.`,
+      `Invalid ${label}: ${listProblems(problems)}. Valid options: ${Object.keys(entries).join(', ')}.`,
     );
-  // A promise has no keys, so a missing `await` would select every default.
-  if (!isObject(given) || given instanceof Promise) throw invalid(['expected an object']);
+  if (!isPlainObject(given)) throw invalid(['expected an object, such as a literal']);
+
+  const classed = Object.keys(entries).filter((key) => isKeyless(given[key]) && !INSTANCES.includes(key));
+  if (classed.length > 0) throw invalid(classed.map((key) => `${key}: expected no instance of a class`));
 
   const unknown = Object.keys(given).filter((key) => !Object.hasOwn(entries, key));
   const result = v.safeParse(v.object(entries), given);
