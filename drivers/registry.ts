@@ -25,6 +25,8 @@ interface Registered {
   readonly block: () => Promise<DriverBlock>;
   /** Fills in what the options leave to files of the cloud's own clients. */
   readonly complete?: (options: never, context: OptionContext) => Promise<Record<string, unknown>>;
+  /** Whether a machine's image was chosen for it. For a cloud that reports a default image under a changing ID. */
+  readonly hasOwnImage?: (machine: { readonly tags: Readonly<Record<string, string>> }) => boolean;
   /** What a machine of this type can cost beyond its hourly price, or null. */
   readonly extraCharge?: (type: string, options: Readonly<Record<string, unknown>>) => string | null;
   /** Defaults that a cluster keeps because its machines were created with them. They replace the schema's. */
@@ -151,6 +153,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     variables: 'AWS_',
     currency: 'USD',
     userDataMax: 16_384,
+    hasOwnImage: ({ tags }) => tags['belt.own-image'] !== undefined,
     keptDefaults: async (state) => (await import('./ec2/kept-defaults.ts')).keptDefaults(state),
     extraCharge: (type, options) =>
       /^t[3-9]/.test(type) && options['cpu_credits'] === undefined

@@ -3,6 +3,8 @@ import type { Machine } from '../../src/machines/machine.ts';
 
 /** The tag of an instance or snapshot that has the user of its image. */
 export const LOGIN_TAG = 'belt.ssh-user';
+/** The tag of an instance whose order named its image. */
+export const OWN_IMAGE_TAG = 'belt.own-image';
 /** The user of an instance without that tag. Versions that wrote none started Ubuntu by default. */
 export const FORMER_USER = 'ubuntu';
 

@@ -14,7 +14,7 @@ import { decodeNames, encodeNames } from '../../src/machines/name-runs.ts';
 import { contains, requireCidr } from '../../src/net/cidr.ts';
 import { Ec2Failure, type Ec2Region, OURS } from './api.ts';
 import type { Image } from './image.ts';
-import { LOGIN_TAG } from './kept-defaults.ts';
+import { LOGIN_TAG, OWN_IMAGE_TAG } from './kept-defaults.ts';
 import { ENDING_MS, type Subnet } from './network.ts';
 import type { Ec2Options } from './options.ts';
 import { isArmType } from './types.ts';
@@ -155,6 +155,7 @@ function tagsOf(order: CreateOrder, names: readonly string[], { sshUser }: Image
     'belt.cluster': order.cluster,
     'belt.order': order.id,
     [LOGIN_TAG]: sshUser,
+    ...(order.image !== null && { [OWN_IMAGE_TAG]: '1' }),
     'belt.names': encodeNames(names),
     ...(others.length === 0 ? { Name: name } : {}),
   };

@@ -30,7 +30,11 @@ describe('the book’s session', () => {
   const belt = (words: string): Promise<Ran> => line.belt(...words.split(' '));
   const done = async (words: string): Promise<string> => {
     const ran = await belt(words);
-    expect([words, ran.exit, ran.stderr.replace(/^.* \((?:\d+m)?\d+s\)\n/gm, '')]).toEqual([words, 0, '']);
+    expect([words, ran.exit, ran.stderr.replace(/^.* (\((?:\d+m)?\d+s\)|USD per hour)\n/gm, '')]).toEqual([
+      words,
+      0,
+      '',
+    ]);
     return ran.stdout;
   };
 

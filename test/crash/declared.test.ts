@@ -108,6 +108,25 @@ groups:
   }
 });
 
+test('init --from-cluster keeps the image of each machine', { timeout: 120_000 }, async () => {
+  const manualSite = new CrashSite();
+  try {
+    for (const command of [
+      'create 512mb mg0 web1',
+      'create 512mb web2 --image custom',
+      'swarm form 1/1 mg0',
+      'swarm join mg0 web[1:2]',
+      'init --from-cluster',
+    ])
+      await manualSite.done(command);
+    const text = readFileSync(path.join(manualSite.folder, 'belt.cluster.yml'), 'utf8');
+    expect(text.match(/(names|image): .*/g)).toEqual(['names: mg[0:9]', 'names: web1', 'names: web2', 'image: custom']);
+  } finally {
+    await manualSite.belt(['cluster', 'rm', 'default', '--yes', '--force']);
+    manualSite.remove();
+  }
+});
+
 test('warns about managers of different sizes, since a group has one size', { timeout: 120_000 }, async () => {
   const manualSite = new CrashSite();
   try {

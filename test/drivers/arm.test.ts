@@ -47,7 +47,7 @@ test('Azure starts machines and scale sets of an Arm size from the Arm image', a
   fixture.fake.subscription.sizes = [arm, ...fixture.fake.subscription.sizes];
   const one = await fixture.create(['a'], { type: arm.name });
   const set = await fixture.create(['b1', 'b2'], { type: arm.name, id: 'c'.repeat(32) }, { scale_set_from: 2 });
-  expect([...one.made, ...set.made].map(({ image }) => image.split(':')[2])).toEqual(Array(3).fill('server-arm64'));
+  expect([...one.made, ...set.made].map(({ image }) => image.split(':')[2])).toEqual(Array(3).fill('13-arm64'));
   expect((await fixture.driver().types(never)).filter(({ isArm }) => isArm)).toMatchObject([{ name: arm.name }]);
 });
 

@@ -232,7 +232,7 @@ test('warns about a cluster that came with the project, because its creator has 
   expect((await fixture.belt('create', '1gb', 'mg0')).stderr).toContain('Cluster prod was created by another user');
   expect((await fixture.belt('create', '1gb', 'mg1')).stderr).not.toContain('by another user');
   expect(await fixture.belt('cluster', 'new', 'mine')).toMatchObject({ exit: 0 });
-  expect((await fixture.belt('create', '1gb', 'mg0')).stderr).toBe('');
+  expect((await fixture.belt('create', '1gb', 'mg0')).stderr).toMatch(/^Creating machine mg0 for .* per hour\n$/);
 });
 
 test('project files cannot inject commands into a hint', async () => {

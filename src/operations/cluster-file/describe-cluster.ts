@@ -21,6 +21,7 @@ import { withoutDriver } from '../../planning/groups/providers.ts';
 import { KINDS } from '../resources/kinds.ts';
 import type { Sections } from '../../config/sections.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { groupImage, ownImages } from './describe-images.ts';
 import { proxyAlias } from '../hosts/shared-settings.ts';
 
 /** The file with every default written out. */
@@ -64,6 +65,11 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
   const declared = { cluster: cluster.name, groups, limits, sections, config: await hostSettings(ws) };
   if (!nodesOnly && Object.keys(groups).length > 0) return withoutDefaults(declared);
   const { machines } = await currentFleet(ws, cluster);
+  const images = await ownImages(
+    ws,
+    machines.filter(({ name }) => nodes.some((node) => node.name === name)),
+  );
+  const spots = new Set(machines.flatMap(({ name, spot }) => (spot ? name : [])));
   const managers = nodes.filter(({ role }) => role === 'manager');
   const kinds = Map.groupBy(
     nodes.filter(({ role }) => role === 'worker'),
@@ -72,24 +78,30 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
         stem(name),
         driverOf(name, machines),
         sizeOf(name, machines),
+        images.get(name),
+        spots.has(name),
         Object.entries(userLabels(labels)).sort(),
       ]),
   );
   const all = [...new Set([...nodes, ...machines].map(({ name }) => name))];
   const found: Record<string, unknown> = {
-    managers: describe(
-      [...Map.groupBy(managers, ({ name }) => driverOf(name, machines)).values()].flatMap((rows) =>
-        sortByCommonSize(ws, rows, machines),
+    managers: {
+      ...describe(
+        [...Map.groupBy(managers, ({ name }) => driverOf(name, machines)).values()].flatMap((rows) =>
+          sortByCommonSize(ws, rows, machines),
+        ),
+        machines,
+        all,
       ),
-      machines,
-      all,
-    ),
+      image: groupImage(ws, managers, machines, images),
+    },
   };
   for (const rows of kinds.values()) {
     const name = /^[a-z][a-z0-9-]{0,34}$/.exec(stem(rows[0]?.name ?? ''))?.[0] ?? 'workers';
     let uniqueName = name;
     for (let suffix = 2; Object.hasOwn(found, uniqueName); suffix += 1) uniqueName = `${name}-${suffix}`;
-    found[uniqueName] = describe(rows, machines, all);
+    const spot = rows.some((row) => spots.has(row.name));
+    found[uniqueName] = { ...describe(rows, machines, all), image: groupImage(ws, rows, machines, images), spot };
   }
   // A balancer names a declared group, and these groups are new.
   const independent = { ...sections, load_balancers: {} };

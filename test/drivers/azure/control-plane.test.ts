@@ -7,6 +7,16 @@ import { azureFixture, CLUSTER, GROUP, KEY, signal } from '../azure-fixture.ts';
 const WEB1 = [`${GROUP}/web1`];
 
 describe('lists', () => {
+  test("machines are read by name if the whole list fails, and the role may not list a region's", async () => {
+    const { fake, create, driver } = await azureFixture();
+    await create(['web1', 'web2']);
+    fake.settings.role = JSON.parse(controllerPolicy('azure')).Actions;
+    fake.faults.add({ kind: 'status', status: 503, on: ({ path }) => /resourceGroups.*virtualMachines$/i.test(path) });
+
+    expect((await driver().list(CLUSTER, signal)).map(({ name }) => name).sort()).toEqual(['web1', 'web2']);
+    expect(fake.denied).not.toEqual([]);
+  });
+
   test('every machine has its addresses, and is not active before', async () => {
     const { create, driver, pace } = await azureFixture();
     const { made } = await create(['web1', 'web2', 'web3', 'web4', 'web5'], {}, { scale_set_from: 2 });

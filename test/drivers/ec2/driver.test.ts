@@ -15,7 +15,8 @@ import { type Created, type CreateOrder, type Driver, ListedInPart } from '../..
 import type { Machine } from '../../../src/machines/machine.ts';
 import { resolveSize } from '../../../src/provision/sizes.ts';
 import { fakeEc2Options } from '../../fakes/ec2/driver-options.ts';
-import { FAKE_IMAGE, startEc2, type Ec2Fake } from '../../fakes/ec2/service.ts';
+import { UBUNTU_IMAGE } from '../../fakes/ec2/images.ts';
+import { startEc2, type Ec2Fake } from '../../fakes/ec2/service.ts';
 import type { RegionOptions } from '../../fakes/ec2/state.ts';
 import { motoFound, startMoto, type Moto } from '../../fakes/moto.ts';
 import { scaledPace } from '../scaled-pace.ts';
@@ -192,7 +193,7 @@ describe('the ec2 driver on the fake', () => {
   test.each(['cn-north-1', 'us-gov-west-1'])(
     'finds API and image in %s, which is no part of the rest',
     async (name) => {
-      const driver = await start({ options: { region: name } });
+      const driver = await start({ options: { region: name, image: 'ubuntu-24.04' } });
       expect(await driver.validate(never)).toEqual([]);
       const { url } = await Ec2Region.open(name, { ...fakeEc2Options(fake.url), endpoint: undefined }, {});
       const client = new EC2Client({ region: name });
@@ -306,7 +307,7 @@ describe('the ec2 driver on the fake', () => {
   });
 
   test.each([
-    ['the newest image is another by now', { image: FAKE_IMAGE }, 0],
+    ['the newest image is another by now', { image: UBUNTU_IMAGE }, 0],
     ['its disks shall be larger', { disk_gb: 20 }, 3],
   ])(
     'a run that died, and %s: nothing is made twice, and what is missing by the next at the latest',
