@@ -11,7 +11,8 @@ describe('lists', () => {
     const { fake, create, driver } = await azureFixture();
     await create(['web1', 'web2']);
     fake.settings.role = JSON.parse(controllerPolicy('azure')).Actions;
-    fake.faults.add({ kind: 'status', status: 503, on: ({ path }) => /resourceGroups.*virtualMachines$/i.test(path) });
+    const on = ({ path }) => /resourceGroups.*virtualMachines$/i.test(path);
+    fake.faults.add({ kind: 'answer', status: 503, body: '{}', on, times: Number.POSITIVE_INFINITY });
 
     expect((await driver().list(CLUSTER, signal)).map(({ name }) => name).sort()).toEqual(['web1', 'web2']);
     expect(fake.denied).not.toEqual([]);
