@@ -16,7 +16,7 @@ export const DEFAULT_REGION_TAG = 'belt.default-region';
 const FORMER_DEFAULT = 'westeurope';
 
 /** The tag of a machine that does not belong to a cluster with the former default image. */
-export const DEFAULT_SYSTEM_TAG = 'belt.default-system';
+const DEFAULT_SYSTEM_TAG = 'belt.default-system';
 const FORMER_IMAGE = 'Canonical:ubuntu-24_04-lts:server:latest';
 
 /** `images` are the machine's own and the cluster's. */

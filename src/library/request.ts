@@ -38,7 +38,7 @@ export const isObject = (value: unknown): value is Record<string, unknown> =>
  * A URL, a map or a promise has no keys of its own, so it would select every default. An object from another realm has
  * another `Object.prototype`.
  */
-export function isPlainObject(value: unknown): value is Record<string, unknown> {
+function isPlainObject(value: unknown): value is Record<string, unknown> {
   if (!isObject(value)) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

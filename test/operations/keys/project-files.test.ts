@@ -122,7 +122,7 @@ test('git stages no secret that a command writes', async () => {
   for (const command of [
     ['certs', 'operator', 'alice'],
     ['certs', 'operator', 'bob', '--out', 'team/#bob [new]'],
-    ['cluster', 'export', '.', '--to', recipient],
+    ['cluster', 'export', '.', '--to', recipient, '--name', 'carol'],
     ['stack', 'init', 'portainer'],
   ])
     expect(await cli.belt(...command)).toMatchObject({ exit: 0 });
