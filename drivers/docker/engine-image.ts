@@ -1,13 +1,16 @@
 /** A machine image with Docker Engine preinstalled, like the Docker images of clouds. Bootstrap then skips the packages. */
 import type Docker from 'dockerode';
 
+import { ROTATION } from '../../src/bootstrap/log-defaults.ts';
 import { BeltError } from '../../src/errors.ts';
 
-const INSTALL = `set -e
+export const INSTALL = `set -e
 export DEBIAN_FRONTEND=noninteractive
 printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d
 apt-get update -q
 apt-get install -q -y --no-install-recommends docker.io docker-cli
+mkdir -p /etc/docker
+echo '${JSON.stringify({ 'log-opts': ROTATION })}' >/etc/docker/daemon.json
 rm -rf /usr/sbin/policy-rc.d /var/lib/apt/lists/* /var/cache/apt/archives/*.deb`;
 
 /** Creates the image `tag` from `base`. Throws `driver` if the installation fails. */

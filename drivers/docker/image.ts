@@ -14,7 +14,7 @@ import type Docker from 'dockerode';
 import { BeltError, cmd } from '../../src/errors.ts';
 import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { hasStatus, sentence } from './engine-errors.ts';
-import { addEngine } from './engine-image.ts';
+import { addEngine, INSTALL } from './engine-image.ts';
 import type { DockerOptions } from './options.ts';
 import { tryProgram } from '../../src/concurrency/subprocess.ts';
 
@@ -192,6 +192,7 @@ export async function ensureImage(
   const tag = `belt-machine:${await contentHash(sources)}`;
   if (!(await have(docker, tag))) await build(docker, options, tag, { suite, sources }, signal);
   if (!image.endsWith('-docker')) return tag;
-  if (!(await have(docker, `${tag}-docker`))) await addEngine(docker, tag, `${tag}-docker`, signal);
-  return `${tag}-docker`;
+  const withEngine = `belt-machine:${await contentHash(sources + INSTALL)}-docker`;
+  if (!(await have(docker, withEngine))) await addEngine(docker, tag, withEngine, signal);
+  return withEngine;
 }

@@ -5,7 +5,7 @@ import type { HostFacts } from './host-facts.ts';
 
 type Config = Readonly<Record<string, unknown>>;
 
-const ROTATION = { 'max-size': '20m', 'max-file': '5' } as const;
+export const ROTATION = { 'max-size': '20m', 'max-file': '5' } as const;
 
 /** The keys to set in daemon.json, unless `engine_config` (`wanted`) has them. `has` is the host's current file. */
 export function logDefaults({ engine, family, release }: HostFacts, has: Config, wanted: Config): Config {
