@@ -1,5 +1,4 @@
 /** The region to use when neither the configuration nor a variable names one. */
-import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 
@@ -12,10 +11,10 @@ export const DEFAULT_REGION_TAG = 'belt.default-region';
 const REGION = /^[a-z]{2}(-[a-z]+)+-\d$/;
 
 /** A cluster keeps its region, because another default would make `belt apply` replace its machines. */
-export function withRegion(options: Ec2Options, context: OptionContext): Ec2Options {
+export async function withRegion(options: Ec2Options, context: OptionContext): Promise<Ec2Options> {
   if (context.isSet('region')) return options;
   const { regions } = options;
-  const region = keptRegion(context, options.region) ?? profileRegion(context.env);
+  const region = keptRegion(context, options.region) ?? (await profileRegion(context.env));
   // `regions` lists where the cluster may be, so a profile's region outside it does not apply.
   return region === undefined || regions?.includes(region) === false ? options : { ...options, region };
 }
@@ -30,40 +29,20 @@ function keptRegion({ machines, orderedRegions }: OptionContext, fallback: strin
 }
 
 /** The region of the active profile in the AWS CLI's files. The credentials file wins, as it does for the CLI. */
-function profileRegion(env: OptionContext['env']): string | undefined {
+async function profileRegion(env: OptionContext['env']): Promise<string | undefined> {
   const profile = env['AWS_PROFILE'] || 'default';
   const home = env['HOME'] || homedir();
   const fileOf = (variable: string, name: string): string =>
     (env[variable] || path.join(home, '.aws', name)).replace(/^~(?=\/)/, home);
-  const region =
-    regionIn(fileOf('AWS_SHARED_CREDENTIALS_FILE', 'credentials'), [profile]) ??
-    regionIn(fileOf('AWS_CONFIG_FILE', 'config'), [`profile ${profile}`, ...(profile === 'default' ? [profile] : [])]);
+
+  const { parseKnownFiles } = await import('@smithy/core/config');
+  const profiles = await parseKnownFiles({
+    filepath: fileOf('AWS_SHARED_CREDENTIALS_FILE', 'credentials'),
+    configFilepath: fileOf('AWS_CONFIG_FILE', 'config'),
+    ignoreCache: true,
+  });
+
+  const region = profiles[profile]?.['region'];
   if (region === undefined || REGION.test(region)) return region;
   throw new BeltError('config', `The AWS profile ${profile} has an invalid region`, { hint: cmd`aws configure list` });
-}
-
-function regionIn(file: string, sections: readonly string[]): string | undefined {
-  let text: string;
-  try {
-    text = readFileSync(file, 'utf8');
-  } catch {
-    return undefined;
-  }
-  let isWanted = false;
-  let keyIndent = Number.POSITIVE_INFINITY;
-  let region: string | undefined;
-  for (const raw of text.split(/\r?\n/)) {
-    const line = raw.replace(/(^|\s)[#;].*/, '').trim();
-    const [, section] = /^\[(.*)\]$/.exec(line) ?? [];
-    const indent = raw.length - raw.trimStart().length;
-    if (section !== undefined) {
-      isWanted = sections.includes(section.trim().replaceAll(/["']/g, '').replace(/\s+/, ' '));
-      keyIndent = Number.POSITIVE_INFINITY;
-    } else if (isWanted && line !== '' && indent <= keyIndent) {
-      // Lines that are indented further are nested settings, such as those under `s3 =`.
-      keyIndent = indent;
-      region = /^region\s*[=:]\s*(\S+)/i.exec(line)?.[1] ?? region;
-    }
-  }
-  return region;
 }

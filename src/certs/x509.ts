@@ -3,7 +3,7 @@
  * stands in one is decided by the caller, never by the request it answers.
  */
 import { createHash, randomBytes, sign, type KeyObject } from 'node:crypto';
-import { isIPv4, isIPv6 } from 'node:net';
+import { addressBytes } from '../net/addresses.ts';
 import { assert } from '../errors.ts';
 import { bits, boolean, integer, octets, oid, sequence, set, tagged, time, toPem, utf8, type Der } from './der.ts';
 
@@ -119,19 +119,8 @@ function extensions(fields: CertificateFields): Der[] {
 }
 
 function hostName(host: string): Der {
-  if (isIPv4(host)) return tagged(7, Buffer.from(host.split('.').map(Number)));
-  // Asked of addresses alone: V8 takes 10 ms to compile the pattern for it.
-  if (host.includes(':') && isIPv6(host)) return tagged(7, ipv6Bytes(host));
-  return tagged(2, Buffer.from(host, 'ascii'));
-}
-
-function ipv6Bytes(host: string): Buffer {
-  const [head = '', tail] = host.split('::');
-  const groups = (text: string): string[] => (text === '' ? [] : text.split(':'));
-  const left = groups(head);
-  const right = tail === undefined ? [] : groups(tail);
-  const all = [...left, ...Array<string>(8 - left.length - right.length).fill('0'), ...right];
-  return Buffer.from(all.map((group) => group.padStart(4, '0')).join(''), 'hex');
+  const address = addressBytes(host);
+  return address === null ? tagged(2, Buffer.from(host, 'ascii')) : tagged(7, address);
 }
 
 /**

@@ -3,6 +3,7 @@ import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
 
 import { interruption } from '../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../errors.ts';
@@ -29,14 +30,13 @@ export const isNotFound = (error: unknown): boolean => isBeltError(error) && err
 
 /** Throws `state_damaged` for a file that is larger than `bytesMax`. */
 export async function readWhole(store: FileStore, name: string, bytesMax: number): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of store.read(name)) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new BeltError('state_damaged', `${store.location}/${name} is too large`);
-    chunks.push(chunk);
+  try {
+    return await getStreamAsBuffer(store.read(name), { maxBuffer: bytesMax });
+  } catch (error) {
+    throw error instanceof MaxBufferError
+      ? new BeltError('state_damaged', `${store.location}/${name} is too large`)
+      : error;
   }
-  return Buffer.concat(chunks);
 }
 
 const asPrefix = (folder: string): string => (folder === '' ? '' : `${folder}/`);

@@ -64,7 +64,7 @@ export function notListingError({ href, host, protocol, pathname }: URL, bucket:
   });
 }
 
-export const isUntrusted = ({ code }: NoAnswer): boolean =>
+const isUntrusted = ({ code }: NoAnswer): boolean =>
   /SELF_SIGNED|^UNABLE_TO_(VERIFY|GET_ISSUER)|^CERT_UNTRUSTED/.test(code);
 
 export function connectionError(url: string, { host }: URL, cause: NoAnswer): BeltError {

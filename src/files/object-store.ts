@@ -1,6 +1,7 @@
 /** A client for S3-compatible object stores. Each request is signed separately. */
 import { createHash, createHmac, type Hash, type Hmac } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { getStreamAsBuffer } from 'get-stream';
 
 import { interruption, type Pace } from '../concurrency/clock.ts';
 import { isBeltError, BeltError } from '../errors.ts';
@@ -9,7 +10,6 @@ import {
   bodyTail,
   connectionError,
   isListing,
-  isUntrusted,
   notListingError,
   parseListing,
   responseError,
@@ -108,7 +108,7 @@ class Digest {
 export class ObjectStore {
   #location: BucketLocation;
   #hasResponded = false;
-  #systemCas: string | undefined;
+  #cas: string | undefined;
   readonly #key: StoreKey | (() => Promise<StoreKey>);
   readonly #options: StoreOptions;
   readonly signal: AbortSignal;
@@ -184,7 +184,6 @@ export class ObjectStore {
   /** Sends a signed request and retries transient failures. */
   async send(request: StoreRequest): Promise<StoreReply> {
     const shown = `s3://${this.#location.bucket}/${request.name}`;
-    const hasSystemCas = this.#systemCas !== undefined;
     try {
       let reply = await this.#sendWithRetries(request);
       const region = reply.status < 300 ? null : bucketRegion(reply);
@@ -198,12 +197,13 @@ export class ObjectStore {
     } catch (error) {
       if (this.signal.aborted) throw interruption(this.signal);
       if (!(error instanceof NoAnswer)) throw error;
-      if (hasSystemCas || !isUntrusted(error)) throw connectionError(shown, this.#base, error);
-
-      // Extra CAs slow down every connection, so only a store that requires them gets them.
-      this.#systemCas ??= systemCas();
-      return this.send(request);
+      throw connectionError(shown, this.#base, error);
     }
+  }
+
+  #trustedCas(): string {
+    this.#cas ??= [this.#location.ca, systemCas()].join('\n');
+    return this.#cas;
   }
 
   get #base(): URL {
@@ -239,13 +239,13 @@ export class ObjectStore {
       headers: { ...(await this.#signed({ method, base, path, query, body, sha256 })), ...headers },
       body,
       signal: this.signal,
-      ca: this.#location.ca || this.#systemCas ? [this.#location.ca, this.#systemCas].join('\n') : undefined,
+      ca: base.protocol === 'https:' ? this.#trustedCas() : undefined,
     };
     if (streams !== true) return sendHttp({ ...call, maxBytes: BACKUP_BYTES_MAX });
     const stream = await openHttp(call);
     const reply = { status: stream.statusCode ?? 0, headers: stream.headers, body: Buffer.alloc(0) };
     if (reply.status < 300) return { ...reply, stream };
-    return { ...reply, body: Buffer.from(await readBounded({ body: stream }, 65_536).catch(() => [])) };
+    return { ...reply, body: await getStreamAsBuffer(stream, { maxBuffer: 65_536 }).catch(() => reply.body) };
   }
 
   async #signed({ method, base, path, query, body, sha256 }: Unsigned): Promise<Record<string, string>> {
@@ -284,21 +284,6 @@ export class ObjectStore {
     const { host: _host, ...rest } = headers;
     return rest;
   }
-}
-
-/** Reads a response body. Throws and closes the connection after `max` bytes, regardless of the declared length. */
-export async function readBounded(
-  { body }: { readonly body: AsyncIterable<Uint8Array> | null },
-  max: number,
-): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  let size = 0;
-  for await (const part of body ?? []) {
-    size += part.byteLength;
-    if (size > max) throw new Error('the response is too large');
-    parts.push(part);
-  }
-  return Buffer.concat(parts);
 }
 
 interface Unsigned {

@@ -1,4 +1,6 @@
 /** Reads a secret from stdin. */
+import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
+
 import { BeltError } from '../errors.ts';
 import { decodeBytes } from './user-text.ts';
 
@@ -8,13 +10,10 @@ export async function readStdin(bytesMax: number): Promise<string> {
     throw new BeltError('usage', 'Refusing to read a secret from the terminal, which would echo it', {
       hint: 'Pipe the secret to stdin, or pass a file with mode 0600 as @FILE.',
     });
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > bytesMax)
-      throw new BeltError('usage', 'stdin is too long for a secret', { hint: 'Pipe only the secret.' });
-    chunks.push(chunk);
+  try {
+    return decodeBytes(await getStreamAsBuffer(process.stdin, { maxBuffer: bytesMax }));
+  } catch (error) {
+    if (!(error instanceof MaxBufferError)) throw error;
+    throw new BeltError('usage', 'stdin is too long for a secret', { hint: 'Pipe only the secret.' });
   }
-  return decodeBytes(Buffer.concat(chunks));
 }

@@ -1,5 +1,6 @@
 /** Reads and writes user-edited files, with the encodings and line endings that editors and shells produce. */
 import { chmodSync, closeSync, existsSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 
 import { BeltError, cmd } from '../errors.ts';
 import { exceeds, LIMITS } from '../input/limits.ts';
@@ -19,11 +20,6 @@ export function readHead(file: string, bytesMax: number): Buffer {
   }
 }
 
-function encodingOf(bytes: Buffer): 'utf-16le' | 'utf-16be' | 'utf-8' {
-  const bom = bytes.subarray(0, 2).toString('hex');
-  return bom === 'fffe' ? 'utf-16le' : bom === 'feff' ? 'utf-16be' : 'utf-8';
-}
-
 /**
  * Reads UTF-8, or UTF-16 with a byte-order mark (Windows shells). Throws `config` above the size limit. Normalizes line
  * endings, because YAML treats a lone "\r" as part of a comment, which would swallow the following lines.
@@ -40,34 +36,17 @@ export function readUserText(file: string): string {
   return decodeUserText(bytes);
 }
 
-export const decodeBytes = (bytes: Buffer): string => new TextDecoder(encodingOf(bytes)).decode(bytes);
+export const decodeBytes = (bytes: Buffer): string => legacyHookDecode(bytes);
 
 export const decodeUserText = (bytes: Buffer): string => decodeBytes(bytes).replace(/\r\n?/g, '\n');
 
-/** Encodes `text` like the file that it replaces. Unchanged lines keep their exact bytes and line endings. */
-function encodeLike(old: Buffer, text: string): Buffer {
-  const encoding = encodingOf(old);
-  const isWide = encoding !== 'utf-8';
-  // For UTF-8, one character of `raw` is one byte, so bytes that are not valid UTF-8 survive.
-  const raw = isWide ? new TextDecoder(encoding, { ignoreBOM: true }).decode(old) : old.toString('latin1');
-  const bom = /^(\ufeff|\xef\xbb\xbf)/.exec(raw)?.[0] ?? '';
-  const ending = /\r\n?|\n/.exec(raw)?.[0] ?? '\n';
-  const linesOf = (content: string): string[] => content.split(/(?<=\n|\r(?!\n))/);
-  const decoded = (line: string): string =>
-    (isWide ? line : Buffer.from(line, 'latin1').toString()).replace(/\r\n?$/, '\n');
-  const known = Map.groupBy(linesOf(raw.slice(bom.length)).toReversed(), decoded);
-  const lines = linesOf(text).map(
-    (line) => known.get(line)?.pop() ?? (isWide ? line : Buffer.from(line).toString('latin1')).replace('\n', ending),
-  );
-  const bytes = Buffer.from(bom + lines.join(''), isWide ? 'utf16le' : 'latin1');
-  return encoding === 'utf-16be' ? bytes.swap16() : bytes;
-}
+const hasCrlf = (file: string): boolean => legacyHookDecode(readHead(file, LIMITS.fileBytes.max)).includes('\r\n');
 
-/** Writes a user-edited file. Follows symlinks and preserves the file's permissions. */
+/** Writes a user-edited file as UTF-8. Follows symlinks, and preserves the file's permissions and its CRLF line endings. */
 export function writeUserText(file: string, text: string): void {
   const exists = existsSync(file);
   const real = exists ? realpathSync(file) : file;
   const mode = exists ? statSync(real).mode & 0o777 : 0o666 & ~process.umask();
-  replaceFileSync(real, exists ? encodeLike(readHead(real, LIMITS.fileBytes.max), text) : text);
+  replaceFileSync(real, exists && hasCrlf(real) ? text.replace(/\r?\n/g, '\r\n') : text);
   chmodSync(real, mode);
 }

@@ -4,6 +4,7 @@ import { Agent as HttpsAgent } from 'node:https';
 
 import { HttpProxyAgent } from 'http-proxy-agent';
 import { HttpsProxyAgent } from 'https-proxy-agent';
+import type { SecureContext } from 'node:tls';
 
 import { BeltError } from '../errors.ts';
 import { hostOf } from '../net/addresses.ts';
@@ -70,7 +71,7 @@ function hasProxySupport(version: string): boolean {
 interface AgentSettings {
   readonly maxSockets?: number;
   readonly keepAlive?: boolean;
-  readonly ca?: string[];
+  readonly secureContext?: SecureContext;
 }
 
 /** The agents for `url`, with or without a proxy. `idleMs` limits how long a direct connection stays open unused. */
@@ -94,7 +95,7 @@ export function proxyAgents(
     return { http: new HttpAgent(settings), https: new HttpsAgent(settings) };
   }
   const https = new HttpsProxyAgent(proxy, options);
-  // The constructor applies `ca` only to the proxy's own certificate.
-  if (options.ca !== undefined) Object.assign(https.options, { ca: options.ca });
+  // The constructor applies the context only to the proxy's own certificate.
+  if (options.secureContext !== undefined) Object.assign(https.options, { secureContext: options.secureContext });
   return { http: new HttpProxyAgent(proxy, options), https };
 }

@@ -1,6 +1,8 @@
 /** The HTTP sender of belt's own clients. It uses the environment's proxy, bounds every wait, and follows no redirects. */
 import { type IncomingHttpHeaders, type IncomingMessage, request as plainRequest } from 'node:http';
 import { request as tlsRequest } from 'node:https';
+import { createSecureContext } from 'node:tls';
+import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
 
 import { type Pace, realPace } from '../concurrency/clock.ts';
 import { Attempts, CLOUD_RETRY } from '../concurrency/retry.ts';
@@ -66,7 +68,8 @@ function agentsFor({ origin }: URL, { ca, sockets = Number.POSITIVE_INFINITY }: 
   const key = [proxyFor(origin, process.env)?.href, sockets, ca].join(' ');
   const known = pools.get(key);
   if (known !== undefined) return known;
-  const trusted = ca === undefined ? {} : { ca: [...systemCertificates(), ca] };
+  // Parsing the certificates takes tens of milliseconds, so the connections share one context.
+  const trusted = ca === undefined ? {} : { secureContext: createSecureContext({ ca: [...systemCertificates(), ca] }) };
   const agents = httpAgents(origin, process.env, { keepAlive: true, maxSockets: sockets, ...trusted }, KEEP_ALIVE_MS);
   pools.set(key, agents);
   return agents;
@@ -116,18 +119,11 @@ export function openHttp(call: HttpRequest): Promise<IncomingMessage> {
 export async function sendHttp(call: HttpRequest): Promise<HttpReply> {
   const { maxBytes = BODY_MAX } = call;
   const response = await openHttp(call);
-  const chunks: Buffer[] = [];
-  let size = 0;
-  try {
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      size += chunk.length;
-      if (size > maxBytes) throw new NoAnswer(`response larger than ${Math.ceil(maxBytes / 2 ** 20)} MB`);
-      chunks.push(chunk);
-    }
-  } catch (error) {
+  const body = await getStreamAsBuffer(response, { maxBuffer: maxBytes }).catch((error: unknown) => {
+    if (error instanceof MaxBufferError) throw new NoAnswer(`response larger than ${Math.ceil(maxBytes / 2 ** 20)} MB`);
     throw noAnswer(error);
-  }
-  return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(chunks) };
+  });
+  return { status: response.statusCode ?? 0, headers: response.headers, body };
 }
 
 export interface HttpRetries<T> {

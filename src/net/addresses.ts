@@ -1,4 +1,6 @@
 /** IP addresses and `host:port` as text and as numbers. */
+import ipaddr from 'ipaddr.js';
+
 import { BeltError } from '../errors.ts';
 
 /** An address as a number of 32 (family 4) or 128 bits (family 6). */
@@ -16,62 +18,24 @@ export function bitsOf(family: 4 | 6): 32 | 128 {
 
 /** Reads `192.0.2.1` or `2001:db8::1` (no zone, no brackets); null for anything else. */
 export function parseAddress(text: string): IpAddress | null {
-  return text.includes(':') ? parseIpv6(text) : parseIpv4(text);
+  const bytes = addressBytes(text);
+  return bytes && { family: bytes.length === 4 ? 4 : 6, value: BigInt(`0x${bytes.toString('hex')}`) };
+}
+
+/** The 4 or 16 bytes of an address, or null. */
+export function addressBytes(text: string): Buffer | null {
+  return isIpv4(text) || isIpv6(text) ? Buffer.from(ipaddr.parse(text).toByteArray()) : null;
 }
 
 /** Whether the text is an IPv4 address in four decimal parts without leading zeros. */
-export function isIpv4(text: string): boolean {
-  return parseIpv4(text) !== null;
-}
+export const isIpv4 = (text: string): boolean => ipaddr.IPv4.isValidFourPartDecimal(text);
 
-function parseIpv4(text: string): IpAddress | null {
-  const parts = text.split('.');
-  if (parts.length !== 4 || !parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255)) return null;
-  return { family: 4, value: parts.reduce((sum, part) => sum * 256n + BigInt(part), 0n) };
-}
-
-function parseIpv6(text: string): IpAddress | null {
-  const halves = text.split('::');
-  if (halves.length > 2) return null;
-  const [head, tail] = halves.map((half) => (half === '' ? [] : half.split(':')));
-  const front = wordsOf(head ?? [], tail === undefined);
-  const back = wordsOf(tail ?? [], true);
-  if (front === null || back === null) return null;
-  const missing = 8 - front.length - back.length;
-  if (tail === undefined ? missing !== 0 : missing < 1) return null;
-  const words = [...front, ...Array.from({ length: missing }, () => 0), ...back];
-  return { family: 6, value: words.reduce((sum, word) => sum * 65_536n + BigInt(word), 0n) };
-}
-
-/** Parses the 16-bit words on one side of `::`. The last side may end with an IPv4 address. */
-function wordsOf(parts: readonly string[], last: boolean): number[] | null {
-  const words: number[] = [];
-  for (const [at, part] of parts.entries()) {
-    const four = last && at === parts.length - 1 ? parseIpv4(part) : null;
-    if (four !== null) words.push(Number(four.value / 65_536n), Number(four.value % 65_536n));
-    else if (/^[0-9a-f]{1,4}$/i.test(part)) words.push(Number.parseInt(part, 16));
-    else return null;
-  }
-  return words;
-}
+const isIpv6 = (text: string): boolean => !text.includes('%') && ipaddr.IPv6.isValid(text);
 
 /** The canonical text of an address: lower case, the longest run of zero words (of two at least) as `::`. */
 export function formatAddress({ family, value }: IpAddress): string {
-  if (family === 4) return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 255n).join('.');
-  const words = Array.from({ length: 8 }, (_, at) => Number((value >> BigInt(112 - at * 16)) & 65_535n));
-  const [start, length] = longestZeros(words);
-  const hex = (part: readonly number[]): string => part.map((word) => word.toString(16)).join(':');
-  return length < 2 ? hex(words) : `${hex(words.slice(0, start))}::${hex(words.slice(start + length))}`;
-}
-
-function longestZeros(words: readonly number[]): [start: number, length: number] {
-  let best: [number, number] = [0, 0];
-  for (let start = 0; start < words.length; start += 1) {
-    let length = 0;
-    while (words[start + length] === 0) length += 1;
-    if (length > best[1]) best = [start, length];
-  }
-  return best;
+  const bytes = Buffer.from(value.toString(16).padStart(bitsOf(family) / 4, '0'), 'hex');
+  return ipaddr.fromByteArray([...bytes]).toString();
 }
 
 /** Splits `host:port` into `host` and `port`. IPv6 requires brackets. Returns null for a missing or invalid port. */

@@ -3,7 +3,6 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 
 import { runWhenReady } from '../../src/concurrency/schedule.ts';
-import { createSlots } from '../../src/concurrency/slots.ts';
 
 const NEVER = new AbortController().signal;
 
@@ -96,19 +95,4 @@ test('exactly the needed tasks whose predecessors have ended are running, in any
     },
   );
   await fc.assert(property, { seed: 1 });
-});
-
-test('slots limit how many tasks run, and a failed task frees its slot', async () => {
-  const slots = createSlots(2);
-  const ends = [];
-  const results = [0, 1, 2, 3].map((at) =>
-    slots(() => new Promise((resolve, reject) => ends.push(at === 0 ? reject : resolve))).catch(() => 'failed'),
-  );
-  for (const started of [2, 3, 4, 4]) {
-    await nextTurn();
-    expect(ends).toHaveLength(started);
-    ends[ends.findIndex(Boolean)]('done');
-    ends[ends.findIndex(Boolean)] = null;
-  }
-  expect(await Promise.all(results)).toEqual(['failed', 'done', 'done', 'done']);
 });

@@ -15,7 +15,7 @@ async function serve(handler) {
   return { server, url: `http://127.0.0.1:${server.address().port}` };
 }
 
-test.each(['20.16.0', process.versions.node])('the agents for Node.js %s use the proxy', async (version) => {
+test.each(['20.19.0', process.versions.node])('the agents for Node.js %s use the proxy', async (version) => {
   const seen = [];
   const proxy = await serve((request, reply) => reply.end(void seen.push(request.url)));
   proxy.server.on('connect', (request, socket) => socket.destroy(void seen.push(request.url)));

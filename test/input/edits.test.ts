@@ -40,12 +40,14 @@ test('cluster update and apply leave every other byte of the configuration', () 
   expect(() => editConfig('image: &i a\nssh_user: *i\n', ['image=b'], [])).toThrow('*i');
 });
 
+const crlf = (text) => text.replaceAll('\n', '\r\n');
+
 test.each([
-  ['CRLF and a byte-order mark', (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`)],
-  ['UTF-16', (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
-  ['a Latin-1 comment', (text) => Buffer.from(`# café\n${text}`, 'latin1')],
-])('a file with %s is written back the same way', (_name, encode) => {
+  ['LF', (text) => Buffer.from(text), (text) => text],
+  ['CRLF and a byte-order mark', (text) => Buffer.from(`\ufeff${crlf(text)}`), crlf],
+  ['CRLF in UTF-16', (text) => Buffer.from(`\ufeff${crlf(text)}`, 'utf16le'), crlf],
+])('a file with %s is written back as UTF-8 with the same line endings', (_name, encode, withEndings) => {
   using fixture = project({ f: encode(TYPED) });
   writeUserText(fixture.at('f'), scaled(readUserText(fixture.at('f')), { web: '7' }));
-  expect(readFileSync(fixture.at('f'))).toEqual(encode(TYPED.replace('count: 1', 'count: 7')));
+  expect(readFileSync(fixture.at('f'), 'utf8')).toBe(withEndings(TYPED.replace('count: 1', 'count: 7')));
 });

@@ -48,18 +48,20 @@ describe('AWS profiles', () => {
     }
   });
 
-  test('the default profile applies, except to a cluster that an older belt created', () => {
+  test('the default profile applies, except to a cluster that an older belt created', async () => {
     using fixture = project({ config: CONFIG });
     const env = { ...fixture.env, AWS_CONFIG_FILE: fixture.at('config') };
-    const region = (...used) =>
-      withRegion(
-        { region: 'us-east-1' },
-        context(
-          env,
-          used.map((one) => ({ region: one, tags: {} })),
-        ),
+    const region = async (...used) =>
+      (
+        await withRegion(
+          { region: 'us-east-1' },
+          context(
+            env,
+            used.map((one) => ({ region: one, tags: {} })),
+          ),
+        )
       ).region;
-    expect([region(), region('us-west-2', 'us-east-1'), region('eu-north-1')]).toEqual([
+    expect([await region(), await region('us-west-2', 'us-east-1'), await region('eu-north-1')]).toEqual([
       'us-west-2',
       'us-east-1',
       'eu-north-1',

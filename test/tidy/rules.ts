@@ -283,7 +283,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ],
   ['src/planning/recover/', PLANS],
   ['src/planning/recovery/', [...PLANS, 'src/net/cidr.ts', 'src/state/state.ts']],
-  ['src/certs/', ['src/errors.ts']],
+  ['src/certs/', ['src/net/addresses.ts', 'src/errors.ts']],
   ['src/ssh/', LOW],
   ['src/state/', [...LOW, 'src/certs/', 'src/schemas/restores.ts']],
   ['src/config/', [...LOW, 'src/certs/', 'src/state/find-home.ts']],

@@ -2,8 +2,6 @@
  * Belt's own words of a line → the arguments of its command; every way to get it wrong ends in one `usage` error that
  * says how it is written.
  */
-import type { Options } from 'yargs';
-
 import { findDriver } from '../../../drivers/registry.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
@@ -82,10 +80,7 @@ export async function parseLine(
   if (entry.path === 'exec') refuseTerminal(own, rest);
   refuseOneDash(own, { ...command.options, ...GLOBAL_OPTIONS }, usage, mends);
   refuseNegatedFlag(own, { ...command.options, ...GLOBAL_OPTIONS }, usage, mends);
-  // Words alone need no parser, which would be an eighth of the start of `belt ls`.
-  const parsed = own.some((word) => word.startsWith('-'))
-    ? await readFlags(command, own, usage, mends)
-    : { ...defaults(command), _: own };
+  const parsed = await readFlags(command, own, usage, mends);
   checkOptions(parsed, command, known, usage, lacks(command, parsed) ? null : mends, (flag, value) =>
     flagAsAssignment(entry, command, own, flag, value),
   );
@@ -176,19 +171,6 @@ async function readFlags(
   const takesDash = (at: number): boolean => lists.includes(own[at] ?? '') && own[at + 1] === '-';
   const words = own.flatMap((word, at) => (takesDash(at) ? `${word}=-` : takesDash(at - 1) ? [] : word));
   return parser.parseSync(words) as unknown as Words;
-}
-
-/** What yargs makes of a line without a flag. */
-function defaults(command: CommandSpec): Record<string, unknown> {
-  const given = Object.entries<Options>({ ...command.options, ...GLOBAL_OPTIONS }).filter(
-    ([, { default: value }]) => value !== undefined,
-  );
-  return Object.fromEntries(
-    given.flatMap(([name, { default: value }]) => [
-      [name, value],
-      [camel(name), value],
-    ]),
-  );
 }
 
 /** A switch with a value (`--json=maybe`) is a mistake that yargs reads as false. */

@@ -1,4 +1,6 @@
 /** Describes, opens and verifies a full backup. */
+import { getStreamAsBuffer } from 'get-stream';
+
 import { BeltError, failureIn } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import {
@@ -159,13 +161,12 @@ export async function openState(
     throw new BeltError('refused', `Backup ${id} is partial. ${missing.find(({ part }) => part === 'state')?.why}`, {
       hint: otherBackup(catalog.entries.map((one) => ({ id: one.manifest.id, condition: backupCondition(one) }))),
     });
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of readChecked(destination.store, state)) chunks.push(chunk);
+  const archive = await getStreamAsBuffer(readChecked(destination.store, state));
   const files = clusterExists(ws.home, ws.clusterName) ? ws.cluster().files : null;
   const current = files === null ? { roots: 'own' as const, revoked: new Set<string>() } : signatureTrust(files);
   // The manifest's signature already covers this file, and a leaked CA cannot backdate what the store receives.
   const roots = force ? null : files !== null && entry.storedAt <= rotatedAt(files) ? 'own' : current.roots;
-  const backup = await readArchive(Buffer.concat(chunks), id, {
+  const backup = await readArchive(archive, id, {
     ...current,
     roots,
     identities: async () => destination.identities,

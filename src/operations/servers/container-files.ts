@@ -1,5 +1,6 @@
 /** Reads small files from a container, as `docker cp` does. The container need not run. */
 import path from 'node:path';
+import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
 
 import { within } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
@@ -24,20 +25,16 @@ export async function readContainerFiles(
   const signal = within(ARCHIVE.timeoutMs, outer);
   const request = `/containers/${encodeURIComponent(container)}/archive?path=${encodeURIComponent(target)}`;
   try {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of await openEngineStream(swarm, node, request, { signal, idleMs: ARCHIVE.timeoutMs })) {
-      bytes += chunk.length;
-      if (bytes > ARCHIVE.bytesMax) return null;
-      chunks.push(chunk);
-    }
+    const stream = await openEngineStream(swarm, node, request, { signal, idleMs: ARCHIVE.timeoutMs });
+    const archive = await getStreamAsBuffer(stream, { maxBuffer: ARCHIVE.bytesMax });
 
-    const entries = await (await import('modern-tar')).unpackTar(Buffer.concat(chunks));
+    const entries = await (await import('modern-tar')).unpackTar(archive);
     const files = entries.filter(({ header }) => header.type !== 'directory');
     return new Map(
       files.map(({ header, data }) => [path.posix.join(target, '..', header.name), data ?? new Uint8Array()]),
     );
   } catch (error) {
+    if (error instanceof MaxBufferError) return null;
     if (isBeltError(error) && error.reason === UNAVAILABLE) return new Map();
     throw engineFailure(node, error, signal);
   }

@@ -1,12 +1,14 @@
 /** Decides when a problem is notified: once when it begins, and once when it ends. Pure. */
 import * as v from 'valibot';
 
-import { firstCommand, type Observation, type Problem, SEVERITIES, warning, wasChecked } from './problem.ts';
+import { isInScope, firstCommand, type Observation, type Problem, SEVERITIES, warning, wasChecked } from './problem.ts';
 import { cmd } from '../../hint.ts';
 
 /** The record must hold all tracked problems. Further ones are counted in a problem of their own. */
 const TRACKED_MAX = 50;
 const MORE = 'cluster/more-problems';
+/** No check owns these scopes, so their notices would never be resolved. Older releases have stored some. */
+const UNOWNED = ['cluster', 'swarm-backup', 'volume-backup'];
 const TEXT_MAX = 600;
 
 export const Tracked = v.object({
@@ -56,7 +58,7 @@ export function trackProblems(before: readonly Tracked[], observed: Observation,
   const kept = before.flatMap((one): Tracked | [] => {
     const problem = current.get(one.id);
     if (problem === undefined) {
-      if (one.id !== MORE && !wasChecked(observed, one.id, one.since)) return one;
+      if (!isInScope(one.id, UNOWNED) && !wasChecked(observed, one.id, one.since)) return one;
       // A service in a restart loop is healthy at some of the checks.
       return one.state === 'new' && hasEnded(one, { now, settleMs }) ? [] : { ...one, endedAt: one.endedAt ?? now };
     }

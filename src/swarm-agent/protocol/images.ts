@@ -83,7 +83,7 @@ export const StoreStatus = v.object({
 export type StoreStatus = v.InferOutput<typeof StoreStatus>;
 
 export interface ImageRequest {
-  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST';
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
   readonly headers?: OutgoingHttpHeaders;
   readonly body?: Readable;

@@ -3,8 +3,9 @@
  * belt uses this for its own queries about services and tasks.
  */
 import { once } from 'node:events';
-import { request as httpRequest } from 'node:http';
+import { Readable } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
+import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
 
 import { currentTracer, waitingFor } from '../../concurrency/trace.ts';
 import { within } from '../../concurrency/clock.ts';
@@ -16,6 +17,7 @@ import type { AgentClientOptions, AgentEndpoint, OperatorCredentials } from './a
 import { verifyAgent } from './verify-agent.ts';
 import { parseExact, stringifyExact } from './exact-json.ts';
 import { DialContext } from '../../swarm-agent/rpc/client.ts';
+import { requestOn } from '../../swarm-agent/protocol/images.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
 import type { AgentRelay } from './agent-relay.ts';
 import { RELAY_MS, RESPONSE_BYTES_MAX } from './relay-client.ts';
@@ -170,49 +172,35 @@ async function awaitConnection(socket: TLSSocket, address: string, signal: Abort
   await awaitEvent('secureConnect', TIMEOUT_MS.handshake, 'accepted the connection, but did not respond');
 }
 
-function sendRequest(
+async function sendRequest(
   socket: TLSSocket,
   machine: string,
   { method, path, body, login, exact = false }: EngineRequest,
   signal: AbortSignal,
 ): Promise<unknown> {
   const sent = body === undefined ? undefined : Buffer.from(stringifyExact(body));
-  return new Promise((resolve, reject) => {
-    const outgoing = httpRequest(
-      {
-        method,
-        path,
-        signal,
-        createConnection: () => socket,
-        headers: {
-          host: 'docker',
-          connection: 'close',
-          ...(login && { 'x-registry-auth': login }),
-          ...(sent === undefined ? {} : { 'content-type': 'application/json', 'content-length': sent.length }),
-        },
-      },
-      (response) => {
-        const parts: Buffer[] = [];
-        let bytes = 0;
-        response.on('data', (part: Buffer) => {
-          bytes += part.length;
-          if (bytes > RESPONSE_BYTES_MAX)
-            outgoing.destroy(new Error(`the response is larger than ${RESPONSE_BYTES_MAX} bytes`));
-          else parts.push(part);
-        });
-        response.once('error', reject);
-        response.once('end', () => {
-          try {
-            resolve(read(Buffer.concat(parts).toString(), response.statusCode ?? 0, machine, exact));
-          } catch (error) {
-            reject(error as Error);
-          }
-        });
-      },
-    );
-    outgoing.once('error', reject);
-    outgoing.end(sent);
+  const headers = {
+    host: 'docker',
+    connection: 'close',
+    ...(login && { 'x-registry-auth': login }),
+    ...(sent && { 'content-type': 'application/json', 'content-length': sent.length }),
+  };
+
+  // `signal` limits the whole call, so it requires no idle timeout.
+  const response = await requestOn(socket, {
+    method,
+    path,
+    headers,
+    signal,
+    idleMs: 0,
+    ...(sent && { body: Readable.from([sent]) }),
   });
+  const received = await getStreamAsBuffer(response, { maxBuffer: RESPONSE_BYTES_MAX }).catch((error: unknown) => {
+    throw error instanceof MaxBufferError
+      ? new Error(`the response is larger than ${RESPONSE_BYTES_MAX} bytes`)
+      : error;
+  });
+  return read(received.toString(), response.statusCode ?? 0, machine, exact);
 }
 
 /** The error reason for an update that is based on an outdated object version. */

@@ -1,7 +1,7 @@
 /** Uploads to one image store. Images that are uploaded at the same time share its limits, and their common layers. */
 import type { Readable } from 'node:stream';
+import pLimit from 'p-limit';
 
-import { createSlots } from '../../concurrency/slots.ts';
 import type { ImageStore } from './store-client.ts';
 
 export interface UploadedBlob {
@@ -20,9 +20,9 @@ const AT_ONCE = { checks: 48, tiny: 24, large: 4 } as const;
 export class BlobUploads {
   readonly #store: Pick<ImageStore, 'has' | 'upload'>;
   readonly #signal: AbortSignal;
-  readonly #checks = createSlots(AT_ONCE.checks);
-  readonly #tiny = createSlots(AT_ONCE.tiny);
-  readonly #large = createSlots(AT_ONCE.large);
+  readonly #checks = pLimit(AT_ONCE.checks);
+  readonly #tiny = pLimit(AT_ONCE.tiny);
+  readonly #large = pLimit(AT_ONCE.large);
   readonly #stored = new Map<string, Promise<boolean>>();
   readonly #begun = new Map<string, Promise<number>>();
 

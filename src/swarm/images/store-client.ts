@@ -3,6 +3,7 @@ import { pipeline, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { createGzip, gzipSync } from 'node:zlib';
 import * as v from 'valibot';
+import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
 
 import { interruption, within } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
@@ -126,18 +127,13 @@ export class ImageStore {
   }
 
   async #read(response: Response, bytesMax: number): Promise<Buffer> {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
     try {
-      for await (const chunk of response as AsyncIterable<Buffer>) {
-        bytes += chunk.length;
-        if (bytes > bytesMax) throw new Error(`the response is larger than ${bytesMax} bytes`);
-        chunks.push(chunk);
-      }
+      return await getStreamAsBuffer(response, { maxBuffer: bytesMax });
     } catch (error) {
-      throw this.#failure(error);
+      throw this.#failure(
+        error instanceof MaxBufferError ? new Error(`the response is larger than ${bytesMax} bytes`) : error,
+      );
     }
-    return Buffer.concat(chunks);
   }
 
   #failure(error: unknown): BeltError {

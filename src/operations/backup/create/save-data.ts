@@ -1,9 +1,9 @@
 /** Saves the volumes and bind mounts of a backup. A failure affects only its own data. */
 import { isDeepStrictEqual } from 'node:util';
+import pLimit, { type LimitFunction } from 'p-limit';
 
 import { eachOf, forEach } from '../../../concurrency/fan-out.ts';
 import { HeadStart } from '../../../concurrency/head-start.ts';
-import { createSlots, type Slots } from '../../../concurrency/slots.ts';
 import { BeltError, failureIn, isBeltError } from '../../../errors.ts';
 import { type Batch, batchesOf, batchOfOne, isSmall } from '../../../planning/backups/batches.ts';
 import {
@@ -95,7 +95,7 @@ interface SetJob {
   readonly lock: HeadStart<DataLock>;
   readonly expected: readonly string[];
   /** For what only one set of the batch may do at a time. */
-  readonly inTurn: Slots;
+  readonly inTurn: LimitFunction;
   items: readonly Described[];
 }
 
@@ -182,7 +182,7 @@ async function saveBatch(run: SaveRun, batch: Batch, known: Known): Promise<void
 }
 
 async function saveOnNode(run: SaveRun, node: NodeVolumes, { shares }: Batch, known: Known): Promise<void> {
-  const inTurn = createSlots(1);
+  const inTurn = pLimit(1);
   const jobs = shares.map(({ set, slots }): SetJob => {
     const expected = expectedSources(set, known);
     const lock = new HeadStart(expected.length === 0 ? undefined : DataLock.take(node, expected));

@@ -1,5 +1,6 @@
 /** What the phases of a cluster restore work with, and what they pass on to later ones. */
-import { createSlots, type Slots } from '../../../concurrency/slots.ts';
+import pLimit, { type LimitFunction } from 'p-limit';
+
 import type { BeltError, Outcome } from '../../../errors.ts';
 import type { CopyDecision } from '../../../planning/recovery/decide-data.ts';
 import type { RestorePlan } from '../../../planning/recovery/restore-plan.ts';
@@ -69,14 +70,14 @@ export class DataProgress {
   releases: readonly ReleaseFacts[] | null = null;
 
   /** Records and services change one at a time. So do disks, because all changes share one record. */
-  readonly changeSlot = createSlots(1);
-  readonly diskSlot = createSlots(1);
-  readonly #transferSlots = createSlots(NODE_CONCURRENCY);
-  readonly #nodeSlots = new Map<string, Slots>();
+  readonly changeSlot = pLimit(1);
+  readonly diskSlot = pLimit(1);
+  readonly #transferSlots = pLimit(NODE_CONCURRENCY);
+  readonly #nodeSlots = new Map<string, LimitFunction>();
 
   /** Runs one transfer at a time on each node, and on a few nodes at once. */
   transfer<T>(node: string, task: () => Promise<T>): Promise<T> {
-    const slot = this.#nodeSlots.get(node) ?? createSlots(1);
+    const slot = this.#nodeSlots.get(node) ?? pLimit(1);
     this.#nodeSlots.set(node, slot);
     return slot(() => this.#transferSlots(task));
   }

@@ -3,9 +3,9 @@
  * is published here. The restore repeats, and reports, any transfer that fails.
  */
 import { pipeline } from 'node:stream/promises';
+import pLimit from 'p-limit';
 
 import { eachOf } from '../../../concurrency/fan-out.ts';
-import { createSlots } from '../../../concurrency/slots.ts';
 import { renderShell } from '../../../files/template.ts';
 import { copyKey } from '../../../planning/recovery/decide-data.ts';
 import { isBindPath } from '../../../planning/volumes/copies.ts';
@@ -24,7 +24,7 @@ export class EarlyTransfers implements AsyncDisposable {
   /** The copies in which root found no data before their transfer, by `copyKey()`. */
   readonly empty = new Set<string>();
   readonly #open: OpenNode;
-  readonly #slots = createSlots(NODE_CONCURRENCY);
+  readonly #slots = pLimit(NODE_CONCURRENCY);
   readonly #sessions = new Map<string, Promise<NodeVolumes>>();
   readonly #staged = new Map<string, VolumeCopy>();
 
