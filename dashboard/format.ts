@@ -1,5 +1,5 @@
 /** Formats numbers and times. Unknown values are a dash. */
-import { sizeText } from '../src/operations/dashboard/view/size-text.ts';
+import { formatBytes } from '../src/range/bytes.ts';
 
 export const NONE = '–';
 
@@ -8,7 +8,7 @@ const NUMBER = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
 export const counted = (count: number, noun: string): string => `${number(count)} ${noun}${count === 1 ? '' : 's'}`;
 
-export const bytes = (value: number | null): string => (value === null ? NONE : sizeText(value));
+export const bytes = (value: number | null): string => (value === null ? NONE : formatBytes(value));
 
 export const rate = (value: number | null): string => (value === null ? NONE : `${bytes(value)}/s`);
 

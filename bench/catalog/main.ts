@@ -8,9 +8,10 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { hash } from 'node:crypto';
 
 import { nextBackupId } from '../../src/planning/backups/manifest.ts';
-import { keyIdOf, sha256Of, signDocument, writerKeysOf } from '../../src/swarm/backups/keys.ts';
+import { keyIdOf, signDocument, writerKeysOf } from '../../src/swarm/backups/keys.ts';
 import { ownIdentities } from '../../src/swarm/recovery/backup-keys.ts';
 import { median } from '../ratios.ts';
 
@@ -26,10 +27,10 @@ function store(file: string, content: Buffer = Buffer.from('x')): { file: string
   const target = path.join(folder, 'safe', `cluster-${clusterId}`, file);
   mkdirSync(path.dirname(target), { recursive: true });
   writeFileSync(target, content);
-  return { file, bytes: content.length, sha256: sha256Of(file) };
+  return { file, bytes: content.length, sha256: hash('sha256', file) };
 }
 
-const layers = Array.from({ length: 500 }, (_, at) => sha256Of(String(at))).map((hex) => ({
+const layers = Array.from({ length: 500 }, (_, at) => hash('sha256', String(at))).map((hex) => ({
   ...store(`images/${hex}.age`),
   digest: `sha256:${hex}`,
   size: 1,

@@ -1,5 +1,6 @@
 /** How an order is cut into PUTs: machines of their own, or scale sets for many of one place. */
 import type { VirtualMachineScaleSet } from '@azure/arm-compute';
+import { chunk } from 'es-toolkit/array';
 import { BeltError } from '../../src/errors.ts';
 import { OTHER_SIZE } from './errors.ts';
 import type { Created, CreateOrder } from '../../src/provision/driver.ts';
@@ -25,8 +26,8 @@ export function jobsOf(missing: readonly OrderedMachine[], setFrom: number): Job
   for (const [place, machines] of Map.groupBy(free, (machine) => `${machine.region}/${machine.zone ?? ''}`)) {
     const [region = '', zone = ''] = place.split('/');
     const size = machines.length >= setFrom ? SET_MAX : 1;
-    for (let at = 0; at < machines.length; at += size)
-      jobs.push({ region, zone: zone === '' ? null : zone, machines: machines.slice(at, at + size), set: size > 1 });
+    for (const batch of chunk(machines, size))
+      jobs.push({ region, zone: zone === '' ? null : zone, machines: batch, set: size > 1 });
   }
   return jobs;
 }

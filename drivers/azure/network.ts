@@ -2,7 +2,7 @@
  * What a cluster stands in: one resource group, and in each region a network behind a security group. All PUT by name,
  * so again is harmless.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { NetworkInterface, SecurityRule, Subnet, VirtualNetwork } from '@azure/arm-network';
 import { isBeltError } from '../../src/errors.ts';
 import type { ClusterTag, OrderedMachine } from '../../src/machines/machine.ts';
@@ -31,7 +31,7 @@ const SUBNET = 'machines';
  * The addresses of a region's network: always the same, since a network in which machines stand cannot be given others.
  */
 function prefixOf(region: string): string {
-  return `10.${40 + ((createHash('sha256').update(region).digest()[0] as number) % 200)}.0.0/16`;
+  return `10.${40 + ((hash('sha256', region, 'buffer')[0] as number) % 200)}.0.0/16`;
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Converts planned rules to network security group rules, and determines who owns existing rules. Pure. */
 import type { SecurityRule } from '@azure/arm-network';
+import { chunk } from 'es-toolkit/array';
 import { canonicalCidr, contains, formatCidr, requireCidr } from '../../src/net/cidr.ts';
 import type { Protocol } from '../../src/net/ports.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
@@ -59,7 +60,7 @@ function outermost(texts: readonly string[]): string[] {
 function prefixesOf({ sources }: Rule): string[][] {
   const blocks = outermost(sources.flatMap((source) => (source.kind === 'block' ? [source.cidr] : [])));
   // Azure's `Internet` would leave out the machines of the network itself.
-  const outside = blocks.includes('0.0.0.0/0') ? [['*']] : chunks(blocks);
+  const outside = blocks.includes('0.0.0.0/0') ? [['*']] : chunk(blocks, SOURCES_PER_RULE);
   return sources.some(({ kind }) => kind === 'members') ? [...outside, ['VirtualNetwork']] : outside;
 }
 
@@ -111,12 +112,6 @@ export function balancerRules(name: string, settings: BalancerSettings, members:
   });
   if (members.length === 0) return [];
   return [rule('clients', '*', settings.ports), rule('probe', 'AzureLoadBalancer', [settings.health.port])];
-}
-
-function chunks(blocks: readonly string[]): string[][] {
-  return Array.from({ length: Math.ceil(blocks.length / SOURCES_PER_RULE) }, (_, at) =>
-    blocks.slice(at * SOURCES_PER_RULE, (at + 1) * SOURCES_PER_RULE),
-  );
 }
 
 /** The difference between a group's actual and desired inbound rules, by name. */

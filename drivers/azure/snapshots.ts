@@ -3,7 +3,7 @@
  * their own, since the cluster's goes whole with its last machine and they stay; with them lie the images that machines
  * are made from.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { Snapshot as DiskSnapshot } from '@azure/arm-compute';
 import { BeltError, type Outcome } from '../../src/errors.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
@@ -105,7 +105,7 @@ async function begin(
 
 /** Azure's name has 80 letters, digits, `_` and `-`, whose case it does not see; a label may have others. */
 function nameOf(machine: string, label: string): string {
-  return `${machine}-${createHash('sha256').update(label).digest('hex').slice(0, 16)}`;
+  return `${machine}-${hash('sha256', label).slice(0, 16)}`;
 }
 
 /**

@@ -1,4 +1,6 @@
 /** What a create call asks for: up to ten names of one region. */
+import { chunk } from 'es-toolkit/array';
+
 import type { BeltError } from '../../src/errors.ts';
 import type { CreateOrder } from '../../src/provision/driver.ts';
 import type { OrderedMachine } from '../../src/machines/machine.ts';
@@ -33,9 +35,7 @@ export interface Place {
 }
 
 export function batchesOf(machines: readonly OrderedMachine[]): OrderedMachine[][] {
-  return Array.from({ length: Math.ceil(machines.length / BATCH) }, (_, n) =>
-    machines.slice(n * BATCH, (n + 1) * BATCH),
-  );
+  return chunk(machines, BATCH);
 }
 
 /** Snapshots go by their number, public images by their slug. */

@@ -1,5 +1,5 @@
 /** What a cluster's droplets stand in: a VPC in each region and one firewall, found by name or made once. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type * as v from 'valibot';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import { BeltError, isBeltError, cmd } from '../../src/errors.ts';
@@ -64,7 +64,7 @@ const RESERVED = ['10.20', '10.46', '10.47', '10.48', '10.49', '10.229', '10.244
  */
 export function freeRange(name: string, taken: readonly string[]): string {
   const used = new Set([...RESERVED, ...taken.map((range) => range.split('.').slice(0, 2).join('.'))]);
-  const start = (createHash('sha256').update(name).digest()[0] as number) % 236;
+  const start = (hash('sha256', name, 'buffer')[0] as number) % 236;
   for (let step = 0; step < 236; step += 1) {
     // 10.10/16 to 10.19/16 are DigitalOcean's own default networks.
     const second = ((start + step) % 236) + 20;
@@ -233,10 +233,7 @@ const blobOf = (publicKey: string): string => publicKey.trim().split(/\s+/)[1] ?
 
 /** MD5 in pairs of hex digits, as the account page shows it. */
 function fingerprintOf(publicKey: string): string {
-  return createHash('md5')
-    .update(Buffer.from(blobOf(publicKey), 'base64'))
-    .digest('hex')
-    .replaceAll(/(..)(?=.)/g, '$1:');
+  return hash('md5', Buffer.from(blobOf(publicKey), 'base64')).replaceAll(/(..)(?=.)/g, '$1:');
 }
 
 /** Names of what stands in a VPC besides droplets that are gone: it counts these for a while. */

@@ -1,4 +1,6 @@
 /** Converts planned rules to firewall rules, and determines who owns existing rules. Pure. */
+import { chunk } from 'es-toolkit/array';
+
 import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
@@ -95,10 +97,10 @@ export function inboundRules(rules: readonly Rule[], members: readonly string[])
     const addresses = [...new Set(all)];
     const ports = first === last ? `${first}` : `${first}-${last}`;
     const max = RULE_LIMITS.sources ?? addresses.length;
-    return Array.from({ length: Math.ceil(addresses.length / max) }, (_, part) => ({
+    return chunk(addresses, max).map((part) => ({
       protocol,
       ports,
-      sources: { addresses: addresses.slice(part * max, (part + 1) * max) },
+      sources: { addresses: part },
     }));
   });
 }

@@ -2,7 +2,7 @@
  * The loop devices that a machine may open. A container's device rules are fixed when it is created, so each machine
  * gets its own device numbers in advance, far above those that the host assigns. Pure.
  */
-import { createHash } from 'node:crypto';
+import { hash as computeHash } from 'node:crypto';
 
 export const DISKS_PER_MACHINE = 8;
 /** Minor numbers have 20 bits. */
@@ -15,7 +15,7 @@ export interface DiskSlots {
 }
 
 export function diskSlots(orderId: string, machine: string): DiskSlots {
-  const hash = createHash('sha256').update(`${orderId}/${machine}`).digest();
+  const hash = computeHash('sha256', `${orderId}/${machine}`, 'buffer');
   const ranges = (MINORS.end - MINORS.first) / DISKS_PER_MACHINE;
   const first = MINORS.first + (hash.readUInt32BE() % ranges) * DISKS_PER_MACHINE;
   return {

@@ -1,5 +1,5 @@
 /** Remembers the engine that carries a cluster's machines, because `eval $(belt env)` overwrites DOCKER_HOST. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -16,7 +16,7 @@ function isSetByBelt({ DOCKER_HOST: host = '', DOCKER_CERT_PATH: certificates = 
 /** The socket is a fact about this computer, so it is stored in the user's state folder and not with the cluster. */
 function recordFile({ env, clusterFolder }: OptionContext): string | null {
   const folder = userFolder('state', env);
-  const name = createHash('sha256').update(clusterFolder).digest('hex').slice(0, 32);
+  const name = hash('sha256', clusterFolder).slice(0, 32);
   return folder === null ? null : path.join(folder, 'docker', name);
 }
 

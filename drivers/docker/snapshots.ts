@@ -1,5 +1,5 @@
 /** Snapshots are commits of the containers. A commit leaves out volumes, and so the data of the machine's own engine. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type Docker from 'dockerode';
 
 import { snapshotName, type Snapshot, type Snapshots, EVERY_REGION } from '../../src/provision/snapshots.ts';
@@ -27,8 +27,7 @@ export const snapshotBoot = (instance: string): string[] => [
 ];
 
 /** A tag cannot hold every snapshot name, so it is a hash. */
-const tagOf = ({ clusterId }: ClusterTag, name: string): string =>
-  createHash('sha256').update(`${clusterId} ${name}`).digest('hex').slice(0, 24);
+const tagOf = ({ clusterId }: ClusterTag, name: string): string => hash('sha256', `${clusterId} ${name}`).slice(0, 24);
 
 async function listSnapshots(docker: Docker, cluster: ClusterTag): Promise<Snapshot[]> {
   const images = await docker

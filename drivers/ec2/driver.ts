@@ -3,6 +3,7 @@
  * `region/i-…`.
  */
 import type * as Sdk from '@aws-sdk/client-ec2';
+import { chunk } from 'es-toolkit/array';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
 import { eachOf, fanOut } from '../../src/concurrency/fan-out.ts';
 import { BeltError, cmd, type Outcome } from '../../src/errors.ts';
@@ -257,10 +258,7 @@ class Ec2Driver implements Driver {
   ): CloudRequest<Found> {
     return {
       send: async (ids) => act(await this.#regions.open(regionOfId(ids[0] ?? '')), ids.map(withinRegion)),
-      calls: (ids) =>
-        [...Map.groupBy(ids, regionOfId).values()].flatMap((group) =>
-          Array.from({ length: Math.ceil(group.length / size) }, (_, n) => group.slice(n * size, (n + 1) * size)),
-        ),
+      calls: (ids) => [...Map.groupBy(ids, regionOfId).values()].flatMap((group) => chunk(group, size)),
     };
   }
 

@@ -3,7 +3,7 @@
  * and each takes the name at its launch index, so that a machine has its name from its first moment, whatever becomes
  * of the tagging that follows.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type * as Sdk from '@aws-sdk/client-ec2';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { pollDelayMs } from '../../src/concurrency/poll.ts';
@@ -59,9 +59,7 @@ export function batchesOf(machines: readonly OrderedMachine[]): Batch[] {
  * characters).
  */
 export function clientToken(order: string, batch: Batch, type: string): string {
-  return createHash('sha256')
-    .update(JSON.stringify([order, batch.region, batch.zone, type, batch.names]))
-    .digest('hex');
+  return hash('sha256', JSON.stringify([order, batch.region, batch.zone, type, batch.names]));
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * What a cluster's instances need in a region: an image, a key pair and a security group, found by name or made once.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type * as Sdk from '@aws-sdk/client-ec2';
 import { BeltError } from '../../src/errors.ts';
 import { whileFailing } from '../../src/concurrency/poll.ts';
@@ -17,10 +17,7 @@ import type { Ec2Options } from './options.ts';
 export const ENDING_MS = 180_000;
 
 export const keyName = (publicKey: string): string =>
-  `belt-${createHash('sha256')
-    .update(publicKey.trim().split(/\s+/)[1] ?? '')
-    .digest('hex')
-    .slice(0, 16)}`;
+  `belt-${hash('sha256', publicKey.trim().split(/\s+/)[1] ?? '').slice(0, 16)}`;
 
 /**
  * The name of the account's key pair that an instance gets, undefined where there is no key at all. EC2 takes one: the

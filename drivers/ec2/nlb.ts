@@ -1,5 +1,5 @@
 /** Reads and changes one Network Load Balancer, with its listeners and target groups. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type * as Elb from '@aws-sdk/client-elastic-load-balancing-v2';
 
 import type { Pace } from '../../src/concurrency/clock.ts';
@@ -46,7 +46,7 @@ export class Nlb {
     this.#sdk = ports.sdk;
     this.#clusterId = clusterId;
     this.#name = `${partName(clusterId)}-${name}`;
-    this.#groupPrefix = `${partName(clusterId)}-${createHash('sha256').update(name).digest('hex').slice(0, 8)}-`;
+    this.#groupPrefix = `${partName(clusterId)}-${hash('sha256', name).slice(0, 8)}-`;
   }
 
   async read(): Promise<NlbState> {

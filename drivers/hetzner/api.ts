@@ -1,5 +1,6 @@
 /** The Hetzner Cloud API. Every request is rate limited and retried here, and every reply is validated. */
 import * as v from 'valibot';
+import { chunk } from 'es-toolkit/array';
 
 import { type Pace, realPace } from '../../src/concurrency/clock.ts';
 import { pollDelayMs } from '../../src/concurrency/poll.ts';
@@ -45,10 +46,6 @@ export function parse<S extends v.GenericSchema>(schema: S, reply: unknown, path
 /** The value under `key` of a reply. */
 export function field<S extends v.GenericSchema>(reply: unknown, key: string, schema: S): v.InferOutput<S> {
   return parse(schema, (reply as Record<string, unknown> | null)?.[key], key);
-}
-
-export function chunks<T>(items: readonly T[], size: number): T[][] {
-  return Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
 }
 
 /** A project's API for the length of one operation. */
@@ -174,7 +171,7 @@ export class Api {
   /** The current states of these actions, in the same order. `stopsEarly` saves requests once one is still running. */
   async refresh(actions: readonly Action[], stopsEarly = false): Promise<Action[]> {
     const current = new Map<number, Action>();
-    for (const some of chunks(actions.filter(isRunning), ACTIONS_PER_CALL)) {
+    for (const some of chunk(actions.filter(isRunning), ACTIONS_PER_CALL)) {
       const reply = await this.call('GET', `actions?${some.map(({ id }) => `id=${id}`).join('&')}`);
       for (const action of field(reply, 'actions', v.array(Action))) current.set(action.id, action);
       if (stopsEarly && [...current.values()].some(isRunning)) break;

@@ -1,9 +1,11 @@
 /** Creates servers, one per request. The API accepts an order at once and can report "sold out" later, in an action. */
+import { chunk } from 'es-toolkit/array';
+
 import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { BeltError, cmd, failureIn } from '../../src/errors.ts';
 import type { OrderedMachine } from '../../src/machines/machine.ts';
 import { type Created, type CreateOrder, uniqueName, unmade } from '../../src/provision/driver.ts';
-import { type Api, chunks, field, parse } from './api.ts';
+import { type Api, field, parse } from './api.ts';
 import { actionError, hasReason, ignoring } from './errors.ts';
 import { ensureBaseFirewall } from './firewalls.ts';
 import { machineOf, networkOf, serverName } from './machine.ts';
@@ -72,7 +74,7 @@ class Creation {
     const fixed = missing.filter(({ privateIpv4 }) => privateIpv4 !== undefined);
     const others = missing.filter(({ privateIpv4 }) => privateIpv4 === undefined);
     const setup = await this.#prepare([...fixed, ...others]).catch(nothingOrdered);
-    for (const wave of [...chunks(fixed, WAVE), ...chunks(others, WAVE)]) yield* this.#createWave(wave, setup);
+    for (const wave of [...chunk(fixed, WAVE), ...chunk(others, WAVE)]) yield* this.#createWave(wave, setup);
   }
 
   async #prepare(machines: readonly OrderedMachine[]): Promise<Setup> {

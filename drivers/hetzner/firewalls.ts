@@ -1,4 +1,6 @@
 /** The cluster's firewalls, one for each set of rules. They span all locations, and are applied to servers by ID. */
+import { chunk } from 'es-toolkit/array';
+
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { ClusterTag } from '../../src/machines/machine.ts';
 import { RULE_SETS } from '../../src/planning/network/rules.ts';
@@ -10,7 +12,7 @@ import {
   ruleSetOf,
 } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
-import { Api, isRunning, type ApiPorts, chunks } from './api.ts';
+import { Api, isRunning, type ApiPorts } from './api.ts';
 import { ignoring } from './errors.ts';
 import { isPublic } from './machine.ts';
 import type { HetznerOptions } from './options.ts';
@@ -138,7 +140,7 @@ export async function attach(api: Api, firewall: Firewall, ids: readonly number[
   };
   const apply = (some: readonly number[]): Promise<void> =>
     changeFirewall(api, firewall, 'apply_to_resources', { apply_to: resourcesOf(some) });
-  for (const some of chunks(missing(firewall), SERVERS_PER_CALL)) {
+  for (const some of chunk(missing(firewall), SERVERS_PER_CALL)) {
     if ((await apply(some).catch(ignoring('firewall_already_applied'))) !== null) continue;
     // A reply was lost, or another run has applied it to some of the servers.
     const current = (await api.get('firewall', firewall.id, Firewall)) ?? firewall;
@@ -148,7 +150,7 @@ export async function attach(api: Api, firewall: Firewall, ids: readonly number[
 }
 
 export async function detach(api: Api, firewall: Firewall, ids: readonly number[]): Promise<void> {
-  for (const some of chunks(ids, SERVERS_PER_CALL))
+  for (const some of chunk(ids, SERVERS_PER_CALL))
     await changeFirewall(api, firewall, 'remove_from_resources', { remove_from: resourcesOf(some) }).catch(
       ignoring('firewall_already_removed', 'firewall_resource_not_found'),
     );

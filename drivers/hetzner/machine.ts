@@ -1,5 +1,5 @@
 /** Converts between servers and machines. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import type { ClusterTag, Machine, MachineStatus } from '../../src/machines/machine.ts';
 import { mayGetAddress } from '../../src/provision/driver.ts';
@@ -26,7 +26,7 @@ export const isPublic = ({ public_net: { ipv4, ipv6 } }: Server): boolean => ipv
 export function serverName({ cluster, clusterId }: ClusterTag, machine: string): string {
   const name = `${machine}-${cluster}-${clusterId.slice(0, 8)}`;
   if (name.length <= NAME_MAX) return name;
-  return `${name.slice(0, NAME_MAX - 13)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`;
+  return `${name.slice(0, NAME_MAX - 13)}-${hash('sha256', name).slice(0, 12)}`;
 }
 
 /** The cluster's network that the server was created for, and the server's address once it is attached. */

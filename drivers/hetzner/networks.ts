@@ -1,5 +1,5 @@
 /** Private networks. A network spans the locations of one network zone, and the cluster adds another when it is full. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { ClusterTag, OrderedMachine } from '../../src/machines/machine.ts';
@@ -34,7 +34,7 @@ async function zoneFinder(api: Api): Promise<(region: string) => string> {
 
 /** A range that the cluster does not use yet. It avoids the start of 10.0.0.0/8, where Docker puts overlay networks. */
 function freeRange(name: string, networks: readonly Network[]): string {
-  const start = createHash('sha256').update(name).digest()[0] ?? 0;
+  const start = hash('sha256', name, 'buffer')[0] ?? 0;
   const ranges = Array.from({ length: 192 }, (_, step) => `10.${32 + ((start + step) % 192)}.0.0/16`);
   const range = ranges.find((one) => networks.every(({ ip_range }) => ip_range !== one));
   if (range === undefined) throw new BeltError('driver_quota', 'The cluster has no free range for another network');

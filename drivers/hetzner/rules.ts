@@ -1,4 +1,6 @@
 /** Converts planned rules to firewall rules, and compares them with a firewall's. Pure. */
+import { chunk } from 'es-toolkit/array';
+
 import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
@@ -22,11 +24,11 @@ export function firewallRules(rules: readonly PlannedRule[]): FirewallRule[] {
       .flatMap((source) => (source.kind === 'block' ? [canonicalCidr(source.cidr)] : []));
     const sources = blocks.includes('0.0.0.0/0') ? ['0.0.0.0/0', '::/0'] : [...new Set(blocks)];
     const hasPorts = protocol === 'tcp' || protocol === 'udp';
-    return Array.from({ length: Math.ceil(sources.length / SOURCES_MAX) }, (_, n) => ({
+    return chunk(sources, SOURCES_MAX).map((part) => ({
       direction: 'in',
       protocol,
       ...(hasPorts ? { port: first === last ? `${first}` : `${first}-${last}` } : {}),
-      source_ips: sources.slice(n * SOURCES_MAX, (n + 1) * SOURCES_MAX),
+      source_ips: part,
       description: MARK,
     }));
   });

@@ -3,7 +3,7 @@
  * exists, running or not: the kernel's own atomic lock, which other users, homes and network tools respect without
  * agreeing on a file. Each home starts at a place of its own in 127/8, so that two rarely meet at all.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -20,7 +20,7 @@ export const ADDRESSES_PER_HOME = 254 * 254;
  * digest selects h and the first x.
  */
 export function candidateAddress(home: string, uid: number, index: number): string {
-  const digest = createHash('sha256').update(`${uid}\0${home}`).digest();
+  const digest = hash('sha256', `${uid}\0${home}`, 'buffer');
   const second = 1 + ((digest[0] as number) % 254);
   const third = 1 + (((digest[1] as number) + Math.floor(index / 254)) % 254);
   return `127.${second}.${third}.${1 + (index % 254)}`;
@@ -79,7 +79,7 @@ export async function takePorts(
   taken: ReadonlySet<number>,
   from: number,
 ): Promise<Reservation & { readonly next: number; readonly sshPort: number }> {
-  const start = createHash('sha256').update(home).digest().readUInt16BE();
+  const start = hash('sha256', home, 'buffer').readUInt16BE();
   for (let index = from; index < from + SHARED_PORTS.pairs; index += 1) {
     const sshPort = SHARED_PORTS.first + 2 * ((start + index) % SHARED_PORTS.pairs);
     const reservation = taken.has(sshPort) ? undefined : await reserveAddress(SHARED_LOOPBACK, sshPort);

@@ -2,7 +2,7 @@
  * A machine on disk: `machines/<id>/machine.json` beside its ROOT. The folders are the cloud's own list; nothing else
  * is.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ export type MachineRecord = v.InferOutput<typeof recordSchema>;
 
 /** The same order and name give the same id, so that a repeated order finds what it made. */
 export function machineId(orderId: string, name: string): string {
-  return `l-${createHash('sha256').update(`${orderId}\0${name}`).digest('hex').slice(0, 16)}`;
+  return `l-${hash('sha256', `${orderId}\0${name}`).slice(0, 16)}`;
 }
 
 /** Where things of a machine are. */

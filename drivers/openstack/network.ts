@@ -2,7 +2,7 @@
  * The cluster's network: either an existing one, or a dedicated one with a subnet and an external router, found by name
  * or created.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import { partName, usedByOthers } from '../../src/provision/parts.ts';
@@ -107,7 +107,7 @@ function ensureRouter(
  * overlap if they are connected later.
  */
 function rangeOf(clusterId: string, region: string): string {
-  const byte = createHash('sha256').update(`${clusterId} ${region}`).digest()[0] as number;
+  const byte = hash('sha256', `${clusterId} ${region}`, 'buffer')[0] as number;
   return `10.${20 + (byte % 236)}.0.0/16`;
 }
 

@@ -1,5 +1,5 @@
 /** The Nova and Glance resources that a server requires: flavor, image, key pair and anti-affinity group. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as v from 'valibot';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
@@ -101,7 +101,7 @@ export async function ensureKeyPair(
   const [publicKey] = publicKeys;
   if (publicKey === undefined) return undefined;
   const blob = publicKey.trim().split(/\s+/)[1] ?? '';
-  const name = keyPrefix(clusterId) + createHash('sha256').update(blob).digest('hex').slice(0, 12);
+  const name = keyPrefix(clusterId) + hash('sha256', blob).slice(0, 12);
   const spec = {
     find: async () => (await keyPairs(region, signal)).find((one) => one.name === name),
     service: 'nova',

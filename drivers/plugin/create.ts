@@ -1,4 +1,6 @@
 /** Makes a plugin's `create` idempotent: each round lists the order's machines, and creates only the missing ones. */
+import { chunk } from 'es-toolkit/array';
+
 import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { Attempts, LOOK_RETRY, withRetry } from '../../src/concurrency/retry.ts';
 import { asBeltError, BeltError } from '../../src/errors.ts';
@@ -52,9 +54,7 @@ class Order {
   createPending(): AsyncIterable<Machine> {
     const { batch, concurrency } = this.#client.description;
     const batches = [...Map.groupBy(this.pending.values(), ({ region }) => region).values()].flatMap((machines) =>
-      Array.from({ length: Math.ceil(machines.length / batch) }, (_, at) =>
-        machines.slice(at * batch, (at + 1) * batch),
-      ),
+      chunk(machines, batch),
     );
     this.errors.clear();
     return fanOut(batches, concurrency, (machines) => this.#createBatch(machines));

@@ -1,6 +1,6 @@
 /** Builds the standalone binary for one architecture, as a Node.js single-executable application. */
 import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { chmodSync, copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,7 +13,7 @@ const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
 /** Writes `file`, the Node.js `runtime` with the npm tarball `archive` embedded. `folder` holds intermediate files. */
 export async function buildBinary(file: string, runtime: string, archive: string, folder: string): Promise<void> {
   const at = (name: string): string => path.join(folder, name);
-  const sha256 = createHash('sha256').update(readFileSync(archive)).digest('hex');
+  const sha256 = hash('sha256', readFileSync(archive));
   await build({
     entryPoints: [path.join(import.meta.dirname, 'binary-start.ts')],
     outfile: at('start.cjs'),

@@ -1,6 +1,6 @@
 /** What a machine shall be after its bootstrap: everything the steps compare its facts with. */
 import type { Command } from '../hint.ts';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { joinHostPort } from '../net/addresses.ts';
 import { agentPortOf } from '../net/ports.ts';
@@ -132,5 +132,5 @@ export function serviceFiles(
 }
 
 function file(text: string): WantedFile {
-  return { text, sha256: createHash('sha256').update(text).digest('hex') };
+  return { text, sha256: hash('sha256', text) };
 }

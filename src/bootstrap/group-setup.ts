@@ -1,5 +1,5 @@
 /** Runs a group's setup on one machine, as root. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { BeltError, cmd } from '../errors.ts';
 import { renderShell } from '../files/template.ts';
@@ -55,9 +55,7 @@ function stepsOf({ packages, files, scripts }: Setup, { driver }: Machine): { ti
 
 function scriptFor(machine: Machine, { group, setup, timeoutMs, proxy }: SetupRequest): string {
   // The machine is part of the identity, because a snapshot contains the marker of the machine that it was taken from.
-  const identity = createHash('sha256')
-    .update(JSON.stringify([machineKey(machine), machine.createdAt, setupIdentity(setup)]))
-    .digest('hex');
+  const identity = hash('sha256', JSON.stringify([machineKey(machine), machine.createdAt, setupIdentity(setup)]));
   const functions =
     renderShell('system/cloud-init.sh') +
     renderShell('bootstrap/group-setup.sh', {

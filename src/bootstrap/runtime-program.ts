@@ -3,7 +3,7 @@
  * it, so the user's registry, proxy and certificates apply. Its SHA-512 is pinned. Another Node.js may require
  * libraries that a server lacks, so it is only a substitute for a failed download.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { machine } from 'node:os';
@@ -221,7 +221,7 @@ export async function importRuntime(file: string): Promise<void> {
   await unpack(bytes, runtime);
 }
 
-const checksum = (bytes: Buffer): string => `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
+const checksum = (bytes: Buffer): string => `sha512-${hash('sha512', bytes, 'base64')}`;
 
 /** Prepares the user's cache. Removes temporary files from killed runs, which leave 100 MB each. */
 export async function prepareCache(): Promise<string> {

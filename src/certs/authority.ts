@@ -3,7 +3,7 @@
  * passphrase is given), handed to managers inside a verified conversation. It signs what its caller says about the key
  * of a request.
  */
-import { createHash, createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
+import { createPrivateKey, hash, type KeyObject, X509Certificate } from 'node:crypto';
 import { BeltError } from '../errors.ts';
 import { keyOfCsr, newKey } from './csr.ts';
 import {
@@ -156,14 +156,14 @@ export function signKey(
     },
     authority.key,
   );
-  return { certificate: pem, serial, fingerprint: createHash('sha256').update(der).digest('hex'), notBefore, notAfter };
+  return { certificate: pem, serial, fingerprint: hash('sha256', der), notBefore, notAfter };
 }
 
 const seconds = (ms: number): number => Math.floor(ms / 1000) * 1000;
 
 /** SHA-256 of a certificate's DER, lower-case hex. */
 export function fingerprintOf(certificate: X509Certificate): string {
-  return createHash('sha256').update(certificate.raw).digest('hex');
+  return hash('sha256', certificate.raw);
 }
 
 /** The certificate of PEM text; throws `certificate` where it is none. */

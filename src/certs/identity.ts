@@ -2,7 +2,7 @@
  * Reads who a certificate speaks for, and judges whether to believe it: TLS alone knows neither roles, nor names, nor
  * revocation.
  */
-import { createHash, X509Certificate } from 'node:crypto';
+import { hash, X509Certificate } from 'node:crypto';
 import { BeltError, cmd, type HintInput } from '../errors.ts';
 import { fingerprintOf, type IssuedCertificate } from './authority.ts';
 import { parseIdentityUri, type Identity, type Role } from './profiles.ts';
@@ -82,7 +82,7 @@ export const keyDigest = ({ publicKey }: X509Certificate): string =>
   digestOfKey(publicKey.export({ type: 'spki', format: 'der' }));
 
 /** The same of the key itself: SubjectPublicKeyInfo, DER. */
-export const digestOfKey = (spki: Buffer): string => createHash('sha256').update(spki).digest('hex');
+export const digestOfKey = (spki: Buffer): string => hash('sha256', spki);
 
 /** The CA certificates of a PEM bundle, in order. */
 export function splitPem(bundle: string): string[] {

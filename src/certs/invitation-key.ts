@@ -2,7 +2,7 @@
  * The TLS key that invited machines pin. It is derived from the CA's key, so that every manager's controller has it. A
  * script that trusted the CA's signature instead would accept any worker.
  */
-import { createECDH, createHash, createPrivateKey, createPublicKey, hkdfSync } from 'node:crypto';
+import { createECDH, createPrivateKey, createPublicKey, hash, hkdfSync } from 'node:crypto';
 
 import type { Authority } from './authority.ts';
 import { AUTHORITY_LIFETIME_MS } from './profiles.ts';
@@ -49,6 +49,6 @@ export function invitationKey(authority: Authority, nowMs: number): InvitationKe
   return {
     key: key.export({ type: 'pkcs8', format: 'pem' }) as string,
     cert,
-    pin: createHash('sha256').update(publicKey).digest('base64'),
+    pin: hash('sha256', publicKey, 'base64'),
   };
 }

@@ -3,7 +3,7 @@
  * tells the secret or trusts anything; the secret lets the manager check the joiner. A role has a token of its own, and
  * both change when the CA does.
  */
-import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
+import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { BeltError, cmd } from '../errors.ts';
 import { fromPem } from './der.ts';
 
@@ -47,11 +47,11 @@ export function parseToken(text: string): JoinToken {
 export function caDigest(certificate: string): string {
   const der = fromPem(certificate, 'CERTIFICATE');
   if (der === null) throw new BeltError('certificate', 'Failed to parse a CA certificate');
-  return createHash('sha256').update(der).digest('hex');
+  return hash('sha256', der);
 }
 
 /** Compares in constant time, whatever the lengths: both sides are hashed first. */
 export function sameSecret(one: string, other: string): boolean {
-  const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
+  const digest = (text: string): Buffer => hash('sha256', text, 'buffer');
   return timingSafeEqual(digest(one), digest(other));
 }

@@ -2,7 +2,7 @@
  * X.509 v3 certificates (RFC 5280) with P-256 keys and ecdsa-with-SHA256: built as DER, signed by node:crypto. What
  * stands in one is decided by the caller, never by the request it answers.
  */
-import { createHash, randomBytes, sign, type KeyObject } from 'node:crypto';
+import { hash, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { addressBytes } from '../net/addresses.ts';
 import { assert } from '../errors.ts';
 import { bits, boolean, integer, octets, oid, sequence, set, tagged, time, toPem, utf8, type Der } from './der.ts';
@@ -140,5 +140,5 @@ function pointOf(publicKey: Buffer): Buffer {
 
 /** SHA-1 of the key's bits (RFC 5280, 4.2.1.2, method 1): an index, not a protection. */
 export function keyId(publicKey: Buffer): Buffer {
-  return createHash('sha1').update(pointOf(publicKey)).digest();
+  return hash('sha1', pointOf(publicKey), 'buffer');
 }

@@ -22,7 +22,7 @@ export interface FileClaim {
 
 /** Identifies a consent by project, key and value. */
 export const claimHash = (...values: readonly unknown[]): string =>
-  process.getBuiltinModule('node:crypto').createHash('sha256').update(JSON.stringify(values)).digest('hex');
+  process.getBuiltinModule('node:crypto').hash('sha256', JSON.stringify(values));
 
 /** Builds the claim for a cluster, identified by its SSH key. The key's creator can log in to all machines. */
 export function clusterClaim(name: string, publicKey: string): FileClaim {

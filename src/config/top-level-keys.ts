@@ -1,5 +1,5 @@
 /** The top-level configuration keys, and the interface that describes a driver's block. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { durationMs } from '../input/duration.ts';
@@ -21,7 +21,7 @@ const Region = v.pipe(
 /** Formats a public key with its fingerprint, like `ssh-keygen -l`. The key's comment alone proves nothing. */
 function keyName(line: string): string {
   const [type = '', blob = '', ...comment] = line.split(' ');
-  const digest = createHash('sha256').update(Buffer.from(blob, 'base64')).digest('base64').replace(/=+$/, '');
+  const digest = hash('sha256', Buffer.from(blob, 'base64'), 'base64').replace(/=+$/, '');
   return `${type} SHA256:${digest}${comment.length === 0 ? '' : ` (${comment.join(' ')})`}`;
 }
 

@@ -1,5 +1,5 @@
 /** A client for S3-compatible object stores. Each request is signed separately. */
-import { createHash, createHmac, type Hash, type Hmac } from 'node:crypto';
+import { createHash, createHmac, type Hash, hash, type Hmac } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { getStreamAsBuffer } from 'get-stream';
 
@@ -271,13 +271,9 @@ export class ObjectStore {
       query,
       headers: {
         host: base.host,
-        'x-amz-content-sha256':
-          sha256 ??
-          createHash('sha256')
-            .update(body ?? '')
-            .digest('hex'),
+        'x-amz-content-sha256': sha256 ?? hash('sha256', body ?? ''),
         // Buckets with Object Lock require a checksum, and this is the one that every store accepts.
-        ...(body === undefined ? {} : { 'content-md5': createHash('md5').update(body).digest('base64') }),
+        ...(body === undefined ? {} : { 'content-md5': hash('md5', body, 'base64') }),
       },
     };
     const { headers } = await signer.sign(request);

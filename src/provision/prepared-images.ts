@@ -7,7 +7,7 @@
  *
  * Pure.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { isInRegion, type Snapshot } from './snapshots.ts';
 
@@ -34,7 +34,7 @@ export interface ImageNeed {
   readonly memoryMb: number;
 }
 
-const digest = (value: unknown): string => createHash('sha256').update(JSON.stringify(value)).digest('hex');
+const digest = (value: unknown): string => hash('sha256', JSON.stringify(value));
 
 export const imageKey = (inputs: unknown): string => digest(inputs).slice(0, 10);
 const releaseKey = (version: string): string => digest(version).slice(0, 6);

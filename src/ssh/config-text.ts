@@ -1,5 +1,5 @@
 /** Evaluates an OpenSSH configuration for one host, by the rules of ssh_config(5). Pure. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isIP } from 'node:net';
 
 /** A configuration file. Relative `Include` paths start at `folder`. */
@@ -94,7 +94,7 @@ export class HostConfig {
     const jump = last === 'none' ? '' : last.replace(/^(ssh:\/\/)?(.*@)?/, '').replace(/:\d+$/, '');
     const tokens: Record<string, string> = {
       '%%': '%',
-      '%C': createHash('sha1').update(`${localHost}${this.host}${this.port}${user}${jump}`).digest('hex'),
+      '%C': hash('sha1', `${localHost}${this.host}${this.port}${user}${jump}`),
       '%d': home,
       '%h': this.host,
       '%i': String(uid),

@@ -1,5 +1,5 @@
 /** Opens the TCP connection to an SSH server that may limit the rate of connections. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -106,7 +106,7 @@ function historyFile(endpoint: string): string {
   const folder = path.join(tmpdir(), `belt-${process.getuid?.() ?? 0}`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   requireOwnFolder(folder);
-  return path.join(folder, `ssh-${createHash('sha256').update(endpoint).digest('hex').slice(0, 16)}`);
+  return path.join(folder, `ssh-${hash('sha256', endpoint).slice(0, 16)}`);
 }
 
 function readHistory(endpoint: string): History {

@@ -2,7 +2,7 @@
  * Host keys: how they are written down, and whether one that a machine shows is acceptable. Pure. belt pins whole keys,
  * not fingerprints, so that a pin can be compared byte for byte and printed the way `ssh-keyscan` prints it.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { BeltError, cmd } from '../errors.ts';
 
 /** A host key as a machine showed it. */
@@ -27,7 +27,7 @@ export function hostKeyOf(blob: Buffer): HostKey {
   if (length === 0 || length > 64 || blob.length < 4 + length)
     throw new BeltError('unreachable', 'The host key is not a valid public key');
   const type = blob.subarray(4, 4 + length).toString('latin1');
-  const digest = createHash('sha256').update(blob).digest('base64').replace(/=+$/, '');
+  const digest = hash('sha256', blob, 'base64').replace(/=+$/, '');
   return { type, openssh: `${type} ${blob.toString('base64')}`, fingerprint: `SHA256:${digest}` };
 }
 

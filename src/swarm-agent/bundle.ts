@@ -2,7 +2,7 @@
  * The agent as one file, `dist/belt-agent.mjs`: built from the sources when they are here and newer, as published
  * otherwise. Operator's side only.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, mkdir, readFile, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -55,9 +55,7 @@ async function produce(): Promise<AgentBundle> {
   if (!existsSync(path)) throw new BeltError('failed', `${path} is missing`, { hint: cmd`npm run build` });
   return {
     path,
-    sha256: createHash('sha256')
-      .update(await readFile(path))
-      .digest('hex'),
+    sha256: hash('sha256', await readFile(path)),
     version,
   };
 }

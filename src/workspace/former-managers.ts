@@ -1,5 +1,5 @@
 /** Ends the access of managers that have left, and remembers those that could not delete their keys. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 
 import { eachOf } from '../concurrency/fan-out.ts';
@@ -18,7 +18,7 @@ import { incarnationOf } from '../machines/identity.ts';
 const FORMER_MAX = 100;
 const HEALTH_MS = 2_000;
 
-const digest = (text: string): string => createHash('sha256').update(text.trim()).digest('hex').slice(0, 16);
+const digest = (text: string): string => hash('sha256', text.trim()).slice(0, 16);
 /** The identity in the form that the record stores. */
 const identityOf = (machine: MachineRecord): string =>
   incarnationOf(machine) === null ? machine.id : `${machine.id} ${machine.createdAt}`;

@@ -3,7 +3,7 @@
  * from someone else, so each file must belong to this user and its content must be approved.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { hash as computeHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -82,7 +82,7 @@ function readHook({ folder }: Home, name: string): Hook | null {
     throw new BeltError('config', `The hook ${file} is not an executable file`, { hint: cmd`chmod +x ${file}` });
   const bytes = readFileSync(file);
   checkInterpreter(file, bytes);
-  const content = createHash('sha256').update(bytes).digest('hex');
+  const content = computeHash('sha256', bytes);
   const hash = claimHash(folder, name, content);
   const does = 'runs on this computer with your permissions';
   return { name, file, claim: { key: name, place: path.join('.belt/hooks', name), first: 'ask', does, hash } };

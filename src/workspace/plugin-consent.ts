@@ -1,5 +1,5 @@
 /** A plugin inside the project is the project's code, as a hook is: `npx` and direnv put such folders on the PATH. */
-import { createHash } from 'node:crypto';
+import { hash as computeHash } from 'node:crypto';
 import { readFileSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 
@@ -30,7 +30,7 @@ export function pluginClaim(name: string, { folder }: Home, env: Environment): F
   // The home directory and its parents are not a checkout, and contain the user's own programs.
   if (isInside(project, path.join(env['HOME'] || '/', 'file'))) return [];
   if (!isInside(project, file) && !isInside(project, realpathSync(file))) return [];
-  const hash = claimHash(folder, `plugin ${name}`, createHash('sha256').update(readFileSync(file)).digest('hex'));
+  const hash = claimHash(folder, `plugin ${name}`, computeHash('sha256', readFileSync(file)));
   const does = 'runs on this computer with your credentials';
   return [{ key: `plugin ${name}`, place: path.relative(project, file), first: 'ask', does, hash }];
 }

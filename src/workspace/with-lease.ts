@@ -1,5 +1,5 @@
 /** Runs a change under the cluster's lease, which excludes all other operators on any computer. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
@@ -101,7 +101,7 @@ function leasedWorkspace(ws: Workspace, signal: AbortSignal): Workspace {
 /** Identifies this cluster folder among those of all operators. */
 export function folderId(ws: WorkspaceView): string {
   const { folder } = clusterFiles(ws.home, ws.clusterName);
-  return createHash('sha256').update(`${hostname()} ${folder}`).digest('hex').slice(0, 12);
+  return hash('sha256', `${hostname()} ${folder}`).slice(0, 12);
 }
 
 /** A workspace that is aborted shortly after `ws`, so that an interrupted command can still release its lease. */

@@ -228,7 +228,7 @@ describe.skipIf(skipsBrowser)('on a simulated cluster of 300 nodes', { timeout: 
       .click({ position: { x: 4, y: 4 } });
     await textOf(page.locator('h1')).toBe('web1');
     await textOf(card(page, 'Tasks')).toContain('shop_web.1');
-    await textOf(card(page, 'Memory')).toContain('of 8 GB');
+    await textOf(card(page, 'Memory')).toContain('of 8.59GB');
   });
 
   test('every view fits a phone', async () => {

@@ -405,6 +405,7 @@ const ONLY_IMPORTER: readonly (readonly [packages: RegExp, folder: string])[] = 
 /** Decides and does nothing else: no I/O, no clock, no chance, no waiting. */
 const PURE =
   /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|servers|stacks|swarm|recover|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
+const PURE_PACKAGES = ['valibot', 'ipaddr.js', 'pretty-bytes', 'es-toolkit/array'];
 const IMPURE =
   /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bset(Timeout|Interval|Immediate)\b|\bqueueMicrotask\b|\bperformance\b|\bprocess\b|\bcrypto\b|\basync\b|\bawait\b|\bPromise\b/;
 
@@ -448,7 +449,7 @@ export const purity: Rule = ({ path, text, imports, code }) => {
       ? found(path, code, IMPURE, 'calls itself pure and may not use')
       : [];
   const packages = imports
-    .filter(({ ours, target }) => !ours && target !== 'valibot')
+    .filter(({ ours, target }) => !ours && !PURE_PACKAGES.includes(target))
     .map(({ target }) => `${path}: is pure and may not import ${target}`);
   return [...packages, ...found(path, code, IMPURE, 'is pure and may not use')];
 };

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { assert } from '../../errors.ts';
 import { readTemplate, renderShell } from '../../files/template.ts';
@@ -31,4 +31,4 @@ export const mesh: BootstrapStep = {
 };
 
 const bytesOf = (name: string): Buffer => Buffer.from(readTemplate(name));
-const checksumOf = (name: string): string => createHash('sha256').update(bytesOf(name)).digest('hex');
+const checksumOf = (name: string): string => hash('sha256', bytesOf(name));

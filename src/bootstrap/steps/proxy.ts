@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { assert } from '../../errors.ts';
 import { renderFile, renderShell } from '../../files/template.ts';
@@ -14,7 +14,7 @@ export const proxy: BootstrapStep = {
   id: 'proxy',
   check: ({ host, service, files }, { engine }) => {
     if (host === null || service !== 'systemd' || engine.kind === 'none' || engine.proxy === undefined) return null;
-    const sha256 = createHash('sha256').update(unitOf(engine)).digest('hex');
+    const sha256 = hash('sha256', unitOf(engine));
     return files.get(PATH) === sha256 ? null : `use the proxy ${engine.proxy} for packages and images`;
   },
   act: (_facts, { engine }) => {

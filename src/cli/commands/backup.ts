@@ -12,7 +12,7 @@ import {
   setBackupSchedule,
 } from '../../operations/backup-schedules/schedule.ts';
 import { BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
-import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
 import { counted } from '../../range/counted.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import type { Context } from '../command-context.ts';
@@ -31,6 +31,7 @@ import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { type CatalogRow, listCatalog, showBackup, verifyAnyBackup } from '../../operations/backup/list-catalog.ts';
 import { removeFromCatalog } from '../../operations/backup/remove-backups.ts';
 import { pruneFailure } from '../../operations/backup/failures.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
 const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;

@@ -2,7 +2,6 @@
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { listImages, pruneImages } from '../../operations/images/prune-images.ts';
 import { pushImages } from '../../operations/images/push-images.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../../range/counted.ts';
 import { defineCommand } from '../command.ts';
@@ -10,6 +9,7 @@ import { DRY_RUN, flag } from '../options.ts';
 import { minuteOf } from '../output/document.ts';
 import { LIST, showList } from '../views/list.ts';
 import { outcomeDocument } from '../views/outcomes.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 export const push = defineCommand({
   positionals: { images: 'many' },

@@ -1,7 +1,7 @@
 /** `belt swarm status`: who leads, what Raft knows, what may be lost. */
 import { formatCommand, RECOVER } from '../../hint.ts';
 import { cmd, EXIT } from '../../errors.ts';
-import { bytesText, msText, statusLines } from '../../operations/status/status-lines.ts';
+import { msText, statusLines } from '../../operations/status/status-lines.ts';
 import { reportSwarm, type SwarmReport, watchSwarm } from '../../operations/status/swarm-report.ts';
 import { fieldsOf } from '../output/document.ts';
 import type { Ui } from '../output/ui.ts';
@@ -16,6 +16,9 @@ import { isInScope, problemDocument, problemLine, type Problem } from '../../pla
 import { compressNames } from '../../range/compress.ts';
 import { unreachableManagers } from '../../operations/engines/node-readings.ts';
 import { ENGINE_PROBLEM } from '../../operations/engines/problems.ts';
+import { formatBytes } from '../../range/bytes.ts';
+
+const knownSize = (bytes: number | null = null): string | null => (bytes === null ? null : formatBytes(bytes));
 
 /** Of the status, what scripts may use. */
 const FIELDS = [
@@ -66,13 +69,13 @@ function show(ui: Ui, report: SwarmReport, now: number, isWide: boolean): void {
     LAG: { figure: ({ lag }) => lag },
     RTT: { figure: ({ rttMs }) => msText(rttMs) },
     CONTACT: { figure: ({ lastContactMs }) => msText(lastContactMs) },
-    SWARM: { figure: ({ name }) => bytesText(storage[name]?.swarm) },
+    SWARM: { figure: ({ name }) => knownSize(storage[name]?.swarm) },
   };
   ui.table(status.managers, {
     MANAGER: ({ name }) => name,
     STATUS: (one) => (one.voter ? one.status : `${one.status}, catching up`),
     DATACENTER: ({ datacenter }) => datacenter,
-    'DISK LEFT': { figure: ({ name }) => bytesText(storage[name]?.free) },
+    'DISK LEFT': { figure: ({ name }) => knownSize(storage[name]?.free) },
     ...(isWide ? raft : {}),
   });
   showProblems(ui, report);
@@ -113,5 +116,5 @@ function showProblems(ui: Ui, { status, problems, awaitedWorkers, unchecked }: S
 function raftLine({ term, raft }: SwarmReport['status']): string {
   const age = raft.snapshotAgeMs === null ? '' : ` (${Math.round(raft.snapshotAgeMs / 1000)}s old)`;
   const indexes = `committed ${raft.commitIndex}, applied ${raft.appliedIndex}, snapshot at ${raft.snapshotIndex}${age}`;
-  return `Raft: term ${term}, log ${bytesText(raft.logBytes) ?? 'unknown'}, ${indexes}`;
+  return `Raft: term ${term}, log ${knownSize(raft.logBytes) ?? 'unknown'}, ${indexes}`;
 }

@@ -1,10 +1,10 @@
 /** `belt volume ls [RANGE]`: the volumes and bind mounts whose only copy is on a node. */
 import { EXIT } from '../../errors.ts';
 import { listVolumes } from '../../operations/volumes/list-volumes.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
 import { defineCommand } from '../command.ts';
 import { flag } from '../options.ts';
 import { LIST, showList } from '../views/list.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },

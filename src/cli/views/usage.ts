@@ -1,10 +1,10 @@
 /** The tables of `belt top`, and the report of nodes that did not answer. */
 import { type BeltError, EXIT } from '../../errors.ts';
 import type { NodeUsage, ServiceUsage, TaskUsage } from '../../planning/metrics/usage.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Columns } from '../output/table.ts';
 import type { Ui } from '../output/ui.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 type Usage = Pick<TaskUsage, 'cpuPercent' | 'receiveBytesPerSecond' | 'transmitBytesPerSecond'>;
 

@@ -1,5 +1,5 @@
 /** `belt swarm add`: lists servers in the cluster file, authorizes the cluster's key on them, and applies the file. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { editYaml } from '../../input/yaml-edit.ts';
@@ -101,7 +101,7 @@ function entriesFor(
   return hosts.map((host) => {
     const { entry, facts } = host;
     const known = listed.find((one) => isSameEndpoint(one, entry));
-    const suffix = createHash('sha256').update(entry.address).digest('hex');
+    const suffix = hash('sha256', entry.address);
     const name = machineOf(ws, host)?.name ?? known?.name ?? machineNameFor(facts.hostname, suffix, taken);
     taken.add(name);
 

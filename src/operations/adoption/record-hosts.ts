@@ -1,6 +1,6 @@
 /** Turns discovered hosts into machines of the `generic` driver, and writes the cluster file. */
 import path from 'node:path';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import type { BeltError } from '../../errors.ts';
 import { readUserText, writeUserText } from '../../files/user-text.ts';
@@ -100,7 +100,7 @@ export async function recordHosts(
   return failures;
 }
 
-const digest = (text: string): string => createHash('sha256').update(text).digest('hex');
+const digest = (text: string): string => hash('sha256', text);
 
 /** Removes the cluster file if it is as adoption wrote it. */
 export function removeAdoptedFile(ws: Workspace): void {

@@ -3,10 +3,10 @@ import { eachOf } from '../../concurrency/fan-out.ts';
 import { failureIn } from '../../errors.ts';
 import { coverData, type DataSet } from '../../planning/backups/coverage.ts';
 import { itemOn } from '../../planning/volumes/locate.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
 const NODE_CONCURRENCY = 2;

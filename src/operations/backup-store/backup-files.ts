@@ -1,5 +1,5 @@
 /** Reads the state files of belt 0.8 and earlier, and key files. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
@@ -81,7 +81,7 @@ export async function openFound(
   const files = clusterFiles(ws.home, ws.clusterName);
   const { file: shown, scheduled, read: readBytes } = found;
   const bytes = await readBytes();
-  const digest = createHash('sha256').update(bytes).digest('hex');
+  const digest = hash('sha256', bytes);
   const cache = agentCache(files);
   // An interrupted restore of this backup has already revoked its signer, along with all former managers.
   const isStarted = digest === cache.restored;

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import * as v from 'valibot';
+import { hash as computeHash } from 'node:crypto';
 import { decrypt, encrypt, type Identities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
 import { failureIn, BeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
@@ -10,7 +11,7 @@ import { refuseNewerJson } from '../../files/format-version.ts';
 import { noBackups } from '../../planning/backups/choose.ts';
 import { clusterExists, LOST_FOLDER } from '../../state/cluster.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
-import { keyIdOf, sha256Of, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
+import { keyIdOf, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
 import { clusterFolderName, type DestinationOwner, readOwner } from '../../swarm/backups/ownership.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { identitiesFor } from './backup-files.ts';
@@ -246,7 +247,7 @@ async function unwrapKeys(store: FileStore, given: Identities): Promise<string[]
 export async function shareKey({ store, identities }: OpenDestination, recipients: readonly string[]): Promise<void> {
   for (const recipient of recipients)
     await store.put(
-      `keys/${sha256Of(recipient).slice(0, 16)}.age`,
+      `keys/${computeHash('sha256', recipient).slice(0, 16)}.age`,
       await encrypt(Buffer.from(`${identities.keys.join('\n')}\n`), [recipient]),
     );
 }

@@ -14,7 +14,7 @@ import {
   type StoredFile,
   storedFilesOf,
 } from '../../planning/backups/manifest.ts';
-import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { checkFolder } from '../../swarm/recovery/encrypted-archive.ts';
 import { openForRestore, type BackupCatalog, readBackupCatalog, readInventory } from '../../swarm/backups/catalog.ts';
@@ -39,6 +39,7 @@ import { resultsOf, updateBackupState, visibleBackups } from '../../swarm/backup
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { stateMoment, isOnLine } from '../../planning/backups/history.ts';
 import { heldBackups } from '../../planning/backups/retention.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 export interface BackupDescription {
   readonly id: string;

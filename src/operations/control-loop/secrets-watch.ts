@@ -1,5 +1,5 @@
 /** Lets the controller on a manager take over new settings and keys, and follow a CA rotation, while it runs. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { exportKey, readPem } from '../../certs/authority.ts';
@@ -73,7 +73,7 @@ export class SecretsWatch {
     // `manage.sh` waits for this digest.
     const cache = `${this.#paths.root}/var/cache/belt-controller`;
     mkdirSync(cache, { recursive: true });
-    replaceFileSync(path.join(cache, 'loaded'), createHash('sha256').update(text).digest('hex'));
+    replaceFileSync(path.join(cache, 'loaded'), hash('sha256', text));
   }
 
   /** Changes to the next CA once every node trusts it, or once the managers have dropped the old one. */

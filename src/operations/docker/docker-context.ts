@@ -1,5 +1,5 @@
 /** Writes a Docker context without needing docker. `refreshContext` updates it when the leader or certificates change. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
@@ -35,7 +35,7 @@ function contextPaths(ws: WorkspaceView, cluster: string): ContextPaths {
   const { DOCKER_CONFIG: config, HOME: home } = ws.ports.env;
   const folder = path.join(config || path.join(home || homedir(), '.docker'), 'contexts');
   const name = `belt-${cluster}`;
-  const id = createHash('sha256').update(name).digest('hex');
+  const id = hash('sha256', name);
   return { name, meta: path.join(folder, 'meta', id), tls: path.join(folder, 'tls', id) };
 }
 

@@ -1,5 +1,5 @@
 /** Reads images from the Docker Engine on the operator's computer. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import * as v from 'valibot';
 
@@ -65,9 +65,7 @@ export async function inspectLocalImage(ports: Ports, name: string, platform?: s
   return code === 0 && image.success ? image.output : null;
 }
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
-
-export const variantRepository = (name: string): string => `belt-platforms-${sha256(name).slice(0, 12)}`;
+export const variantRepository = (name: string): string => `belt-platforms-${hash('sha256', name).slice(0, 12)}`;
 
 /** The tag of a build for a further platform. It contains the ID of the first, so builds of different sources never mix. */
 export const variantTag = (name: string, id: string, platform: string): string =>
@@ -92,7 +90,7 @@ export async function findVariants(ports: Ports, name: string, platforms: readon
 export function identityOf(variants: readonly LocalImage[]): string {
   const [only] = variants;
   if (variants.length === 1 && only !== undefined && !only.isSelected) return only.Id;
-  return `sha256:${sha256(variants.map(({ Id, platform }) => `${Id} ${platform}`).join())}`;
+  return `sha256:${hash('sha256', variants.map(({ Id, platform }) => `${Id} ${platform}`).join())}`;
 }
 
 export interface Blob {
@@ -104,7 +102,7 @@ export interface Blob {
 }
 
 export const memoryBlob = (content: Uint8Array): Blob => ({
-  digest: `sha256:${createHash('sha256').update(content).digest('hex')}`,
+  digest: `sha256:${hash('sha256', content)}`,
   size: content.length,
   open: () => Readable.from([content]),
 });

@@ -7,7 +7,7 @@
  * limits the time of each query. `planning/groups/outages.ts` marks the members of a provider or region that is down,
  * which no stage may destroy.
  */
-import { createHash } from 'node:crypto';
+import { hash as computeHash } from 'node:crypto';
 
 import { currencyOf, DRIVERS } from '../../../drivers/registry.ts';
 import { isBeltError } from '../../errors.ts';
@@ -64,7 +64,7 @@ function markOf(entry: GroupEntry, driver: string, size: string): string {
   const setup = setupOf(entry);
   // A group without a setup keeps the hash that earlier releases gave it.
   const parts = setup === null ? machine : [...machine, setupIdentity(setup)];
-  const hash = createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 12);
+  const hash = computeHash('sha256', JSON.stringify(parts)).slice(0, 12);
   return entry.role === 'none' ? PLAIN_MARK + hash : hash;
 }
 

@@ -1,5 +1,5 @@
 /** What a cluster remembers about its providers: outages, last known prices, and firewall updates. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as v from 'valibot';
 
 import type { Group } from '../../planning/groups/group.ts';
@@ -56,7 +56,7 @@ export async function catchUpFirewalls(ws: Workspace, { voters, members }: Obser
   const { machines } = ws.cluster().state;
   const joining = [...members.values()].flatMap(({ name, node }) => (node === null ? [] : [name])).sort();
   const facts = joining.map((name) => [name, machines[name]?.publicIpv4, voters.includes(name)]);
-  const firewalls = createHash('sha256').update(JSON.stringify(facts)).digest('hex');
+  const firewalls = hash('sha256', JSON.stringify(facts));
   if ((await read(ws)).firewalls === firewalls) return [];
   const { failures } = await ws.change(async ({ store }) =>
     applyAvailableRules(ws, store, await planCluster(ws, store.state, { joining, managers: voters })),

@@ -4,8 +4,8 @@ import * as v from 'valibot';
 import { within } from '../../concurrency/clock.ts';
 import { cmd, failureIn, isBeltError } from '../../errors.ts';
 import type { Problem } from '../../planning/problems/problem.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
 import type { CheckContext } from '../../workspace/problem-check.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 const TIMEOUT_MS = 5_000;
 

@@ -1,5 +1,5 @@
 /** Creates, lists, approves and revokes invitations. */
-import { randomBytes } from 'node:crypto';
+import { hash as computeHash, randomBytes } from 'node:crypto';
 
 import { invitationKey } from '../../certs/invitation-key.ts';
 import { lookFor } from '../../concurrency/poll.ts';
@@ -28,7 +28,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { ensureController, readControllerSetup } from '../controller/ensure-controller.ts';
 import { updateController } from '../controller/install-controller.ts';
 import { warnOfClosedInvitationPort } from '../hosts/exposed-ports.ts';
-import { invitationCommand, sha256 } from './script.ts';
+import { invitationCommand } from './script.ts';
 import { finishInstallation } from '../controller/deploy-controller.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
 
@@ -141,7 +141,7 @@ export async function createInvitation(ws: Workspace, request: InviteRequest): P
   const requiresApproval = uses > 1 && !autoApprove;
   const invitation: Invitation = {
     id,
-    hash: sha256(token),
+    hash: computeHash('sha256', token),
     pin,
     prefix,
     from: from.map(canonicalCidr),
@@ -170,7 +170,7 @@ const ID_SHOWN_MAX = 12;
 
 /** Revokes the invitation with this ID or token, and returns its ID. Its nodes stay. */
 export async function revokeInvitation(ws: Workspace, idOrToken: string): Promise<string> {
-  const hash = sha256(/\b[0-9a-f]{48}\b/.exec(idOrToken)?.[0] ?? '');
+  const hash = computeHash('sha256', /\b[0-9a-f]{48}\b/.exec(idOrToken)?.[0] ?? '');
   const id = (await read(ws)).invitations.find((one) => one.id === idOrToken || one.hash === hash)?.id;
   if (id === undefined) {
     // Anything longer than an ID may be a mistyped token.

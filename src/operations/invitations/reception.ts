@@ -1,4 +1,6 @@
 /** Answers the calls of invited machines. A call without a valid token never reaches the managers. */
+import { hash as computeHash } from 'node:crypto';
+
 import {
   admit,
   type Applicant,
@@ -14,7 +16,6 @@ import { type Invitations, updateInvitations } from '../../swarm/records/invitat
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { addressOwners, simulatedMachine } from './join-applicants.ts';
 import type { Call } from './listener.ts';
-import { sha256 } from './script.ts';
 
 interface QueuedCall {
   readonly call: Call;
@@ -54,7 +55,7 @@ export class Reception {
 
   /** A call that requires a decision is answered by the next {@link synchronize}. */
   async answer(call: Call): Promise<string> {
-    const hash = sha256(call.token);
+    const hash = computeHash('sha256', call.token);
     const invitation = this.#known.invitations.find((one) => one.hash === hash);
     if (invitation === undefined) return answerOf(UNKNOWN);
     if (call.path === '/status')
@@ -71,7 +72,7 @@ export class Reception {
     const verdicts = new Map<Call, Applicant | string>();
     let { now } = this.#known;
     const withCall = (invitation: Invitation, { call }: QueuedCall): Invitation => {
-      if (sha256(call.token) !== invitation.hash) return invitation;
+      if (computeHash('sha256', call.token) !== invitation.hash) return invitation;
       const verdict = this.#admit(invitation, call, now);
       verdicts.set(call, verdict);
       if (call.path !== '/join' || typeof verdict === 'string' || invitation.machines.includes(verdict))
@@ -97,7 +98,8 @@ export class Reception {
   /** belt chooses the name, because data and groups belong to names. */
   #caller({ id, prefix }: Invitation, { address, port, user, hostKey }: Call): Caller {
     const name =
-      simulatedMachine(this.#state, address)?.name ?? `${prefix}-${sha256(`${id} ${address} ${hostKey}`).slice(0, 8)}`;
+      simulatedMachine(this.#state, address)?.name ??
+      `${prefix}-${computeHash('sha256', `${id} ${address} ${hostKey}`).slice(0, 8)}`;
     return { name, address, port, user, hostKey };
   }
 

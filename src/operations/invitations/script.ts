@@ -1,12 +1,9 @@
 /** The command that an invited machine runs. */
-import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 
 import { renderFile, renderShell } from '../../files/template.ts';
 import { INVITATION_PORT } from '../../net/ports.ts';
 import type { Invitation } from '../../planning/invitations/invitation.ts';
-
-export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 /** One line for any POSIX shell. gzip's checksum keeps a damaged copy from running. */
 export function invitationCommand(

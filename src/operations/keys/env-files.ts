@@ -1,5 +1,5 @@
 /** Finds this computer's env files in an image. Any process on a node can read a stored image. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type Dirent, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 
@@ -48,7 +48,7 @@ function describe(file: string, ignoreFiles: readonly IgnoreFile[]): LocalEnvFil
 
   const holds = (test: typeof isIgnored): boolean =>
     ignoreFiles.some(({ folder, text }) => test(text, path.relative(folder, file)));
-  const digest = createHash('sha256').update(content).digest('hex');
+  const digest = hash('sha256', content);
   return { file, digest, isIgnored: holds(isIgnored), isAllowed: holds(allowsEnvFile) };
 }
 

@@ -1,5 +1,5 @@
 /** Finds secrets in a file's content. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 /** No secret that {@link keyDigests} finds is longer. */
 export const KEY_BYTES_MAX = 4200;
@@ -13,8 +13,6 @@ const KEY =
 export function keyDigests(content: Buffer): string[] {
   if (!MARKERS.some((marker) => content.includes(marker))) return [];
   return [...content.toString('latin1').matchAll(KEY)].map(([, pem, other = '']) =>
-    createHash('sha256')
-      .update(pem?.replace(/\\+[nr]|\s/g, '') ?? other)
-      .digest('hex'),
+    hash('sha256', pem?.replace(/\\+[nr]|\s/g, '') ?? other),
   );
 }

@@ -1,5 +1,6 @@
 /** Reads the journals of machines over SSH. */
 import * as v from 'valibot';
+import { hash } from 'node:crypto';
 
 import { becomesRoot } from '../../bootstrap/login.ts';
 import { asBeltError, BeltError } from '../../errors.ts';
@@ -8,7 +9,6 @@ import type { SshConnection } from '../../ssh/client.ts';
 import { exitCodeOf } from '../../ssh/exit-code.ts';
 import { readLines } from '../../ssh/lines.ts';
 import type { MachineRecord } from '../../state/state.ts';
-import { sha256Of } from '../../swarm/backups/keys.ts';
 import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { journalMatch } from '../remote/log-command.ts';
@@ -38,7 +38,7 @@ const Entry = v.pipe(
  * a replacement from its predecessor by the incarnation in the position.
  */
 export function journalOrigin({ name, driver, id }: MachineRecord, unit: string): LogOrigin {
-  return { task: unit, node: name, id: sha256Of(`${name} ${driver} ${id} ${unit}`).slice(0, 16) };
+  return { task: unit, node: name, id: hash('sha256', `${name} ${driver} ${id} ${unit}`).slice(0, 16) };
 }
 
 /** Uses one connection for all journals of a machine. */

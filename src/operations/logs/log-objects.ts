@@ -4,12 +4,12 @@
  */
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
+import { hash } from 'node:crypto';
 
 import { eachOf } from '../../concurrency/fan-out.ts';
 import { BeltError } from '../../errors.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
 import { noteSpent } from '../../files/spent-buffers.ts';
-import { sha256Of } from '../../swarm/backups/keys.ts';
 import { decrypt, encrypt, type Identities } from '../../swarm/recovery/backup-keys.ts';
 import { EARLIEST, type LineBatches, type LogLine } from './log-line.ts';
 import type { LogQuery } from './log-query.ts';
@@ -26,7 +26,7 @@ const NAME = /^([\dT-]{17}\.\d{9}Z)_([\dT-]{17}\.\d{9}Z)_([a-z0-9]+)_([\w.-]+)\.
 const NEWLINE = 10;
 
 /** The key selects the folder, so clusters can share a prefix, and a restored cluster continues its own logs. */
-export const logFolder = (recipient: string): string => `logs-${sha256Of(recipient).slice(0, 16)}`;
+export const logFolder = (recipient: string): string => `logs-${hash('sha256', recipient).slice(0, 16)}`;
 
 const hourOf = (time: string): string => time.slice(0, 13);
 const withColons = (time: string): string => time.replace(/T(\d\d)(\d\d)/, 'T$1:$2:');

@@ -1,4 +1,6 @@
 /** Merges logs in order of time, with only the current batch of each in memory. */
+import { chunk } from 'es-toolkit/array';
+
 import { eachOf } from '../../concurrency/fan-out.ts';
 import { type BeltError, failureIn } from '../../errors.ts';
 import { compareText, LATEST, type LineBatches, type LogLine } from './log-line.ts';
@@ -125,6 +127,6 @@ export async function mergeLogs(parts: readonly LogPart[], query: LogQuery, onLi
   await eachOf([...Map.groupBy(parts, ({ id }) => id).values()], readTail, CONCURRENCY);
 
   const lines = inOrder(tails.flatMap((tail) => tailOf(tail, count)));
-  for (let at = 0; at < lines.length; at += BATCH_LINES) await onLines(lines.slice(at, at + BATCH_LINES));
+  for (const batch of chunk(lines, BATCH_LINES)) await onLines(batch);
   return tails.filter((tail) => withoutGaps(tail).length > count).length;
 }

@@ -1,5 +1,5 @@
 /** Issues and renews the reader certificate of the monitoring stack's exporter. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { splitPem } from '../../certs/identity.ts';
 import { isBeltError } from '../../errors.ts';
@@ -23,8 +23,7 @@ export const FACTS = { serial: 'belt.serial', expires: 'belt.expires', roots: 'b
 /** Half of a reader certificate's lifetime. */
 const RENEW_BEFORE_MS = 45 * 86_400_000;
 
-const rootsDigest = (ws: Workspace): string =>
-  createHash('sha256').update(readRoots(ws.cluster().files).join('')).digest('hex').slice(0, 16);
+const rootsDigest = (ws: Workspace): string => hash('sha256', readRoots(ws.cluster().files).join('')).slice(0, 16);
 
 /** Returns `current`, or new credentials if it is missing, revoked, half expired or from before a CA rotation. */
 export async function validCredentials(

@@ -1,6 +1,6 @@
 /** Runs the commands of secrets with `driver: exec`. A project may come from someone else, so each requires consent. */
 import { spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { hash as computeHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -50,7 +50,7 @@ function programsIn([program = '', ...args]: readonly string[], folder: string):
       throw new BeltError('refused', `Refusing to run a program that other users can modify: ${why}`, {
         hint: cmd`ls -l ${file}`,
       });
-    return createHash('sha256').update(readFileSync(file)).digest('hex');
+    return computeHash('sha256', readFileSync(file));
   });
 }
 

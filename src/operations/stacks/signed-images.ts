@@ -1,5 +1,5 @@
 /** Verifies images with cosign, by the configuration's `trust` rules. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 
@@ -47,7 +47,7 @@ export async function trustedKeys(ws: WorkspaceView): Promise<(image: string) =>
 function keyFile(ws: WorkspaceView, name: string, shared: unknown): string {
   if (typeof shared !== 'string') return path.resolve(path.dirname(ws.home.folder), name);
   const folder = path.join(ws.cluster().files.folder, 'trust-keys');
-  const file = path.join(folder, `${createHash('sha256').update(shared).digest('hex').slice(0, 32)}.pub`);
+  const file = path.join(folder, `${hash('sha256', shared).slice(0, 32)}.pub`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   if (!existsSync(file)) replaceFileSync(file, `${shared}\n`);
   return file;

@@ -1,5 +1,5 @@
 /** Builds the stack file for a Compose project. */
-import { createHash, createHmac } from 'node:crypto';
+import { createHmac, hash } from 'node:crypto';
 
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { extended, extensionOf, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
@@ -29,8 +29,7 @@ export interface BuiltStack {
   readonly warnings: readonly string[];
 }
 
-export const shortDigest = (content: string | Uint8Array): string =>
-  createHash('sha256').update(content).digest('hex').slice(0, 16);
+export const shortDigest = (content: string | Uint8Array): string => hash('sha256', content).slice(0, 16);
 
 export const keyedDigest = (key: Uint8Array, content: Uint8Array): string =>
   createHmac('sha256', key).update(content).digest('hex').slice(0, 16);

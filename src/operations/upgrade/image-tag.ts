@@ -1,12 +1,12 @@
 /** The tag that records which image a machine was recreated from, since clouds report their own image names. Pure. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import type { Machine } from '../../machines/machine.ts';
 
 export const IMAGE_TAG = 'belt.image';
 
 export function imageHash(image: string): string {
-  return createHash('sha256').update(image).digest('hex').slice(0, 16);
+  return hash('sha256', image).slice(0, 16);
 }
 
 /** Whether a machine has that image, by the cloud's name or by the requested name. */

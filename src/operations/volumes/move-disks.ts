@@ -7,9 +7,9 @@ import type { MoveOptions } from './volume-access.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import { Transfer } from '../../swarm/volumes/transfer.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
 import { type VolumeView, movedName } from '../../planning/volumes/locate.ts';
 import { requireMovable } from '../../swarm/backups/node-data.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 /** What ext4 leaves for files on the smallest disks. */
 const USABLE_KB_PER_GB = 900_000;

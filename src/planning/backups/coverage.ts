@@ -20,7 +20,6 @@ import {
   type VolumeView,
   hostsRunning,
 } from '../volumes/locate.ts';
-import { formatBytes } from '../volumes/messages.ts';
 import { type DataItem, isLeftOut } from '../volumes/model.ts';
 import { EMPTY_DIRECTORY_KB, hasShrunk } from '../volumes/retention.ts';
 import { isOutdated, outdatedInUse, whyNoHome, whyUnmanaged } from '../volumes/rules.ts';
@@ -43,6 +42,7 @@ import { cmd } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
 import { currentDisks, type DiskEntry } from '../disks/record.ts';
 import { holderOf, hostsForDisk } from '../volumes/locate-disks.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 /** Data of one node that is saved as it is at one moment. */
 export interface DataSet extends Snapshot {

@@ -5,7 +5,7 @@
  * requires the lease. A lost machine is not in the inventory, and is left out of its cloud's list. Its replacement can
  * therefore have its name, and no group takes it for a duplicate.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { isSameMachine, machineUid } from '../../machines/identity.ts';
 import { type Machine, machineKey } from '../../machines/machine.ts';
@@ -45,7 +45,7 @@ export const lostName = ({ machine }: LostMachine): string => `${machine.name}-l
 
 /** A name that only this lost machine has. It fits the 63 characters of a machine name. */
 export function uniqueLostName({ machine }: LostMachine): string {
-  const digest = createHash('sha256').update(machineUid(machine)).digest('hex');
+  const digest = hash('sha256', machineUid(machine));
   return `${machine.name.slice(0, 50)}-lost-${digest.slice(0, 6)}`;
 }
 

@@ -1,4 +1,6 @@
 /** Plans the rotation of the nodes' mesh keys. Pure. */
+import { chunk } from 'es-toolkit/array';
+
 import type { Fleet, FleetMember } from './fleet.ts';
 import { type Step, StepList } from './step.ts';
 
@@ -19,6 +21,6 @@ export function planRotation({ managers, workers }: Fleet, on: readonly string[]
   const list = new StepList(namesOf(managers), namesOf(managers.filter((one) => one.alive)));
   const why = 'replace and distribute the mesh key';
   for (const name of alive[0]) list.add('rotate', [name], why);
-  for (let at = 0; at < alive[1].length; at += BATCH_SIZE) list.add('rotate', alive[1].slice(at, at + BATCH_SIZE), why);
+  for (const batch of chunk(alive[1], BATCH_SIZE)) list.add('rotate', batch, why);
   return list.add('rotate', unreachable.flat(), 'unreachable, so rotated last').steps;
 }

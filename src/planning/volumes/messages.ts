@@ -1,5 +1,6 @@
 import type { StatefulTasks } from './at-risk.ts';
 import type { DataItem } from './model.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 const LISTED_MAX = 5;
 
@@ -11,13 +12,6 @@ export function listSome(parts: readonly string[], omitted = 0, separator = ', '
 
 export const spotProblem = ({ name }: { readonly name: string }): string =>
   `${name} is a spot machine, whose disk the cloud can delete at any time.`;
-
-/** A size in the decimal units that Docker prints. */
-export function formatBytes(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
-  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
-  return `${Number((bytes / 1000 ** power).toPrecision(3))}${units[power]}`;
-}
 
 function itemName({ kind, name }: DataItem): string {
   if (kind === 'anonymous') return `anonymous volume ${name.slice(0, 12)}`;

@@ -1,5 +1,5 @@
 /** Builds each node's membership information from this manager's state. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import type { RaftGroup } from '../member/group.ts';
 import type { Clock } from '../../concurrency/clock.ts';
@@ -92,9 +92,7 @@ export class Memberships {
     const mesh = meshOf(group.state.tables);
     // During a migration to or from the mesh, each engine waits for the others.
     const migrationRevision = mesh?.phase === 'used' ? mesh.phaseSince : mesh?.revision;
-    const digest = createHash('sha256')
-      .update(digestOf({ ...membership, mesh: migrationRevision }))
-      .digest('base64');
+    const digest = hash('sha256', digestOf({ ...membership, mesh: migrationRevision }), 'base64');
     const before = this.#common;
     const digests = before?.digest === digest ? before.digests : { manager: [], worker: [] };
     this.#common = { key, membership, digest, digests, revoked: new Map() };

@@ -1,4 +1,6 @@
 /** Applies node updates to Docker's Swarm in batches. */
+import { chunk } from 'es-toolkit/array';
+
 import { within, type Clock } from '../../concurrency/clock.ts';
 import type { Engine } from './engine.ts';
 import type { EngineAction } from './reconcile.ts';
@@ -22,8 +24,7 @@ export async function changeDockerNodes(
   { clock, signal, committed }: ChangeNodesOptions,
 ): Promise<void> {
   const changes = actions.filter((action) => action.do === 'engine');
-  for (let at = 0; at < changes.length; at += CONCURRENCY) {
-    const batch = changes.slice(at, at + CONCURRENCY);
+  for (const batch of chunk(changes, CONCURRENCY)) {
     const began = clock.monotonic();
     await Promise.all(
       batch.map(({ dockerId, change }) => engine.updateNode(dockerId, change, within(CHANGE_MS, signal))),

@@ -4,6 +4,7 @@
  * list, so a leader that died in between is simply continued by the next.
  */
 import { randomBytes } from 'node:crypto';
+import { chunk } from 'es-toolkit/array';
 
 import { BeltError } from '../../errors.ts';
 import type { RaftGroup } from '../member/group.ts';
@@ -470,7 +471,6 @@ export class EngineController {
       }
     }
     changes.push(...this.#record.leaveBehind(gone));
-    for (let at = 0; at < changes.length; at += BATCH)
-      await group.write(freshId(), { type: 'all', changes: changes.slice(at, at + BATCH) });
+    for (const batch of chunk(changes, BATCH)) await group.write(freshId(), { type: 'all', changes: batch });
   }
 }

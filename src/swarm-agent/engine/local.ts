@@ -1,5 +1,5 @@
 /** Which engine this machine has. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readFile, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
@@ -55,10 +55,7 @@ export async function keepManagerState({ dataRoot }: Pick<Engine, 'dataRoot'>, f
 
   try {
     const certificate = await readFile(path.join(from, 'certificates', 'swarm-node.crt')).catch(() => '');
-    const target = path.join(
-      folder,
-      `docker-swarm-left-${createHash('sha256').update(certificate).digest('hex').slice(0, 12)}`,
-    );
+    const target = path.join(folder, `docker-swarm-left-${hash('sha256', certificate).slice(0, 12)}`);
     if (!existsSync(target)) await copyWhole(from, target);
   } catch (error) {
     // A demotion may have finished during the copy.

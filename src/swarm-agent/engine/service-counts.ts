@@ -3,6 +3,7 @@
  * are wrong or short, so healthy tasks add no cost. Lists, health reports and metrics all use this.
  */
 import * as v from 'valibot';
+import { chunk } from 'es-toolkit/array';
 
 import { BeltError, isBeltError } from '../../errors.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
@@ -118,8 +119,7 @@ export async function tasksBy(
     get(filtered('/tasks', { [key]: page, ...more }), Tasks);
 
   const pages: ApiTask[][] = [];
-  for (let start = 0; start < ids.length; start += LIMITS.filter)
-    pages.push(await skippingRemoved(get, key, ids.slice(start, start + LIMITS.filter), read));
+  for (const batch of chunk(ids, LIMITS.filter)) pages.push(await skippingRemoved(get, key, batch, read));
   return pages.flat();
 }
 

@@ -2,7 +2,7 @@
  * What the cluster plane keeps of Docker's swarm beside its nodes: who formed it, of which epoch it is, and what it
  * went on without.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import type { RaftGroup } from '../member/group.ts';
 import type { EngineReport } from '../protocol/engine-report.ts';
@@ -19,7 +19,7 @@ const REMEMBERED = 10_000;
 const BY_HAND_MAX = 256;
 
 /** A name that gives a key of 256 random bits not away. */
-const nameOf = (key: string): string => createHash('sha256').update(key).digest('hex').slice(0, 16);
+const nameOf = (key: string): string => hash('sha256', key).slice(0, 16);
 
 /** Whether belt found Docker's swarm instead of creating it. Unknown after a restore, which always finds one. */
 export const isAdopted = ({ state: { tables } }: RaftGroup): boolean | undefined =>

@@ -1,5 +1,5 @@
 /** What a node asks to have signed, and the id that its key gives it. */
-import { createHash, createPrivateKey } from 'node:crypto';
+import { createPrivateKey, hash } from 'node:crypto';
 
 import { createCsr } from '../../certs/csr.ts';
 
@@ -10,6 +10,6 @@ export function makeCsr(keyPem: string, label: string): string {
 
 /** The id of the node with that key (SubjectPublicKeyInfo, DER): another nonce, another node. */
 export function nodeIdOf(cluster: string, publicKey: Buffer, nonce: string): string {
-  const digest = createHash('sha256').update(publicKey).digest('hex');
-  return createHash('sha256').update(`${cluster}/${digest}/${nonce}`).digest('hex').slice(0, 32);
+  const digest = hash('sha256', publicKey);
+  return hash('sha256', `${cluster}/${digest}/${nonce}`).slice(0, 32);
 }

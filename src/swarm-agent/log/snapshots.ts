@@ -4,7 +4,7 @@
  * written aside, synced and renamed: one that has its name is complete. The two newest are kept, the older one for
  * followers that are in the middle of it.
  */
-import { createHash } from 'node:crypto';
+import { createHash, hash as computeHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { BeltError } from '../../errors.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotWrite } from '../raft/types.ts';
@@ -28,7 +28,7 @@ export type Saved = (meta: SnapshotMeta | null, error: BeltError | null) => void
 
 /** The digest of a snapshot's content: SHA-256, lower-case hex. */
 export function contentDigest(content: Uint8Array): string {
-  return createHash('sha256').update(content).digest('hex');
+  return computeHash('sha256', content);
 }
 
 export class SnapshotStore {

@@ -1,4 +1,6 @@
 /** Runs the steps of `node.observe`. */
+import { chunk } from 'es-toolkit/array';
+
 import { PLACEHOLDER, type Read, type ReadStep, RELAY_LIMITS } from '../protocol/relay-calls.ts';
 
 export interface ReadResponse {
@@ -64,8 +66,7 @@ export async function runSteps(
       if (left.reads < 0) break;
 
       const responses: ReadResponse[] = [];
-      for (let at = 0; at < reads.length; at += CONCURRENCY) {
-        const batch = reads.slice(at, at + CONCURRENCY);
+      for (const batch of chunk(reads, CONCURRENCY)) {
         responses.push(...(await Promise.all(batch.map(async (read) => ({ read, body: await send(read, take) })))));
       }
       byStep.push(responses);

@@ -1,6 +1,6 @@
 /** Narrows the calls of a deploy token to its own stacks. The agent that the token is connected to applies this. */
 import * as v from 'valibot';
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { BeltError } from '../../errors.ts';
 import { allows, stackOfLabels, type Grant, isInNamespace, decodeGrant } from '../../planning/tokens/grant.ts';
 import { holdsLease, tokenLease } from '../../planning/tokens/lease.ts';
@@ -67,8 +67,7 @@ const ownItems = <S extends DataScan>(grant: Grant, scan: S): S => ({
 });
 
 /** A token's journal entries have IDs that no other caller uses, so it cannot end another's. */
-const entryId = (name: string, id: string): string =>
-  createHash('sha256').update(`${name} ${id}`).digest('hex').slice(0, 32);
+const entryId = (name: string, id: string): string => hash('sha256', `${name} ${id}`).slice(0, 32);
 
 function engineOf({ ports }: AgentHandle): Get {
   return (path) => {

@@ -1,5 +1,5 @@
 /** A deploy token's list of stored images. The token sees only its own stacks, so the manager completes the list. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { storedDigest } from '../../planning/images/reference.ts';
@@ -35,7 +35,7 @@ async function operatorImages({ read }: CatalogSources): Promise<StoredImage[]> 
 }
 
 /** The ID of an operator's image in a token's list. It matches no local image, so it never prevents an upload. */
-const LENT_ID = `sha256:${createHash('sha256').update('lent').digest('hex')}`;
+const LENT_ID = `sha256:${hash('sha256', 'lent')}`;
 
 /** Adds the operators' images that the token's stacks use. Otherwise it would look their names up in a registry. */
 export async function withImagesInUse(

@@ -5,7 +5,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Duplex, Readable } from 'node:stream';
 import * as v from 'valibot';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 export const IMAGE_PROTOCOL = 'belt-images/1';
 /** The name of the cluster record that lists the stored images. */
@@ -111,5 +111,5 @@ export const TokenCatalogs = v.object({ version: v.literal(1), records: v.array(
 
 /** Tokens for the same stacks share a catalog, so that a new token finds the images of the one that it replaces. */
 export function tokenCatalogName(stacks: readonly string[]): string {
-  return `${TOKEN_IMAGES}-${createHash('sha256').update(stacks.toSorted().join()).digest('hex').slice(0, 24)}`;
+  return `${TOKEN_IMAGES}-${hash('sha256', stacks.toSorted().join()).slice(0, 24)}`;
 }

@@ -2,7 +2,7 @@
  * A cluster whose managers are all gone goes on from a backup: this machine becomes its first manager, and learns what
  * the backup holds.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { caDigest } from '../../certs/join-token.ts';
 import { BeltError, cmd } from '../../errors.ts';
@@ -70,7 +70,7 @@ export async function mayRestore(agent: AgentHandle, backup: Backup, deadline: n
 
 /** Names a value by what is in it: a repeat of the same write is one, also where others have come before it. */
 function digestOf(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
+  return hash('sha256', JSON.stringify(value)).slice(0, 32);
 }
 
 /** How long a manager whose log lacks this restore may take to catch up, ms. */

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';
+import { hash } from 'node:crypto';
 
 import { eachOf } from '../../concurrency/fan-out.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
@@ -17,7 +18,7 @@ import {
   resticSnapshotsOf,
   storedFilesOf,
 } from '../../planning/backups/manifest.ts';
-import { readDocument, sha256Of, signDocument, type WriterKeys } from './keys.ts';
+import { readDocument, signDocument, type WriterKeys } from './keys.ts';
 import { Repository } from './repository.ts';
 import {
   type DataHistory,
@@ -164,7 +165,7 @@ export async function openForRestore(destination: Destination, place: string): P
 
 export async function writeInventory(destination: Destination, place: string, repository: Repository): Promise<void> {
   const { store, keys } = destination;
-  const config = sha256Of(await readWhole(repository.store, 'config', 65_536));
+  const config = hash('sha256', await readWhole(repository.store, 'config', 65_536));
   const files = [...repository.files].filter(([file]) => !file.startsWith('snapshots/'));
   await store.put(inventoryFile(place), signDocument(keys, inventoryFile(place), { config, files }));
 }

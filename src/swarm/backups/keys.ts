@@ -1,12 +1,10 @@
 /** The keys of a destination, which are all derived from the backup key. */
-import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac, timingSafeEqual } from 'node:crypto';
 import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { recipientsOf } from '../recovery/backup-keys.ts';
-
-export const sha256Of = (content: string | Uint8Array): string => createHash('sha256').update(content).digest('hex');
 
 /** What a writer requires. The managers get this, and not the backup key, so they cannot decrypt the age files. */
 export interface WriterKeys {

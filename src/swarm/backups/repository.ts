@@ -2,7 +2,7 @@
  * One restic repository in a destination, served with restic's REST protocol. The client is a node, so every request
  * is checked: it reaches no other repository, and only a `prune` session deletes or replaces anything.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import type { FileStore } from '../../files/file-store.ts';
 import type { Chunks } from '../../files/object-streams.ts';
@@ -121,7 +121,7 @@ export class Repository {
     try {
       const content = await collect(body, buffer, FILE_BYTES.max);
       if (content === null) return 413;
-      const sha256 = createHash('sha256').update(content).digest('hex');
+      const sha256 = hash('sha256', content);
       if (sha256 !== (id ?? sha256)) return 400;
       if (this.files.has(file)) return 200;
       await this.store.put(file, content, sha256);

@@ -6,10 +6,10 @@ import { forEach } from '../../concurrency/fan-out.ts';
 import { together } from '../../concurrency/together.ts';
 import { BeltError, failureIn } from '../../errors.ts';
 import type { Chunks } from '../../files/object-streams.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
 import type { DataLock } from '../volumes/data-lock.ts';
 import { type ResticRun, runRestic, type ScriptRunner } from './relay.ts';
 import type { Repository, RestRequest } from './repository.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 export interface SnapshotTarget {
   /** A volume or a path. */

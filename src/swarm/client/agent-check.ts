@@ -4,6 +4,8 @@
  * An agent's health has the oldest version that it knows of, so an up-to-date cluster costs no call. Otherwise the node
  * records name the suspects, and their agents have the last word: a record is outdated after an upgrade without quorum.
  */
+import { chunk } from 'es-toolkit/array';
+
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
 import { type AgentVersion, isSupported } from '../../planning/swarm/agent-version.ts';
@@ -76,8 +78,7 @@ export class AgentCheck {
 
     // Once an agent confirms its record, the command ends anyway, so a large cluster's other agents are not asked.
     const old: AgentVersion[] = [];
-    for (let at = 0; at < suspects.length; at += CONCURRENCY) {
-      const batch = suspects.slice(at, at + CONCURRENCY);
+    for (const batch of chunk(suspects, CONCURRENCY)) {
       const names = old.length > 0 ? [] : batch.map(({ name }) => name);
       const answers = new Map((await askAgents(swarm, names)).map(({ name, agentVersion }) => [name, agentVersion]));
 

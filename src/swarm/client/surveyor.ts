@@ -1,4 +1,6 @@
 /** Queries the managers' status and caches who they are. survey.ts evaluates the answers. */
+import { chunk } from 'es-toolkit/array';
+
 import { currentTracer } from '../../concurrency/trace.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { BeltError, CONNECT_FAILURE, isBeltError, isSlowResponse, UNVERIFIED_PEER } from '../../errors.ts';
@@ -371,16 +373,12 @@ export class Surveyor {
     const names = [...new Set([...(active === null ? [] : [active]), ...candidates, ...bootstrapped])]
       .filter((name) => machines.has(name))
       .slice(0, max);
-    for (let at = 0; at < names.length; at += SEARCH.concurrency) {
-      const outcomes = await runAll(
-        names.slice(at, at + SEARCH.concurrency),
-        (name) => this.#node(name, 'node.cluster', { timeoutMs: HEALTH_MS }),
-        {
-          limit: SEARCH.concurrency,
-          signal: this.#options.signal,
-          nameOf: (name) => name,
-        },
-      );
+    for (const batch of chunk(names, SEARCH.concurrency)) {
+      const outcomes = await runAll(batch, (name) => this.#node(name, 'node.cluster', { timeoutMs: HEALTH_MS }), {
+        limit: SEARCH.concurrency,
+        signal: this.#options.signal,
+        nameOf: (name) => name,
+      });
       // Each machine lists the managers that it knows. Their certificates and their majority confirm who they are.
       const named = new Map(
         outcomes.flatMap((outcome) => {

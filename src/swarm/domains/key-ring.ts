@@ -2,7 +2,7 @@
  * Encrypts the private keys of sites and of the ACME account. They are stored in belt's records, and their encryption
  * key in Docker's Swarm state. Tokens and read-only certificates can read neither, and a backup has both.
  */
-import { createHash, createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { createPublicKey, generateKeyPairSync, hash, X509Certificate } from 'node:crypto';
 import type { EngineApi } from '../stacks/read-stack.ts';
 import type { KeyPair } from '../../planning/domains/traefik.ts';
 import type { RecordClient } from '../records/cluster-record.ts';
@@ -22,7 +22,7 @@ export const newSiteKey = (): string =>
 /** RFC 7638. */
 export function accountThumbprint(key: string): string {
   const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' });
-  return createHash('sha256').update(JSON.stringify({ crv, kty, x, y })).digest('base64url');
+  return hash('sha256', JSON.stringify({ crv, kty, x, y }), 'base64url');
 }
 
 export class KeyRing {

@@ -1,5 +1,5 @@
 /** Reads the routes, and where their names should point. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { filtered, ApiService } from '../../planning/docker/objects.ts';
 import { DOMAIN_LABEL } from '../../planning/domains/label.ts';
 import type { EngineApi } from '../stacks/read-stack.ts';
@@ -14,8 +14,7 @@ import { routeTable } from '../../planning/domains/routes.ts';
 
 export type RouteClient = Pick<Swarm, 'cluster' | 'engine'>;
 
-export const jsonDigest = (value: unknown): string =>
-  createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16);
+export const jsonDigest = (value: unknown): string => hash('sha256', JSON.stringify(value)).slice(0, 16);
 
 export const readRoutedServices = (swarm: EngineApi): Promise<ApiService[]> =>
   readList(swarm, filtered('/services?status=true', { label: [DOMAIN_LABEL] }), ApiService);

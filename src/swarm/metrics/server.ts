@@ -1,5 +1,5 @@
 /** The HTTP endpoints that Prometheus scrapes: `/metrics`, `/sd` and `/nodes/NAME/metrics`. */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -77,7 +77,7 @@ const exposition = (metrics: readonly Metric[]): Reply => ({
 });
 
 function hasToken(request: IncomingMessage, token: string): boolean {
-  const digest = (value: string): Buffer => createHash('sha256').update(value).digest();
+  const digest = (value: string): Buffer => hash('sha256', value, 'buffer');
   return timingSafeEqual(digest(request.headers.authorization ?? ''), digest(`Bearer ${token}`));
 }
 

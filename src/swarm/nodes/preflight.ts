@@ -3,6 +3,8 @@
  * port only says that a call took too long, minutes later. Agents try by TCP; UDP (7946, 4789) shows itself only to a
  * peer that answers it, so that is not tried.
  */
+import { chunk } from 'es-toolkit/array';
+
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { REACH_MAX } from '../../swarm-agent/protocol/network-calls.ts';
 import { joinHostPort } from '../../net/addresses.ts';
@@ -59,9 +61,7 @@ export function trialOf(
 /** What a manager tries, in parts that one call takes. */
 export function slicesOf(joiners: readonly JoinPlace[]): Target[][] {
   const targets = joiners.map((place) => target(place, SWARM_PORT));
-  return Array.from({ length: Math.ceil(targets.length / REACH_MAX) }, (_, part) =>
-    targets.slice(part * REACH_MAX, (part + 1) * REACH_MAX),
-  );
+  return chunk(targets, REACH_MAX);
 }
 
 function target({ name, host }: JoinPlace, port: number): Target {

@@ -2,7 +2,7 @@
  * Nodes that an unfinished command has already restarted. A node shows no trace of that, and the journal drops the
  * first waves of a long command, so they have a record of their own.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { compressNames } from '../../range/compress.ts';
@@ -14,8 +14,7 @@ import { RESUME_MS } from './journal.ts';
 const Restarts = v.record(v.string(), v.object({ at: v.number(), names: v.string() }));
 const record = new ClusterRecord('restarts', Restarts, { empty: {} });
 
-const keyOf = (targets: readonly string[]): string =>
-  createHash('sha256').update(targets.toSorted().join()).digest('hex').slice(0, 16);
+const keyOf = (targets: readonly string[]): string => hash('sha256', targets.toSorted().join()).slice(0, 16);
 
 /** Returns the `targets` that earlier runs restarted, if the last was within a day. */
 export async function readRestarts(swarm: RecordClient, targets: readonly string[]): Promise<string[]> {

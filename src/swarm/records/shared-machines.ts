@@ -1,5 +1,5 @@
 /** The machine records and pinned keys that all operators share. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import * as v from 'valibot';
 
@@ -43,9 +43,5 @@ export async function updateSharedMachines(
   merge: (shared: readonly SharedMachine[], now: number) => readonly SharedMachine[],
   list: MachineList = 'machines',
 ): Promise<void> {
-  await recordOf(list).update(
-    swarm,
-    merge,
-    createHash('sha256').update(JSON.stringify(known)).digest('hex').slice(0, 32),
-  );
+  await recordOf(list).update(swarm, merge, hash('sha256', JSON.stringify(known)).slice(0, 32));
 }

@@ -1,5 +1,5 @@
 /** A backup as a file. Pure. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { type Format, unwrap, wrap } from '../../state/envelope.ts';
@@ -8,7 +8,7 @@ import { damagedBackup } from './encrypted-archive.ts';
 
 /** What the texts in a backup have in common. */
 export const BACKUP_WORDS: Pick<Format, 'checksum' | 'damaged'> = {
-  checksum: (version, body) => createHash('sha256').update(`${version}:${body}`).digest('hex'),
+  checksum: (version, body) => hash('sha256', `${version}:${body}`),
   damaged: damagedBackup,
 };
 

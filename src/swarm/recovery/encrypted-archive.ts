@@ -1,5 +1,5 @@
 /** The backup format of a cluster's state: a tar archive, signed by its creator and encrypted with age. */
-import { createHash, createPrivateKey, sign } from 'node:crypto';
+import { createHash, createPrivateKey, hash as computeHash, sign } from 'node:crypto';
 import { createGunzip } from 'node:zlib';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -39,7 +39,7 @@ export interface BackupSigner {
 export function digestOfMembers(members: ReadonlyMap<string, Uint8Array>): Buffer {
   const hash = createHash('sha256');
   for (const [name, member] of [...members].toSorted(([a], [b]) => (a < b ? -1 : 1)))
-    if (name !== MEMBER.signature) hash.update(`${name} ${createHash('sha256').update(member).digest('hex')}\n`);
+    if (name !== MEMBER.signature) hash.update(`${name} ${computeHash('sha256', member)}\n`);
   return hash.digest();
 }
 

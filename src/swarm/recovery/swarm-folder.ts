@@ -1,5 +1,5 @@
 /** Copies Docker's swarm directory from a running manager and installs it on a new one, over SSH. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { asRoot } from '../../bootstrap/login.ts';
 import { BeltError, cmd } from '../../errors.ts';
@@ -71,7 +71,7 @@ export async function putSwarm(
   { folder, address, subnet = null, gone, isMoved = false, doubtful = [] }: InstallOptions,
   signal: AbortSignal,
 ): Promise<string[]> {
-  const name = createHash('sha256').update(folder).digest('hex').slice(0, 32);
+  const name = hash('sha256', folder).slice(0, 32);
   const mesh = subnet === null ? '' : `${address}/${requireCidr(subnet).prefix}`;
   const readdress = isMoved ? readTemplate('engine/readdress.mjs') : '';
   const stops = doubtful.slice(0, STOPS_MAX).map(stopLine).join('\n');

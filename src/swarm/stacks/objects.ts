@@ -1,6 +1,7 @@
 /** Creates a stack's configs and secrets, and removes those that no release needs. */
 import { randomBytes } from 'node:crypto';
 import * as v from 'valibot';
+import { chunk } from 'es-toolkit/array';
 
 import { forEach } from '../../concurrency/fan-out.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
@@ -101,8 +102,8 @@ export async function withObjectIds(swarm: EngineApi, specs: readonly LiveSpec[]
   const ids = new Map<string, string>();
   for (const [kind, uses] of Map.groupBy(specs.flatMap(referencesOf), (use) => use.kind)) {
     const names = [...new Set(uses.map(({ name }) => name))];
-    for (let at = 0; at < names.length; at += NAMES_PER_REQUEST) {
-      const path = filtered(`/${kind}s`, { name: names.slice(at, at + NAMES_PER_REQUEST) });
+    for (const batch of chunk(names, NAMES_PER_REQUEST)) {
+      const path = filtered(`/${kind}s`, { name: batch });
       for (const { ID, Spec } of await readList(swarm, path, StoredConfig)) ids.set(`${kind} ${Spec.Name}`, ID);
     }
     const missing = names.filter((name) => !ids.has(`${kind} ${name}`));

@@ -2,7 +2,7 @@
  * A volume archive of belt 0.8 or earlier: a compressed tar archive that is encrypted with age, and a signed manifest with the archive's
  * checksum. `age -d FILE | tar xz` extracts it. The signature is needed because anyone can encrypt to a public key.
  */
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../../errors.ts';
@@ -42,9 +42,7 @@ const Signed = v.object({
 
 /** The text is part of every signature. Parsing puts the keys in the order of the schema. */
 export const digestOf = (manifest: Manifest): Buffer =>
-  createHash('sha256')
-    .update(`belt volume backup ${JSON.stringify(v.parse(Manifest, manifest))}`)
-    .digest();
+  hash('sha256', `belt volume backup ${JSON.stringify(v.parse(Manifest, manifest))}`, 'buffer');
 
 export const damagedVolumeBackup = (file: string, why: string, cause?: unknown): BeltError =>
   new BeltError('state_damaged', `${file} is not a usable backup: ${why}`, { cause, hint: 'Specify another backup.' });

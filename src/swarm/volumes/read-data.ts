@@ -1,4 +1,6 @@
 /** Reads the data on nodes: from each node itself, or from its last report if it does not answer. */
+import { chunk } from 'es-toolkit/array';
+
 import { interruption } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { DATA_LIMITS } from '../../swarm-agent/protocol/data-calls.ts';
@@ -94,8 +96,8 @@ async function readReports(
   const newest = new Map<string, NodeData & { readonly at: number }>();
   const survey = await swarm.survey().catch(() => null);
   const readFrom = async (manager: string): Promise<void> => {
-    for (let start = 0; start < names.length; start += DATA_LIMITS.page) {
-      const params = { names: names.slice(start, start + DATA_LIMITS.page) };
+    for (const batch of chunk(names, DATA_LIMITS.page)) {
+      const params = { names: batch };
       const { reports } = await swarm.node(manager, 'node.data-reports', params, { timeoutMs: TIMEOUT_MS.reports });
       for (const { name, ...report } of reports) {
         // An older report is about an earlier machine with the same name.

@@ -1,5 +1,5 @@
 /** The restic release that belt installs where the distribution has no suitable package. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 
 import { BeltError } from '../../errors.ts';
@@ -68,7 +68,7 @@ export async function readPinnedRestic(
   const url = new URL(build.name, mirror.replace(/\/?$/, '/'));
   try {
     const bytes = await (file === undefined ? download(url, signal) : readBounded(file));
-    const sha256 = createHash('sha256').update(bytes).digest('hex');
+    const sha256 = hash('sha256', bytes);
     if (!build.checksums.includes(sha256)) throw new Error('checksum mismatch');
     return { bytes, sha256 };
   } catch (cause) {

@@ -1,5 +1,6 @@
 /** The stamps on copies, which survive the loss of the cluster and of its destination (templates/volumes/stamp.sh). */
 import * as v from 'valibot';
+import { chunk } from 'es-toolkit/array';
 
 import { renderShell } from '../../files/template.ts';
 import { DataSwitch } from '../../planning/backups/history.ts';
@@ -56,8 +57,8 @@ export async function readStamps(
   names: readonly string[],
 ): Promise<DataSwitch[]> {
   const lines: string[] = [];
-  for (let at = 0; at < names.length; at += NAMES_PER_CALL) {
-    const output = await run(node, 'read the stamps', ['read_stamps', ...names.slice(at, at + NAMES_PER_CALL)]);
+  for (const batch of chunk(names, NAMES_PER_CALL)) {
+    const output = await run(node, 'read the stamps', ['read_stamps', ...batch]);
     lines.push(...output.split('\n').slice(0, NAMES_PER_CALL));
   }
 

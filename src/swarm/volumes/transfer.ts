@@ -6,7 +6,7 @@ import { readTemplate, renderShell } from '../../files/template.ts';
 import { SWARM_PORT, VOLUME_PORT } from '../../net/ports.ts';
 import { quoteMachine } from '../client/agent-errors.ts';
 import type { NodeVolumes, VolumeCall } from './node-volumes.ts';
-import { formatBytes } from '../../planning/volumes/messages.ts';
+import { formatBytes } from '../../range/bytes.ts';
 
 /**
  * - `live`: copies while the volume is in use.

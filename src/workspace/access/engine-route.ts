@@ -1,6 +1,6 @@
 /** Gives the docker client access to a machine's engine, with the operator's certificate files or through a bastion. */
 import { spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -39,7 +39,7 @@ const SERVE = { idleMs: 30 * 60_000, openMs: 20_000 } as const;
 /** Returns a socket name unique to the machine. Long names get a hash, so that a shared prefix causes no collision. */
 export function socketName(clusterId: string, machine: string): string {
   const plain = `${clusterId.slice(0, 8)}-${machine}`;
-  const digest = createHash('sha256').update(machine).digest('hex').slice(0, 16);
+  const digest = hash('sha256', machine).slice(0, 16);
   return plain.length <= 40 ? plain : `${plain.slice(0, 23)}-${digest}`;
 }
 

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
+import { hash } from 'node:crypto';
 
 import { createAuthority } from '../../../src/certs/authority.ts';
 import { invitationKey } from '../../../src/certs/invitation-key.ts';
 import { listenForCalls } from '../../../src/operations/invitations/listener.ts';
 import { Reception } from '../../../src/operations/invitations/reception.ts';
-import { sha256 } from '../../../src/operations/invitations/script.ts';
 import { admit, expectsCalls, openSources } from '../../../src/planning/invitations/invitation.ts';
 import { DEFAULT_RULES, rulesOf } from '../../../src/planning/network/rules.ts';
 
@@ -17,7 +17,7 @@ const hostKey = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`;
 const CALLER = { name: 'invited-1', address: '203.0.113.7', port: 22, user: 'root', hostKey };
 const OPEN = {
   id: 'a',
-  hash: sha256('token'),
+  hash: hash('sha256', 'token'),
   pin: 'pin',
   prefix: 'invited',
   from: [],

@@ -1,6 +1,6 @@
 /** This computer's restic, with the nodes' script, against the relay. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +11,7 @@ import { directoryFiles } from '../../../src/files/file-store.ts';
 import { renderShell } from '../../../src/files/template.ts';
 import { readSnapshot } from '../../../src/operations/backup/data/data-source.ts';
 import { localRunner } from '../../../src/operations/backup/data/local-data.ts';
-import { repositoryPassword, sha256Of, writerKeysOf } from '../../../src/swarm/backups/keys.ts';
+import { repositoryPassword, writerKeysOf } from '../../../src/swarm/backups/keys.ts';
 import { runRestic } from '../../../src/swarm/backups/relay.ts';
 import { Repository } from '../../../src/swarm/backups/repository.ts';
 import { ResticSnapshot } from '../../../src/swarm/backups/snapshot.ts';
@@ -84,8 +84,8 @@ describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through t
         expect(await status(method, `/${file.replace(/\/..\//, '/')}`)).toBeGreaterThanOrEqual(400);
     for (const path of ['/../other/config', '/data/../../catalog/', '/inventory.json'])
       expect(await status('GET', path)).toBe(404);
-    expect(await status('POST', `/keys/${sha256Of('x')}`)).toBe(403);
-    expect(await status('POST', `/data/${sha256Of('x')}`, 'read')).toBe(403);
+    expect(await status('POST', `/keys/${hash('sha256', 'x')}`)).toBe(403);
+    expect(await status('POST', `/data/${hash('sha256', 'x')}`, 'read')).toBe(403);
     expect(await destination.store.list('', true)).toEqual(before);
   });
 

@@ -1,6 +1,7 @@
 /** Saves the volumes and bind mounts of a backup. A failure affects only its own data. */
 import { isDeepStrictEqual } from 'node:util';
 import pLimit, { type LimitFunction } from 'p-limit';
+import { hash } from 'node:crypto';
 
 import { eachOf, forEach } from '../../../concurrency/fan-out.ts';
 import { HeadStart } from '../../../concurrency/head-start.ts';
@@ -26,7 +27,7 @@ import { itemsOf } from '../../../planning/volumes/at-risk.ts';
 import { ARCHIVE_SUFFIX } from '../../../planning/volumes/backups.ts';
 import type { VolumeView } from '../../../planning/volumes/locate.ts';
 import { type BackupCatalog, damageMarker, inventoryFile, writeInventory } from '../../../swarm/backups/catalog.ts';
-import { repositoryPassword, sha256Of } from '../../../swarm/backups/keys.ts';
+import { repositoryPassword } from '../../../swarm/backups/keys.ts';
 import { type ProbedData, probeData } from '../../../swarm/backups/node-data.ts';
 import { Repository } from '../../../swarm/backups/repository.ts';
 import { ResticSnapshot, type SnapshotTarget } from '../../../swarm/backups/snapshot.ts';
@@ -294,7 +295,7 @@ async function describeSet(
 
       // A warning in the manifest would stay in the cluster's status for as long as a database has its socket.
       for (const warning of omissionWarnings('backup', { ...probed, name })) run.ws.tell('data_omitted', warning);
-      const lineage = previous?.lineage ?? sha256Of(`${run.id} ${nodeId} ${name}`).slice(0, 12);
+      const lineage = previous?.lineage ?? hash('sha256', `${run.id} ${nodeId} ${name}`).slice(0, 12);
       const large = largeBackups(previous, kb, ids, { isEmpty: kind === 'empty' });
       described.push({
         name,
@@ -392,7 +393,7 @@ async function savedSize(node: NodeVolumes, { source, kb, isFile }: Described, s
 }
 
 const placeName = ({ name, nodeId }: Described, salt: string): string =>
-  `${name.replaceAll(/[^\w]/g, '_').slice(-40)}-${sha256Of(`${nodeId} ${name} ${salt}`).slice(0, 10)}`;
+  `${name.replaceAll(/[^\w]/g, '_').slice(-40)}-${hash('sha256', `${nodeId} ${name} ${salt}`).slice(0, 10)}`;
 
 /** Data keeps its repository. A new one has a predictable name, so that an interrupted first upload is resumed. */
 function repositoryFor(

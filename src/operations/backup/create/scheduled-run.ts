@@ -1,9 +1,10 @@
 /** The controller's duty: takes the backup that is due, and applies the retention policy. */
+import { hash } from 'node:crypto';
+
 import { failureIn, isBeltError } from '../../../errors.ts';
 import { expiredBackups } from '../../../planning/backups/retention.ts';
 import type { KeepPolicy } from '../../../planning/backups/specification.ts';
 import { clusterPublicKey } from '../../../state/cluster.ts';
-import { sha256Of } from '../../../swarm/backups/keys.ts';
 import { type BackupState, readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
 import { readRoots } from '../../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
@@ -33,7 +34,7 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
   const { everyMs } = schedule;
   // After a rotation, the newest backup must not have a retired key for a whole interval.
   const { files } = ws.cluster();
-  const authority = sha256Of(`${readRoots(files)[0]} ${clusterPublicKey(files)}`).slice(0, 16);
+  const authority = hash('sha256', `${readRoots(files)[0]} ${clusterPublicKey(files)}`).slice(0, 16);
   const isDue = state.dueAt <= now || state.dueAt > now + everyMs || state.authority !== authority;
   if (!isDue || isRunning(state, now)) return null;
   // Status reports the restore, and the backup stays due.

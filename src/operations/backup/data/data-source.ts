@@ -8,7 +8,6 @@ import {
   type CatalogEntry,
 } from '../../../planning/backups/manifest.ts';
 import { isBindPath } from '../../../planning/volumes/copies.ts';
-import { formatBytes } from '../../../planning/volumes/messages.ts';
 import { type Destination, openForRestore } from '../../../swarm/backups/catalog.ts';
 import { repositoryPassword } from '../../../swarm/backups/keys.ts';
 import { prepareData } from '../../../swarm/backups/node-data.ts';
@@ -20,6 +19,7 @@ import type { OpenDestination } from '../../backup-store/destination.ts';
 import { readDecrypted } from './image-layers.ts';
 import type { DataChoice, FoundVersion } from './find-data.ts';
 import { RESTIC_SINCE } from '../../../swarm/volumes/restic-release.ts';
+import { formatBytes } from '../../../range/bytes.ts';
 
 export function sourceOf(
   destination: OpenDestination,

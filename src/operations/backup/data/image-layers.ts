@@ -1,11 +1,11 @@
 /** Streams the layers of the cluster's stored images into a destination, each once, and back. */
 import { Readable } from 'node:stream';
+import { hash } from 'node:crypto';
 import { decrypt, Checksum } from '../../../swarm/volumes/backup-archive.ts';
 import { runAll } from '../../../concurrency/run-all.ts';
 import { BeltError } from '../../../errors.ts';
 import type { BackupManifest, MissingPart, StoredFile } from '../../../planning/backups/manifest.ts';
 import { blobsOf, IMAGE_LIMITS, type StoredImage } from '../../../swarm-agent/protocol/images.ts';
-import { sha256Of } from '../../../swarm/backups/keys.ts';
 import { readChecked, writeEncrypted } from '../../../swarm/backups/stored-files.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { imageStores, readCatalog } from '../../../swarm/images/catalog.ts';
@@ -44,7 +44,7 @@ export async function saveImages(run: SaveRun): Promise<SavedImages> {
   const saveFrom = async (store: ImageStore, image: StoredImage): Promise<void> => {
     const early = store === stores[0] ? manifests.get(image.digest) : undefined;
     const manifest = early ?? (await store.download(image.digest, IMAGE_LIMITS.manifestBytes));
-    if (manifest === null || `sha256:${sha256Of(manifest)}` !== image.digest)
+    if (manifest === null || `sha256:${hash('sha256', manifest)}` !== image.digest)
       throw new BeltError('failed', `${store.manager} has no intact copy`);
     for (const { digest, size } of [...blobsOf(manifest.toString()), { digest: image.digest, size: manifest.length }])
       if (!layers.has(digest)) layers.set(digest, known.get(digest) ?? (await saveLayer(run, store, digest, size)));

@@ -4,6 +4,7 @@
  * like any other backup, so the service's data changes only after a successful load.
  */
 import * as v from 'valibot';
+import { hash } from 'node:crypto';
 import { ApiTask, ContainerServiceSpec, filtered, type ApiMount } from '../../../planning/docker/objects.ts';
 import { BeltError, cmd, failureIn } from '../../../errors.ts';
 import { LOAD_LABEL, type CopyUse } from '../../../planning/volumes/consistency.ts';
@@ -21,7 +22,6 @@ import { quoteMachine } from '../../../swarm/client/agent-errors.ts';
 import { readList } from '../../../swarm/stacks/read-stack.ts';
 import { renderShell } from '../../../files/template.ts';
 import { serviceData } from '../../../planning/volumes/service-data.ts';
-import { sha256Of } from '../../../swarm/backups/keys.ts';
 import { wantedReplicas } from '../../../planning/volumes/stopped.ts';
 import { withContainer } from '../../../planning/stacks/specification.ts';
 import { withOriginalMounts } from '../../../planning/volumes/copied-mounts.ts';
@@ -196,7 +196,7 @@ async function runLoad(load: Load): Promise<void> {
 
 function loaderSpec(spec: LiveSpec, Mounts: ApiMount[], node: string, Constraints: string[]): LiveSpec {
   const { Healthcheck, Hostname } = spec.TaskTemplate.ContainerSpec;
-  const name = `${spec.Name.slice(0, 48)}-load-${sha256Of(`${spec.Name} ${node}`).slice(0, 8)}`;
+  const name = `${spec.Name.slice(0, 48)}-load-${hash('sha256', `${spec.Name} ${node}`).slice(0, 8)}`;
   const job = withContainer(oneOffSpec(spec, name, { command: [], interactive: false, tty: false, user: undefined }), {
     Mounts,
     Hostname,

@@ -5,7 +5,6 @@ import { mkdirSync, readdirSync, statfsSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { BeltError, isBeltError } from '../../../errors.ts';
 import type { DataContent, DataVersion } from '../../../planning/backups/manifest.ts';
-import { formatBytes } from '../../../planning/volumes/messages.ts';
 import { quoteCommand } from '../../../quote.ts';
 import type { ScriptRunner } from '../../../swarm/backups/relay.ts';
 import { skipToReady } from '../../../swarm/volumes/node-volumes.ts';
@@ -15,6 +14,7 @@ import type { OpenDestination } from '../../backup-store/destination.ts';
 import { readDecrypted } from './image-layers.ts';
 import { renderShell } from '../../../files/template.ts';
 import { isResticSince, RESTIC_SINCE } from '../../../swarm/volumes/restic-release.ts';
+import { formatBytes } from '../../../range/bytes.ts';
 
 /** A restic snapshot has one entry, which is the data. An archive has the data's entries. */
 export type LocalSource = Pick<DataVersion, 'name' | 'kb' | 'holesKb' | 'isFile' | 'savedAt' | 'node'> &

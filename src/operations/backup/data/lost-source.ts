@@ -2,7 +2,6 @@
 import { BeltError, cmd } from '../../../errors.ts';
 import { lostMachines, lostName, lostNaming } from '../../../planning/machines/deferred.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
-import { formatBytes } from '../../../planning/volumes/messages.ts';
 import type { LostMachine } from '../../../state/deferred-entry.ts';
 import { prepareData, probeData } from '../../../swarm/backups/node-data.ts';
 import { packedCopy, unpackInto } from '../../../swarm/volumes/local-copy.ts';
@@ -10,6 +9,7 @@ import { readDeferred } from '../../../workspace/deferred-work.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { LostMachineAccess } from '../../deferred/open-lost.ts';
 import type { DataSource } from './restore-copy.ts';
+import { formatBytes } from '../../../range/bytes.ts';
 
 export interface LostData {
   readonly entry: LostMachine;

@@ -1,13 +1,13 @@
 /** A volume on a node of the swarm, such as the copy that a move has left behind, as the source of a restore. */
 import { BeltError, cmd } from '../../../errors.ts';
 import { isBindPath } from '../../../planning/volumes/copies.ts';
-import { formatBytes } from '../../../planning/volumes/messages.ts';
 import { holdsData, prepareData, probeData } from '../../../swarm/backups/node-data.ts';
 import { packedCopy, unpackInto, withLocalCopy } from '../../../swarm/volumes/local-copy.ts';
 import type { NodeVolumes } from '../../../swarm/volumes/node-volumes.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { withVolumeAccess } from '../../volumes/volume-access.ts';
 import type { DataSource } from './restore-copy.ts';
+import { formatBytes } from '../../../range/bytes.ts';
 
 interface NodeData {
   readonly machine: string;

@@ -4,7 +4,6 @@ import path from 'node:path';
 import { BeltError, cmd } from '../../../errors.ts';
 import { clusterExists } from '../../../state/cluster.ts';
 import { parseName, stampOf } from '../../../planning/volumes/backups.ts';
-import { formatBytes } from '../../../planning/volumes/messages.ts';
 import {
   damagedVolumeBackup,
   decrypt,
@@ -26,6 +25,7 @@ import type { BackupChoice } from '../../backup-store/list-backups.ts';
 import type { OpenDestination } from '../../backup-store/destination.ts';
 import type { RestoredFrom } from '../../../swarm/volumes/restored-data.ts';
 import { prepareData } from '../../../swarm/backups/node-data.ts';
+import { formatBytes } from '../../../range/bytes.ts';
 
 /** One backup of a volume or bind mount, in any format. */
 export interface DataSource

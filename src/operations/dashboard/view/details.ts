@@ -4,7 +4,7 @@ import { type Command, formatCommand } from '../../../hint.ts';
 import { priceKey } from '../cluster/prices.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { Details, Subject } from '../model.ts';
-import { sizeText } from './size-text.ts';
+import { formatBytes } from '../../../range/bytes.ts';
 
 /** `subject`: null for the whole cluster. */
 export function detailsOf(observed: Observed, subject: Subject | null): Details {
@@ -31,8 +31,8 @@ function nodeDetails(
       Size: machine && `${machine.size}${machine.spot ? ' (spot)' : ''}`,
       'Price per hour': price ? price.toFixed(4) : null,
       CPUs: load?.cpus.toString(),
-      Memory: load && `${sizeText(load.memoryBytes)} of ${sizeText(load.memoryTotalBytes)}`,
-      Disk: load && `${sizeText(load.diskBytes)} of ${sizeText(load.diskTotalBytes)}`,
+      Memory: load && `${formatBytes(load.memoryBytes)} of ${formatBytes(load.memoryTotalBytes)}`,
+      Disk: load && `${formatBytes(load.diskBytes)} of ${formatBytes(load.diskTotalBytes)}`,
       'Public address': machine?.publicIpv4,
       'Private address': machine?.privateIpv4,
       'Mesh address': row?.nodeAddress,

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import type { ApiSpec } from '../../../planning/docker/objects.ts';
-import { sizeText } from './size-text.ts';
+import { formatBytes } from '../../../range/bytes.ts';
 
 export const NamedNetwork = v.object({ Id: v.string(), Name: v.string() });
 
@@ -14,7 +14,7 @@ const Amount = v.fallback(v.object({ NanoCPUs: v.optional(v.number()), MemoryByt
 
 function amountText(amount: unknown): string {
   const { NanoCPUs, MemoryBytes } = v.parse(Amount, amount);
-  return [NanoCPUs && `${NanoCPUs / 1e9} CPU`, MemoryBytes && sizeText(MemoryBytes)].filter(Boolean).join(', ');
+  return [NanoCPUs && `${NanoCPUs / 1e9} CPU`, MemoryBytes && formatBytes(MemoryBytes)].filter(Boolean).join(', ');
 }
 
 export function serviceSettings({ TaskTemplate }: ApiSpec, names: ReadonlyMap<string, string>): ServiceSettings {
