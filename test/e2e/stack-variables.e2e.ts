@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import { on } from '../../src/library/call.ts';
 import { readEnvFiles } from '../../src/operations/stacks/compose-probe.ts';
+import { withImports } from '../../src/operations/stacks/edit-variables.ts';
 import { loadProject, projectName } from '../../src/operations/stacks/load-project.ts';
 import { buildStack } from '../../src/operations/stacks/stack-file.ts';
 import { projectCommit } from '../../src/operations/stacks/project-commit.ts';
@@ -195,6 +196,11 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
     expect(warnings).toEqual([]);
 
     await expect(userOf({})).rejects.toMatchObject({ code: 'config', next: expect.stringContaining('--no-override') });
+  });
+
+  test('refuses to import a value that is not UTF-8', async () => {
+    const file = { path: '.env', title: 'old.env', text: 'PASSWORD=caf\ufffd', isRaw: false, follows: [], sources: [] };
+    await expect(run((ws) => withImports(ws, EMPTY_STORE, [file]))).rejects.toThrow('not valid UTF-8');
   });
 
   test('warns if --env-file leaves a service reading .env', async () => {

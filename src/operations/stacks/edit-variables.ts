@@ -137,10 +137,9 @@ async function withImport(ws: WorkspaceView, before: StackStore, added: EnvImpor
   for (const [name, value] of values) {
     checkVariable(name, value);
     if (value.includes('\ufffd'))
-      ws.tell(
-        'stack_warning',
-        `The value of ${name} is not valid UTF-8. Save ${added.title} as UTF-8, and import it again.`,
-      );
+      throw new BeltError('config', `The value of ${name} is not valid UTF-8. Nothing was stored.`, {
+        hint: `Save ${added.title} as UTF-8, and import it again.`,
+      });
   }
 
   const copies = new Map([...values].filter(([name]) => hasCopies && valuesOf(before).has(name)));

@@ -42,7 +42,8 @@ import { dataRefusal } from '../../planning/stacks/autoscaled.ts';
 import {
   mountChanges,
   mountProblems,
-  movedMountWarnings,
+  hiddenDataProblems,
+  movedMounts,
   type NewVolume,
   newVolumes,
 } from '../../planning/stacks/data-changes.ts';
@@ -131,13 +132,13 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
       changing.has(service) ? serviceData(spec).flatMap(({ source }) => source ?? []) : [],
     )
     .filter((name) => !names.includes(name) && !isMounted(file, name));
-  for (const warning of movedMountWarnings(file, [...specs.values()])) ws.tell('stack_warning', warning);
+  const moved = movedMounts(file, [...specs.values()]);
 
   const mounts = mountChanges(file, [...specs.values()]);
   const added = mounts.added.map(({ name }) => name);
   const remounted = [...added, ...mounts.switched.map(({ former }) => former)];
   const paths = newHostPaths(file, [...specs.values()]);
-  const isSame = dropped.length + remounted.length + disks.size + paths.length === 0;
+  const isSame = dropped.length + remounted.length + disks.size + paths.length + moved.length === 0;
   if (uses.every(isSettled) && isSame) {
     const unchanged = { pins: [], pinned: new Set<string>(), repinned: [], unattached: [], view: null, perNode: [] };
     return { ...unchanged, file: withPins(file, hasPin, stack), carries, unkept, disks, directories: [] };
@@ -164,7 +165,11 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const carried = new Map(carries.map(({ volume, node }) => [volume, node]));
   for (const name of request.takeover?.data ?? []) carried.set(name, request.takeover?.takeover.node ?? '');
   const allowDataLoss = ws.choice.allowDataLoss === true;
-  const problems = mountProblems(stack, file, mounts, view);
+  // A rollback returns to the paths at which the data has worked.
+  const hidden = request.isRollback ? [] : hiddenDataProblems(moved, view);
+  for (const { message } of moved)
+    if (!hidden.some((one) => one.message === message)) ws.tell('stack_warning', message);
+  const problems = [...mountProblems(stack, file, mounts, view), ...hidden];
   const offersDisks = (node: string): boolean =>
     findDriver(swarm.driverOf(node) ?? '', ws.ports.env)?.disks !== undefined;
   const isToken = ws.choice.grant !== undefined;

@@ -187,6 +187,12 @@ export function replacedLabel(
   return unknown === undefined || known === undefined ? null : { unknown: unknown.slice(0, 80), known };
 }
 
+/** Whether a label, or the one that it is a typo of, puts data on a disk or makes its backup consistent. */
+export function protectsData(key: string): boolean {
+  const meant = beltLabel(key) === undefined && /^belt\./i.test(key) ? closest(key.slice(0, 80), USER_KEYS) : key;
+  return /^belt\.(disk|backup\.(dump|load))$/.test(meant ?? '');
+}
+
 /** Why a label that a user wrote does not work as intended. Null if it does, or if it is not belt's. */
 export function labelProblem(place: LabelPlace, key: string, value: string): string | null {
   if (!/^belt\./i.test(key)) return null;

@@ -1,15 +1,26 @@
-/** Checks the `belt.` labels of a Compose project. A mistake is a warning, because earlier releases deployed it. Pure. */
-import { beltLabel, type LabelPlace, labelProblem } from '../docker/belt-labels.ts';
-import type { ComposeProject, ComposeService } from './compose.ts';
+/** Checks the `belt.` labels of a Compose project. A mistake that leaves data unprotected is refused. Pure. */
+import { beltLabel, type LabelPlace, labelProblem, protectsData } from '../docker/belt-labels.ts';
+import type { ComposeProject, ComposeService, Findings } from './compose.ts';
 import { isDisposable, skipsBackup } from '../volumes/model.ts';
 import { LOAD_LABEL } from '../volumes/consistency.ts';
 
 type Labels = Readonly<Record<string, string>>;
 
-const problemsOf = (place: LabelPlace, labels: Labels | null | undefined): string[] =>
-  Object.entries(labels ?? {}).flatMap(([key, value]) => labelProblem(place, key, value) ?? []);
+interface LabelProblem {
+  readonly text: string;
+  readonly isRefused: boolean;
+}
 
-function serviceProblems({ labels, deploy }: ComposeService): string[] {
+const problemsOf = (place: LabelPlace, labels: Labels | null | undefined): LabelProblem[] =>
+  Object.entries(labels ?? {}).flatMap(([key, value]) => {
+    const text = labelProblem(place, key, value);
+    if (text === null) return [];
+    return protectsData(key)
+      ? { text: text.replace(/^Ignoring/, 'Cannot apply'), isRefused: true }
+      : { text, isRefused: false };
+  });
+
+function serviceProblems({ labels, deploy }: ComposeService): LabelProblem[] {
   const onlyOnContainer = Object.entries(labels).filter(([key, value]) => deploy.labels[key] !== value);
   const conflicts = onlyOnContainer
     .filter(([key]) => beltLabel(key) !== undefined && Object.hasOwn(deploy.labels, key))
@@ -23,20 +34,19 @@ function serviceProblems({ labels, deploy }: ComposeService): string[] {
   return [
     ...problemsOf('service', deploy.labels),
     ...problemsOf('container', Object.fromEntries(onlyOnContainer)),
-    ...conflicts,
+    ...conflicts.map((text) => ({ text, isRefused: false })),
   ];
 }
 
-export function labelWarnings(project: ComposeProject): string[] {
-  const services = Object.entries(project.services).flatMap(([name, service]) =>
-    serviceProblems(service).map((problem) => `Service ${name}: ${problem}`),
-  );
-  const resources = (['volume', 'network', 'secret', 'config'] as const).flatMap((kind) =>
-    Object.entries(project[`${kind}s`]).flatMap(([name, resource]) =>
-      problemsOf(kind, resource?.labels).map((problem) => `The ${kind} ${name}: ${problem}`),
-    ),
-  );
-  return [...services, ...resources];
+export function checkLabels(project: ComposeProject, { warnings, refusals }: Findings): void {
+  const report = (subject: string, problems: readonly LabelProblem[]): void => {
+    for (const { text, isRefused } of problems) (isRefused ? refusals : warnings).push(`${subject}: ${text}`);
+  };
+
+  for (const [name, service] of Object.entries(project.services)) report(`Service ${name}`, serviceProblems(service));
+  for (const kind of ['volume', 'network', 'secret', 'config'] as const)
+    for (const [name, resource] of Object.entries(project[`${kind}s`]))
+      report(`The ${kind} ${name}`, problemsOf(kind, resource?.labels));
 }
 
 /** Backups read a service's labels, while Compose puts `labels` only on its containers. */

@@ -19,7 +19,7 @@ import { convertService, ignoredValues } from './convert-service.ts';
 import { expandPreStart } from './pre-start.ts';
 import { type Section, screen, settingAt } from './settings.ts';
 import { withAutoscaling } from './autoscaled.ts';
-import { labelWarnings } from './convert-labels.ts';
+import { checkLabels } from './convert-labels.ts';
 import { withDomains } from './routed.ts';
 import { withDiskOptions } from './disk-label.ts';
 import { isolatesBridge } from './confinement.ts';
@@ -101,7 +101,7 @@ class Conversion {
 
   result(): Converted {
     this.#screen('project', 'The project', this.#project);
-    this.#findings.warnings.push(...labelWarnings(this.#project));
+    checkLabels(this.#project, this.#findings);
     const screened = mapValues(this.#project.services, (service, name) =>
       this.#screen('services', `Service ${name}`, service, ignoredValues(service)),
     );

@@ -72,11 +72,15 @@ export function mountChanges(file: StackFile, specs: readonly LiveSpec[]): Mount
   return { added: wanted.filter(({ name }) => !deployed.some((one) => one.name === name)), switched };
 }
 
-/**
- * Warns of each path at which a service loses data that the stack still mounts, as after a typo in the target. This is
- * no refusal, because an application may have changed its data directory, and the data stays intact.
- */
-export function movedMountWarnings(file: StackFile, specs: readonly LiveSpec[]): string[] {
+export interface MovedMount {
+  readonly volume: string;
+  readonly message: string;
+  /** The service keeps protected data, but would see other files at its path, as after a typo in the target. */
+  readonly hidesData: boolean;
+}
+
+/** Each path at which a service loses data that the stack still mounts. */
+export function movedMounts(file: StackFile, specs: readonly LiveSpec[]): MovedMount[] {
   const wanted = wantedMounts(file, { withReadOnly: true });
   // A pre_start step gets the mounts of its service only later.
   const staying = specs.filter((spec) => {
@@ -92,20 +96,29 @@ export function movedMountWarnings(file: StackFile, specs: readonly LiveSpec[]):
       if (ReadOnly || !wanted.some((one) => one.name === name)) return [];
 
       const own = wanted.filter((one) => one.service === service);
+      const isProtected = serviceData(spec).some(({ source }) => source === name);
       const successor = own.find((one) => one.target === target);
       if (successor === undefined) {
         const moved = own.find((one) => one.name === name);
         const elsewhere = moved === undefined ? '' : `, but at ${moved.target}`;
-        return `Service ${service} no longer mounts ${describeData(name)} at ${target}${elsewhere}. If it still uses ${target}, it starts without its data, and what it writes there is lost.`;
+        const message = `Service ${service} no longer mounts ${describeData(name)} at ${target}${elsewhere}. If it still uses ${target}, it starts without its data, and what it writes there is lost.`;
+        return { volume: name, message, hidesData: isProtected && moved !== undefined };
       }
 
       const before = normalSubpath(String(VolumeOptions?.['Subpath'] ?? ''));
       const after = subpathOf(file, successor);
       if (successor.name !== name || before === after) return [];
-      return `Service ${service} mounts the subpath ${after} of ${describeData(name)} at ${target} instead of ${before}, so it starts with other data.`;
+      const message = `Service ${service} mounts the subpath ${after} of ${describeData(name)} at ${target} instead of ${before}, so it starts with other data.`;
+      return { volume: name, message, hidesData: isProtected };
     }),
   );
 }
+
+/** The moves that hide existing files from their service. */
+export const hiddenDataProblems = (moved: readonly MovedMount[], { hosts }: VolumeView): DataProblem[] =>
+  moved
+    .filter(({ volume, hidesData }) => hidesData && hosts.some((host) => hasData(host, volume)))
+    .map(({ volume, message }) => ({ kind: 'misplaced', volume, message, next: cmd`belt volume ls` }));
 
 /** `./pg/` becomes `/pg`. */
 function normalSubpath(subpath: string): string {

@@ -4,7 +4,8 @@ import { extended } from '../../../src/planning/stacks/compose.ts';
 import {
   mountChanges,
   mountProblems,
-  movedMountWarnings,
+  hiddenDataProblems,
+  movedMounts,
   newVolumes,
 } from '../../../src/planning/stacks/data-changes.ts';
 
@@ -51,6 +52,8 @@ function viewWith(services, ignored = null) {
 const refused = (file, specs, view) =>
   mountProblems('store', file, mountChanges(file, specs), view).map(({ volume }) => volume);
 
+const movedMountWarnings = (file, specs) => movedMounts(file, specs).map(({ message }) => message);
+
 test.each(['shop_data', '/srv/db'])('a second stack that writes to %s is refused', (name) => {
   expect(refused(fileWith(name), [], viewWith([other(name)]))).toEqual([name]);
   expect(refused(fileWith(name), [deployed(name, { ReadOnly: true })], viewWith([other(name)]))).toEqual([name]);
@@ -79,6 +82,14 @@ test.each(['shop_data', '/srv/db'])('another target for %s causes a warning with
   expect(movedMountWarnings(fileWith(name, { target: '/date' }), [deployed(name)])).toEqual([
     expect.stringMatching(`^Service db no longer mounts .*${name} at /data, but at /date\\.`),
   ]);
+});
+
+test('a mount that moves to another path is refused, unless its data is disposable', () => {
+  const problemsOf = (spec) =>
+    hiddenDataProblems(movedMounts(fileWith('shop_data', { target: '/date' }), [spec]), viewWith([]));
+
+  expect(problemsOf(deployed('shop_data'))).toMatchObject([{ volume: 'shop_data' }]);
+  expect(problemsOf(deployed('shop_data', { VolumeOptions: { Labels: { 'belt.data': 'disposable' } } }))).toEqual([]);
 });
 
 test('a service that loses a volume causes a warning, although another service keeps the volume', () => {

@@ -4,7 +4,6 @@ import { reservedLabels } from '../../../src/planning/tokens/labels.ts';
 import { convert } from './project.ts';
 
 test.each([
-  [{ labels: { 'belt.backup.dumb': 'a' } }, {}, 'Did you mean belt.backup.dump?'],
   [{ labels: { 'Belt.data': 'disposable' } }, {}, 'Did you mean belt.data?'],
   [{ labels: { 'belt.data': 'cache' } }, {}, 'Expected disposable'],
   [{ deploy: { labels: { 'belt.backup.pause': 'no' } } }, {}, 'Expected true or false'],
@@ -15,10 +14,18 @@ test.each([
   [{ labels: { 'belt.hold': '1' } }, {}, 'reserved'],
   [{ labels: { 'belt.backup.dump': 'a' }, deploy: { labels: { 'belt.backup.dump': 'b' } } }, {}, 'different values'],
   [{ labels: { 'belt.backup.dump': 'a' }, deploy: { mode: 'replicated-job' } }, {}, 'labels of a job'],
-  [{}, { volumes: { db: { labels: { 'belt.backup.dump': 'a' } } } }, 'The volume db: Ignoring'],
   [{}, { networks: { back: { labels: { 'belt.data': 'disposable' } } } }, 'The network back: Ignoring'],
 ])('deploys %j %j with a warning', (service, top, warning) => {
   expect(convert(service, top)).toMatchObject({ refusals: [], warnings: [expect.stringContaining(warning)] });
+});
+
+test.each([
+  [{ labels: { 'belt.backup.dumb': 'a' } }, {}, 'Did you mean belt.backup.dump?'],
+  [{}, { volumes: { db: { labels: { 'belt.backup.dump': 'a' } } } }, 'The volume db: Cannot apply'],
+  [{ labels: { 'belt.disk': '20gb' } }, {}, 'Move it to a volume'],
+  [{}, { volumes: { db: { labels: { 'belt.disc': '20gb' } } } }, 'Did you mean belt.disk?'],
+])('refuses %j %j, which would leave data unprotected', (service, top, refusal) => {
+  expect(convert(service, top).refusals).toEqual([expect.stringContaining(refusal)]);
 });
 
 test("backup labels reach the service, and the containers' labels stay the same", () => {
