@@ -5,6 +5,13 @@ import { expect, test } from 'vitest';
 import { stage } from './line.ts';
 
 test.each([
+  'swarm backup',
+  'swarm backup verify latest',
+  'swarm backup --every 6h --to node:mg0',
+  'swarm drill',
+  'swarm restore latest --create',
+  'volume backup',
+  'volume restore data',
   'group free web',
   'keep --install',
   'keep --uninstall',
@@ -27,7 +34,19 @@ test.each([
 });
 
 // Types do not exist at run time, so the test reads the list of exports.
-test.each(['Task'])('the library does not export %s', (name) => {
+test.each([
+  'backupSwarm',
+  'verifyBackup',
+  'restoreSwarm',
+  'previewRestore',
+  'BackupInfo',
+  'BackupRequest',
+  'BackupResult',
+  'BackupSource',
+  'RestoreRequest',
+  'RestoreResult',
+  'Task',
+])('the library does not export %s', (name) => {
   const words = readFileSync('src/library.ts', 'utf8').match(/\w+/g);
   expect(words).toContain('createBackup');
   expect(words).not.toContain(name);

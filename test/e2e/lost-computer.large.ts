@@ -98,6 +98,7 @@ describe.skipIf(skipReason !== null)('a lost computer', { timeout: 1_800_000 }, 
     expect(await hosts.fingerprint()).toEqual(before);
     expect(readFileSync(`${fresh.folder}/.belt/default/config.yml`, 'utf8')).toContain(`root@${hosts.addresses.alpha}`);
     expect(await fresh.belt('exec beta -- docker image ls')).not.toContain('belt-host-shell');
+    await fresh.belt('swarm upgrade --agent alpha beta --yes');
     expect(await problems()).toContainEqual(expect.objectContaining({ id: 'backup/lost-key', severity: 'critical' }));
     expect(lockOut.at(-1).text).toMatch(/issued to: .*ci/);
     expect([(await withToken()).code, (await oldSsh('beta')).code]).toEqual([0, 0]);

@@ -55,6 +55,7 @@ describe.skipIf(skipReason !== null).each([
 
   test('gains two managers, which have its images', async () => {
     site.user.program = BELT;
+    if (release !== null) await site.user.belt('swarm upgrade --agent vps1 --yes');
     await site.user.belt(`swarm add --manager --yes ${site.login('second')} ${site.login('third')}`);
 
     const blobs = (host) => site.on(host, 'cd /var/lib/belt/images && find . -type f | sort');
@@ -100,6 +101,7 @@ describe.skipIf(skipReason !== null)("a swarm whose second manager has ended Doc
     await site.user.tried(`swarm add --manager --yes ${site.login('second')}`);
     await until('Docker has no leader', 120_000, () => site.on('spare', '! timeout 10 docker node ls && echo lost'));
     site.user.program = BELT;
+    await site.user.belt('bootstrap vps1 second');
     // The transfer succeeds, but the command then fails to read Docker's leader.
     await site.user.tried('swarm lead second');
     expect(await site.user.nodes()).toContainEqual(

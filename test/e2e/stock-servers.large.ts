@@ -30,7 +30,7 @@ describe.skipIf(skipReason !== null)('a server behind NAT that 0.5.0 adopted', (
   afterAll(() => site.close());
 
   test('gets its private address and an active controller from an upgrade', async () => {
-    expect((await site.tried('belt controller status')).code).toBe(3);
+    expect((await site.tried('belt controller status')).code).toBe(5);
     await site.run('belt swarm upgrade --agent vps0 --yes --allow-quorum-loss');
 
     const { private: own } = site.servers.network.addressesOf(0);

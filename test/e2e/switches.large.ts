@@ -47,6 +47,7 @@ describe.skipIf(skipReason !== null)('a disk of a cluster that 0.5.0 has created
     first = await backUp(cluster);
     second = await backUp(cluster);
     cluster.program = BELT;
+    await cluster.belt("swarm upgrade --agent 'mg0,node[1:2]' --yes");
   }, 1_800_000);
   afterAll(() => cluster.close());
 

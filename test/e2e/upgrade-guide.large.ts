@@ -1,4 +1,4 @@
-/** Follows docs/guides/upgrading.md from running clusters of 0.4.0 and 0.5.0, each with a controller and a schedule. */
+/** Upgrades running clusters of 0.4.0 and 0.5.0, each with a controller and a schedule. */
 import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -7,7 +7,6 @@ import { ensureImage } from '../../drivers/docker/image.ts';
 import { ZONE } from '../domains/knot.ts';
 import { BELT } from '../program.ts';
 import { releasedProgram } from '../release/released-agent.ts';
-import { sectionsOf } from '../tutorial.ts';
 import { fetchTls, startPebble } from './acme.ts';
 import { DiskCluster } from './disk-cluster.ts';
 import { startDomainRig } from './domain-rig.ts';
@@ -37,7 +36,6 @@ const TRAEFIK_LABELS = {
 
 describe.skipIf(skipReason !== null)('the upgrade from 0.4.0', { timeout: 1_800_000 }, () => {
   const cluster = new ProductionCluster();
-  let released;
   let pebble;
   let tls;
   let oldBackup;
@@ -53,8 +51,7 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.4.0', { timeout: 1_800_
   };
 
   beforeAll(async () => {
-    released = await releasedProgram(cluster.folder, 'd74d8bfe');
-    cluster.program = released;
+    cluster.program = await releasedProgram(cluster.folder, 'd74d8bfe');
     await cluster.open();
   }, 1_800_000);
   afterAll(async () => {
@@ -113,13 +110,6 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.4.0', { timeout: 1_800_
     expect((await cluster.json(DEPLOY)).changes).toMatchObject([{ service: 'web', change: 'unchanged' }]);
   });
 
-  test('the CLI of 0.4.0 keeps working', async () => {
-    for (const command of ['swarm status', 'backup verify', DEPLOY]) {
-      const { code, stderr } = await cluster.shell(`${released} ${command}`);
-      expect(code, stderr).toBe(0);
-    }
-  });
-
   test('the site moves to belt.domain with its data', async () => {
     const authority = `--acme-server ${pebble.directory} --acme-ca ${pebble.caFile}`;
     await cluster.belt(`proxy config --image ${IMAGES.traefik} ${authority} --resolver ${cluster.gateway}:8053`);
@@ -160,10 +150,6 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   const SITE_IMAGE = 'belt-test-upgrade-site';
   const DATABASE_IMAGE = 'belt-test-upgrade-db';
   const cluster = new DiskCluster();
-  const section = sectionsOf('docs/guides/upgrading.md').get('From 0.5');
-  /** The guide's commands that have not run yet. */
-  const steps = [...section.matchAll(/`belt ([^`]+)`/g)].map(([, command]) => command);
-  let released;
   let rig;
   let address;
   let deployDatabase;
@@ -172,7 +158,6 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   let tasks;
   asOneSession();
 
-  const runStep = (flags = '') => cluster.belt(`${steps.shift().replace('RANGE', MACHINES.join())} --yes ${flags}`);
   const awaitPage = () => eventually('the site answers', async () => (await rig.fetch('shop', address)) === 'shop');
   const controllerDigest = () =>
     cluster.inside('mg0', "find /opt/belt/controller/ -name '*js' -type f | sort | xargs cat | sha256sum");
@@ -206,8 +191,7 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   }
 
   beforeAll(async () => {
-    released = await releasedProgram(cluster.folder, '73b2d3bc');
-    cluster.program = released;
+    cluster.program = await releasedProgram(cluster.folder, '73b2d3bc');
     // 0.5.0 must build the images itself. It would reuse one that a later belt has built, and that belt rebuilds.
     cluster.databaseImage = DATABASE_IMAGE;
     await removeImages();
@@ -246,17 +230,16 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
     tasks = await readTasks();
   });
 
-  test('before the upgrade, the new CLI plans and deploys no change', async () => {
+  test('before the upgrade, the new CLI refuses to deploy', async () => {
     cluster.program = BELT;
-    expect(await cluster.json('plan')).toMatchObject({ steps: [], configuration: [], resources: [] });
-    for (const deploy of [deployDatabase, `${DEPLOY} --yes`])
-      expect((await cluster.json(deploy)).changes).toMatchObject([{ change: 'unchanged' }]);
+    const refused = await cluster.tried(deployDatabase);
+    expect(refused).toMatchObject({ code: 5, stderr: expect.stringContaining('belt swarm upgrade --agent') });
     expect(await restartedServices()).toEqual([]);
   });
 
-  test('step 1 upgrades the agents and the controller, and restarts no task', async () => {
+  test('the upgrade of the agents includes the controller, and restarts no task', async () => {
     const oldController = await controllerDigest();
-    await cluster.withWrites(() => runStep('--allow-quorum-loss'));
+    await cluster.withWrites(() => cluster.belt(`swarm upgrade --agent ${MACHINES.join()} --yes --allow-quorum-loss`));
     const since = Date.now();
 
     expect((await cluster.nodes()).map(({ agentStatus }) => agentStatus)).toEqual(Array(3).fill('current'));
@@ -270,19 +253,15 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
     expect(await restartedServices()).toEqual([]);
   });
 
-  test('step 2 restarts no task, and neither does an apply or the CLI of 0.5.0', async () => {
-    await cluster.withWrites(runStep);
+  test('a backup, an apply and a deployment restart no task', async () => {
+    await cluster.withWrites(() => cluster.belt('backup create --yes'));
     await cluster.belt('apply --yes');
-
-    for (const command of ['swarm status', 'backup verify', deployDatabase]) {
-      const { code, stdout, stderr } = await cluster.shell(`${released} ${command}`);
-      expect(code, stdout + stderr).toBe(0);
-    }
+    expect((await cluster.json(deployDatabase)).changes).toMatchObject([{ change: 'unchanged' }]);
     expect(await restartedServices()).toEqual([]);
   });
 
-  test('step 3 restarts only the services of that project, and only once', async () => {
-    await runStep('-c site/compose.yaml --healthy-for 1s');
+  test('a rebuild restarts only the services of that project, and only once', async () => {
+    await cluster.belt(`${DEPLOY} --build --yes`);
     await awaitPage();
     expect(await restartedServices()).toEqual(['site_web']);
 
@@ -290,13 +269,12 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
     expect(await restartedServices()).toEqual([]);
   });
 
-  test('step 4 restarts only the proxy, which keeps its certificate', async () => {
-    await runStep();
+  test('an update of the proxy restarts only the proxy, which keeps its certificate', async () => {
+    await cluster.belt('proxy update --yes');
     await awaitPage();
 
     expect(await restartedServices()).toEqual(['belt-proxy_traefik']);
     expect(rig.pebble.orders()).toBe(1);
-    expect(steps).toEqual([]);
     expect((await cluster.json('swarm status')).problems).toEqual([]);
     await cluster.expectRows();
   });

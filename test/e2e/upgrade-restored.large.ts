@@ -1,9 +1,8 @@
-/** The installed package follows docs/guides/upgrading.md on a server that 0.6.0 has restored onto another address. */
+/** The installed package upgrades a server that 0.6.0 has restored onto another address. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { ZONE } from '../domains/knot.ts';
 import { releasedProgram } from '../release/released-agent.ts';
-import { sectionsOf } from '../tutorial.ts';
 import { startDomainRig } from './domain-rig.ts';
 import { installPackage, startRegistry } from './installed-package.ts';
 import { startMinio } from './minio.ts';
@@ -28,9 +27,6 @@ const WEB = {
 describe.skipIf(skipReason !== null)('the upgrade from 0.6.0', { timeout: 1_800_000 }, () => {
   const site = new Site(['vps1', 'spare', 'second', 'third'], 'upgrade-restored');
   const { user } = site;
-  const guide = sectionsOf('docs/guides/upgrading.md').get('From 0.6');
-  const steps = [...guide.matchAll(/^\d\. Run `belt ([^`]+)`/gm)].map(([, command]) => command);
-  let released;
   let registry;
   let store;
   let rig;
@@ -59,8 +55,7 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.6.0', { timeout: 1_800_
   }
 
   beforeAll(async () => {
-    released = await releasedProgram(site.provider.folder, 'b617b9f8');
-    user.program = released;
+    user.program = await releasedProgram(site.provider.folder, 'b617b9f8');
     registry = await startRegistry();
     await site.createHosts();
 
@@ -106,12 +101,11 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.6.0', { timeout: 1_800_
     tasks = await readTasks();
   });
 
-  test('the steps upgrade the agent and the controller, and restart no task', async () => {
+  test('the upgrade includes the controller, and restarts no task', async () => {
     await installPackage(user, registry);
     expect(await user.nodes()).toMatchObject([{ agentStatus: 'outdated' }]);
-    expect(steps).toHaveLength(2);
-    await user.belt(`${steps[0].replace('RANGE', 'vps1')} --yes --allow-quorum-loss`);
-    expect((await site.json(steps[1])).changes).toMatchObject([{ change: 'unchanged' }]);
+    await user.belt('swarm upgrade --agent vps1 --yes --allow-quorum-loss');
+    expect((await site.json('deploy --dry-run')).changes).toMatchObject([{ change: 'unchanged' }]);
 
     const [{ agentStatus, agentVersion }] = await user.nodes();
     expect(agentStatus).toBe('current');
@@ -121,9 +115,8 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.6.0', { timeout: 1_800_
     expect(await readTasks()).toBe(tasks);
   });
 
-  test('neither does a deployment by the new CLI, the old CLI or the old token', async () => {
+  test('neither does a deployment by the new CLI or the old token', async () => {
     await user.belt(DEPLOY);
-    expect(await user.shell(`${released} ${DEPLOY}`)).toMatchObject({ code: 0 });
     expect(await withToken(DEPLOY)).toMatchObject({ code: 0 });
 
     expect(await readTasks()).toBe(tasks);

@@ -112,7 +112,11 @@ export async function returnWithController(session, { isReleased, isScheduled })
     for (const command of ['apply --yes', 'keep --once', 'doctor --remove --yes', 'cluster rm default --yes']) {
       const { code, stderr } = await inOutdatedFolder(session, BELT, command);
       assert.equal(code, 5);
-      assert.match(stderr, /recovery has replaced this cluster/);
+      // The former cluster keeps its agents, so a released one is also refused for their version.
+      assert.match(
+        stderr,
+        isReleased ? /recovery has replaced this cluster|is too old/ : /recovery has replaced this cluster/,
+      );
     }
     await lab.settled();
     assert.deepEqual(cloudState(lab), before);

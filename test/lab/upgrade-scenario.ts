@@ -1,4 +1,4 @@
-/** Follows docs/guides/upgrading.md on a cluster of the previous release, with a controller and an unfinished relocation. */
+/** Follows docs/guides/upgrading.md on a cluster of 0.7.0, with a controller and an unfinished relocation. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -62,9 +62,9 @@ async function interruptRelocation(session) {
 }
 
 async function followGuide(session) {
-  const guide = sectionsOf('docs/guides/upgrading.md').get('From 0.7');
+  const guide = sectionsOf('docs/guides/upgrading.md').get('From 0.7 and earlier');
   const steps = [...guide.matchAll(/^\d\. .*?[Rr]un `belt ([^`]+)`/gm)].map(([, command]) => command);
-  assert.deepEqual(steps, ['recover', 'swarm upgrade --agent RANGE', 'network apply']);
+  assert.deepEqual(steps, ['recover', 'swarm upgrade --agent RANGE', 'network apply', 'backup create']);
 
   for (const step of steps) await session.belt(`${step.replace('RANGE', "'mg[0:2],node1'")} --yes`);
 }
@@ -113,7 +113,6 @@ export async function upgradeDuringRelocation(session) {
     await expectUpgraded(session);
     await application.deploy();
     assert.deepEqual(await readTasks(), tasks);
-    await session.runShell(`"${released}" service ls`);
 
     // Only the controller acts on the returning region.
     await outage.end();

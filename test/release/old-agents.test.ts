@@ -29,7 +29,7 @@ const suggestion = ({ stderr }) => /^next: belt (.*)$/m.exec(stderr)?.[1].replac
 test.each([
   ['15f9483', 'bootstrap'],
   ['623212b7', 'bootstrap'],
-  ['078ddfa0', 'bootstrap'],
+  ['078ddfa0', 'swarm upgrade --agent'],
   ['6212358b', 'swarm upgrade --agent'],
 ])('a cluster of %s is refused until belt %s', LONG, async (commit, upgrade) => {
   const { site, nodes } = await oldCluster(commit, { managers: 1, workers: 2 });

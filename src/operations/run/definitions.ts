@@ -121,7 +121,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   status: DIAGNOSTIC,
   stop: MOVES_CONTEXT,
   swarm: MOVES_CONTEXT,
-  'swarm adopt': EARLY,
+  'swarm adopt': { ...EARLY, ...ANY_AGENT },
   'swarm form': { ...EARLY, ...JOINS, addsManagers: true },
   'swarm init': EARLY,
   'swarm join': JOINS,

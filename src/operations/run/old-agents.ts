@@ -1,8 +1,9 @@
 /** What a command does when it meets agents below the minimum version. */
-import { BeltError, failureIn } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { type AgentVersion, describeOldAgents, oldAgentsError } from '../../planning/swarm/agent-version.ts';
 import { AgentCheck } from '../../swarm/client/agent-check.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 type Act<T> = (ws: Workspace) => Promise<T>;
@@ -49,7 +50,7 @@ export async function refuseOldAgents<T>(ws: Workspace, act: Act<T>): Promise<T>
 
 /** For a recovery: upgrades the old agents that `act` meets, over SSH and without quorum, and runs it again. */
 export async function upgradeOldAgents<T>(ws: Workspace, act: Act<T>): Promise<T> {
-  if (ws.choice.dryRun) return act(ws.with({ agentCheck: previewCheck(ws) }));
+  if (ws.choice.dryRun) return preview(ws, act);
 
   const tried = new Set<string>();
   for (;;) {
@@ -62,14 +63,22 @@ export async function upgradeOldAgents<T>(ws: Workspace, act: Act<T>): Promise<T
   }
 }
 
-function previewCheck(ws: Workspace): AgentCheck {
+/** Plans with the old agents. If they lack a call that the plan requires, the upgrade is the only step. */
+async function preview<T>(ws: Workspace, act: Act<T>): Promise<T> {
   const reported = new Set<string>();
   const onOldAgents = (agents: readonly AgentVersion[]): void => {
     const others = agents.filter(({ name }) => !reported.has(name));
     for (const { name } of others) reported.add(name);
     if (others.length > 0) ws.tell('agent_problem', `${describeOldAgents(others)} The recovery upgrades it first.`);
   };
-  return new AgentCheck({ onOldAgents, checksAnswers: true, dryRun: true });
+
+  try {
+    return await act(ws.with({ agentCheck: new AgentCheck({ onOldAgents, checksAnswers: true, dryRun: true }) }));
+  } catch (error) {
+    if (reported.size > 0 && isBeltError(error, 'bad_request'))
+      endDryRun(ws, stepOn('bootstrap', [...reported], 'upgrade the agent, and then plan the recovery'));
+    throw error;
+  }
 }
 
 /** A machine that cannot be upgraded must not block the recovery of the others. */

@@ -5,7 +5,7 @@ import { compressNames } from '../../range/compress.ts';
 
 export const MINIMUM_AGENT_VERSION = '0.8.0';
 /** Older managers lack calls that a rolling upgrade makes. `belt bootstrap` requires none. */
-const MINIMUM_FOR_ROLLING_UPGRADE = '0.7.0';
+const MINIMUM_FOR_ROLLING_UPGRADE = '0.3.0';
 
 export interface AgentVersion {
   readonly name: string;
