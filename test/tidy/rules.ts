@@ -215,6 +215,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     'src/planning/backups/',
     [
       'src/errors.ts',
+      'src/range/bytes.ts',
       'src/planning/disks/record.ts',
       'src/planning/stacks/compose.ts',
       'src/planning/stacks/file-data.ts',
