@@ -102,7 +102,7 @@ export const JoinReply = v.object({
   already: v.boolean(),
   certificate: pem,
   membership: Membership,
-  /** The manager that leads, where sessions are kept; managers of 0.2 do not say. */
+  /** The manager that leads, where sessions are kept. */
   leader: v.optional(Id),
 });
 export type JoinReply = v.InferOutput<typeof JoinReply>;
@@ -161,7 +161,7 @@ export const Storage = v.object({
   swarm: v.nullable(count),
   grown: count,
   snapshots: count,
-  /** The bytes of container logs. Only measured on a disk that is almost full, and not by older releases. */
+  /** The bytes of container logs. Only measured on a disk that is almost full. */
   logs: v.optional(count),
 });
 
@@ -188,9 +188,9 @@ export const Health = v.object({
   level: v.optional(count, 1),
   /** Manager: the block of the mesh's addresses; null where the cluster has no mesh. */
   mesh: v.optional(v.nullable(shortText), null),
-  /** Null before the agent has looked, and from agents of older releases. */
+  /** Null before the agent has looked. */
   storage: v.optional(v.nullable(Storage), null),
-  /** Whether daemon.json lets container logs grow without a limit. Missing without an engine, and in older releases. */
+  /** Whether daemon.json lets container logs grow without a limit. Missing without an engine. */
   hasUnboundedLogs: v.optional(v.boolean()),
   /** This agent's version, or on a manager the oldest one of any node. Agents up to 0.8.0 do not send it. */
   oldestAgent: v.optional(shortText),
@@ -249,12 +249,12 @@ export const SwarmStatus = v.object({
   reported: v.optional(v.array(AgentProblem), []),
   /** Whether the engines' half of a rebuild is still to come by itself. */
   rebuilding: v.optional(v.boolean(), false),
-  /** Whether Docker's swarm existed before belt. Missing after a restore, and with earlier releases. */
+  /** Whether Docker's swarm existed before belt. Missing after a restore. */
   adopted: v.optional(v.boolean()),
   network: v.optional(NetworkStatus, { kind: 'private', subnet: null }),
   /** Null unless a backup schedule of belt 0.8 or earlier is still stored. */
   backup: v.optional(v.nullable(BackupStatus), null),
-  /** Null if no node has an engine. Missing if the leader has not seen Docker's list, or runs an earlier release. */
+  /** Null if no node has an engine. Missing if the leader has not seen Docker's list. */
   engines: v.optional(v.nullable(EngineSummary)),
   raft: v.object(LogFigures),
 });

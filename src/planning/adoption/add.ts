@@ -70,7 +70,6 @@ export function planAddition(addition: Addition): AdditionPlan {
 
   const edits = [...releaseNames(addition, group)];
   if (entry === undefined) {
-    // Earlier controllers cannot read a group that names its driver.
     const source = driver === HOSTS_DRIVER ? { size: 'any' } : { driver: HOSTS_DRIVER };
     edits.push([[group], { names: compressNames(names), count: names.length, ...source, regions: HOSTS_DRIVER }]);
     return { group, region: HOSTS_DRIVER, edits };

@@ -46,7 +46,7 @@ interface Subject extends ObservedNode {
   readonly mayRejoin: boolean;
 }
 
-/** The agents rejoin an engine by themselves. If they do not, as with a leader of an earlier release, belt does. */
+/** The agents rejoin an engine by themselves. If they do not, belt does. */
 const BY_AGENTS = ['wait', 'rejoin', 'wait'] as const;
 const REJOIN = ['rejoin', 'wait', 'none'] as const;
 

@@ -3,7 +3,7 @@ import type { Clock } from '../../concurrency/clock.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { JoinWindow } from './join-window.ts';
 
-/** How long a report waits in the queue, in ms. Less than the node's call timeout, which is 5 s in 0.2.0 too. */
+/** How long a report waits in the queue, in ms. Less than the node's call timeout. */
 const WAIT_MS = 3_000;
 
 /** The origin of a node's report. */

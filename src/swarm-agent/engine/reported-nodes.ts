@@ -4,7 +4,7 @@ import type { EngineFacts } from '../../schemas/engine-facts.ts';
 import type { EngineReport } from '../protocol/engine-report.ts';
 import type { NodeRecord } from '../store/records.ts';
 
-/** An agent of an earlier release reports only a part of the facts. */
+/** During an upgrade from 0.7 or earlier, the leader also hears from agents that report only a part of the facts. */
 export function factsOf(report: EngineReport | undefined): EngineFacts | null {
   if (report === undefined) return null;
   if (report.facts !== undefined) return report.facts;

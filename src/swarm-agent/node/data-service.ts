@@ -129,7 +129,7 @@ export class DataService {
     const { manager, store, cursors } = this.#store();
     for (const peer of agent.managers())
       for (let page = 0; page < PAGES_MAX; page += 1) {
-        // A manager that is down, or runs an older release, has nothing to copy.
+        // A manager that is down has nothing to copy.
         const answer = await agent.peers
           .call(peer, 'node.data-reports', { after: cursors.get(peer.id) ?? null }, { timeoutMs: CALL_MS })
           .catch(() => null);

@@ -18,7 +18,7 @@ export const FRAME_LIMITS = {
   raft: 8 * 1024 * 1024,
   /** Requests of operators and managers: backups, calls that are passed on. */
   call: 4 * 1024 * 1024,
-  /** Answers: ten thousand nodes with all their labels. Releases up to 0.2 take 4 MiB. */
+  /** Answers: ten thousand nodes with all their labels. */
   answer: 32 * 1024 * 1024,
   /** Requests of workers and readers: a report of an engine, with its certificates. */
   small: 64 * 1024,

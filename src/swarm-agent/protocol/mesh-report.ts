@@ -17,7 +17,7 @@ export const MeshReport = v.object({
 });
 export type MeshReport = v.InferOutput<typeof MeshReport>;
 
-/** The maximum members per response. One change can affect all addresses, and managers of 0.2.0 do not paginate. */
+/** The maximum members per response. One change can affect all addresses. */
 const MEMBERS_MAX = 65_536;
 
 /** The members that changed between two revisions of an epoch. From revision 0, all members. */

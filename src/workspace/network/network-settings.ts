@@ -38,7 +38,7 @@ export function networkSettings({ top }: Pick<Settings, 'top'>): NetworkSettings
   };
 }
 
-/** The Swarm network settings for agents. Undefined if all have their defaults, which older agents assume. */
+/** The Swarm network settings for agents. Undefined if all have their defaults. */
 export function dockerNetwork({ top }: Pick<Settings, 'top'>): AgentConfig['docker'] {
   const text = (key: 'advertise_address' | 'listen_address' | 'data_path_address'): string | undefined =>
     top[key]?.value as string | undefined;
