@@ -45,7 +45,7 @@ async function notesOf(ws: Workspace, stage: Stage, context: StageContext): Prom
   // The stage reports what keeps it from creating them.
   const recreation = await planLostNodes(ws, context.facts, stage.nodes).catch(failureIn);
   const order = isBeltError(recreation) ? recreation : await describeRecreation(ws, recreation).catch(failureIn);
-  return isBeltError(order) ? notes : [...notes, `belt orders machines to ${order}.`];
+  return isBeltError(order) ? notes : [...notes, `Machines will be ordered to ${order}.`];
 }
 
 /** The dry run of the stage's own operation, which also refuses as that would. Its events become the notes. */

@@ -131,7 +131,7 @@ export function planSwarmRelocation({ move, rebuild, cluster }: ObservedRelocati
   ];
 
   const notes = [...move.notes];
-  if (order !== null) notes.unshift(`belt orders machines to ${order}.`);
+  if (order !== null) notes.unshift(`Machines will be ordered to ${order}.`);
   if (survivor !== null) notes.unshift(`Rebuild the swarm from the state on ${survivor}.`);
 
   const lost = relocation.rules.map(({ from }) => from).join(', ');

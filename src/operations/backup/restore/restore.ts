@@ -169,7 +169,7 @@ async function preview(
   const restore = planned(ws, opened, onto ? forecastOnto(onto, surroundings) : await observeRestore(ws, opened));
 
   ws.tell('backup_note', `Using ${source.label}`);
-  if (restore.observed.order !== null) ws.tell('backup_note', `belt orders machines to ${restore.observed.order}.`);
+  if (restore.observed.order !== null) ws.tell('backup_note', `Machines will be ordered to ${restore.observed.order}.`);
   reportMove(restore);
   return {
     steps: Object.values(restoreStages(restore)).flatMap((phases) => stepsOf(phases)),
