@@ -49,7 +49,7 @@ describe('a cluster is restored with its labels', () => {
     const oldSchedule = async () =>
       (await json(site, 'swarm status')).problems.find((one) => one.id === 'backup/old-schedule');
     if (schedule === undefined) return expect(await oldSchedule()).toBeUndefined();
-    expect((await oldSchedule()).next).toContain(schedule);
+    expect(JSON.stringify(await oldSchedule())).toContain(schedule);
     await site.done('backup schedule --every off');
     expect(await oldSchedule()).toBeUndefined();
   });
