@@ -8,6 +8,7 @@ import { parseStoreUrl } from '../../../files/object-store.ts';
 import type { BackupRequest } from '../../../planning/backups/choose.ts';
 import type { Archive } from '../../../planning/backups/choose-data.ts';
 import { ARCHIVE_SUFFIX, MANIFEST_SUFFIX, stampOf } from '../../../planning/volumes/backups.ts';
+import { listSome } from '../../../planning/volumes/messages.ts';
 import { clusterExists } from '../../../state/cluster.ts';
 import { Checksum, MANIFEST_BYTES_MAX, type Manifest, readManifest } from '../../../swarm/volumes/backup-archive.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
@@ -101,7 +102,13 @@ async function includedArchives(ws: WorkspaceView, open: OpenBackup, { purpose }
     (await listArchives(ws, [to], { volumes })).archives.filter(({ stamp }) => stamp === included.stamp);
 
   const near = await listIn(destinationNear(ws, open));
-  return near.length > 0 ? near : listIn(included.to);
+  const found = near.length > 0 ? near : await listIn(included.to);
+  const missing = included.volumes
+    .filter(({ volume, node }) => !found.some((one) => one.volume === volume && one.node === node))
+    .map(({ volume, node }) => `${volume} on ${node}`);
+  if (missing.length > 0)
+    ws.tell('volume_backup', `The archives that belong to ${open.file} were not found: ${listSome(missing)}`);
+  return found;
 }
 
 /** The most manifests that are read to find the one of a renamed archive. */
