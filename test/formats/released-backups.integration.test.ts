@@ -94,6 +94,12 @@ describe('a volume keeps its rows', () => {
     expect(await rowsIn(site, findIn(engine, from))).toBe('kept\n');
   });
 
+  test('unless a state file was copied without its archives, which verify reports', async () => {
+    const { site, engine } = engineProject('2b548d29');
+    cpSync(`${engine}/mine.age`, `${site.folder}/alone`);
+    expect((await site.quick('backup verify --from alone')).stderr).toContain('were not found: shop_data on mg0');
+  });
+
   test.each(['078ddfa0', '2b548d29'])('in an archive of %s that was renamed', async (commit) => {
     const { site, engine } = engineProject(commit);
     const archive = findIn(engine, 'saved/**/*.age');

@@ -5,6 +5,7 @@
 export const PLANTED = {
   /** A returning node's copy counts as current. */
   'outdated-copy': {
+    firstSeed: 121,
     rule: 'outdated-backup',
     patches: [
       { file: 'planning/volumes/rules.ts', from: "stateOn(host, volume, view) === 'superseded'", to: 'false' },
@@ -13,6 +14,7 @@ export const PLANTED = {
   },
   /** A label constraint turns pinning off, and nothing checks where the data is. */
   'label-constraint': {
+    firstSeed: 61,
     rule: 'wrong-copy',
     patches: [
       {
@@ -45,7 +47,7 @@ export const PLANTED = {
   },
   /** The collector does not notice that Docker has rotated a log. */
   'unnoticed-rotation': {
-    firstSeed: 2,
+    firstSeed: 4,
     rule: 'log-lines',
     logs: true,
     patches: [{ file: 'operations/logs/positions.ts', from: 'first.time <= time', to: 'true' }],

@@ -72,7 +72,8 @@ test('a rotation of the CA asks for a new backup, and a state file from before i
 }, 120_000);
 
 test('a restore brings back the journal and the availability of managers', async () => {
-  const before = await json('swarm journal');
+  // A backup cannot contain its own entry.
+  const before = (await json('swarm journal')).filter(({ action }) => action !== 'belt backup create');
   await site.done('rm --yes --force mg[0:2]');
   await site.done('backup restore latest --create --yes');
   expect((await json('swarm nodes')).filter(({ availability }) => availability === 'drain')).toMatchObject([

@@ -3,7 +3,6 @@ import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { createPrivateKey } from 'node:crypto';
 import { copyFileSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { rootCertificates } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { signCsr } from '../../src/certs/authority.ts';
@@ -27,15 +26,11 @@ afterAll(async () => {
 
 const rootOf = (machine: TestMachine): string => machine.files.paths.state.replace(/\/var\/lib\/belt$/, '');
 
-function run(machine: TestMachine, options: readonly string[] = []): ChildProcess {
-  const child = spawn(
-    process.execPath,
-    [...LAUNCH_SETTINGS.options, ...options, bundle.path, 'run', '--root', rootOf(machine)],
-    {
-      env: LAUNCH_SETTINGS.variables,
-      stdio: ['ignore', 'pipe', 'inherit'],
-    },
-  );
+function run(machine: TestMachine): ChildProcess {
+  const child = spawn(process.execPath, [...LAUNCH_SETTINGS.options, bundle.path, 'run', '--root', rootOf(machine)], {
+    env: LAUNCH_SETTINGS.variables,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   children.push(child);
   return child;
 }
@@ -59,6 +54,11 @@ const answers = (machine: TestMachine) =>
   until(() => harness.client.call(machine.endpoint, 'node.health', {}).catch(() => null), `${machine.name} answers`);
 
 describe('the bundle', () => {
+  test('is at most 640 kB, and has no code that writes backups', () => {
+    expect(statSync(bundle.path).size).toBeLessThanOrEqual(640_000);
+    expect(readFileSync(bundle.path, 'utf8').match(/age-encryption|modern-tar|AWS4-HMAC/g) ?? []).toEqual([]);
+  });
+
   test('is one file without native parts', () => {
     const text = readFileSync(bundle.path, 'utf8');
     const noticesAt = readFileSync(bundle.path).indexOf('\n// belt-agent includes the following third-party software');
@@ -107,23 +107,6 @@ describe('the bundle', () => {
     expect(nodes).toMatchObject([{ name: 'mg0', labels: { kept: 'yes' }, managerStatus: 'leader' }]);
     expect(readText(paths.key)).toBe(key);
     expect(machine.files.caKey()).toBeNull();
-  });
-
-  test('trusts the public roots of Node.js as a manager, which sends backups to stores, and not before', async () => {
-    const machine = await harness.machine('mg1', { start: false });
-    const told = join(harness.root, 'roots');
-    const probe = `import { getCACertificates } from 'node:tls'; import { writeFileSync } from 'node:fs';
-      process.on('SIGUSR2', () => writeFileSync(${JSON.stringify(told)}, \`\${getCACertificates().length}\`));`;
-    const child = run(machine, ['--import', `data:text/javascript,${encodeURIComponent(probe)}`]);
-    const trusted = async (): Promise<number> => {
-      machine.files.remove(told);
-      child.kill('SIGUSR2');
-      return Number(await until(() => readText(told) || null, 'it has told its roots'));
-    };
-    await answers(machine);
-    expect(await trusted()).toBe(0);
-    await harness.init(machine);
-    expect(await trusted()).toBe(rootCertificates.length);
   });
 
   test('takes a new certificate on SIGHUP, outlives one that is none, and stops on SIGTERM', async () => {
