@@ -67,15 +67,15 @@ test('an old worker blocks nothing while it is down, and is refused once it retu
 });
 
 test.each([
-  ['623212b7', 'recover'],
-  ['6212358b', 'recover'],
-  ['6212358b', 'swarm rebuild --create'],
-])('survivors of %s without quorum are upgraded by belt %s', LONG, async (commit, command) => {
+  ['623212b7', 'recover', 5],
+  ['6212358b', 'recover', 0],
+  ['6212358b', 'swarm rebuild --create', 0],
+])('survivors of %s without quorum are upgraded by belt %s', LONG, async (commit, command, previewCode) => {
   const { site, nodes } = await oldCluster(commit, { managers: 3, workers: 1 });
   await site.quick('rm --yes --force mg[1:2]');
 
   const preview = await site.quick(`${command} --dry-run`);
-  expect(preview).toMatchObject({ code: 0, stderr: expect.stringMatching(/mg0,node1 is too old/) });
+  expect(preview).toMatchObject({ code: previewCode, stderr: expect.stringMatching(/mg0,node1 is too old/) });
   const unconfirmed = await site.quick(command);
   expect(unconfirmed).toMatchObject({ code: 5, stderr: expect.stringMatching(/mg0,node1 is too old/) });
 

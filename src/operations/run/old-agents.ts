@@ -1,9 +1,9 @@
 /** What a command does when it meets agents below the minimum version. */
-import { BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { type AgentVersion, describeOldAgents, oldAgentsError } from '../../planning/swarm/agent-version.ts';
+import { compressNames } from '../../range/compress.ts';
 import { AgentCheck } from '../../swarm/client/agent-check.ts';
-import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 type Act<T> = (ws: Workspace) => Promise<T>;
@@ -63,7 +63,7 @@ export async function upgradeOldAgents<T>(ws: Workspace, act: Act<T>): Promise<T
   }
 }
 
-/** Plans with the old agents. If they lack a call that the plan requires, the upgrade is the only step. */
+/** Plans with the old agents. Throws `refused` if they lack a call that the plan requires. */
 async function preview<T>(ws: Workspace, act: Act<T>): Promise<T> {
   const reported = new Set<string>();
   const onOldAgents = (agents: readonly AgentVersion[]): void => {
@@ -75,9 +75,14 @@ async function preview<T>(ws: Workspace, act: Act<T>): Promise<T> {
   try {
     return await act(ws.with({ agentCheck: new AgentCheck({ onOldAgents, checksAnswers: true, dryRun: true }) }));
   } catch (error) {
-    if (reported.size > 0 && isBeltError(error, 'bad_request'))
-      endDryRun(ws, stepOn('bootstrap', [...reported], 'upgrade the agent, and then plan the recovery'));
-    throw error;
+    if (reported.size === 0 || !isBeltError(error, 'bad_request')) throw error;
+    throw new BeltError('refused', 'A dry run cannot plan the recovery with agents that old', {
+      cause: error,
+      hint: {
+        commands: [cmd`belt bootstrap ${compressNames([...reported])}`],
+        text: 'Upgrade them with this command, which requires no quorum, or run the recovery without --dry-run.',
+      },
+    });
   }
 }
 

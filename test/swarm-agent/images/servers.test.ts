@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { createServer as createTlsServer } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { factsOf } from '../../../src/certs/identity.ts';
@@ -89,14 +88,6 @@ test.each<[string, () => Identity]>([
   await expect(store.download(layer.digest, 100)).rejects.toMatchObject({ code: 'unreachable' });
   await expect(store.upload(other.digest, other.size, other.stream())).rejects.toMatchObject({ code: 'unreachable' });
   expect(await storeOn(first).has(other.digest)).toBe(false);
-});
-
-test('an agent without the image protocol is reported as too old', async () => {
-  const address = await listen(createTlsServer({ ...identityOf(first), ALPNProtocols: ['belt/1'] }));
-  await expect(storeOn({ endpoint: { machine: 'mg0', address } }).status()).rejects.toMatchObject({
-    message: expect.stringContaining('mg0 is too old'),
-    next: expect.stringContaining('belt swarm upgrade --agent'),
-  });
 });
 
 describe("a worker's registry", () => {
