@@ -72,7 +72,8 @@ test.each([
   ['6212358b', 'swarm rebuild --create', 0],
 ])('survivors of %s without quorum are upgraded by belt %s', LONG, async (commit, command, previewCode) => {
   const { site, nodes } = await oldCluster(commit, { managers: 3, workers: 1 });
-  await site.quick('rm --yes --force mg[1:2]');
+  // The lease cannot be released without quorum. Other commands take it over only once its process has ended.
+  await site.belt(['rm', '--yes', '--force', 'mg[1:2]']);
 
   const preview = await site.quick(`${command} --dry-run`);
   expect(preview).toMatchObject({ code: previewCode, stderr: expect.stringMatching(/mg0,node1 is too old/) });
@@ -88,7 +89,7 @@ test.each([
 test('a restore upgrades a surviving worker', LONG, async () => {
   const { site, old, nodes } = await oldCluster('6212358b', { managers: 1, workers: 1 });
   await old('backup create --to saved --yes');
-  await site.quick('rm --yes --force mg0');
+  await site.belt(['rm', '--yes', '--force', 'mg0']);
 
   await site.done('backup restore latest --from saved --create --yes');
   await expect.poll(nodes, WAIT).toEqual(['mg0 ready current', 'node1 ready current web']);
