@@ -49,8 +49,8 @@ test('reports an abort as interrupted, and errors as rejections', async () => {
       return action(() => undefined);
     },
   };
-  const interrupted = await createMachines({ ...options, signal: stop.signal, listener }, { size: '512mb', names });
-  expect([interrupted.machines, interrupted.failure?.code]).toEqual([[], 'interrupted']);
+  const interrupted = createMachines({ ...options, signal: stop.signal, listener }, { size: '512mb', names });
+  await expect(interrupted).rejects.toMatchObject({ code: 'interrupted', result: { machines: [] } });
   await expect(formSwarm(options, { topology: '1/1', names: 'a[2:1]' })).rejects.toMatchObject({ code: 'range' });
 });
 

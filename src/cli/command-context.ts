@@ -16,8 +16,15 @@ export class Context extends Workspace {
   readonly ui: Ui;
   readonly flags: GlobalFlags;
 
-  constructor(ports: Ports, ui: Ui, flags: GlobalFlags, command: string, choice: Choice = {}) {
-    super(ports, terminalListener(ui, flags), { cluster: flags.cluster, driver: flags.driver, ...choice }, command);
+  constructor(
+    ports: Ports,
+    ui: Ui,
+    flags: GlobalFlags,
+    command: string,
+    choice: Choice = {},
+    listener = terminalListener(ui, flags),
+  ) {
+    super(ports, listener, { cluster: flags.cluster, driver: flags.driver, ...choice }, command);
     this.ui = ui;
     this.flags = flags;
   }
@@ -25,7 +32,7 @@ export class Context extends Workspace {
   /** This command's terminal for a workspace that {@link with} has returned. */
   for(ws: Workspace, flags = this.flags): Context {
     if (ws === this && flags === this.flags) return this;
-    return new Context(ws.ports, this.ui, flags, this.command, ws.choice);
+    return new Context(ws.ports, this.ui, flags, this.command, ws.choice, this.listener);
   }
 
   override cluster(store?: Pick<StateStore, 'state'>): ClusterView {

@@ -67,10 +67,7 @@ function resolve(ws: Workspace, request: Checked<typeof CREATE>): Promise<Resolv
   return resolveCreateRequest(ws, { size, ranges: listOf(names), region, topology, image, spot, timeout });
 }
 
-/**
- * Creates the missing machines. Failures are in the result's `failure`. Rejects only before anything is created
- * (`usage`, `range`, `config`, `driver_*`).
- */
+/** Creates the missing machines. If some fail, it rejects, and the error's `result` has those that exist. */
 export const createMachines: (place: Workplace, request: CreateRequest) => Promise<CreateResult> = libraryFunction(
   'create',
   [requiredRequest(CREATE)],

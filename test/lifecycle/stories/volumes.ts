@@ -91,7 +91,7 @@ export const VOLUME_STORIES = {
     HEALTHY,
     ok('swarm drain @db'),
     ok('swarm status', 'shop_db'),
-    ok('doctor'),
+    run('doctor', 1, 'held service'),
     ok('swarm activate @drained'),
     ok('swarm replace @db @db'),
     HEALTHY,
