@@ -6,7 +6,7 @@ import type { ClusterState } from '../src/state/state.ts';
 import type { DriverBlock } from '../src/config/top-level-keys.ts';
 import type { Activation, QuotaReader } from '../src/provision/quota.ts';
 import type { Driver, OptionContext, HostAccess } from '../src/provision/driver.ts';
-import type { OrderedMachine } from '../src/machines/machine.ts';
+import type { Machine, OrderedMachine } from '../src/machines/machine.ts';
 import type { Firewalls } from '../src/provision/firewall.ts';
 import type { Parts } from '../src/provision/parts.ts';
 import type { Estimate } from '../src/concurrency/rate-limit.ts';
@@ -25,8 +25,8 @@ interface Registered {
   readonly block: () => Promise<DriverBlock>;
   /** Fills in what the options leave to files of the cloud's own clients. */
   readonly complete?: (options: never, context: OptionContext) => Promise<Record<string, unknown>>;
-  /** Whether a machine's image was chosen for it. For a cloud that reports a default image under a changing ID. */
-  readonly hasOwnImage?: (machine: { readonly tags: Readonly<Record<string, string>> }) => boolean;
+  /** Whether a machine's image was chosen for it. For a driver whose options do not name what it reports by default. */
+  readonly hasOwnImage?: (machine: Pick<Machine, 'image' | 'tags'>) => boolean;
   /** What a machine of this type can cost beyond its hourly price, or null. */
   readonly extraCharge?: (type: string, options: Readonly<Record<string, unknown>>) => string | null;
   /** Defaults that a cluster keeps because its machines were created with them. They replace the schema's. */
@@ -118,6 +118,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     block: async () => block('local', (await import('./local/options.ts')).LocalOptions),
     create: async (options) => (await import('./local/driver.ts')).createDriver(options),
     onManager: async (options, env) => (await import('./local/on-manager.ts')).managerVariables(options, env),
+    hasOwnImage: ({ image }) => image !== 'local',
     listsAtOnce: true,
   },
   docker: {
