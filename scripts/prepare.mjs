@@ -6,8 +6,6 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
 import path from 'node:path';
 
-import { installAll, installForBuild } from './build-dependencies.mjs';
-
 const root = realpathSync(path.join(import.meta.dirname, '..'));
 const { env } = process;
 const isGlobal = env.npm_config_global === 'true' || env.npm_config_location === 'global';
@@ -44,8 +42,11 @@ if (needsBuild()) {
   if (isGlobal && isTemporaryClone) restoreDestination();
   const options = { cwd: root, stdio: ['ignore', 2, 2] };
   // A global install does not install the build's dependencies.
-  const isInstalled = existsSync(path.join(root, 'node_modules/esbuild')) || (isTemporaryClone && installForBuild(root));
-  if (!isInstalled) installAll(root);
+  if (!existsSync(path.join(root, 'node_modules/esbuild'))) {
+    const local = ['--global=false', '--location=project', `--prefix=${root}`, '--no-dry-run'];
+    const flags = ['--include=dev', '--include=optional', '--ignore-scripts', '--no-audit', '--no-fund'];
+    execFileSync('npm', ['ci', ...local, ...flags], options);
+  }
   execFileSync(path.join(root, 'bin/node'), ['scripts/build.ts'], options);
   // npm can exit before it has deleted a large clone, which then stays in its cache.
   if (isGlobal && isTemporaryClone) execFileSync('rm', ['-rf', 'node_modules'], options);

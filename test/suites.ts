@@ -166,6 +166,7 @@ const NIGHTLY = [
   'test/sessions/witnesses.test.ts',
   // Backup schedules and facts across an upgrade. CI runs the other folders' cases in local-facts.test.ts.
   'test/release/facts.test.ts',
+  'test/release/old-agents.test.ts',
   'test/release/old-schedule.test.ts',
   // MinIO behind TLS, and SeaweedFS. CI runs the stores' errors on a stand-in, and backups to MinIO without TLS.
   'test/stores/real-stores.test.ts',
