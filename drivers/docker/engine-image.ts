@@ -1,8 +1,8 @@
 /** A machine image with Docker Engine preinstalled, like the Docker images of clouds. Bootstrap then skips the packages. */
 import type Docker from 'dockerode';
 
-import { ROTATION } from '../../src/bootstrap/log-defaults.ts';
 import { BeltError } from '../../src/errors.ts';
+import { LOG_ROTATION } from '../../src/machines/log-rotation.ts';
 
 export const INSTALL = `set -e
 export DEBIAN_FRONTEND=noninteractive
@@ -10,7 +10,7 @@ printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/po
 apt-get update -q
 apt-get install -q -y --no-install-recommends docker.io docker-cli
 mkdir -p /etc/docker
-echo '${JSON.stringify({ 'log-opts': ROTATION })}' >/etc/docker/daemon.json
+echo '${JSON.stringify({ 'log-opts': LOG_ROTATION })}' >/etc/docker/daemon.json
 rm -rf /usr/sbin/policy-rc.d /var/lib/apt/lists/* /var/cache/apt/archives/*.deb`;
 
 /** Creates the image `tag` from `base`. Throws `driver` if the installation fails. */

@@ -1,4 +1,4 @@
-import { describeOwnSkew } from '../planning/metrics/clock-skew.ts';
+import { describeOwnSkew } from '../swarm/client/clock-skew.ts';
 import { clusterTime, readClockOffsets } from '../swarm/client/clocks.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import type { WorkspaceView } from './workspace.ts';

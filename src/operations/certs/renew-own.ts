@@ -1,7 +1,7 @@
 /** Renews this folder's operator certificate. A certificate that works is only replaced with one that has worked too. */
 import { readFileSync, rmSync } from 'node:fs';
 
-import { requireSameTime } from '../../planning/metrics/clock-skew.ts';
+import { requireSameTime } from '../../swarm/client/clock-skew.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';

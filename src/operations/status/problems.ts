@@ -24,7 +24,7 @@ import { failureIn, isBeltError } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { stoppedTest } from '../../planning/machines/stops.ts';
-import { describeOwnSkew } from '../../planning/metrics/clock-skew.ts';
+import { describeOwnSkew } from '../../swarm/client/clock-skew.ts';
 
 /** The maximum number of problems to report per agent. */
 const PROBLEMS_MAX = 5;

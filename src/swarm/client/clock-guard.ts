@@ -1,6 +1,6 @@
 /** Finds out whose clock is wrong if a machine that is about to get a certificate has another time than this computer. */
 import { CLOCK_SKEW_MAX_MS } from '../../certs/profiles.ts';
-import { requireSameTime } from '../../planning/metrics/clock-skew.ts';
+import { requireSameTime } from './clock-skew.ts';
 import { realPace } from '../../concurrency/clock.ts';
 import type { SwarmAccess } from './access.ts';
 import { readClockOffsets } from './clocks.ts';

@@ -1,5 +1,5 @@
 /** Reads the time of the cluster. Whatever signs a certificate or finds one expired asks here first. */
-import { type ClockOffsets, commonOffset, requireSameTime } from '../../planning/metrics/clock-skew.ts';
+import { type ClockOffsets, commonOffset, requireSameTime } from './clock-skew.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { vitalsOf } from '../../planning/metrics/vitals.ts';
 import type { Swarm } from './swarm.ts';
