@@ -55,6 +55,7 @@ export const SERVER_EVENTS = {
     simulation.rebooted = clock.sleep(60_000);
   },
   'rack-servers': ({ world }, { count }) => Array.from({ length: count }, () => newServer(world, 'new')),
+  'publish-security-update': ({ world }, { names }) => Object.assign(world, { unpatched: names }),
   'add-servers': async (simulation, { role, count, faults }) => {
     const { world } = simulation;
     const isManager = role === 'manager';

@@ -350,6 +350,10 @@ const ONTO = `${RESTORE} --timeout 30s --onto`;
 
 /** These run on the `generic` driver. */
 export const SERVER_STORIES = {
+  'doctor reports a security update of the engine': [
+    setUp({ do: 'publish-security-update', names: ['node1'] }),
+    run('doctor --fail-on warning', 1, 'security update of runc', 'belt swarm upgrade --os node1'),
+  ],
   'a state file cannot be restored onto servers': [
     setUp('old state', { do: 'rack-servers', count: 3 }),
     refused('backup restore latest --onto 10.0.0.[4:6]', 2, 'requires a backup of belt backup create'),

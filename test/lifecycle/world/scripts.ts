@@ -40,6 +40,9 @@ const SCRIPTS = {
     return '';
   },
   'engine/restore-gossip.sh': () => '',
+  /** Simulated repositories have a security update for a machine whose name is in `world.unpatched`. */
+  'system/engine-updates.sh': ({ world, machine }) =>
+    world.unpatched?.includes(machine.name) ? 'security runc 1.1.15+ds1-2+deb13u1\n' : '',
   /** A detached machine keeps its row in `world.belt.nodes`, so that an adoption finds its labels. */
   'adoption/uninstall.sh': ({ machine }) => Object.assign(machine, { hasAgent: false, isDetached: true }) && '',
   'bootstrap/generalize.sh': ({ machine }) => Object.assign(machine, { isGeneralized: true }) && '',
