@@ -28,14 +28,14 @@ describe.skipIf(!motoFound)('a schedule of 0.8.0', { timeout: 300_000 }, () => {
   }, 120_000);
   afterAll(() => moto.close());
 
-  async function scheduledCluster(prefix) {
+  async function scheduledCluster(prefix, commit = COMMIT) {
     const site = new CrashSite();
     onTestFinished(() => site.end(), 60_000);
-    const old = releasedBelt(site, COMMIT);
+    const old = releasedBelt(site, commit);
     for (const command of ['create 512mb mg0', 'swarm init mg0', 'swarm label mg0 tier=db']) await old(command);
 
     const command = `swarm backup --every 90m --keep 2 --to s3://backups/${prefix} --to node:mg0 --endpoint ${moto.url} --store-key`;
-    const main = path.join(site.folder, `belt-${COMMIT}/src/cli/main.ts`);
+    const main = path.join(site.folder, `belt-${commit}/src/cli/main.ts`);
     const scheduling = promisify(execFile)(process.execPath, [main, ...command.split(' ')], {
       cwd: site.folder,
       env: site.env,
@@ -47,21 +47,25 @@ describe.skipIf(!motoFound)('a schedule of 0.8.0', { timeout: 300_000 }, () => {
 
   const problemsOf = async (site) => JSON.parse(await site.done('swarm status --json')).problems.map(({ id }) => id);
 
-  test('stops an upgrade, until the printed command has replaced it', async () => {
-    const site = await scheduledCluster('upgraded');
+  // The agents of the other two are below the minimum version.
+  test.each([COMMIT, '6212358b', '623212b7'])(
+    'stops an upgrade of %s, until the printed command has replaced it',
+    async (commit) => {
+      const site = await scheduledCluster(`upgraded-${commit}`, commit);
 
-    const refusal = await site.quick('swarm upgrade --agent mg0 --yes --force');
-    const command = `backup schedule --every 90m --to s3://backups/upgraded --keep 2 --endpoint ${moto.url} --region us-east-1`;
-    expect(refusal).toMatchObject({ code: 5, stderr: expect.stringContaining(`next: belt ${command}`) });
+      const refusal = await site.quick('swarm upgrade --agent mg0 --yes --force');
+      const command = `backup schedule --every 90m --to s3://backups/upgraded-${commit} --keep 2 --endpoint ${moto.url} --region us-east-1`;
+      expect(refusal).toMatchObject({ code: 5, stderr: expect.stringContaining(`next: belt ${command}`) });
 
-    Object.assign(site.env, OWN_KEY);
-    expect(await site.done(`${command} --yes`)).toMatch(/First backup: \d/);
-    await site.done('swarm upgrade --agent mg0 --yes --force');
-    expect(JSON.parse(await site.done('swarm journal --json'))).toContainEqual(
-      expect.objectContaining({ action: 'swarm upgrade', state: 'done' }),
-    );
-    expect(await problemsOf(site)).not.toContain('backup/old-schedule');
-  });
+      Object.assign(site.env, OWN_KEY);
+      expect(await site.done(`${command} --yes`)).toMatch(/First backup: \d/);
+      await site.done('swarm upgrade --agent mg0 --yes --force');
+      expect(JSON.parse(await site.done('swarm journal --json'))).toContainEqual(
+        expect.objectContaining({ action: 'swarm upgrade', state: 'done' }),
+      );
+      expect(await problemsOf(site)).not.toContain('backup/old-schedule');
+    },
+  );
 
   test("is reported after a bootstrap, and a colleague can still read the manager's file", async () => {
     const site = await scheduledCluster('bootstrapped');
