@@ -197,15 +197,18 @@ describe('facts', { timeout: 300_000 }, () => {
   test("after a restore from an empty folder, a colleague's next command brings back the later settings", async () => {
     const restorer = new CrashSite(site);
     onTestFinished(() => restorer.remove());
+    await run(untouched, 'cluster update rename_hosts=false');
     await run(untouched, 'rm mg0 --yes --force', { BELT_PROTECTED: 'false' });
     await run(
       restorer,
       `backup restore --from ${store} --identity ${site.folder}/.belt/default/backup.key --create --yes`,
     );
-    expect(await setting(restorer, 'members_from')).toBe('listed');
+    // Only the settings that control access are also stored in the destination.
+    expect(await setting(restorer, 'members_from')).toBe('anywhere');
+    expect(await setting(restorer, 'rename_hosts')).not.toBe(false);
 
     await run(untouched, 'swarm nodes');
-    expect(await setting(restorer, 'members_from')).toBe('anywhere');
+    expect(await setting(restorer, 'rename_hosts')).toBe(false);
   });
 });
 
