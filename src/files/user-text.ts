@@ -1,4 +1,5 @@
 /** Reads and writes user-edited files, with the encodings and line endings that editors and shells produce. */
+import { isUtf8 } from 'node:buffer';
 import { chmodSync, closeSync, existsSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 
@@ -42,10 +43,21 @@ export const decodeUserText = (bytes: Buffer): string => decodeBytes(bytes).repl
 
 const hasCrlf = (file: string): boolean => legacyHookDecode(readHead(file, LIMITS.fileBytes.max)).includes('\r\n');
 
+/** Reading has replaced each invalid byte with U+FFFD, so writing the text back would lose those characters. */
+function refuseLossyEdit(file: string, text: string): void {
+  if (!text.includes('\uFFFD') || isUtf8(readHead(file, LIMITS.fileBytes.max))) return;
+
+  throw new BeltError('config', `Cannot edit ${file}, because it is not valid UTF-8`, {
+    hint: { rerun: true, text: 'Save the file as UTF-8, and rerun the command.' },
+  });
+}
+
 /** Writes a user-edited file as UTF-8. Follows symlinks, and preserves the file's permissions and its CRLF line endings. */
 export function writeUserText(file: string, text: string): void {
   const exists = existsSync(file);
   const real = exists ? realpathSync(file) : file;
+  if (exists) refuseLossyEdit(real, text);
+
   const mode = exists ? statSync(real).mode & 0o777 : 0o666 & ~process.umask();
   replaceFileSync(real, exists && hasCrlf(real) ? text.replace(/\r?\n/g, '\r\n') : text);
   chmodSync(real, mode);

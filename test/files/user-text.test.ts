@@ -1,4 +1,4 @@
-import { chmodSync, lstatSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, lstatSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
@@ -35,4 +35,11 @@ test('writes through a symlink and preserves the file mode', () => {
     true,
     0o664,
   ]);
+});
+
+test('refuses to edit a Latin-1 file, which would lose its characters', () => {
+  const file = path.join(folder, 'latin');
+  writeFileSync(file, TEXT, 'latin1');
+  expect(() => writeUserText(file, `${readUserText(file)}region: a\n`)).toThrow('not valid UTF-8');
+  expect(readFileSync(file, 'latin1')).toBe(TEXT);
 });
