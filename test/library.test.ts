@@ -62,6 +62,15 @@ test('destroys nothing without confirmation', async () => {
   expect(await removeMachines(confirming, 'a')).toMatchObject([{ name: 'a', ok: true }]);
 });
 
+test('a mistyped folder does not select the cluster of its parent', async () => {
+  const options = { folder: emptyFolder(), driver: 'local', env: process.env };
+  await createMachines(options, { size: '512mb', names: 'a' });
+  const listener = { ask: () => Promise.resolve(true) };
+  const mistyped = { ...options, folder: `${options.folder}/stagign`, listener };
+  await expect(removeMachines(mistyped, 'a')).rejects.toMatchObject({ code: 'usage' });
+  expect(await removeMachines({ ...options, listener }, 'a')).toMatchObject([{ name: 'a', ok: true }]);
+});
+
 const { BeltError: _error, ...FUNCTIONS } = belt;
 const usage = (text) => ({ code: 'usage', message: expect.stringContaining(text) });
 

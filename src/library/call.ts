@@ -1,4 +1,6 @@
 /** Defines library functions. Each checks all of its arguments before it opens a workspace. */
+import { statSync } from 'node:fs';
+
 import { BeltError, isBeltError } from '../errors.ts';
 import { withSelected } from '../operations/machines/select-names.ts';
 import { readSystemError } from '../workspace/hints/system-error.ts';
@@ -63,6 +65,9 @@ export async function on<T>(
   { dryRun = false } = {},
 ): Promise<T> {
   const { folder, cluster, driver, env, listener, allowDataLoss, acceptUnpaused } = place;
+  // belt would otherwise find the project of a parent directory, and act on that one's cluster.
+  if (folder !== undefined && statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true) throw new BeltError('usage', `Folder ${folder} not found`);
+
   // Many calls can share the caller's signal. Listeners on a derived one do not count towards its limit.
   const signal = place.signal instanceof AbortSignal ? AbortSignal.any([place.signal]) : place.signal;
   const stop = new AbortController();

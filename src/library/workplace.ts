@@ -3,7 +3,7 @@ import type { Listener } from '../workspace/listener.ts';
 
 /** Where and how a call works; every call finds the rest in the folder again. */
 export interface Workplace {
-  /** Where `.belt` is, or will be; the current folder where it is left out. */
+  /** The project's directory, which must exist. Default: the working directory. */
   readonly folder?: string;
   /** The cluster to work on instead of the current one. */
   readonly cluster?: string;

@@ -95,7 +95,7 @@ function mayBeType(size: string, types: readonly MachineType[]): boolean {
   const isMissing = family !== undefined && types.some(({ name }) => name.startsWith(family));
   if (types.length === 0) return true;
   if (isMissing || /^\d/.test(size) || regionsOffering(types) !== null) return false;
-  return types.some(({ name }) => marks(name) === marks(size));
+  return types.some(({ name }) => marks(name) === marks(size) && !/^\d/.test(name));
 }
 
 /** The type with its highest price in `regions`, if its price depends on the region. */

@@ -62,3 +62,10 @@ test('an older backup gets the revocation of a newer one, after the destination 
 test('a certificate that was not revoked works after the restore', async () => {
   expect(await loseMachinesAndRestore('recover')).toMatchObject({ code: 0 });
 });
+
+test('a revocation also reaches an earlier destination', async () => {
+  await site.done(`backup create --to ${at('newer')} --yes`);
+  await site.done('certs revoke alice');
+
+  expect(await loseMachinesAndRestore('backup restore first --create')).toMatchObject(REVOKED);
+});

@@ -6,6 +6,7 @@ import { parseBackupOption } from '../../operations/backup-schedules/schedule.ts
 import { KeepPolicy } from '../../planning/backups/specification.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { StoreKey } from '../../files/object-store.ts';
+import { checkStoreFlags } from '../../operations/backup-store/store-flags.ts';
 
 export const BACKUP_STORE = {
   ...IDENTITY,
@@ -47,6 +48,7 @@ async function readStoreKey({ ports }: WorkspaceView): Promise<StoreKey> {
 
 export async function readDestination(ws: WorkspaceView, args: StoreFlags): Promise<DestinationChoice> {
   const { from: location, identity, endpoint, region } = args;
+  checkStoreFlags(ws, { endpoint, region });
   return { location, identity, endpoint, region, key: args['store-key'] ? await readStoreKey(ws) : undefined };
 }
 

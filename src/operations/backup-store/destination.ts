@@ -56,17 +56,25 @@ export async function openWriter(ws: WorkspaceView, target: WriterTarget): Promi
   return { ...target, store: root.within(clusterFolderName(ws.cluster().tag.clusterId)) };
 }
 
-const Remembered = v.object({ version: v.literal(1), to: v.string() });
+const Remembered = v.object({ version: v.literal(1), to: v.string(), earlier: v.optional(v.array(v.string()), []) });
 const rememberedFile = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backup-destination.json');
 export const ownDirectory = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
 const WRAPPED_KEYS_MAX = 64;
 
-function rememberedLocation(ws: WorkspaceView): string | null {
+function readRemembered(ws: WorkspaceView): v.InferOutput<typeof Remembered> | null {
   const file = rememberedFile(ws);
   const text = existsSync(file) ? readFileSync(file, 'utf8') : null;
   refuseNewerJson(text, 1, file);
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), Remembered), text);
-  return parsed.success ? parsed.output.to : null;
+  return parsed.success ? parsed.output : null;
+}
+
+const rememberedLocation = (ws: WorkspaceView): string | null => readRemembered(ws)?.to ?? null;
+
+/** Every destination that this folder has used, the default one first. */
+export function usedLocations(ws: WorkspaceView): string[] {
+  const remembered = readRemembered(ws);
+  return remembered === null ? [] : [remembered.to, ...remembered.earlier];
 }
 
 /** Throws `state_newer` if a newer belt wrote the file. */
@@ -77,7 +85,12 @@ export function rememberLocation(ws: WorkspaceView, { to, access, store }: OpenD
   refuseNewerDestination(ws);
   ignoreSecrets(ws, [store.location]);
   if (access !== null) rememberPlaces(ws, ws.cluster().files, [{ to, nodes: [], ...access }]);
-  if (isDefault) replaceFileSync(rememberedFile(ws), `${JSON.stringify({ version: 1, to })}\n`);
+
+  const used = usedLocations(ws);
+  if (!isDefault && used.length === 0) return;
+  const [first, ...earlier] = new Set(isDefault ? [to, ...used] : [...used, to]);
+  const remembered = { version: 1, to: first, ...(earlier.length > 0 && { earlier }) };
+  replaceFileSync(rememberedFile(ws), `${JSON.stringify(remembered)}\n`);
 }
 
 /** The consents that the cluster's destination requires: for its endpoint, or for a directory that a colleague chose. */

@@ -1,18 +1,39 @@
 /** Writes revocations and access settings to the backup destination, so that a restore does not undo them. */
 import { existsSync } from 'node:fs';
 
-import { type BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { within } from '../../concurrency/clock.ts';
+import { asBeltError, type BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { Revoked } from '../../schemas/revoked.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
 import { storeAccessFacts, storeRevocations } from '../../swarm/backups/withdrawn-access.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { sharedDestination } from './backup-facts.ts';
-import { cachedDestination, openDestination, ownDirectory } from './destination.ts';
+import { cachedDestination, openDestination, ownDirectory, usedLocations } from './destination.ts';
+import { isStoreUrl } from './store-access.ts';
+
+const EARLIER_MS = 15_000;
+
+type Write = (destination: Destination) => Promise<void>;
+
+/** An earlier destination may be gone for good, so its failure does not fail the command. */
+async function saveToEarlier(ws: WorkspaceView, current: string | undefined, write: Write): Promise<void> {
+  for (const location of usedLocations(ws).filter((one) => one !== current)) {
+    if (!isStoreUrl(location) && !existsSync(location)) continue;
+
+    const bounded = ws.with({}, { signal: within(EARLIER_MS, ws.signal) });
+    const failure = await openDestination(bounded, { location }).then(write).catch(asBeltError);
+    ws.signal.throwIfAborted();
+    if (failure !== undefined && failure.reason !== 'not_found')
+      ws.tell('old_backup', `Failed to update the earlier destination ${location}, so a restore from there would undo this change: ${failure.message}`);
+  }
+}
 
 /** Returns why the write failed, or null. A cluster that has no backups requires none. */
-async function save(ws: WorkspaceView, write: (destination: Destination) => Promise<void>): Promise<BeltError | null> {
+async function save(ws: WorkspaceView, write: Write): Promise<BeltError | null> {
   const choice = cachedDestination(ws);
+  await saveToEarlier(ws, choice.location, write);
+
   const isDefault = choice.location === ownDirectory(ws);
   if (isDefault && sharedDestination(ws) === undefined && !existsSync(ownDirectory(ws))) return null;
 

@@ -47,6 +47,7 @@ export function readOtherOperator(ws: WorkspaceView, { named, out, role }: Opera
     throw new BeltError('usage', '--role reader requires a NAME', {
       hint: cmd`belt certs operator alice --role reader`,
     });
+  if (named !== undefined) checkName(named, role);
   return named === undefined ? null : { name: named, folder: path.resolve(ws.ports.cwd, out ?? named), role };
 }
 
@@ -246,7 +247,8 @@ async function record(
     );
     return valid.flatMap(({ serial, notAfter }) => (serial === fresh.serial ? [] : [{ serial, notAfter }]));
   } catch (error) {
-    if (!isBeltError(error)) throw error;
+    // If the managers' certificates are not valid on this computer, its clock may have misdated the new one.
+    if (!isBeltError(error) || error.code === 'certificate') throw error;
     ws.tell(
       'certificate_unlisted',
       `Failed to record the certificate in the cluster (${error.message}). It can only be revoked with belt certs rotate.`,

@@ -45,7 +45,7 @@ export function confinementOf(service: ComposeService): Confinement {
     const recursive = bind?.['recursive'] ?? 'enabled';
     if (recursive !== 'enabled') refused.push(`volumes.bind.recursive: ${recursive}`);
   }
-  for (const entry of service.tmpfs) if (/[:,]size=\d+%/.test(entry)) refused.push(`tmpfs: ${entry}`);
+  for (const entry of service.tmpfs) if (/[:,](size=\d+%|[ug]id=0*[1-9])/.test(entry)) refused.push(`tmpfs: ${entry}`);
 
   return { noNewPrivileges: valuesOf('security_opt').some(isNoNewPrivileges), ignored, refused };
 }

@@ -88,7 +88,7 @@ const SERVICES: readonly Row[] = [
   [
     'tmpfs shm_size',
     'converted',
-    '`tmpfs` mounts. A size in percent is refused. Options other than `size`, `mode`, `ro` and the defaults warn.',
+    '`tmpfs` mounts. A size in percent, and an owner other than root, are refused. Other options than `size`, `mode`, `ro` and the defaults warn.',
   ],
   ['volumes.type', 'converted', '`image` and `npipe` are refused.'],
   [

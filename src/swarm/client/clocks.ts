@@ -18,7 +18,7 @@ async function readOffset(swarm: Swarm, name: string, now: () => number): Promis
   const to = now();
   const { parseMetrics } = await import('../../planning/metrics/exposition.ts');
   const [time = ''] = /^node_time_seconds .{1,32}$/m.exec(answer.text) ?? [];
-  const { clockOffsetMs } = vitalsOf(parseMetrics(`${time}\n`), from, to);
+  const { clockOffsetMs } = vitalsOf(parseMetrics(`# TYPE node_time_seconds gauge\n${time}\n`), from, to);
   return clockOffsetMs === null ? [] : [[name, clockOffsetMs]];
 }
 
