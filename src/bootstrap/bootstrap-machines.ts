@@ -95,6 +95,8 @@ export interface BootstrapOrder {
   /** The seeds and the hosts met so far, if concurrent orders share them. */
   readonly seeds?: Seeds | undefined;
   readonly hosts?: Map<string, string> | undefined;
+  /** The current step of each unfinished machine, if concurrent orders share them. */
+  readonly steps?: Map<string, string> | undefined;
   /** A seed stops serving before its own bootstrap returns, so that Docker can use the port. */
   readonly freesPorts?: boolean | undefined;
 }
@@ -110,11 +112,16 @@ export async function executeBootstrap(order: BootstrapOrder): Promise<Outcome<B
   const { signal, report } = order;
   // The machines of this run by their hosts, and by the systems' own ids.
   const hosts = order.hosts ?? new Map<string, string>();
-  return runAll(order.machines, (machine) => one(machine, order, seeds, wanted, hosts), {
+  const steps = order.steps ?? new Map<string, string>();
+  return runAll(order.machines, (machine) => one(machine, { ...order, steps }, seeds, wanted, hosts), {
     limit: order.restartEngine === true ? 1 : (order.limit ?? WINDOW),
     signal,
     nameOf: ({ name }) => name,
-    onDone: (_outcome, done, failed) => report?.({ done, failed }),
+    onDone: ({ name }, done, failed) => {
+      steps.delete(name);
+      const [awaited] = steps.values();
+      report?.({ done, failed, ...(awaited !== undefined && { note: awaited }) });
+    },
   });
 }
 
@@ -126,8 +133,11 @@ async function one(
   hosts: Map<string, string>,
 ): Promise<Bootstrapped> {
   const { signal, signer } = order;
-  const onStep = (step: string): void =>
-    order.report?.({ note: `${machine.name}: ${step.replace(/^[\w-]+/, (id) => ACTIVITIES.get(id) ?? id)}` });
+  const onStep = (step: string): void => {
+    const note = `${machine.name}: ${step.replace(/^[\w-]+/, (id) => ACTIVITIES.get(id) ?? id)}`;
+    order.steps?.set(machine.name, note);
+    order.report?.({ note });
+  };
   return bootstrapMachine({
     machine,
     signer,
@@ -158,7 +168,9 @@ function meetHost(
   name: string,
   { instance, machineId }: Parameters<MachineJob['meet']>[0],
 ): string | null {
-  const seen = (id: string | null): string | undefined => (id === null ? undefined : hosts.get(id));
+  // A retry meets the machine's own earlier attempt.
+  const seen = (id: string | null): string | undefined =>
+    id === null || hosts.get(id) === name ? undefined : hosts.get(id);
   const [same, twin] = [seen(instance), seen(machineId)];
   if (same !== undefined) throw sameHostError(name, same);
   for (const id of [instance, machineId]) if (id !== null && !hosts.has(id)) hosts.set(id, name);

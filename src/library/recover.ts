@@ -18,6 +18,8 @@ export interface RecoverRequest extends BackupLocation {
   readonly allowFrom?: string;
   /** New servers for a restore if no manager is left, each as `[USER@]HOST[:PORT]`. */
   readonly onto?: readonly string[];
+  /** Lets a relocation continue if the backups cannot be opened. */
+  readonly withoutBackups?: boolean;
   /** How long the services may take to become healthy. Default: `10m`. */
   readonly timeout?: string;
 }
@@ -50,13 +52,14 @@ const REQUEST = optionalRequest({
   relocate: v.optional(v.array(TEXT)),
   allowFrom: v.optional(TEXT),
   onto: v.optional(v.array(TEXT)),
+  withoutBackups: v.optional(v.boolean()),
   timeout: v.optional(TEXT, '10m'),
 });
 
 function ownRequest(request: ReturnType<typeof REQUEST.read>): OwnRequest {
-  const { relocate, allowFrom, onto, timeout, from: location, ...store } = request;
+  const { relocate, allowFrom, onto, withoutBackups, timeout, from: location, ...store } = request;
   const timeoutMs = parseDuration(timeout, 'timeout');
-  return { relocate, allowFrom, onto, backups: { ...store, location }, isInteractive: false, timeoutMs };
+  return { relocate, allowFrom, onto, withoutBackups, backups: { ...store, location }, isInteractive: false, timeoutMs };
 }
 
 /**

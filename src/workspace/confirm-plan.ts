@@ -31,8 +31,8 @@ const fingerprint = ({ acts, terms = '' }: Confirmation): string =>
 export async function confirmPlan<Plan extends Confirmation>(ws: WorkspaceView, observe: Observe<Plan>): Promise<Plan> {
   let plan = await observe({ isRepeated: false });
   for (let asked = 0; asked < QUESTIONS_MAX; asked += 1) {
-    if (plan.question === null) return plan;
-    await ws.ask(plan.question);
+    if (plan.question === null || ws.isGranted(plan.question, plan.acts)) return plan;
+    await ws.prompt(plan.question);
 
     const current = ws.listener.confirmsInAdvance === true ? plan : await observeAgain(ws, observe);
     if (fingerprint(current) === fingerprint(plan)) {

@@ -91,6 +91,7 @@ export const EVENTS = {
   plan_changed: 'note',
   containers_end: 'warning',
   group_setup: 'warning',
+  join_problem: 'warning',
   group_wait: 'warning',
   group_withdrawn: 'warning',
   data_kept: 'note',

@@ -233,15 +233,25 @@ export class Workspace {
     this.listener.tell({ code, level: EVENTS[code], message });
   }
 
-  /** Asks whether to continue, and grants the acts that the question names. Throws `protected` if it is declined. */
+  /** Asks whether to continue, unless the grants cover it, and grants `acts`. Throws `protected` if it is declined. */
   async ask(question: Question, acts: readonly IrreversibleAct[] = []): Promise<void> {
+    if (!this.isGranted(question, acts)) await this.prompt(question);
+    this.grants.add(acts, 'confirmed');
+  }
+
+  /** A question that `--yes` does not answer is never granted in advance. */
+  isGranted({ code, instead }: Question, acts: readonly IrreversibleAct[]): boolean {
+    return instead === undefined && this.grants.covers(code, acts);
+  }
+
+  /** Asks the operator. Throws `protected` if the question is declined. */
+  async prompt(question: Question): Promise<void> {
     // These commands change the swarm before they reach the cloud, where the fence would stop them.
     if (question.code === 'destroy' || question.code === 'apply') await refuseEarly(this);
     if (!(await this.listener.ask(question)))
       throw new BeltError('protected', `Not confirmed: ${question.message}`, {
         hint: question.instead === undefined ? undefined : [{ shell: question.instead }],
       });
-    this.grants.add(acts, 'confirmed');
   }
 
   /** Runs what takes time, with the listener told how far it is. */

@@ -32,12 +32,12 @@ async function answer(process) {
   return agrees;
 }
 
-const { ask } = Workspace.prototype;
+const { prompt } = Workspace.prototype;
 
-Workspace.prototype.ask = async function (question, acts) {
+Workspace.prototype.prompt = async function (question) {
   const process = processes.getStore();
   if (process?.answers === undefined) {
-    await ask.call(this, question, acts);
+    await prompt.call(this, question);
     if (process?.condemned) noteAgreement(process, question);
     return;
   }
@@ -45,7 +45,7 @@ Workspace.prototype.ask = async function (question, acts) {
   // A machine that is created during the prompt was not on the screen.
   const existing = new Set(process.io.world.machines.map(({ uid }) => uid));
   const atTerminal = Object.create(this, { listener: { value: { ask: () => answer(process) } } });
-  await ask.call(atTerminal, question, acts);
+  await prompt.call(atTerminal, question);
   const before = new Set(process.condemned);
   noteAgreement(process, question);
   for (const uid of process.condemned) if (!before.has(uid) && !existing.has(uid)) process.condemned.delete(uid);

@@ -15,6 +15,7 @@ const FEATURES = [
     'disks',
     'images',
     'tasks',
+    'lifecycle',
     'nodes',
     'machines',
     'prepared-images',

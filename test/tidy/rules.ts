@@ -32,6 +32,7 @@ const LOW = [
   'src/planning/groups/',
   'src/planning/images/',
   'src/planning/invitations/',
+  'src/planning/lifecycle/',
   'src/planning/load-balancers/',
   'src/planning/metrics/',
   'src/planning/nodes/',

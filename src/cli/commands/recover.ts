@@ -9,7 +9,7 @@ import { counted } from '../../range/counted.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { defineCommand } from '../command.ts';
-import { ALLOW_FROM, DRY_RUN, flag, RELOCATE, text, textOr } from '../options.ts';
+import { ALLOW_FROM, DRY_RUN, flag, RELOCATE, text, textOr, WITHOUT_BACKUPS } from '../options.ts';
 import type { Ui } from '../output/ui.ts';
 import { BACKUP_FROM, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
@@ -20,6 +20,7 @@ export const command = defineCommand({
     ...DRY_RUN,
     'allow-data-loss': flag('With --yes: also accept steps that replace data with a backup'),
     ...RELOCATE,
+    ...WITHOUT_BACKUPS,
     ...ALLOW_FROM,
     onto: { ...text('New server for a restore if no manager is left, as [USER@]HOST (repeatable)'), array: true },
     ...BACKUP_FROM,
@@ -36,6 +37,7 @@ export const command = defineCommand({
       relocate: args.relocate,
       allowFrom: args['allow-from'],
       onto: args.onto,
+      withoutBackups: args['without-backups'],
       backups: await readDestination(ctx, args),
       isInteractive: true,
       timeoutMs: parseDuration(args.timeout, 'timeout'),

@@ -44,7 +44,6 @@ export function reportDone(ctx: Context, outcomes: readonly Outcome[], pastTense
 
 /** As {@link reportOutcomes}, with Docker's wording for nodes that joined. */
 export function reportJoined(ctx: Context, outcomes: readonly Outcome<Joined>[], pastTense: string): void {
-  for (const outcome of outcomes) if (outcome.ok) for (const warning of outcome.value.warnings) ctx.ui.warn(warning);
   reportOutcomes(ctx, outcomes, {
     pastTense,
     line: ({ says }) => says,

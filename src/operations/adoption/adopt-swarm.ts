@@ -19,7 +19,6 @@ import { uninstallAgent } from '../../swarm/adoption/inspect-host.ts';
 import { bootstrapAll, requireBootstrappable } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { initSwarm } from '../../swarm/nodes/form.ts';
-import { joinReady } from '../../swarm/nodes/join.ts';
 import { checkHooks, hookedSteps, withHooks, joinHookTargets } from '../../workspace/hooks.ts';
 import type { TaskCode } from '../../workspace/listener.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
@@ -45,6 +44,7 @@ import type { LockOutStep } from '../../planning/adoption/lock-out.ts';
 import { type FolderRecovery, planRecovery, requiresRecovery } from './lost-folder/plan-recovery.ts';
 import { workloadOf } from '../../swarm/tasks/read-workload.ts';
 import { formatCommand } from '../../hint.ts';
+import { admitNodes, NO_INTENT, reachableManagers } from '../lifecycle/admit.ts';
 
 export interface AdoptRequest {
   /** `[USER@]HOST[:PORT]` of a manager, or the name of a machine. */
@@ -265,9 +265,8 @@ function adoptionActions(ws: Workspace, { found, steps }: SwarmPlan, failed: Map
         await initSwarm(access, machine, report, isRunning ? { blocks: { pools: [], mesh: undefined } } : {});
     }),
     join: onMachines('join', 'connecting the agents', async (access, machines, report, { as: role = 'worker' }) => {
-      const { voters, reachable } = await access.swarm.survey();
-      const managers = voters.filter(({ name }) => reachable.includes(name)).map(({ address }) => address);
-      note(await joinReady(access, { machines, role, managers, areMembers: true }, new Map(), report));
+      const request = { machines, role, managers: await reachableManagers(access.swarm), intent: NO_INTENT };
+      note(await admitNodes(ws, access, { ...request, areMembers: true, isBootstrapped: true }, report));
     }),
   };
 }

@@ -47,6 +47,7 @@ export const backupSchedules: ResourceKind = {
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
+  afterNodesChanged: null,
   duties: [],
   problems: BACKUP_CHECKS,
 };

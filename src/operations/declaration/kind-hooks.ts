@@ -12,7 +12,7 @@ export interface KindPorts extends Ports {
   readonly kinds?: () => Promise<readonly ResourceKind[]>;
 }
 
-function loadKinds({ ports }: { readonly ports: KindPorts }): Promise<readonly ResourceKind[]> {
+export function loadKinds({ ports }: { readonly ports: KindPorts }): Promise<readonly ResourceKind[]> {
   assert(ports.kinds !== undefined, 'the ports of an operation come from withKinds()');
   return ports.kinds();
 }

@@ -17,6 +17,7 @@ import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import type { Command } from '../../hint.ts';
 import type { CreateAsk } from '../../provision/create-plan.ts';
 import type { IrreversibleAct } from '../../planning/steps/grants.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 
 export interface ResourceKind {
   /** A plural noun for messages, such as `load balancers`. */
@@ -43,9 +44,18 @@ export interface ResourceKind {
   readonly release: (() => Promise<ReleaseKind>) | null;
   /** Runs before containers are removed, with their service or their node. It must not fail. */
   readonly beforeRemoval: ((ws: WorkspaceView, swarm: Swarm, limit: RemovalLimit) => Promise<void>) | null;
+  readonly afterNodesChanged: NodesHook | null;
   readonly duties: readonly Duty[];
   /** Its checks, which everything that reports problems runs. */
   readonly problems: readonly ProblemCheck[];
+}
+
+/** Runs under the lease and the folder's lock, after a command has added, replaced or removed nodes. */
+export interface NodesHook {
+  /** Only reads the kind's record. */
+  readonly isUsed: (swarm: Swarm) => Promise<boolean>;
+  /** Observes the nodes, and repairs what differs. */
+  readonly repair: (ws: Workspace, access: SwarmAccess) => Promise<unknown>;
 }
 
 export interface RemovalLimit {

@@ -49,6 +49,7 @@ export const deferredWork: ResourceKind = {
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
+  afterNodesChanged: null,
   duties: [{ name: 'deferred changes', changesCloud: true, run: runDuty }],
   problems: [
     {

@@ -50,6 +50,14 @@ export const cloudDisks: ResourceKind = {
   lastingKeys: null,
   release: async () => ({ plan: (await import('./release.ts')).planDiskRelease }),
   beforeRemoval: null,
+  afterNodesChanged: {
+    isUsed: async (swarm) => currentDisks({ disks: await readDisks(swarm) }).length > 0,
+    async repair(ws, access) {
+      const { attachLooseDisks } = await import('../volumes/attach-disks.ts');
+      const { volumeAccess } = await import('../volumes/volume-access.ts');
+      await attachLooseDisks(ws, volumeAccess(access));
+    },
+  },
   duties: [
     { name: 'the failover of disks', changesCloud: true, run: runFailovers },
     { name: 'the disks of deploy tokens', run: runRequests },

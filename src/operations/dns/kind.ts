@@ -40,6 +40,8 @@ export const dnsRecords: ResourceKind = {
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
+  // The controller has the zone's credentials, and follows the proxies.
+  afterNodesChanged: null,
   duties: [
     {
       name: 'the update of DNS records',

@@ -6,13 +6,13 @@ import { hostOf } from '../../net/addresses.ts';
 import { plainShell } from '../../quote.ts';
 import { remoteDocker, type SwarmLine } from '../../swarm/nodes/docker-line.ts';
 import { initSwarm } from '../../swarm/nodes/form.ts';
-import { joinMachines } from '../../swarm/nodes/join.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
 import { openPaths } from '../../workspace/network/network-plan.ts';
 import { FIRST_BOOT_MS, RemoteAccess } from '../../workspace/remote-access.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { admitNodes, reachableManagers, readIntent } from '../lifecycle/admit.ts';
 
 /** Installs the agent and the engine on machines that have no docker command, and shows progress. */
 export async function requireEngines(ws: Workspace, machines: readonly MachineRecord[]): Promise<void> {
@@ -94,7 +94,7 @@ async function syncAgents(
 ): Promise<void> {
   await withSwarmAccess(ws, (access, { store }) =>
     ws.during('join', 'adding agents to the swarm', machines.length, async (report) => {
-      const { voters, reachable } = await access.swarm.survey();
+      const { voters } = await access.swarm.survey();
       const names = machines.map(({ name }) => name);
       await openPaths(ws, store, verb === 'init' ? { managers: names } : { joining: names });
       if (verb === 'init' && voters.length === 0) return void (await initSwarm(access, first, report));
@@ -103,8 +103,8 @@ async function syncAgents(
           'another_swarm',
           'This docker command refers to a different swarm than the one that belt manages. See belt swarm status.',
         );
-      const managers = voters.filter(({ name }) => reachable.includes(name)).map(({ address }) => address);
-      for (const outcome of await joinMachines(access, { machines, role: 'worker', managers }, report))
+      const [managers, intent] = await Promise.all([reachableManagers(access.swarm), readIntent(access.swarm)]);
+      for (const outcome of await admitNodes(ws, access, { machines, role: 'worker', managers, intent }, report))
         if (!outcome.ok)
           ws.tell('agent_problem', `The agent on ${outcome.name} failed to join: ${outcome.error.message}`);
     }),

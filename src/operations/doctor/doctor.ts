@@ -23,6 +23,7 @@ import { KINDS } from '../resources/kinds.ts';
 import type { CloudResource, DataResource } from '../declaration/resource-kind.ts';
 import { formatCommand } from '../../hint.ts';
 import { listedSuccessors } from '../../workspace/generation/require-newest.ts';
+import { destroyStrays } from '../lifecycle/retire.ts';
 
 /** Clouds asked at once for their parts. */
 const CLOUDS_AT_ONCE = 8;
@@ -267,16 +268,8 @@ export async function act(
   findings: readonly Finding[],
   remove: boolean,
 ): Promise<Outcome[]> {
-  const outcomes: Outcome[] = [];
-  for (const finding of findings) {
-    // One at a time under its own name: a double shares it with a machine that stays.
-    if ('machine' in finding && remedy(finding, remove) === 'destroy') {
-      const { name, driver, id } = finding.machine;
-      outcomes.push(
-        ...(await (await ctx.driver(driver)).destroy([id], ctx.signal)).map((outcome) => ({ ...outcome, name })),
-      );
-    }
-  }
+  const strays = findings.flatMap((one) => ('machine' in one && remedy(one, remove) === 'destroy' ? one.machine : []));
+  const outcomes = await destroyStrays(ctx, strays);
   for (const finding of findings) {
     if (finding.about !== 'resource' || !remove) continue;
     await finding.resource.remove();

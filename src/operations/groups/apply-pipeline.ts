@@ -75,6 +75,7 @@ export class ApplyPipeline implements AsyncDisposable {
     const end = performance.now() + limitMs;
     const report = await progress.show('bootstrap', `bootstrapping ${compressNames(names)}`);
     pipeline.report = ({ note }) => report({ note: `${pipeline.finished.size} of ${names.length} finished, ${note}` });
+    pipeline.reportAwaited();
     try {
       for (;;) {
         const delays = this.#batches().map((batch) => batchDelayMs(pipeline.progressOf(batch), BATCH_MS));

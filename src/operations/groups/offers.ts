@@ -7,8 +7,6 @@
  * limits the time of each query. `planning/groups/outages.ts` marks the members of a provider or region that is down,
  * which no stage may destroy.
  */
-import { hash as computeHash } from 'node:crypto';
-
 import { currencyOf, DRIVERS } from '../../../drivers/registry.ts';
 import { isBeltError } from '../../errors.ts';
 import type { Machine, OrderedMachine } from '../../machines/machine.ts';
@@ -22,8 +20,6 @@ import {
   sizesOn,
   withoutDriver,
 } from '../../planning/groups/providers.ts';
-import { setupIdentity, setupOf } from '../../planning/groups/setup-specification.ts';
-import { PLAIN_MARK } from '../../planning/groups/setup-state.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
 import { isTolerated, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
@@ -31,6 +27,7 @@ import { Workspace } from '../../workspace/workspace.ts';
 import { pricesOf } from '../machines/create-cost.ts';
 import { type ResolvedRequest, resolveCreateRequests } from '../machines/create-request.ts';
 import { lastKnownPrice } from './provider-state.ts';
+import { markOf } from '../lifecycle/set-up.ts';
 
 /** One of a group's sizes on one of its drivers. */
 export interface Offer {
@@ -56,16 +53,6 @@ export interface Tolerance {
   readonly withdrawn: readonly string[];
   /** Whether a failure of the provider is returned instead of thrown. */
   readonly outage: boolean;
-}
-
-/** The hash of a machine specification, in a form that every cloud accepts as a tag value. */
-function markOf(entry: GroupEntry, driver: string, size: string): string {
-  const machine = [driver, size, imageOn(entry, driver) ?? null, entry.spot];
-  const setup = setupOf(entry);
-  // A group without a setup keeps the hash that earlier releases gave it.
-  const parts = setup === null ? machine : [...machine, setupIdentity(setup)];
-  const hash = computeHash('sha256', JSON.stringify(parts)).slice(0, 12);
-  return entry.role === 'none' ? PLAIN_MARK + hash : hash;
 }
 
 /** `entry` must have its defaults. Throws `usage` or `config` for what the provider lacks, and driver errors. */

@@ -27,8 +27,8 @@ export async function sleepUntilDue(
   if (timed.length === 0 || soonest > left) throw pendingError(waits, timed.length > 0);
   const report = await progress.show('look', 'waiting');
   // A machine that boots has a limit of its own.
-  const limit = waits.every(({ isBoot }) => isBoot) ? '' : describeDeadline(left);
-  report({ note: waits.map(formatWait).join('; ') + limit });
+  const limit = waits.every(({ isBoot, skipCommand }) => isBoot || skipCommand) ? '' : describeDeadline(left);
+  report({ note: waits.map(formatWaitWithEnd).join('; ') + limit });
   await pausePoll(nextPollMs(ctx, waits), ws.signal);
 }
 
@@ -39,6 +39,13 @@ const describeDeadline = (leftMs: number): string =>
 /** Formats a wait as `group: reason`. */
 export function formatWait({ group, why }: Wait): string {
   return group === null ? why : `${group}: ${why}`;
+}
+
+/** Also says when a wait for a machine's recovery ends, and how to skip it. */
+export function formatWaitWithEnd(wait: Wait): string {
+  const { forMs, skipCommand } = wait;
+  if (forMs === null || skipCommand === undefined) return formatWait(wait);
+  return `${formatWait(wait)} (heal.after ends in ${Math.ceil(forMs / 60_000)}m; to skip the wait, run ${skipCommand})`;
 }
 
 export function pendingError(waits: readonly Wait[], isLate: boolean): BeltError {

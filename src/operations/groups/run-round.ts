@@ -9,7 +9,6 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { regionAdvice, suggestedRegion } from './region-advice.ts';
 import { outcomeError, messageWithHint } from '../../machines/outcome-error.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
-import { destroyMachines } from '../../provision/bulk.ts';
 import { forget } from '../../state/machine-records.ts';
 import { AuthorityInstaller } from '../../swarm/client/install-authority.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -33,13 +32,15 @@ import type { Observation } from './observe.ts';
 import { movingAmong } from './protect-data.ts';
 import type { GroupContext } from './context.ts';
 import { replacementFailure } from './round-balancers.ts';
-import { orderMachines } from './order-machines.ts';
+import { orderForGroup } from './order-machines.ts';
 import { isRegionFailure } from '../../provision/outages.ts';
 import { isTolerated, skipPlace } from '../../workspace/provider-outage.ts';
 import { clearHosts, clearExistingHosts, describeRelease } from '../hosts/uninstall-hosts.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { destroyMachine } from '../../planning/steps/grants.ts';
 import { failureText } from '../../machines/outcome-error.ts';
+import { retireMachines } from '../lifecycle/retire.ts';
+import { noteSuccessors } from './note-successors.ts';
 
 /** Nodes that are labeled in parallel. */
 const NODE_CONCURRENCY = 50;
@@ -183,7 +184,7 @@ async function create(
   const group = desired.groups.find(({ names }) => names.includes(on[0] ?? ''));
   if (group === undefined) throw new Error('assertion failed: a created machine belongs to a group');
   await forgetRecords(ws, on);
-  const refused = await orderMachines(ws, offers.get(group.name) ?? [], on, places, group.role);
+  const refused = await orderForGroup(ws, offers.get(group.name) ?? [], on, places, group.role);
   const isUpdate = group.names.some((name) => {
     const member = members.get(name);
     return member !== undefined && outdatedReason(group, member) !== null;
@@ -250,7 +251,7 @@ async function join(
   { joiningManagers }: RoundOptions,
   results: RoundResults,
 ): Promise<void> {
-  const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why, joiningManagers });
+  const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why, round: { joiningManagers } });
   ws.signal.throwIfAborted();
   for (const outcome of outcomes) if (!outcome.ok) results.joinFailures[outcome.name] = failureText(outcome.error);
 }
@@ -281,7 +282,7 @@ async function destroy(ws: Workspace, store: StateStore, names: readonly string[
   // Another machine of the same name may have data. It is left to the check for duplicates.
   const named = await machinesNamed(ws, ws.cluster(store), names);
   const machines = named.filter((one) => ws.grants.sourceOf(destroyMachine(one)) !== null);
-  const outcomes = await destroyMachines(store, machines, ws);
+  const outcomes = await retireMachines(ws, store, machines, 'fail');
   const others = outcomes.filter((outcome) => {
     if (outcome.ok || !isRegionFailure(outcome.error) || !isTolerated(ws, outcome.error)) return true;
     // Otherwise every round would begin with this step, and none would reach the other regions.
@@ -300,7 +301,8 @@ async function change(
 ): Promise<void> {
   const { ws } = ctx;
   const subject = [...new Set(steps.flatMap(({ on }) => on))];
-  const prepare = async ({ access, open }: NodeChangeContext): Promise<PreparedChange> => {
+  const prepare = async (context: NodeChangeContext): Promise<PreparedChange> => {
+    const { access, open } = context;
     const { swarm } = access;
     const { store } = open;
     const actions: Actions = {
@@ -313,7 +315,17 @@ async function change(
         swarm.cache.forget(on);
       },
     };
-    return { action, subject, keeps: {}, steps, warnings: [], question: null, isGranted: true, actions };
+    return {
+      action,
+      subject,
+      keeps: {},
+      steps,
+      warnings: [],
+      question: null,
+      isGranted: true,
+      actions,
+      atStart: () => noteSuccessors(context, ctx.desired.groups, steps),
+    };
   };
   const nodes = movingAmong(subject, observed, ctx.desired.groups);
   const groups = ctx.desired.groups.filter(({ names }) => subject.some((name) => names.includes(name)));
@@ -323,5 +335,5 @@ async function change(
     )
     .map(({ name }) => name);
   const moveVolumes = { nodes, preferred, isRequired: !force && !ws.choice.allowDataLoss };
-  await changeNodes(ws, prepare, { timeoutMs: drainMs, force, isDataChecked: true, moveVolumes });
+  await changeNodes(ws, prepare, { timeoutMs: drainMs, force, isDataChecked: true, isRound: true, moveVolumes });
 }

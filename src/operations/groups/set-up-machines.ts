@@ -1,16 +1,12 @@
 /** The `setup` step of a round: runs each group's packages, files and scripts on its machines. */
-import { runSetup, type SetupFailure } from '../../bootstrap/group-setup.ts';
+import type { SetupFailure } from '../../bootstrap/group-setup.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Outcome } from '../../errors.ts';
-import { durationMs } from '../../input/duration.ts';
 import { type Machine, SPEC_TAG } from '../../machines/machine.ts';
-import type { Report } from '../../machines/progress.ts';
 import { type Group, ownersOf } from '../../planning/groups/group.ts';
 import type { ObservedState } from '../../planning/groups/observed-state.ts';
-import { setupOf } from '../../planning/groups/setup-specification.ts';
 import { SETUP_FAILED, setupsOf } from '../../planning/groups/setup-state.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { updateFirewalls } from '../../workspace/network/network-plan.ts';
 import { warnOfSkippedConfig } from '../../workspace/skipped-engine-config.ts';
@@ -18,8 +14,7 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import type { GroupContext } from './context.ts';
 import { failureText } from '../../machines/outcome-error.ts';
-
-const TIMEOUT = '15m';
+import { setUpMachine, showSetupOutput } from '../lifecycle/set-up.ts';
 
 interface SetupResults {
   /** The groups to pause, with the reason. */
@@ -41,28 +36,6 @@ async function bootstrapFirst({ ws }: GroupContext, joining: readonly string[]):
   return outcomes.filter(({ ok }) => !ok);
 }
 
-async function setUpOne(
-  { ws, declared }: GroupContext,
-  { connections, signal, engineOf }: SwarmAccess,
-  [machine, group]: readonly [Machine, Group],
-  report: Report,
-): Promise<SetupFailure | null> {
-  const entry = declared.groups[group.name];
-  const setup = setupOf(entry ?? {});
-  await using connection = await connections.connect(machine, signal);
-  if (setup === null) return null;
-  if (machine.driver === 'local' && setup.packages.length > 0)
-    ws.tell('group_setup', `Skipping the packages of ${group.name}, because local machines share this computer`);
-  const request = {
-    group: group.name,
-    setup,
-    timeoutMs: durationMs(entry?.setup_timeout ?? TIMEOUT),
-    proxy: engineOf(machine).proxy,
-    onStep: (title: string) => report({ note: `${machine.name}: ${title}` }),
-  };
-  return await runSetup(connection, machine, request, signal);
-}
-
 /** Returns a failure or null for each of `targets`, in their order. */
 function setUpAll(
   ctx: GroupContext,
@@ -72,8 +45,9 @@ function setUpAll(
   return withSwarmAccess(ws, (access) =>
     ws.during('bootstrap', 'setting up machines', targets.length, async (report) => {
       const counts = { done: 0, failed: 0 };
-      const run = async (target: readonly [Machine, Group]): Promise<SetupFailure | null> => {
-        const failure = await setUpOne(ctx, access, target, report);
+      const run = async ([machine, { name }]: readonly [Machine, Group]): Promise<SetupFailure | null> => {
+        const group = { name, entry: ctx.declared.groups[name] ?? {} };
+        const failure = await setUpMachine(ws, access, { machine, group }, report);
         counts[failure === null ? 'done' : 'failed'] += 1;
         report(counts);
         return failure;
@@ -93,10 +67,8 @@ function setUpAll(
 function reportFailures({ ws }: GroupContext, failures: readonly (SetupFailure & { readonly name: string })[]): string {
   const [first, ...others] = failures;
   if (first === undefined) return '';
-  const { name, error, output } = first;
-  const lines = output.map((line) => `\n  | ${line}`).join('');
-  if (lines !== '')
-    ws.tell('group_setup', `The setup of ${name} printed:${lines}\nFor the whole log, run: ${error.next}`);
+  const { name, error } = first;
+  showSetupOutput(ws, name, first);
   const also = others.length === 0 ? '' : ` (also on ${compressNames(others.map((other) => other.name))})`;
   return `${error.code === 'remote_command' ? '' : `Setup failed on ${name}: `}${error.message}${also}`;
 }

@@ -44,6 +44,7 @@ export const workerInvitations: ResourceKind = {
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
+  afterNodesChanged: null,
   duties: [{ name: 'invitations', run: runDuty }],
   problems: [
     {

@@ -37,6 +37,10 @@ export const loadBalancers: ResourceKind = {
   lastingKeys: null,
   release: async () => ({ rollouts: (await import('./balanced-rollout.ts')).BALANCED_ROLLOUTS }),
   beforeRemoval: null,
+  afterNodesChanged: {
+    isUsed: async (swarm) => Object.keys((await readStored(swarm)).declared).length > 0,
+    repair: async (ws, { swarm }) => (await lifecycle()).reconnect(ws, swarm),
+  },
   duties: [],
   problems: [],
 };

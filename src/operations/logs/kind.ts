@@ -46,6 +46,7 @@ export const storedLogs: ResourceKind = {
   },
   release: null,
   beforeRemoval: async (...args) => (await import('./request-collection.ts')).collectBeforeRemoval(...args),
+  afterNodesChanged: null,
   duties: [
     {
       name: 'log collection',

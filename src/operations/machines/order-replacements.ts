@@ -17,8 +17,8 @@ import { runPreHooks } from '../../workspace/hooks.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
 import type { LockedCluster, Workspace } from '../../workspace/workspace.ts';
 import { finishDeferred } from '../deferred/finish-deferred.ts';
-import { createMachinesLocked } from './create-machines.ts';
-import { batchesOfMoves, createRequestFor } from './recreate-machines.ts';
+import { orderFor, orderWithoutHooks } from '../lifecycle/order.ts';
+import { batchesOfMoves } from './recreate-machines.ts';
 import { dropLostOrders, type RegionMove } from './relocate-machines.ts';
 
 /** A copy of the state without the lost machines. Only its orders for `names` reach the folder, and stay open there. */
@@ -53,8 +53,8 @@ export async function orderReplacements(origin: Workspace, relocation: RegionMov
   await origin.change(async (open) => {
     const draft = { ...open, store: draftOf(open, relocation, names) };
     for (const batch of await batchesOfMoves(ws, { ...relocation, moves })) {
-      const request = { ...(await createRequestFor(ws, batch)), usesPrepared: true };
-      const { failure, refused } = await createMachinesLocked(ws, draft, request, { wait: false, rollback: false });
+      const order = await orderFor(ws, batch);
+      const { failure, refused } = await orderWithoutHooks(ws, draft, order, { wait: false });
       await draft.store.flush();
       if (failure === null) continue;
 
@@ -65,7 +65,7 @@ export async function orderReplacements(origin: Workspace, relocation: RegionMov
           `The replacements of ${compressNames(created)} are billed. A rerun uses or destroys them.`,
         );
       const isFull = refused.some(({ error }) => ['driver_capacity', 'driver_quota'].includes(error.code));
-      throw orderFailure(failure, refused.length > 0 ? refused.map(({ name }) => name) : request.names, { isFull });
+      throw orderFailure(failure, refused.length > 0 ? refused.map(({ name }) => name) : order[0].names, { isFull });
     }
   });
 }

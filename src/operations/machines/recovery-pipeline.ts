@@ -16,9 +16,8 @@ import type { Report } from '../../machines/progress.ts';
 import { recordListed } from '../../workspace/inventory/store.ts';
 import { requiresMeshSoFar } from '../../workspace/swarm-session.ts';
 import type { LockedCluster, WorkspaceView } from '../../workspace/workspace.ts';
+import { ACTIVE_MS } from '../lifecycle/order.ts';
 
-/** How long the machines may take to start, ms. */
-export const ACTIVE_MS = 600_000;
 /** A machine is a straggler once the others have waited this long. Swarm places tasks on the first nodes to join. */
 const STRAGGLER_MS = 10_000;
 /** How long the recovery waits for its stragglers, ms. A bootstrap is only given up after 15 minutes of silence. */

@@ -1,23 +1,18 @@
 /** Recreates lost machines from their records. */
 import { BeltError, type Outcome } from '../../errors.ts';
-import { topInForce } from '../../config/settings.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { eraseState } from '../../planning/steps/grants.ts';
 import type { Action, Actions } from '../../planning/steps/step.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
-import { resolveSize } from '../../provision/sizes.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { StepSight } from '../../swarm/recovery/rebuild.ts';
+import type { StepContext } from '../../swarm/recovery/rebuild.ts';
 import { type Batch, type FormerMachines, planRecreate } from '../../planning/recovery/recreate-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
-import { hasHooks, withHooks } from '../../workspace/hooks.ts';
+import { hasHooks } from '../../workspace/hooks.ts';
 import { listClouds } from '../../workspace/inventory/clouds.ts';
-import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import type { ResolvedRequest } from './create-request.ts';
-import { createMachinesLocked } from './create-machines.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { checkTargets, type RegionMove, relocatedMachines } from './relocate-machines.ts';
-import { imageOf } from './snapshots.ts';
-import { ACTIVE_MS, RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
+import { RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
 import { type Outage, isDown, type MachineFleet, mergeFleet, nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Amounts, addAmounts, formatAmounts } from '../../planning/groups/prices.ts';
@@ -26,7 +21,9 @@ import type { StateStore } from '../../state/store.ts';
 import { openPaths, type PlannedRoles } from '../../workspace/network/network-plan.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
-import { hasManagerIdentity, MANAGER_TAGS } from '../../machines/manager-identity.ts';
+import { hasManagerIdentity } from '../../machines/manager-identity.ts';
+import { orderFor, orderLocked } from '../lifecycle/order.ts';
+import type { ResolvedRequest } from './create-request.ts';
 
 export interface RecreateOptions {
   /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
@@ -173,7 +170,7 @@ export const namesIn = (recreation: Pick<Recreation, 'batches'> | null): string[
 export async function describeRecreation(ws: Workspace, recreation: Recreation): Promise<string> {
   const prices: (Amounts | null)[] = [];
   for (const batch of recreation.batches) {
-    const { size } = await createRequestFor(ws, batch);
+    const [{ size }] = await orderFor(ws, batch);
     prices.push(
       size.pricePerHour === null ? null : { [currencyOf(batch.driver)]: size.pricePerHour * batch.machines.length },
     );
@@ -185,7 +182,7 @@ export async function describeRecreation(ws: Workspace, recreation: Recreation):
 }
 
 export interface Recovery extends AsyncDisposable {
-  readonly context: StepSight;
+  readonly context: StepContext;
   /**
    * Adds an action for `create`, and makes the others wait for their machines. `required` are the machines that must be
    * bootstrapped before the swarm is restored, its first manager first.
@@ -197,10 +194,13 @@ export interface Recovery extends AsyncDisposable {
   warnOnFailure(run: () => Promise<void>): Promise<void>;
 }
 
+/** A relocation has ordered its machines before it declared their predecessors lost. */
+const mayBeOrdered = (request: ResolvedRequest): ResolvedRequest => ({ ...request, mayBeOrdered: true });
+
 /** Prepares the execution of a recovery that may recreate lost machines. */
 export function startRecovery(
   ws: Workspace,
-  session: Omit<RecoverySession, 'ws' | 'machines'>,
+  { admit, ...session }: Omit<RecoverySession, 'ws' | 'machines'> & Pick<StepContext, 'admit'>,
   recreation: Recreation | null,
 ): Recovery {
   const { access, open, report } = session;
@@ -211,17 +211,11 @@ export function startRecovery(
   const create: Action = async () => {
     const ordered: Machine[] = [];
     for (const batch of recreation?.batches ?? []) {
-      // The groups are unknown until the swarm is restored, and the first machines predate their image.
-      const request = { ...(await createRequestFor(ws, batch)), usesPrepared: true, mayBeOrdered: true };
-      const createBatch = () => createMachinesLocked(ws, open, request, { wait, rollback: false });
-      const { machines: created, failure } = await withHooks(
-        ws,
-        { create: request.names },
-        createBatch,
-        (one) => one.failure,
-      );
+      const [first, ...later] = await orderFor(ws, batch);
+      const order = [mayBeOrdered(first), ...later.map(mayBeOrdered)] as const;
+      const { machines: created, failure } = await orderLocked(ws, open, order, { wait });
       if (failure !== null)
-        throw new BeltError(failure.code, `Failed to recreate ${compressNames(request.names)}: ${failure.message}`, {
+        throw new BeltError(failure.code, `Failed to recreate ${compressNames(first.names)}: ${failure.message}`, {
           cause: failure,
           hint: failure.hint,
         });
@@ -234,7 +228,7 @@ export function startRecovery(
     await pipeline.watch(ordered);
   };
   return {
-    context: { access, machines, report },
+    context: { access, machines, report, admit },
     around: (actions, required = []) => ({ ...pipeline.around(actions, required), create }),
     finish: (actions) => pipeline.finish(actions),
     warnOnFailure: (run) =>
@@ -248,33 +242,5 @@ export function startRecovery(
         throw error;
       }),
     [Symbol.asyncDispose]: () => pipeline[Symbol.asyncDispose](),
-  };
-}
-
-/** The create request for a batch. Throws driver errors, such as `driver_capacity` for an unknown size. */
-export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise<ResolvedRequest> {
-  const { driver: name, size: sizeName, image, spot, machines } = batch;
-  const settings = await ws.settings();
-  const driver = await ws.driver(name);
-  const options = await ws.driverOptions(name, settings);
-  const regions = [...new Set(machines.map(({ region }) => region))];
-  const types = await driver.types(ws.signal, regions);
-  const size = resolveSize(types, sizeName, regions);
-  const { vcpus = null, isArm, rejectsSnapshots } = types.find((type) => type.name === size.type) ?? {};
-  // The image of a machine without a record is unknown, so use the configured one.
-  const chosen = image ?? (await imageOf(ws, name, topInForce(settings, name, 'image') ?? null, machines));
-  const tags = batch.isManager && hasManagerIdentity(options) ? MANAGER_TAGS : undefined;
-  const ask = { driver: name, machines, type: size.type, memoryMb: size.memoryMb, image: chosen, spot, tags };
-  return {
-    names: machines.map((one) => one.name),
-    timeoutMs: ACTIVE_MS,
-    driver,
-    settings,
-    options,
-    size,
-    vcpus,
-    isArm,
-    rejectsSnapshots,
-    ask,
   };
 }

@@ -45,7 +45,7 @@ interface MachineMove extends NodeMove {
   readonly lacks: readonly string[];
 }
 
-export interface RegionMove extends MovedNodes {
+export interface RegionMove extends MovedNodes, Pick<FormerMachines, 'groups'> {
   readonly moves: readonly MachineMove[];
   /** The machines of the lost regions that are still in the inventory, and the superseded ones. */
   readonly lost: readonly MachineRecord[];
@@ -322,13 +322,14 @@ export function checkTargets(relocation: RegionMove, fleet: MachineFleet): void 
 }
 
 /** The former machines as if they had been at their new places. */
-export function relocatedMachines({ agents, machines }: FormerMachines, { moves }: RegionMove): FormerMachines {
+export function relocatedMachines({ agents, machines }: FormerMachines, { moves, groups }: RegionMove): FormerMachines {
   const moved = new Set(moves.map(({ name }) => name));
   const isStaying = ({ name }: { readonly name: string }): boolean => !moved.has(name);
   const nodes = moves.map((move) => ({ ...move, ...placeParts(move.to), datacenter: move.to, privateIpv4: null }));
   return {
     agents: { takenAt: agents.takenAt, nodes: [...agents.nodes.filter(isStaying), ...nodes] },
     machines: [...machines.filter(isStaying), ...moves],
+    groups,
   };
 }
 

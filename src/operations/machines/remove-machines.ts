@@ -25,7 +25,7 @@ import { noCluster, requireRemovedCluster } from '../../workspace/no-cluster.ts'
 import { withLease } from '../../workspace/with-lease.ts';
 import { noteRemoval, refuseMistyped } from '../../workspace/mistyped-removal.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { destroyOrDefer, removeLostMachines } from '../deferred/remove-lost.ts';
+import { removeLostMachines } from '../deferred/remove-lost.ts';
 import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { forgetNodes, rememberedNodes } from '../nodes/forget-nodes.ts';
@@ -39,7 +39,8 @@ import { type Outage, nameOfDown } from '../../planning/machines/fleet.ts';
 import { endWithPreview } from '../preview.ts';
 import { releaseKeys } from '../hosts/release-keys.ts';
 import { beforeRemovalIfReachable } from '../declaration/kind-hooks.ts';
-import { reattachDisks } from '../volumes/attach-disks.ts';
+import { afterNodesChangedIfLed } from '../lifecycle/nodes-changed.ts';
+import { retireMachines } from '../lifecycle/retire.ts';
 import { keepImages } from '../images/keep-images.ts';
 import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
 import { destroyMachine } from '../../planning/steps/grants.ts';
@@ -226,6 +227,7 @@ function describeRemoval(machines: readonly MachineRecord[], destroyed: readonly
 async function remove(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Outcome[]> {
   const outcomes = new Map<string, Outcome>();
   const hadEngines = mayHoldData(ws.cluster(), names);
+  const hadNodes = hadEngines || rememberedNodes(ws.cluster(), names).length > 0;
   const removeBatch = async (on: readonly string[]): Promise<void> => {
     // Recheck quorum for all machines before the first removal. Other operators may have removed managers since the
     // prompt.
@@ -274,7 +276,7 @@ async function remove(ws: Workspace, names: readonly string[], options: Evacuati
     [...outcomes.values()].flatMap(({ ok, name }) => (ok ? [name] : [])),
   );
   if (hadEngines) await releaseHoldsOn(ws, names);
-  if (hadEngines) await reattachDisks(ws);
+  if (hadNodes) await afterNodesChangedIfLed(ws);
   return [...outcomes.values()];
 }
 
@@ -298,7 +300,7 @@ function destroy(
     const machines = await machinesNamed(ws, cluster, names);
     if (guarded.length > 0) await guardQuorum(ws, cluster, guarded, 'rm', false);
     const outcomes = await ws.during('remove', 'removing machines', machines.length, () =>
-      destroyOrDefer(ws, store, machines, options),
+      retireMachines(ws, store, machines, options.force ? 'always-defer' : 'defer'),
     );
     const alreadyGone = outcomes.filter((one) => one.ok && one.note === 'already gone').map(({ name }) => name);
     if (alreadyGone.length > 0)

@@ -6,10 +6,9 @@ import type { Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { DRAIN_MS, createDrainJob } from '../../swarm/tasks/drain.ts';
 import { type DrainPlan, planDrain } from '../../planning/swarm/drain-plan.ts';
-import { inheritLabels } from '../../swarm/nodes/inherit-labels.ts';
-import { joinMachines } from '../../swarm/nodes/join.ts';
+import { applySettings } from '../../swarm/nodes/apply-settings.ts';
 import { journalOf, type JournaledOperation, withJournalEntry } from '../../swarm/records/journal.ts';
-import { executeLeave } from '../../swarm/nodes/leave.ts';
+import { executeLeave, forgetMachines } from '../../swarm/nodes/leave.ts';
 import {
   leftDrained,
   revertRecords,
@@ -18,7 +17,7 @@ import {
   ownAvailability,
   supersededManagers,
 } from '../../swarm/records/pending-reverts.ts';
-import type { NodeRow } from '../../swarm/client/nodes.ts';
+import type { NodeSettings } from '../../planning/lifecycle/node-spec.ts';
 import type { Report } from '../../machines/progress.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
@@ -29,14 +28,13 @@ import type { JournalEntry } from '../../schemas/journal-entry.ts';
 import { withoutPinConstraints } from '../../planning/volumes/evacuate.ts';
 import { dataRefusal, refusedWarning } from '../../planning/volumes/guard.ts';
 import { checkPlan, runPlan, type Plan } from '../../workspace/run-plan.ts';
-import { type HookTargets, withHooks } from '../../workspace/hooks.ts';
-import { destroyOrDefer } from '../deferred/remove-lost.ts';
+import { hookedSteps, type HookTargets, joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import { clearHosts } from '../hosts/uninstall-hosts.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts';
 import { PlanGuard } from '../volumes/plan-guard.ts';
 import { machinesNamed, requireMachines, machinesToDestroy } from '../../workspace/machines.ts';
-import { closePaths, syncServicePorts, openPaths } from '../../workspace/network/network-plan.ts';
+import { syncServicePorts, openPaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -60,8 +58,9 @@ import { describeActs } from '../../planning/steps/grants.ts';
 import { actsOfSteps, namesInSteps, termsOfSteps } from '../../planning/steps/irreversible.ts';
 import { stepOn } from '../../workspace/propose.ts';
 import { requireHealthyEngines } from '../engines/repair-engines.ts';
-
-export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
+import { admitNodes, reachableManagers, readIntent } from '../lifecycle/admit.ts';
+import { afterNodesChanged } from '../lifecycle/nodes-changed.ts';
+import { retireMachines } from '../lifecycle/retire.ts';
 
 /** A planned change that has not started. */
 export interface PreparedChange extends JournaledOperation {
@@ -77,9 +76,11 @@ export interface PreparedChange extends JournaledOperation {
   readonly erases?: readonly string[];
   /** The caller has obtained the grants of the steps. */
   readonly isGranted?: boolean;
-  readonly inheritedSettings?: InheritedSettings | undefined;
+  readonly inheritedSettings?: NodeSettings | undefined;
   /** Actions that only this change uses. */
   readonly actions?: Actions;
+  /** Called before the first step. */
+  readonly atStart?: () => Promise<void>;
   /** Called after the last step. */
   readonly atEnd?: () => Promise<void>;
 }
@@ -99,6 +100,8 @@ export interface ChangeOptions {
   readonly allowQuorumLoss?: boolean;
   /** The caller has already applied the data guard to the steps, and printed its warnings. */
   readonly isDataChecked?: boolean;
+  /** The change is a round of `apply`, whose next round updates the balancers and firewalls. */
+  readonly isRound?: boolean;
   /** Move the volumes of the nodes that are removed or recreated to other nodes. */
   readonly moveVolumes?: EvacuationChoice | undefined;
 }
@@ -231,6 +234,7 @@ function planAndRun(
       return { steps, warnings, done: true };
     }
     if (workload && steps.some((step) => step.do === 'leave')) await recordBeforeLeave(access);
+    await prepared.atStart?.();
 
     const action = async (taskReport: Report): Promise<void> => {
       report = taskReport;
@@ -262,8 +266,11 @@ function planAndRun(
       report({ done: steps.length });
     };
     const title = TITLES[prepared.action] ?? 'changing nodes';
-    await withHooks(ws, hookTargetsOf(steps), () => ws.during('change', title, steps.length, action));
-    if (hasDisks) await attachLooseDisks(ws, volumeAccess(access));
+    await withHooks(ws, hookTargetsOf(ws, steps), () => ws.during('change', title, steps.length, action));
+
+    const changesMembers = namesInSteps(steps, 'join', 'leave', 'forget').length > 0;
+    if (changesMembers && options.isRound !== true) await afterNodesChanged(ws, access, open);
+    else if (hasDisks) await attachLooseDisks(ws, volumeAccess(access));
     return { steps, warnings, done: true };
   });
 }
@@ -273,6 +280,7 @@ const TITLES: Readonly<Record<string, string>> = {
   'swarm reboot': 'rebooting nodes',
   'swarm remove': 'removing nodes',
   'swarm replace': 'replacing the node',
+  recover: 'rejoining workers',
 };
 
 /** Empty for a library call. */
@@ -293,10 +301,23 @@ function leftDrainedWarnings({ pendingReverts, rows }: NodeChangeContext, { step
   ];
 }
 
-/** The hook events that these steps cause. */
-function hookTargetsOf(steps: readonly Step[]): HookTargets {
-  const named = (...kinds: readonly Step['do'][]): string[] => namesInSteps(steps, ...kinds);
-  return { bootstrap: named('bootstrap'), join: named('join'), leave: named('leave', 'forget'), rm: named('destroy') };
+/** The hook events that these steps cause. An order runs the hooks of its machines' creation. */
+function hookTargetsOf(ws: WorkspaceView, steps: readonly Step[]): HookTargets {
+  const { bootstrap = [], join = [], leave = [], rm = [] } = hookedSteps(steps);
+  const { bootstrap: bare = [] } = joinHookTargets(ws, join);
+  return { bootstrap: [...new Set([...bootstrap, ...bare])], join, leave, rm };
+}
+
+/** The labels of the nodes among `names`, and their availability from before an interrupted command drained them. */
+export function settingsOf(
+  { rows, pendingReverts }: NodeChangeContext,
+  names: readonly string[],
+): Map<string, NodeSettings> {
+  const own = ownAvailability(pendingReverts, rows);
+  const nodes = rows.filter(({ name }) => names.includes(name));
+  return new Map(
+    nodes.map(({ name, labels, availability }) => [name, { labels, availability: own.get(name) ?? availability }]),
+  );
 }
 
 /**
@@ -356,22 +377,23 @@ function nodeActions(
       await beforeRemoval(ws, swarm);
       throwFailure(await executeLeave(access, on, report));
     },
-    forget: async ({ on }) => {
-      for (const node of on) await swarm.cluster('nodes.remove', { node, force: true }, { timeoutMs: 60_000 });
-      swarm.forgetSurvey();
-    },
+    forget: ({ on }) => forgetMachines(swarm, on, signal),
     bootstrap: async ({ on }) => needBootstrapped(access, await machinesOf(on), report),
     join: async ({ on }) => {
       await openPaths(ws, store, { joining: on });
-      const { voters, reachable } = await swarm.survey();
-      const managers = voters.filter(({ name }) => reachable.includes(name)).map(({ address }) => address);
-      throwFailure(await joinMachines(access, { machines: await machinesOf(on), role: 'worker', managers }, report));
+      const [managers, intent] = await Promise.all([reachableManagers(swarm), readIntent(swarm)]);
+      const request = { machines: await machinesOf(on), role: 'worker', managers, intent } as const;
+      throwFailure(await admitNodes(ws, access, request, report));
     },
     label: async ({ on }) => {
       if (inheritedSettings === undefined) return;
+      const { labels, availability } = inheritedSettings;
       for (const node of on) {
-        await inheritLabels(swarm, node, await withOwnPins(access, node, inheritedSettings.labels));
-        await swarm.cluster('nodes.availability', { node, availability: inheritedSettings.availability });
+        throwFailure(
+          await applySettings(access, [[node, { labels: await withOwnPins(access, node, labels), availability }]]),
+        );
+        // The successor may be a worker that was drained.
+        if (availability === 'active') await swarm.cluster('nodes.availability', { node, availability });
       }
       await syncServicePorts(ws, store);
     },
@@ -379,9 +401,8 @@ function nodeActions(
       await clearHosts(ws, access, open, on);
       await releaseKeys(ws, on, { keepListed: true });
       const machines = await machinesNamed(ws, ws.cluster(store), on);
-      throwFailure(await destroyOrDefer(ws, store, machines, { force: false }));
+      throwFailure(await retireMachines(ws, store, machines, 'defer'));
       swarm.cache.forget(on);
-      await closePaths(ws, store, machines);
     },
   };
 }

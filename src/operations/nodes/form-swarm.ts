@@ -34,6 +34,7 @@ import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { confirmEngines } from '../engines/repair-engines.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
+import { admitWith, NO_INTENT } from '../lifecycle/admit.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -95,7 +96,12 @@ function form(ws: Workspace, request: FormRequest, round?: FormRound): Promise<O
     if (!plan.begun && hasEngines(access, plan.managers))
       for (const text of networkAdvice(network, plan.managers)) ws.tell('network_kind', text);
     const formed = await ws.during('form', 'forming the swarm', plan.managers.length, async (report) => {
-      const { bootstrap, init, join, end } = formWork(access, plan, report, round?.installer);
+      const { bootstrap, init, join, end } = formWork(
+        access,
+        plan,
+        { report, admit: admitWith(ws, NO_INTENT) },
+        round?.installer,
+      );
       const open = async (): Promise<void> => void (await applyRules(ws, store, network));
       // A round has no steps for firewall rules and bootstrapping, so its `init` includes both.
       const prepareAndInit = async (): Promise<void> => {

@@ -1,17 +1,17 @@
 /** Warns about a join that gives a declared group more nodes than its count, because the surplus is then destroyed. */
-import { failureIn, isBeltError } from '../../errors.ts';
 import { defaultNames, maxCountOf } from '../../planning/groups/specification.ts';
 import { expandRanges } from '../../range/expand.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { GroupState } from '../declaration/group-state.ts';
+import type { StoredGroups } from '../declaration/group-state.ts';
 
-export async function warnOfFullGroups(ws: WorkspaceView, swarm: Swarm, joiners: readonly string[]): Promise<void> {
-  // The managers of an early release store no groups.
-  const state = await GroupState.read(swarm).catch(failureIn);
-  if (isBeltError(state)) return;
-
-  for (const [group, entry] of Object.entries(state.current.groups)) {
+export async function warnOfFullGroups(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  { groups }: StoredGroups,
+  joiners: readonly string[],
+): Promise<void> {
+  for (const [group, entry] of Object.entries(groups)) {
     const names = new Set(expandRanges((entry.names ?? defaultNames(group, entry)).split(' ')));
     if (!joiners.some((name) => names.has(name))) continue;
 

@@ -4,12 +4,11 @@ import { together } from '../../concurrency/together.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import type { Report } from '../../machines/progress.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { agentAddress } from '../../swarm/client/agent-address.ts';
-import { bootstrapJoiners, type Joined, joinersToBootstrap, joinReady } from '../../swarm/nodes/join.ts';
+import { type Joined, joinersToBootstrap } from '../../swarm/nodes/join.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { drainsManagers, hasEngines } from '../../swarm/nodes/scale.ts';
@@ -37,6 +36,8 @@ import { refuseLockout, warnOfJoinerConflicts } from '../servers/ongoing-conflic
 import { endWithPreview } from '../preview.ts';
 import { warnOfFullGroups } from './full-groups.ts';
 import { isAgentDown, isAgentUnknown } from '../../planning/nodes/liveness.ts';
+import { Admission, type NodeIntent, readIntent } from '../lifecycle/admit.ts';
+import { afterNodesChanged } from '../lifecycle/nodes-changed.ts';
 
 export interface JoinSwarmRequest {
   /** The manager to join through. If it is unreachable, the other managers are tried. */
@@ -49,8 +50,11 @@ export interface JoinSwarmRequest {
   readonly as?: string | undefined;
   /** The reason to record in the journal. Defaults to the role. */
   readonly why?: string | undefined;
-  /** Managers that may still be joining. They keep their firewall rules, and their ports are checked too. */
-  readonly joiningManagers?: readonly string[] | undefined;
+  /** Set by a round of `apply`, whose other steps set up and label the machines, and update the balancers. */
+  readonly round?: {
+    /** Managers that may still be joining. They keep their firewall rules, and their ports are checked too. */
+    readonly joiningManagers?: readonly string[] | undefined;
+  };
 }
 
 /** Throws `usage` if the manager argument is a range. Suggests one of its managers, or swapping the arguments. */
@@ -70,7 +74,7 @@ export function requireManagerArgument(ws: WorkspaceView, by: string, ranges: re
 }
 
 /** What the plan reads after the survey. Both then travel with the inventory's reads. */
-const LEASED_READS: readonly EarlyRead[] = [(reader) => reader.cluster('cluster.status', {})];
+const LEASED_READS: readonly EarlyRead[] = [(reader) => reader.cluster('cluster.status', {}), readIntent];
 
 interface Planned extends Preview {
   readonly network: ClusterPlan;
@@ -78,6 +82,7 @@ interface Planned extends Preview {
   readonly machines: readonly Machine[];
   /** The `host:port` of each manager to join through. */
   readonly managers: readonly string[];
+  readonly intent: NodeIntent;
 }
 
 /**
@@ -96,29 +101,40 @@ export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Out
 }
 
 function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
-  const action = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
+  const action = async (access: SwarmAccess, open: LockedCluster): Promise<Outcome<Joined>[]> => {
     const { swarm } = access;
+    const { store } = open;
+    const { role, round } = request;
+    const joiningManagers = round?.joiningManagers;
     const planned = await planFor(ws, access, store, request);
     const { steps, survey, network, machines } = planned;
     if (ws.choice.dryRun) endWithPreview(ws, { steps, network });
 
-    const joined: Outcome<Joined>[] = [];
-    await ws.during('join', 'joining nodes', machines.length, (report) => {
-      const actions = {
+    let joined: Outcome<Joined>[] = [];
+    await ws.during('join', 'joining nodes', machines.length, async (report) => {
+      const { managers, intent } = planned;
+      await using admission = new Admission(ws, access, { machines, role, managers, joiningManagers, intent }, report);
+      const actions: Actions = {
         open: async () => void (await applyRules(ws, store, network)),
+        forget: ({ on: [of = ''] }) => takeOverAddress(swarm, machines[0]?.name ?? '', of),
         drain: drainManagersAction(ws, swarm),
-        ...joinActions(access, planned, request, joined, report),
+        bootstrap: () => admission.prepare(),
+        join: async (_step, reportFailure) => {
+          joined = await admission.join();
+          reportFailure(outcomeError(joined, 'joined')?.message ?? '');
+        },
       };
-      return runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
+      await runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
     });
-    if (!hasEngines(access, machines)) return joined;
 
     const warn = async (): Promise<void> => {
-      if (request.joiningManagers === undefined) await warnAfterJoin(ws, swarm, request.names);
+      if (joiningManagers === undefined) await warnAfterJoin(ws, swarm, request.names);
       await warnOfJoinerConflicts(ws, swarm, machines);
     };
-    const [confirmed] = await together(confirmJoined(ws, access, joined, request.role), warn());
-    return confirmed;
+    if (hasEngines(access, machines)) [joined] = await together(confirmJoined(ws, access, joined, role), warn());
+    if (round === undefined && !ws.signal.aborted && joined.some(({ ok }) => ok))
+      await afterNodesChanged(ws, access, open);
+    return joined;
   };
   return withSwarmAccess(ws, action, ws.choice.dryRun ? [] : request.names);
 }
@@ -135,39 +151,11 @@ function confirmJoined(
   );
 }
 
-/** Returns the actions for the join steps. Each machine's outcome is appended to `joined`. */
-function joinActions(
-  access: SwarmAccess,
-  { machines, managers }: Planned,
-  { role, joiningManagers }: JoinSwarmRequest,
-  joined: Outcome<Joined>[],
-  report: Report,
-): Actions {
-  const { swarm } = access;
-  const failed = new Map<string, BeltError>();
-  const machinesNamed = (names: readonly string[]) => {
-    const wanted = new Set(names);
-    return machines.filter(({ name }) => wanted.has(name));
-  };
-  return {
-    // Remove the node before moving its address, so that a machine returning with the old key cannot reach any node.
-    forget: async ({ on: [of = ''] }) => {
-      const { nodes } = await swarm.cluster('cluster.nodes', {});
-      if (nodes.some(({ name }) => name === of)) await swarm.cluster('nodes.remove', { node: of, force: true });
-      await swarm.cluster('nodes.inherit', { name: machines[0]?.name ?? '', of });
-    },
-    bootstrap: async ({ on }, reportFailure) => {
-      for (const [name, error] of await bootstrapJoiners(access, machinesNamed(on), report)) failed.set(name, error);
-      reportFailure([...failed].map(([name, { message }]) => `${name}: ${message}`).join('; '));
-      // The handshakes overlap the journal's writes and the request for the token.
-      swarm.connectAhead(on.filter((name) => !failed.has(name)).slice(0, access.limit));
-    },
-    join: async ({ on }, reportFailure) => {
-      const request = { machines: machinesNamed(on), role, managers, joiningManagers };
-      joined.push(...(await joinReady(access, request, failed, report)));
-      reportFailure(outcomeError(joined, 'joined')?.message ?? '');
-    },
-  };
+/** Removes the node before it moves its address, so that a machine returning with the old key cannot reach any node. */
+async function takeOverAddress(swarm: Swarm, name: string, of: string): Promise<void> {
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  if (nodes.some((node) => node.name === of)) await swarm.cluster('nodes.remove', { node: of, force: true });
+  await swarm.cluster('nodes.inherit', { name, of });
 }
 
 async function planFor(
@@ -176,7 +164,7 @@ async function planFor(
   store: StateStore,
   request: JoinSwarmRequest,
 ): Promise<Planned> {
-  const { role, as: heirOf, why, joiningManagers = [] } = request;
+  const { role, as: heirOf, why, round } = request;
   const { swarm } = access;
   const names = request.names.filter((name) => name !== request.by);
   const [by, ...machines] = await requireMachines(ws, ws.cluster(store), [request.by, ...names]).catch(
@@ -186,13 +174,14 @@ async function planFor(
     throw new BeltError('usage', `${request.by} cannot join itself`, { hint: cmd`belt swarm join <manager> <range>` });
   const survey = await swarm.census();
   requireManager(ws, survey, by.name, names);
-  if (hasEngines(access, machines))
-    await Promise.all([
-      guardJoiners(ws, swarm, machines),
-      refuseLockout(swarm, machines),
-      // Only an operator's own join has no reason, and an heir replaces a node.
-      why === undefined && heirOf === undefined ? warnOfFullGroups(ws, swarm, names) : undefined,
-    ]);
+  const guards = hasEngines(access, machines)
+    ? [guardJoiners(ws, swarm, machines), refuseLockout(swarm, machines)]
+    : [];
+  const [stored] = await Promise.all([readIntent(swarm), ...guards]);
+  const intent = round === undefined ? stored : { ...stored, groups: null };
+  // A machine that takes over an address replaces a node.
+  if (intent.groups !== null && heirOf === undefined && hasEngines(access, machines))
+    await warnOfFullGroups(ws, swarm, intent.groups, names);
   if (heirOf !== undefined) await requireAddressTakeover(access, names, heirOf);
 
   const bare = joinersToBootstrap(access, machines).map(({ name }) => name);
@@ -210,11 +199,12 @@ async function planFor(
     network: await planPaths(
       ws,
       store,
-      role === 'manager' ? { managers: names } : { joining: names, managers: joiningManagers },
+      role === 'manager' ? { managers: names } : { joining: names, managers: round?.joiningManagers ?? [] },
     ),
     survey,
     machines,
     managers: dialOrder(by, survey),
+    intent,
   };
 }
 

@@ -23,10 +23,10 @@ import {
   type ChangeResult,
   type ChangeOptions,
   planReachableDrain,
-  type InheritedSettings,
   type PreparedChange,
   type NodeChangeContext,
 } from './change-nodes.ts';
+import type { NodeSettings } from '../../planning/lifecycle/node-spec.ts';
 
 export interface NodeRemovalRequest {
   readonly names: readonly string[];
@@ -209,7 +209,7 @@ async function prepareReplacement(
 const CONNECT_TIMEOUT_MS = 15_000;
 
 /** Throws if the machine is unreachable over SSH, because it could not rejoin after removal. */
-async function requireReachable(
+export async function requireReachable(
   ws: WorkspaceView,
   { access, open, rows }: NodeChangeContext,
   name: string,
@@ -226,7 +226,7 @@ async function requireReachable(
 }
 
 /** Sets aside a removed node's Swarm state and bootstraps it, so that its engine starts despite any corruption. */
-async function resetAndBootstrap(
+export async function resetAndBootstrap(
   ws: WorkspaceView,
   { access, open }: NodeChangeContext,
   names: readonly string[],
@@ -246,7 +246,7 @@ function inheritedSettingsOf(
   { rows, pendingReverts }: NodeChangeContext,
   { old, next }: NodeReplacementRequest,
   savedState: unknown,
-): InheritedSettings | undefined {
+): NodeSettings | undefined {
   const read = v.safeParse(InheritedSettingsSchema, savedState);
   const before = read.success ? read.output : undefined;
   const row = rows.find(({ name }) => name === old);

@@ -19,6 +19,7 @@ export const notifications: ResourceKind = {
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
+  afterNodesChanged: null,
   duties: [],
   problems: NOTIFY_CHECKS,
 };

@@ -30,8 +30,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { throwBootstrapFailures, bootstrapOrder } from '../../swarm/client/operations.ts';
 import { buildVersion } from '../../swarm-agent/bundle.ts';
-import { createMachinesLocked } from '../machines/create-machines.ts';
-import { createRequestFor } from '../machines/recreate-machines.ts';
+import { orderFor, orderWithoutHooks } from '../lifecycle/order.ts';
 import { imageKeyOf, defersEngine } from '../machines/prepared-source.ts';
 import { withLease, folderId } from '../../workspace/with-lease.ts';
 import { noSnapshots } from '../machines/snapshots.ts';
@@ -87,18 +86,19 @@ async function createBuilder(ws: Workspace, { source: { ask }, region }: ImageBu
     spot: false,
     machines: [{ name, region, zone }],
   };
-  const base = await createRequestFor(ws, batch);
+  const [base] = await orderFor(ws, batch);
 
   // The user's cloud-init runs on each new machine. On the builder it could leave secrets and identities in the image.
   const { cloud_init: _, ...top } = base.settings.top;
   const request = {
     ...base,
+    usesPrepared: false,
     settings: { ...base.settings, top },
     ask: { ...base.ask, tags: { [BUILDER_TAG]: folderId(ws) } },
   };
   const { failure } = await withLease(
     ws,
-    (leased) => leased.change((open) => createMachinesLocked(leased, open, request, { wait: false, rollback: false })),
+    (leased) => leased.change((open) => orderWithoutHooks(leased, open, [request], { wait: false })),
     BUILD_LEASE,
   );
   if (failure !== null) throw failure;

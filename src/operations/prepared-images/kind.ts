@@ -38,6 +38,7 @@ export const preparedImages: ResourceKind = {
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
+  afterNodesChanged: null,
   duties: [
     {
       name: 'the removal of abandoned image builders',

@@ -54,6 +54,10 @@ export const domainRoutes: ResourceKind = {
     return { plan: planDomainRelease, yieldTo: yieldProxyPorts };
   },
   beforeRemoval: null,
+  afterNodesChanged: {
+    isUsed: async (swarm) => (await proxyRecord.value(swarm)).isEnabled,
+    repair: async (ws, { swarm }) => (await lifecycle()).followNodes(ws, swarm),
+  },
   duties: [
     proxyDuty('the update of routes', 'updateRoutes'),
     proxyDuty('the renewal of site certificates', 'updateCertificates'),

@@ -94,6 +94,11 @@ export async function applyProxySection(input: ApplyInput, swarm: Swarm): Promis
   });
 }
 
+export async function followNodes(ws: Workspace, swarm: Swarm): Promise<void> {
+  await recordBalancers(ws, swarm);
+  for (const { message } of (await syncProxies(ws, swarm, { isQuick: true })) ?? []) ws.tell('left_behind', message);
+}
+
 export async function resumeProxies(ws: Workspace, swarm: Swarm): Promise<string[]> {
   const { isEnabled, settings } = await proxyRecord.value(swarm);
   if (!isEnabled) return [];

@@ -10,6 +10,8 @@ import type { DestinationChoice } from '../backup-store/destination.ts';
 import { findBackup } from '../backup-store/list-backups.ts';
 import { openState } from '../backup/inspect-backups.ts';
 import { openStateFile } from '../backup/inspect-files.ts';
+import { readFormerMachines } from '../backup/former-machines.ts';
+import { readRejoins } from './unfinished-work.ts';
 
 export type FormerNode = FormerMachines['agents']['nodes'][number];
 
@@ -47,6 +49,18 @@ async function savedMembers(ws: Workspace, backups: DestinationChoice): Promise<
   return { members: state.backup.agents.nodes, isMesh: state.backup.agents.mesh !== null };
 }
 
+/** The machines whose nodes an unfinished command has removed in order to join them again. */
+async function rejoiningWorkers(ws: Workspace, swarm: Swarm, known: readonly FormerNode[]): Promise<FormerNode[]> {
+  const rejoining = Object.values(await readRejoins(ws, swarm)).flat();
+  const names = [...new Set(rejoining)].filter((name) => !known.some((one) => one.name === name));
+  const { machines } = ws.cluster().state;
+  const forgotten = await readFormerMachines(
+    swarm,
+    names.filter((name) => machines[name] === undefined),
+  );
+  return [...names.flatMap((name) => machines[name] ?? []), ...forgotten].map((one) => ({ ...one, role: 'worker' }));
+}
+
 export async function readMembers(ws: Workspace, swarm: Swarm, { survey, backups }: Sources): Promise<Members> {
   const manager = survey.leader ?? survey.reachable[0];
   if (manager === undefined)
@@ -55,5 +69,7 @@ export async function readMembers(ws: Workspace, swarm: Swarm, { survey, backups
   const { nodes, mesh } = await recordedState(swarm, manager);
   const { lost } = hasLeader(survey) ? await readLostManagers(swarm) : { lost: [] };
   const unreplaced = lost.filter(({ name }) => !nodes.some((node) => node.name === name));
-  return { members: [...nodes, ...unreplaced], isMesh: mesh !== null };
+  const known = [...nodes, ...unreplaced];
+  const away = hasLeader(survey) ? await rejoiningWorkers(ws, swarm, known) : [];
+  return { members: [...known, ...away], isMesh: mesh !== null };
 }

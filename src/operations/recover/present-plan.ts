@@ -1,7 +1,8 @@
 /** Adds to a plan of `belt recover` what it costs and loses. */
 import { failureIn, isBeltError } from '../../errors.ts';
-import { describeFaults, stepsOfStage } from '../../planning/recover/describe.ts';
-import { nodesIn } from '../../planning/recover/facts.ts';
+import { erasedBy } from '../../planning/recover/acts.ts';
+import { describeFaults, rangeOf, stepsOfStage } from '../../planning/recover/describe.ts';
+import { nodesIn, type RecoveryFacts } from '../../planning/recover/facts.ts';
 import { placesIn, type Stage } from '../../planning/recover/plan.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { spanOf } from '../../range/counted.ts';
@@ -65,6 +66,14 @@ async function previewStage(ws: Workspace, stage: Stage, context: StageContext):
   }
 }
 
+function describeErasure(stages: readonly Stage[], facts: RecoveryFacts): string[] {
+  const erased = new Set(stages.flatMap((stage) => erasedBy(stage, facts)));
+  const existing = facts.nodes.filter(({ name, condition }) => erased.has(name) && condition !== 'gone');
+  // A single surviving manager is the one that keeps its state.
+  const isSurvivor = existing.length === 1 && existing[0]?.role === 'manager' && stages.some(({ kind }) => kind === 'rebuild');
+  return existing.length === 0 || isSurvivor ? [] : [`The Swarm state on ${rangeOf(existing)} may be replaced.`];
+}
+
 const HAS_PREVIEW: readonly Stage['kind'][] = ['rebuild', 'relocate', 'restore'];
 
 interface PlaceInPlan {
@@ -106,7 +115,7 @@ export async function presentPlan(
   return {
     summary,
     steps: details.flatMap(({ steps }) => steps),
-    notes: [...new Set(details.flatMap(({ notes }) => notes))],
+    notes: [...new Set(details.flatMap(({ notes }) => notes)), ...describeErasure(stages, context.facts)],
     warnings: [...new Set(details.flatMap(({ warnings }) => warnings))],
   };
 }

@@ -10,9 +10,10 @@ import { proposedRegions } from '../../planning/topology/default-regions.ts';
 import { regionsOffering } from '../../provision/searched-regions.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { requireQuotas } from '../machines/create-quota.ts';
-import { batchesOfMoves, createRequestFor } from '../machines/recreate-machines.ts';
+import { batchesOfMoves } from '../machines/recreate-machines.ts';
 import { placeParts, planRelocation } from '../machines/relocate-machines.ts';
 import type { ObservedRecovery } from './observe-recovery.ts';
+import { orderFor } from '../lifecycle/order.ts';
 
 /** The limits of the search for one place. */
 const SEARCH = { candidates: 8, ms: 60_000 } as const;
@@ -40,7 +41,7 @@ async function checkRules(
     findRunning: (names) => Promise.resolve(names.filter((name) => running.includes(name))),
   });
   for (const batch of await batchesOfMoves(ws, relocation))
-    await requireQuotas(ws, await createRequestFor(ws, batch), batch.machines);
+    await requireQuotas(ws, (await orderFor(ws, batch))[0], batch.machines);
 }
 
 interface TargetSearch extends Omit<TargetInput, 'regions'> {

@@ -28,6 +28,7 @@ import { type RecoverRequest, recoverCommand } from './request.ts';
 import { runStage } from './run-stage.ts';
 import { verifyApplication } from './verify-application.ts';
 import { checkRequest, checkRules } from './check-request.ts';
+import { actsOfStages, QUESTIONS_OF_STAGE } from '../../planning/recover/acts.ts';
 
 export interface Recovered {
   /** What was wrong. Empty if the cluster was healthy. */
@@ -155,7 +156,8 @@ async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Pr
     progress.summary ||= plan.summary;
     if (isBlocked) refuseOpenDecision(round);
 
-    return { round, question: questionFor(ws, round), acts: [], terms };
+    const acts = actsOfStages(stages, round.facts, ws.cluster().state.machines);
+    return { round, question: questionFor(ws, round), acts, terms };
   };
 
   const { round, question } = await confirmPlan(ws, observe);
@@ -163,17 +165,13 @@ async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Pr
   return round;
 }
 
-/** The plan has answered the questions of the stage's operation, whose own plan then grants its acts. */
-function asConfirmed(ws: Workspace): Workspace {
+/** The stage's operation only asks if it requires an act that the plan did not name. */
+function workspaceFor(ws: Workspace, stage: Stage): Workspace {
+  ws.grants.addOperations(QUESTIONS_OF_STAGE[stage.kind] ?? []);
   const own = completeListener(ws.listener);
-  const listener: Listener = {
-    ...own,
-    ask: async (question) => question.instead === undefined || own.ask(question),
-    tell: (event) => (event.code === 'survivor' ? undefined : own.tell(event)),
-    confirmsInAdvance: true,
-  };
+  const tell: Listener['tell'] = (event) => (event.code === 'survivor' ? undefined : own.tell(event));
   // For those operations, the flag would override the data guard.
-  return ws.with({ allowDataLoss: false }, { listener });
+  return ws.with({ allowDataLoss: false }, { listener: { ...own, tell, confirmsInAdvance: ws.listener.confirmsInAdvance } });
 }
 
 /** Throws `error`. A rerun would choose a target without quota or capacity again, so the hint gets the next best one. */
@@ -194,7 +192,7 @@ async function adviseOtherTarget(ws: Workspace, stage: Stage, round: Round, erro
 async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Progress): Promise<void> {
   // These two wait for slow machines themselves, while their new machines boot.
   if (stage.kind !== 'relocate' && stage.kind !== 'restore') await ws.choice.silence?.settle();
-  const result = await runStage(asConfirmed(ws), stage, round).catch((error: unknown) =>
+  const result = await runStage(workspaceFor(ws, stage), stage, round).catch((error: unknown) =>
     adviseOtherTarget(ws.with({}), stage, round, error),
   );
   const { failure, volumes = [], remaining = [] } = result;

@@ -7,6 +7,8 @@ import type { DestinationChoice } from '../backup-store/destination.ts';
 export interface RecoverRequest extends RecoveryChoice {
   /** Where the backups are, and their key. */
   readonly backups: DestinationChoice;
+  /** Whether a relocation continues if the backups cannot be opened. */
+  readonly withoutBackups?: boolean | undefined;
   /** Whether a person may be answering, who can give up a region and accept a loss of data without a flag. */
   readonly isInteractive: boolean;
   /** How long the services may take to become healthy, ms. */
@@ -15,7 +17,7 @@ export interface RecoverRequest extends RecoveryChoice {
 
 /** The command that runs `request` without a prompt. */
 export function recoverCommand(
-  { relocate = [], allowFrom, onto = [], backups }: RecoverRequest,
+  { relocate = [], allowFrom, onto = [], backups, withoutBackups }: RecoverRequest,
   { losesData }: { readonly losesData: boolean },
 ): Command {
   const { location: from, identity, endpoint, region } = backups;
@@ -25,6 +27,7 @@ export function recoverCommand(
   for (const host of onto) words.push('--onto', host);
 
   if (backups.key !== undefined) words.push('--store-key');
+  if (withoutBackups) words.push('--without-backups');
   if (losesData) words.push('--allow-data-loss');
   return [...RECOVER, ...words, '--yes'];
 }

@@ -21,11 +21,19 @@ async function readRestore(ws: Workspace, swarm: Swarm | null): Promise<readonly
   return cluster?.hasEnded === false ? cluster.resume : null;
 }
 
-async function readRejoins(ws: Workspace, swarm: Swarm): Promise<string[]> {
-  const replacements = unfinishedIn(await journalOf(swarm), ws.ports.now())
-    .filter(({ action }) => action === 'swarm replace')
-    .map(namesOfEntry);
-  return replacements.filter(({ length }) => length === 1).flat();
+/** The nodes that an unfinished command was rejoining under their own names, by the command. */
+export async function readRejoins(
+  ws: Workspace,
+  swarm: Swarm,
+): Promise<{ readonly recover: string[]; readonly replace: string[] }> {
+  const unfinished = unfinishedIn(await journalOf(swarm), ws.ports.now());
+  const namesOf = (action: string): string[][] => unfinished.filter((one) => one.action === action).map(namesOfEntry);
+  return {
+    recover: [...new Set(namesOf('recover').flat())],
+    replace: namesOf('swarm replace')
+      .filter(({ length }) => length === 1)
+      .flat(),
+  };
 }
 
 /** An unfinished relocation stops the old machines itself. A region whose API is down is not asked, which saves a timeout. */
@@ -48,6 +56,6 @@ export async function readUnfinished(ws: Workspace, swarm: Swarm | null): Promis
   return {
     unfinishedRestore: await readRestore(ws, swarm),
     unfinishedRelocation: [...new Set(rules)],
-    unfinishedRejoins: swarm === null ? [] : await readRejoins(ws, swarm),
+    unfinishedRejoins: swarm === null ? [] : Object.values(await readRejoins(ws, swarm)).flat(),
   };
 }

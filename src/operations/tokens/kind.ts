@@ -24,6 +24,7 @@ export const deployTokens: ResourceKind = {
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
+  afterNodesChanged: null,
   duties: [
     { name: 'rollouts for deploy tokens', run: async (ws) => (await import('./rollout-duty.ts')).runTokenRollout(ws) },
   ],

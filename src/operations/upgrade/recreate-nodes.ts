@@ -9,19 +9,19 @@ import { throwFailure } from '../../machines/outcome-error.ts';
 import type { AbsentNode } from '../../planning/steps/roll.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
-import { inheritLabels } from '../../swarm/nodes/inherit-labels.ts';
+import { applySettings } from '../../swarm/nodes/apply-settings.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
 import { savePlacements, type Placement, type Placements } from '../../swarm/records/placements.ts';
 import { forExplicitImage, ProblemCollector } from '../../workspace/hints/problems.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
-import { createMachinesLocked } from '../machines/create-machines.ts';
 import { IMAGE_TAG, imageHash } from './image-tag.ts';
-import { createRequestFor } from '../machines/recreate-machines.ts';
+import { orderFor, orderLocked } from '../lifecycle/order.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import { beforeRemoval } from '../declaration/kind-hooks.ts';
+import type { NodeSettings } from '../../planning/lifecycle/node-spec.ts';
 
 type Records = Readonly<Record<string, Machine>>;
 
@@ -143,7 +143,17 @@ export function recreateActions(context: RecreateContext): Actions {
       await recreateMachines(context, places);
     },
     label: async ({ on }) => {
-      for (const node of on) await inheritLabels(swarm, node, withoutPins(placements.get(node)?.labels ?? {}));
+      // A later step restores the availability, which this command has changed.
+      const settingsOf = (node: string): NodeSettings => ({
+        labels: withoutPins(placements.get(node)?.labels ?? {}),
+        availability: 'active',
+      });
+      throwFailure(
+        await applySettings(
+          access,
+          on.map((node) => [node, settingsOf(node)]),
+        ),
+      );
     },
   };
 }
@@ -172,14 +182,9 @@ async function recreateMachines(
       ...(privateIpv4 !== null && givesAddress ? { privateIpv4 } : {}),
     }));
     const image = await imageOf(ws, driver, wanted, machines);
-    const resolved = await createRequestFor(ws, { driver, size: newSize ?? size, image, spot, machines, isManager });
-    const request = { ...resolved.ask, tags: { ...resolved.ask.tags, [IMAGE_TAG]: imageHash(wanted) } };
-    const { failure } = await createMachinesLocked(
-      ws,
-      open,
-      { ...resolved, ask: request },
-      { wait: true, rollback: false },
-    );
+    const tags = { [IMAGE_TAG]: imageHash(wanted) };
+    const order = await orderFor(ws, { driver, size: newSize ?? size, image, spot, machines, isManager, tags });
+    const { failure } = await orderLocked(ws, open, order, { wait: true });
     if (failure !== null) throw failure;
   }
   access.swarm.meet(places.flatMap(({ name }) => open.store.state.machines[name] ?? []));

@@ -4,7 +4,7 @@ import { CloudDisks } from './cloud-disks.ts';
 import { currentDisk, currentDisks, type DiskEntry } from '../../planning/disks/record.ts';
 import { type Failover, planFailovers } from '../../planning/recovery/disk-failover.ts';
 import { type MovePlan, planMove } from '../../planning/volumes/move.ts';
-import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import type { VolumeAccess } from './volume-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type Service, activeTasks } from '../../planning/tasks/workload.ts';
 import { withSwarm, agentCache } from '../../workspace/swarm-session.ts';
@@ -103,14 +103,6 @@ export async function attachLooseDisks(ws: Workspace, access: VolumeAccess): Pro
     const what = `The disk of volume ${failover.disk.volume}`;
     if (isBeltError(result)) ws.tell('work_moves', `${what} is waiting for a node: ${result.message}`);
   }
-}
-
-/** {@link attachLooseDisks} for a command that also works without quorum. */
-export async function reattachDisks(ws: Workspace): Promise<void> {
-  if (agentCache(ws.cluster().files).managers.length === 0) return;
-  await withVolumeAccess(ws, async (access) => {
-    if ((await access.swarm.survey()).leader !== null) await attachLooseDisks(ws, access);
-  }).catch(failureIn);
 }
 
 /** The disks whose machine is off or gone. Empty if the managers do not answer. */

@@ -64,7 +64,7 @@ export function healManagers(planner: RoundPlanner): void {
     else if (rules.replaces !== undefined || planner.staysOff(group, observedMember)) continue;
     else if (health.state !== 'unhealthy') planner.wait(group.name, `manager ${name} is unreachable`, 10_000);
     else if (health.dueMs === 0) due.push({ group, observedMember, why: health.why });
-    else planner.wait(group.name, `${name} ${health.why}`, health.dueMs);
+    else planner.waitForHealing(group.name, `${name} ${health.why}`, health.dueMs, `belt swarm replace ${name}`);
   }
   const [first] = due.toSorted((a, b) => bySeverity(a.observedMember, b.observedMember));
   if (first === undefined || managerPlanner === null) return;

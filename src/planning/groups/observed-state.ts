@@ -180,6 +180,8 @@ export interface Wait {
   readonly isBoot?: true;
   /** A provider or region is unavailable. */
   readonly isOutage?: true;
+  /** Set if the wait is the group's `heal.after`, which this command skips. */
+  readonly skipCommand?: string;
 }
 
 /** Bounds of the poll interval, and its growth per machine, in ms. */

@@ -154,6 +154,11 @@ export class RoundPlanner {
     this.waits.push({ group, why, forMs, next });
   }
 
+  /** `command` replaces the machine without the wait. */
+  waitForHealing(group: string, why: string, dueMs: number | null, command: string): void {
+    this.waits.push({ group, why, forMs: dueMs, next: null, ...(dueMs !== null && { skipCommand: command }) });
+  }
+
   waitForBoot(group: string, names: string): void {
     this.waits.push({ group, why: `waiting for ${names} to start`, forMs: 15_000, next: null, isBoot: true });
   }

@@ -2,7 +2,7 @@
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import type { Group } from './group.ts';
-import type { History, NodeHealth, ObservedMember, ObservedState } from './observed-state.ts';
+import type { History, NodeHealth, ObservedMember } from './observed-state.ts';
 
 /** Starts the spec hash of a plain machine, which stays recognizable if its group changes its role. */
 export const PLAIN_MARK = 'plain-';
@@ -49,12 +49,14 @@ export function setupLookup({ setups }: History): (name: string, createdAt: numb
   };
 }
 
+type SetUpMember = Pick<ObservedMember, 'name' | 'setup'> & { readonly createdAt?: number | null | undefined };
+
 /** The `setups` of the history: those of the observed members, with `changes` by machine name. */
 export function setupsOf(
-  { members }: Pick<ObservedState, 'members'>,
+  { members }: { readonly members: ReadonlyMap<string, SetUpMember> },
   changes: Readonly<Record<string, string>> = {},
 ): History['setups'] {
-  const markOf = ({ name, setup }: ObservedMember): string | undefined => changes[name] ?? setup;
+  const markOf = ({ name, setup }: SetUpMember): string | undefined => changes[name] ?? setup;
   const known = [...members.values()].filter((seen) => markOf(seen) !== undefined);
   return Object.fromEntries(
     [...Map.groupBy(known, markOf)].map(([mark, those]) => {

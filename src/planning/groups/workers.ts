@@ -76,12 +76,11 @@ export function healWorkers(planner: RoundPlanner): void {
       continue;
     }
     for (const { member, why, dueMs } of unhealthy)
-      if (dueMs !== 0)
-        planner.wait(
-          group.name,
-          `${member.name} ${why}; it will be replaced unless it recovers`,
-          dueMs ?? (settlingMs || null),
-        );
+      if (dueMs !== 0) {
+        const text = `${member.name} ${why}; it will be replaced unless it recovers`;
+        if (dueMs === null) planner.wait(group.name, text, settlingMs || null);
+        else planner.waitForHealing(group.name, text, dueMs, `belt rm ${member.name}`);
+      }
     const due = unhealthy
       .filter(
         ({ member, dueMs }) => dueMs === 0 && (planner.mayRetain(group, member) || planner.mayDestroy(group, member)),

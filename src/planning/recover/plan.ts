@@ -145,6 +145,10 @@ function restoreStages(facts: RecoveryFacts, { relocate = [], onto }: RecoveryCh
   return [{ kind: 'restore', rules: relocate, resume: facts.unfinishedRestore }];
 }
 
+/** Whether the agents or Docker's managers have lost quorum. */
+export const lacksQuorum = ({ quorum, engines }: RecoveryFacts): boolean =>
+  quorum === 'lost' || engines.some(({ cause, repair }) => repair === 'rebuild' || (cause === 'no-leader' && repair === 'none'));
+
 /** The stages for a swarm with a surviving manager. A relocation also rebuilds, and recreates the other lost managers. */
 function repairStages(facts: RecoveryFacts, rules: readonly string[]): Stage[] {
   const isDeclared = declaredBy(rules);
@@ -154,12 +158,9 @@ function repairStages(facts: RecoveryFacts, rules: readonly string[]): Stage[] {
   const staying = facts.nodes.filter((node) => !moving.includes(node));
   const lost = nodesIn({ nodes: staying }, 'gone', 'blank');
 
-  const isDockerLost = facts.engines.some(
-    ({ cause, repair }) => repair === 'rebuild' || (cause === 'no-leader' && repair === 'none'),
-  );
   const rebuild: Stage = {
     kind: 'rebuild',
-    lacksQuorum: facts.quorum === 'lost' || isDockerLost,
+    lacksQuorum: lacksQuorum(facts),
     nodes: [...lost.filter(isManager), ...nodesIn(facts, 'cut-off')],
   };
   const workers = staying.filter(

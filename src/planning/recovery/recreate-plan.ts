@@ -4,6 +4,8 @@ import type { OrderedMachine } from '../../machines/machine.ts';
 import type { Backup, BackupNode } from '../../schemas/backup-state.ts';
 import type { DockerFacts } from '../../schemas/backup-state.ts';
 import type { MachineRecord } from '../../state/state.ts';
+import type { GroupEntry } from '../groups/specification.ts';
+import { groupsByMachine, specOf } from '../lifecycle/node-spec.ts';
 
 interface SavedState {
   readonly agents: Backup;
@@ -15,6 +17,9 @@ export interface Batch {
   readonly driver: string;
   /** A size as a user writes it, or the cloud's instance type. */
   readonly size: string;
+  /** The other sizes of the machines' group, which are tried if `size` is sold out. */
+  readonly otherSizes?: readonly string[];
+  readonly tags?: Readonly<Record<string, string>>;
   readonly image: string | null;
   readonly spot: boolean;
   readonly machines: readonly OrderedMachine[];
@@ -34,6 +39,7 @@ export interface FormerMachines {
   };
   /** The machine records from that time. */
   readonly machines: readonly Pick<MachineRecord, 'name' | 'image' | 'spot'>[];
+  readonly groups?: Readonly<Record<string, GroupEntry>> | undefined;
 }
 
 export interface RecreateInput {
@@ -60,17 +66,27 @@ export function planRecreate(input: RecreateInput): Batch[] {
   );
   const batches = new Map<string, Batch & { readonly machines: OrderedMachine[] }>();
   const unknown: string[] = [];
+  const groups = groupsByMachine(backup.groups ?? {});
   for (const node of lost) {
-    const { driver, region, datacenter, privateIpv4: address } = node;
-    const size = (node.role === 'manager' ? managers : workers) ?? node.size;
-    if (driver === null || region === null || size === null) {
+    const sources = { lastKnown: node, record: records.get(node.name), group: groups.get(node.name) };
+    const spec = specOf(node.name, { ...sources, size: node.role === 'manager' ? managers : workers });
+    const { driver, region, datacenter, privateIpv4: address, image, spot } = spec;
+    const [size, ...otherSizes] = spec.sizes;
+    if (driver === null || region === null || size === undefined) {
       unknown.push(node.name);
       continue;
     }
-    const { image = null, spot = false } = records.get(node.name) ?? {};
     const isManager = node.role === 'manager' && input.withManagerIdentity?.includes(driver) === true;
-    const key = [driver, size, image, spot, isManager].join(' ');
-    const batch = batches.get(key) ?? { driver, size, image, spot, machines: [], ...(isManager && { isManager }) };
+    const key = [driver, spec.sizes, image, spot, isManager].join(' ');
+    const batch = batches.get(key) ?? {
+      driver,
+      size,
+      otherSizes,
+      image,
+      spot,
+      machines: [],
+      ...(isManager && { isManager }),
+    };
     batches.set(key, batch);
     batch.machines.push({
       name: node.name,

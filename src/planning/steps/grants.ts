@@ -109,6 +109,17 @@ interface Granted {
 /** The acts that one command, or one check of the controller, may perform. */
 export class Grants {
   readonly #granted = new Map<string, Granted>();
+  readonly #operations = new Set<string>();
+
+  /** Grants the operations that a confirmed plan consists of, by the codes of their own questions. */
+  addOperations(codes: Iterable<string>): void {
+    for (const code of codes) this.#operations.add(code);
+  }
+
+  /** Whether a confirmed plan has named this operation and each of its acts, so that it need not ask. */
+  covers(code: string, acts: readonly IrreversibleAct[]): boolean {
+    return this.#operations.has(code) && this.missing(acts).length === 0;
+  }
 
   add(acts: Iterable<IrreversibleAct>, source: GrantSource): void {
     for (const act of acts)

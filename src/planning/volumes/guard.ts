@@ -33,7 +33,7 @@ export function impactsOf(steps: readonly Step[]): Map<string, Impact> {
 
 function impactOf(acts: ReadonlySet<Act>): Impact | null {
   if (acts.has('destroy')) return 'destroyed';
-  if (acts.has('move') || (acts.has('leave') && acts.has('join'))) return 'rejoined';
+  if (acts.has('move') || ((acts.has('leave') || acts.has('forget')) && acts.has('join'))) return 'rejoined';
   if (acts.has('leave') || acts.has('forget')) return 'emptied';
   if (acts.has('drain')) return acts.has('activate') ? 'restarted' : 'emptied';
   if (acts.has('reboot') || acts.has('resize')) return 'restarted';

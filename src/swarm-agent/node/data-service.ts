@@ -49,8 +49,8 @@ export class DataService {
         : { engine: true, knowsDisks: true, ...(await this.#scanner.scan({ paths, measure: true })) },
     'node.data-reports': async ({ after, names }) => this.#store().store.page(after, names),
     'node.data-record': async ({ name }, { caller }) => {
-      if (name.startsWith('machines') && caller.role !== 'operator')
-        throw new BeltError('forbidden', 'Only operators may read the machine records');
+      if ((name.startsWith('machines') || name === 'groups') && caller.role !== 'operator')
+        throw new BeltError('forbidden', 'Only operators may read the records of machines and groups');
 
       const note = this.#store().manager.group.state.tables.settings.get(`note/${name}`);
       const text = note?.value ?? null;

@@ -81,13 +81,13 @@ export const DATA_CALLS = {
       name: v.optional(
         v.pipe(
           v.string(),
-          v.regex(/^((data|volume-backup-list|machines)(-\d{1,3})?|volume-backups|backups|facts|disks|domains)$/),
+          v.regex(/^((data|volume-backup-list|machines)(-\d{1,3})?|volume-backups|backups|facts|disks|domains|groups)$/),
         ),
         'data',
       ),
     }),
     result: v.object({ text: v.nullable(v.string()), revision: Count }),
-    does: "read this manager's copy of the records of data, backups, facts and machines",
+    does: "read this manager's copy of the records of data, backups, facts, machines and groups",
   },
   'member.data': {
     plane: 'node',

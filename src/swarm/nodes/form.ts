@@ -9,7 +9,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { Action } from '../../planning/steps/step.ts';
-import { joinReady, type Joined } from './join.ts';
+import type { Admit, Joined } from './join.ts';
 import { needBootstrapped, unprepared } from '../client/operations.ts';
 import { type AuthorityInstaller, handOverAuthority } from '../client/install-authority.ts';
 import type { SwarmAccess } from '../client/access.ts';
@@ -23,7 +23,7 @@ import type { FormPlan } from '../../planning/swarm/form-plan.ts';
 export function formWork(
   access: SwarmAccess,
   { managers, first, begun }: FormPlan,
-  report: Report,
+  { report, admit }: { readonly report: Report; readonly admit: Admit },
   installer?: AuthorityInstaller,
 ) {
   const { swarm } = access;
@@ -36,8 +36,8 @@ export function formWork(
     const machines = managers.filter(({ name }) => on.includes(name));
     const known = managers.filter((one) => swarm.cache.managers.some(({ name }) => name === one.name));
     const by = [first, ...known.filter((one) => one !== first)].map(agentAddress);
-    const request = { machines, role: 'manager', managers: by, hasFreshLog: !begun } as const;
-    const joined = await joinReady({ ...access, limit: machines.length }, request, new Map(), report);
+    const request = { machines, role: 'manager', managers: by, hasFreshLog: !begun, isBootstrapped: true } as const;
+    const joined = await admit({ ...access, limit: machines.length }, request, report);
     for (const outcome of joined) formed.set(outcome.name, outcome);
     // The survey at the end asks the new managers.
     swarm.connectAhead(joined.flatMap(({ name, ok }) => (ok ? name : [])));

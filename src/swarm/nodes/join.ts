@@ -1,6 +1,4 @@
-/**
- * Machines become nodes, many at once: what lacks an agent gets one first, then one call on one connection per machine.
- */
+/** Asks bootstrapped machines to join, with one call on one connection each. Only `lifecycle/admit.ts` calls it. */
 import { failed } from '../../machines/outcome.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
 import { hostOf } from '../../net/addresses.ts';
@@ -35,7 +33,7 @@ export interface Joined {
   readonly warnings: readonly string[];
 }
 
-interface JoinRequest {
+export interface JoinRequest {
   readonly machines: readonly Machine[];
   readonly role: NodeRole;
   /** `host:port` of the managers to join by, the nearest first. */
@@ -46,7 +44,12 @@ interface JoinRequest {
   readonly areMembers?: boolean;
   /** This command has started Docker's swarm, so its Raft log has no former address. */
   readonly hasFreshLog?: boolean;
+  /** An earlier step of this command has bootstrapped the machines. */
+  readonly isBootstrapped?: boolean;
 }
+
+/** The lifecycle's admission, for the code below it. */
+export type Admit = (access: SwarmAccess, request: JoinRequest, report: Report) => Promise<Outcome<Joined>[]>;
 
 /**
  * How long a node may take to be in, ms: a manager waits until those before it have caught up, and Docker takes its
@@ -65,39 +68,17 @@ export function joinersToBootstrap(access: SwarmAccess, machines: readonly Machi
   return access.cluster.mesh === true ? unprepared(access, machines) : unbootstrapped(access, machines);
 }
 
-export async function bootstrapJoiners(
-  access: SwarmAccess,
-  machines: readonly Machine[],
-  report: Report,
-): Promise<Failures> {
-  if (machines.length === 0) return new Map();
-  report({ done: 0, failed: 0, total: machines.length, note: 'bootstrapping machines' });
-  const outcomes = await bootstrapAll(access, machines, {}, report);
-  return failuresOf(outcomes);
-}
-
 const failuresOf = (outcomes: readonly Outcome<unknown>[]): Failures =>
   new Map(outcomes.flatMap((outcome) => (outcome.ok ? [] : [[outcome.name, outcome.error] as const])));
 
-/** Joins each machine, bootstrapped first where it lacks that; outcomes in the machines' order. Safe to repeat. */
+/** Returns the outcomes in the order of the machines. Safe to repeat. */
 export async function joinMachines(
   access: SwarmAccess,
   request: JoinRequest,
   report: Report,
 ): Promise<Outcome<Joined>[]> {
-  const failed = await bootstrapJoiners(access, joinersToBootstrap(access, request.machines), report);
-  return joinReady(access, request, failed, report);
-}
-
-/** As {@link joinMachines}, for machines that were bootstrapped but for those that `failed`. */
-export async function joinReady(
-  access: SwarmAccess,
-  request: JoinRequest,
-  failed: Failures,
-  report: Report,
-): Promise<Outcome<Joined>[]> {
   const { swarm } = access;
-  const machines = request.machines.filter(({ name }) => !failed.has(name));
+  const { machines } = request;
   const [[{ token }, { nodes }], check] = await together(
     Promise.all([swarm.cluster('token.show', { role: request.role }), swarm.cluster('cluster.nodes', {})]),
     preflight(access, { ...request, machines: request.areMembers ? [] : machines }, report),
@@ -105,39 +86,37 @@ export async function joinReady(
   const listed = new Map(nodes.map(({ name, id }) => [name, id]));
   report({ done: 0, failed: 0, total: request.machines.length, note: 'joining the swarm' });
   const managersFor = swarm.addressesFor(request.managers);
-  const rounds = new Rounds(access, report, (machine) =>
+  const attempts = new JoinAttempts(access, report, (machine) =>
     ask(access, machine, { ...request, token, listed: listed.get(machine.name) ?? null, managersFor }, check),
   );
-  rounds.give(failed);
   await access.beforeJoin?.();
   if (request.role === 'manager' && !request.areMembers && !request.hasFreshLog)
     await prepareForManagers(swarm, { nodes, names: machines.map(({ name }) => name) }, access.signal);
-  await rounds.join(machines);
-  await joinAgain(access, rounds, machines, listed, report);
-  return request.machines.map(({ name }) => rounds.outcomeOf(name));
+  await attempts.join(machines);
+  await joinAgain(access, attempts, machines, listed, report);
+  return request.machines.map(({ name }) => attempts.outcomeOf(name));
 }
 
-/** Once more for machines whose agents did not answer or were not believed, with other agents where that must be. */
+/** Retries the machines whose agent was unreachable or untrusted, and bootstraps them again if that does not help. */
 async function joinAgain(
   access: SwarmAccess,
-  rounds: Rounds,
+  attempts: JoinAttempts,
   machines: readonly Machine[],
   listed: ReadonlyMap<string, string>,
   report: Report,
 ): Promise<void> {
-  // Where thousands are asked an agent may be too busy to answer in time: that is over now, and SSH would not mend it.
-  await rounds.join(rounds.failedBy(machines, 'unreachable'));
-  const silent = rounds.failedBy(machines, 'unreachable');
-  const disbelieved = rounds.failedBy(machines, 'certificate');
-  // A node that was taken out while it was off holds what is not believed: it forgets first, and is a machine again,
-  // which only a new certificate lets in.
-  for (const { name } of disbelieved) if (!listed.has(name)) await access.swarm.forget(name).catch(() => undefined);
-  await rounds.joinOnceListening(await mendAgents(access, rounds, silent, false, report));
-  await rounds.join(await mendAgents(access, rounds, disbelieved, 'key', report));
+  // In a join of thousands, an agent may only have been too busy to answer.
+  await attempts.join(attempts.failedBy(machines, 'unreachable'));
+  const silent = attempts.failedBy(machines, 'unreachable');
+  const untrusted = attempts.failedBy(machines, 'certificate');
+  // A node that was removed while it was off has a revoked certificate. It must forget the swarm to get a new one.
+  for (const { name } of untrusted) if (!listed.has(name)) await access.swarm.forget(name).catch(() => undefined);
+  await attempts.joinOnceListening(await repairAgents(access, attempts, silent, false, report));
+  await attempts.join(await repairAgents(access, attempts, untrusted, 'key', report));
 }
 
 /** Machines are asked to join, and some of them again. */
-class Rounds {
+class JoinAttempts {
   readonly #access: SwarmAccess;
   readonly #report: Report;
   readonly #ask: (machine: Machine) => Promise<Joined>;
@@ -177,8 +156,7 @@ class Rounds {
     await pollUntil(attempt, () => pending.length === 0, AGENT_START, this.#access.signal);
   }
 
-  /** Why machines cannot be asked. */
-  give(failures: Failures): void {
+  fail(failures: Failures): void {
     for (const [name, error] of failures) this.#outcomes.set(name, failed(name, error));
   }
 
@@ -194,13 +172,10 @@ class Rounds {
   }
 }
 
-/**
- * Puts agents on machines whose own are gone, as on those that were made anew under their old names; gives those that
- * have one now. All together: each bootstrap asks for the lists of the whole cluster.
- */
-async function mendAgents(
+/** Bootstraps machines whose agent is gone, as after they were recreated. Returns those that have one now. */
+async function repairAgents(
   access: SwarmAccess,
-  rounds: Rounds,
+  attempts: JoinAttempts,
   machines: readonly Machine[],
   renew: false | 'key',
   report: Report,
@@ -211,10 +186,10 @@ async function mendAgents(
   const tellNote: Report = ({ note }) => (note === undefined ? undefined : report({ note }));
   const failures = await bootstrapAll(access, machines, { renew }, tellNote).then(
     failuresOf,
-    // Who has joined before is told all the same.
+    // The machines that have joined are still reported.
     (error: unknown) => new Map(machines.map(({ name }) => [name, asBeltError(error)])),
   );
-  rounds.give(failures);
+  attempts.fail(failures);
   return machines.filter(({ name }) => !failures.has(name));
 }
 
@@ -296,8 +271,7 @@ interface Asked extends JoinRequest {
   readonly managersFor: (name: string) => string[];
 }
 
-/** It would take the place of a node that counts: who that was is to be taken out first. */
-const forgetful = (name: string): BeltError =>
+const lostStateError = (name: string): BeltError =>
   new BeltError('refused', `The swarm already has a node named ${name}, but the machine has lost its node state`, {
     machine: name,
     hint: cmd`belt swarm leave ${name} --dry-run`,
@@ -315,7 +289,7 @@ async function ask(
   const joined = await swarm
     .node(machine.name, 'node.join', { managers, token, listed }, { timeoutMs: JOIN_MS, isLast: true })
     .catch((error: unknown) => {
-      throw listed !== null && isBeltError(error, 'refused') && !error.retryable ? forgetful(machine.name) : error;
+      throw listed !== null && isBeltError(error, 'refused') && !error.retryable ? lostStateError(machine.name) : error;
     });
   if (joined.already && joined.role !== role) {
     throw new BeltError('refused', `${machine.name} is already in the swarm as a ${joined.role}`, {

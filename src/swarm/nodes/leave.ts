@@ -179,11 +179,15 @@ export async function forgetMachines(swarm: Swarm, names: readonly string[], sig
   const gone = nodes
     .filter(({ name }) => names.includes(name))
     .toSorted((a, b) => Number(a.role === 'manager') - Number(b.role === 'manager'));
-  const outcomes = await runAll(gone, ({ name }) => swarm.cluster('nodes.remove', { node: name, force: true }), {
-    limit: gone.some(({ role }) => role === 'manager') ? 1 : 20,
-    signal,
-    nameOf: ({ name }) => name,
-  });
+  const outcomes = await runAll(
+    gone,
+    ({ name }) => swarm.cluster('nodes.remove', { node: name, force: true }, { timeoutMs: 60_000 }),
+    {
+      limit: gone.some(({ role }) => role === 'manager') ? 1 : 20,
+      signal,
+      nameOf: ({ name }) => name,
+    },
+  );
   swarm.forgetSurvey();
   const failed = outcomes.find((outcome) => !outcome.ok);
   if (failed?.ok === false) throw failed.error;

@@ -31,6 +31,7 @@ export interface Arrival {
 interface Job extends Arrival {
   readonly mesh: boolean;
   readonly order: Promise<Omit<BootstrapOrder, 'machines'>>;
+  readonly resolve: (outcome: Outcome<Bootstrapped>) => void;
 }
 
 interface Finished {
@@ -44,6 +45,7 @@ export class BootstrapPipeline {
   readonly #stop = new AbortController();
   readonly #seeds = new Seeds({ isOpenEnded: true });
   readonly #hosts = new Map<string, string>();
+  readonly #steps = new Map<string, string>();
   readonly #queue: Job[] = [];
   readonly #running = new Set<Promise<void>>();
   readonly #pending = new Set<string>();
@@ -79,20 +81,36 @@ export class BootstrapPipeline {
   }
 
   /** Queues machines, managers first. `mesh` says whether the machines that are up so far require a mesh. */
-  add(arrivals: readonly Arrival[], mesh: boolean): void {
-    if (arrivals.length === 0 || this.#stop.signal.aborted) return;
+  add(arrivals: readonly Arrival[], mesh: boolean): Map<string, Promise<Outcome<Bootstrapped>>> {
+    const outcomes = new Map<string, Promise<Outcome<Bootstrapped>>>();
+    if (arrivals.length === 0 || this.#stop.signal.aborted) return outcomes;
     const access = this.#access;
     access.swarm.meet(arrivals.map(({ machine }) => machine));
     const order = readRecordedIdentities(access.swarm, false).then((standingOf) => {
       const base = bootstrapOrder(access, standingOf, ({ note }) => note && this.report({ note }));
-      return { ...base, cluster: { ...base.cluster, mesh }, seeds: this.#seeds, hosts: this.#hosts };
+      return {
+        ...base,
+        cluster: { ...base.cluster, mesh },
+        seeds: this.#seeds,
+        hosts: this.#hosts,
+        steps: this.#steps,
+      };
     });
     for (const arrival of arrivals) {
       this.#pending.add(arrival.machine.name);
-      if (arrival.isManager) this.#queue.unshift({ ...arrival, mesh, order });
-      else this.#queue.push({ ...arrival, mesh, order });
+      const { promise, resolve } = Promise.withResolvers<Outcome<Bootstrapped>>();
+      outcomes.set(arrival.machine.name, promise);
+      if (arrival.isManager) this.#queue.unshift({ ...arrival, mesh, order, resolve });
+      else this.#queue.push({ ...arrival, mesh, order, resolve });
     }
     this.#fill();
+    return outcomes;
+  }
+
+  /** Reports the step of the machine that has been unfinished for longest. */
+  reportAwaited(): void {
+    const [note] = this.#steps.values();
+    if (note !== undefined) this.report({ note });
   }
 
   /** Removes and returns the results of those of `names` that have finished. */
@@ -133,6 +151,7 @@ export class BootstrapPipeline {
         this.#pending.delete(outcome.name);
         if (outcome.ok) this.#access.prepared?.set(job.machine.id, job.mesh);
         this.#finished.set(outcome.name, { outcome, at: performance.now() });
+        job.resolve(outcome);
         this.#changed.resolve();
         this.#changed = Promise.withResolvers<void>();
         this.#fill();

@@ -11,17 +11,12 @@ import type { Candidate } from '../../planning/topology/placement.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ClusterRecord, type RecordClient } from './cluster-record.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
+import { Availability } from '../../schemas/shapes.ts';
 
-const LostManager = v.pick(BackupNode, [
-  'name',
-  'role',
-  'driver',
-  'region',
-  'datacenter',
-  'size',
-  'privateIpv4',
-  'labels',
-]);
+const LostManager = v.object({
+  ...v.pick(BackupNode, ['name', 'role', 'driver', 'region', 'datacenter', 'size', 'privateIpv4', 'labels']).entries,
+  availability: v.optional(Availability, 'active'),
+});
 export type LostManager = v.InferOutput<typeof LostManager>;
 
 const record = new ClusterRecord<readonly LostManager[]>('lost-managers', v.array(LostManager), { empty: [] });
@@ -52,9 +47,9 @@ export async function recordedManagers(
   by: string,
 ): Promise<(LostManager & { readonly id: string })[]> {
   const { nodes } = await recordedState(swarm, by);
-  return nodes.flatMap(({ id, name, role, driver, region, datacenter, size, privateIpv4, labels }) =>
+  return nodes.flatMap(({ id, name, role, driver, region, datacenter, size, privateIpv4, labels, availability }) =>
     role === 'manager'
-      ? [{ id, name, role, driver, region, datacenter, size, privateIpv4, labels: withoutPins(labels) }]
+      ? [{ id, name, role, driver, region, datacenter, size, privateIpv4, labels: withoutPins(labels), availability }]
       : [],
   );
 }

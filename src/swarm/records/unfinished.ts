@@ -20,6 +20,7 @@ const OPERATIONS: Readonly<Record<string, (range: string) => string>> = {
   'swarm upgrade': () => 'belt swarm journal',
   'swarm remove': (range) => `belt swarm remove ${range}`,
   'swarm replace': () => 'belt swarm journal',
+  recover: () => 'belt recover',
   'network migrate mesh': () => 'belt network migrate mesh',
   'network migrate private': () => 'belt network migrate private',
   'network rotate': (range) => `belt network rotate ${range}`,

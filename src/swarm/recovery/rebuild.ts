@@ -1,7 +1,6 @@
 /**
- * Managers are gone for good: the survivor that knows most goes on alone, and every node that can be reached comes back
- * to it. Stands on the node plane only until the survivor leads again. Each part finds out what is done already, so the
- * whole can be repeated.
+ * Rebuilds a swarm from the survivor with the newest state, and reconnects every reachable node to it. Until the survivor
+ * leads, it only calls single agents. Each step checks what is already done, so a rerun resumes.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -13,9 +12,8 @@ import type { Actions } from '../../planning/steps/step.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
 import { agentAddress } from '../client/agent-address.ts';
-import { inheritLabels } from '../nodes/inherit-labels.ts';
-import { joinMachines } from '../nodes/join.ts';
-import { updateLostManagers, readLostManagers, recordedManagers, stillLost } from '../records/lost-managers.ts';
+import type { Admit } from '../nodes/join.ts';
+import { updateLostManagers, recordedManagers, stillLost } from '../records/lost-managers.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
@@ -56,10 +54,11 @@ const REJOIN_MS = 60_000;
 const ENGINES = { forMs: 180_000, everyMs: 1_000 } as const;
 
 /** What the steps of a rebuild or a restore work with: the machines as they are recorded when the step begins. */
-export interface StepSight {
+export interface StepContext {
   readonly access: SwarmAccess;
   readonly machines: ReadonlyMap<string, Machine>;
   readonly report: Report;
+  readonly admit: Admit;
   /** Whether workers must leave a leader that is still running. */
   readonly takesWorkers?: boolean;
 }
@@ -81,8 +80,8 @@ export class RebuildWork {
     this.#engineSource = plan.survivor.machine;
   }
 
-  actions(sight: StepSight): Actions {
-    const { access, machines, report } = sight;
+  actions(context: StepContext): Actions {
+    const { access, machines, report } = context;
     const { swarm } = access;
     const { machine: survivor } = this.#plan.survivor;
     const machine = machines.get(survivor);
@@ -91,28 +90,28 @@ export class RebuildWork {
       rebuild: async () => {
         access.grants.require(rebuildActs(this.#plan, [...machines.values()]));
         await prepareSurvivors(access, this.#plan, report);
-        this.#engineSource = await newestEngine(sight, this.#plan);
+        this.#engineSource = await newestEngine(context, this.#plan);
         // A follower may lack the agents' last writes.
         if (this.#plan.isDockerOnly) await swarm.cluster('nodes.lead', { node: survivor });
         await this.#reform(swarm, report);
-        if (this.#engineSource !== survivor) await handOverRebuild(sight, this.#engineSource, address);
+        if (this.#engineSource !== survivor) await handOverRebuild(context, this.#engineSource, address);
       },
       forget: async ({ on }) => {
         await rememberManagers(swarm, survivor, on);
         this.#removed.push(...(await removeGone(swarm, on)));
       },
-      rejoin: async ({ on }, miss) => {
+      rejoin: async ({ on }, reportFailure) => {
         report({ note: 'reconnecting nodes' });
-        const rejoined = await rejoinNodes(sight, on, { address, engine: await engineOf(swarm, this.#engineSource) });
+        const rejoined = await rejoinNodes(context, on, { address, engine: await engineOf(swarm, this.#engineSource) });
         this.#rejoined.push(...rejoined);
-        miss(outcomeError(rejoined, 'reconnected')?.message ?? '');
+        reportFailure(outcomeError(rejoined, 'reconnected')?.message ?? '');
       },
-      join: async ({ on, as }, miss) => {
-        const heirs = on.flatMap((name) => machines.get(name) ?? []);
+      join: async ({ on, as }, reportFailure) => {
+        const successors = on.flatMap((name) => machines.get(name) ?? []);
         if (as === 'worker') {
-          const joined = await bringNodes(access, 'worker', heirs, address, report);
+          const joined = await joinThrough(context, 'worker', successors, address);
           this.#workers.push(...joined);
-          return miss(outcomeError(joined, 'joined as workers')?.message ?? '');
+          return reportFailure(outcomeError(joined, 'joined as workers')?.message ?? '');
         }
 
         if (access.cluster.mesh === true)
@@ -123,13 +122,18 @@ export class RebuildWork {
           );
         const beforeJoin = async (): Promise<void> => {
           await access.beforeJoin?.();
-          if (!hasEngines(access, heirs)) return;
-          const { enginesBack } = await this.#awaitEngines(sight);
+          if (!hasEngines(access, successors)) return;
+          const { enginesBack } = await this.#awaitEngines(context);
           if (enginesBack && !this.#plan.reform) await compactDockerLog(swarm, access.signal);
         };
-        const replaced = await bringNodes({ ...access, beforeJoin }, 'manager', heirs, address, report);
+        const replaced = await joinThrough(
+          { ...context, access: { ...access, beforeJoin } },
+          'manager',
+          successors,
+          address,
+        );
         this.#replaced.push(...replaced);
-        miss(outcomeError(replaced, 'joined as managers')?.message ?? '');
+        reportFailure(outcomeError(replaced, 'joined as managers')?.message ?? '');
       },
     };
   }
@@ -146,8 +150,8 @@ export class RebuildWork {
     this.#epoch = raft.epoch;
   }
 
-  async #awaitEngines({ access, report }: StepSight): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
-    const engines = await enginesFollow(access, report);
+  async #awaitEngines({ access, report }: StepContext): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
+    const engines = await awaitDockerSwarm(access, report);
     if (!engines.enginesBack) return engines;
 
     const failed = this.#rejoined.flatMap(({ ok, name }) => (ok ? [] : name));
@@ -160,20 +164,23 @@ export class RebuildWork {
     return { enginesBack: hasQuorum, warnings: [...engines.warnings, ...warnings] };
   }
 
-  /** After the last step: new managers get the labels of lost ones, and the engines follow. */
-  async end({ access, machines, report }: StepSight): Promise<Rebuilt> {
+  /** After the last step: waits for Docker's swarm, and repairs its networks. */
+  async end(context: StepContext): Promise<Rebuilt> {
+    const { access, machines, report } = context;
     const { survivor, reform, absent } = this.#plan;
     access.swarm.forgetSurvey();
-    const heirs = this.#replaced.flatMap(({ ok, name }) => (ok ? (machines.get(name) ?? []) : []));
-    const missing = await giveLabels(access.swarm, heirs);
-    const engines = await this.#awaitEngines({ access, machines, report });
+    const successors = this.#replaced.flatMap(({ ok, name }) => (ok ? (machines.get(name) ?? []) : []));
+    const missing = (await updateLostManagers(access.swarm, (lost) => stillLost(lost, successors))).map(
+      ({ name }) => name,
+    );
+    const engines = await this.#awaitEngines(context);
     const confirmed = async (outcomes: Outcome<string>[]): Promise<Outcome<string>[]> =>
       engines.enginesBack ? confirmManagers({ ...access, report }, outcomes) : outcomes;
     const rejoined = await confirmed(this.#rejoined);
     const replaced = await confirmed(this.#replaced);
 
     // This may restart Docker, so it waits until the other managers have joined.
-    const repairs = engines.enginesBack ? await this.#repairNetworks({ access, machines, report }) : [];
+    const repairs = engines.enginesBack ? await this.#repairNetworks(context) : [];
     return {
       survivor: survivor.machine,
       reformed: reform,
@@ -189,7 +196,7 @@ export class RebuildWork {
   }
 
   /** Any survivor's engine may have forced the new cluster, also in an interrupted run. Returns warnings. */
-  async #repairNetworks({ access, machines, report }: StepSight): Promise<string[]> {
+  async #repairNetworks({ access, machines, report }: StepContext): Promise<string[]> {
     const warnings: string[] = [];
     for (const { machine: name } of this.#plan.survivors) {
       const machine = machines.get(name);
@@ -205,7 +212,7 @@ export class RebuildWork {
 
 /** The two Raft groups advance independently. A log that cannot be read must not hold up the recovery. */
 async function newestEngine(
-  { access, machines }: StepSight,
+  { access, machines }: StepContext,
   { survivor, survivors, force }: RebuildPlan,
 ): Promise<string> {
   const names = survivors.filter(({ raft }) => raft.epoch === survivor.raft.epoch).map(({ machine }) => machine);
@@ -223,9 +230,9 @@ async function newestEngine(
 }
 
 /** The agents' leader forces Docker's new cluster on its own engine, after it has watched the quorum for 25 s. */
-async function handOverRebuild(sight: StepSight, node: string, address: string): Promise<void> {
-  const { swarm } = sight.access;
-  const [rejoined] = await rejoinNodes(sight, [node], { address, engine: null });
+async function handOverRebuild(context: StepContext, node: string, address: string): Promise<void> {
+  const { swarm } = context.access;
+  const [rejoined] = await rejoinNodes(context, [node], { address, engine: null });
   if (rejoined?.ok !== true) return;
   swarm.forgetSurvey();
   await swarm.cluster('nodes.lead', { node });
@@ -241,21 +248,10 @@ async function rememberManagers(swarm: Swarm, survivor: string, gone: readonly s
   ]);
 }
 
-/** A manager made again has the labels that it had. Resolves with the names of those that are missing still. */
-async function giveLabels(swarm: Swarm, heirs: readonly Machine[]): Promise<string[]> {
-  const { lost } = await readLostManagers(swarm);
-  for (const { name: node, labels } of lost)
-    if (heirs.some(({ name }) => name === node)) await inheritLabels(swarm, node, labels);
-  return (await updateLostManagers(swarm, (now) => stillLost(now, heirs))).map(({ name }) => name);
-}
-
-/**
- * New managers have the addresses of the lost ones in the mesh: workers' engines look for managers there. One of the
- * same name has its namesake's.
- */
-async function takeOverAddresses(swarm: Swarm, heirs: readonly string[], lost: readonly string[]): Promise<void> {
-  const open = lost.filter((name) => !heirs.includes(name));
-  for (const name of heirs) {
+/** Workers' engines look for managers at their former mesh addresses. A successor of the same name gets its own. */
+async function takeOverAddresses(swarm: Swarm, successors: readonly string[], lost: readonly string[]): Promise<void> {
+  const open = lost.filter((name) => !successors.includes(name));
+  for (const name of successors) {
     const of = lost.includes(name) ? name : open.shift();
     if (of === undefined) continue;
     await swarm.cluster('nodes.inherit', { name, of }).catch((error: unknown) => {
@@ -273,8 +269,8 @@ async function removeGone(swarm: Swarm, names: readonly string[]): Promise<strin
   return removed;
 }
 
-/** The manager that goes on: its agent's address, and its engine's as other engines dial it; null where it has none. */
-export interface GoesOn {
+/** The addresses of the leading manager's agent, and of its engine if it has one. */
+export interface Leader {
   readonly address: string;
   readonly engine: string | null;
 }
@@ -289,9 +285,9 @@ async function engineOf(swarm: Swarm, name: string): Promise<string | null> {
 
 /** Managers one after another, as Raft takes them; workers many at once. */
 export async function rejoinNodes(
-  { access, report, takesWorkers = false }: StepSight,
+  { access, report, takesWorkers = false }: StepContext,
   names: readonly string[],
-  { address, engine }: GoesOn,
+  { address, engine }: Leader,
 ): Promise<Outcome<string>[]> {
   const { swarm, signal, limit } = access;
   const led = engine === null ? {} : { engine };
@@ -318,7 +314,7 @@ export async function rejoinNodes(
 /**
  * Waits for the engines' swarm; the agents bring it back whether or not belt waits. Resolves with what there is to say.
  */
-async function enginesFollow(
+async function awaitDockerSwarm(
   { swarm, signal }: SwarmAccess,
   report: Report,
 ): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
@@ -350,17 +346,16 @@ async function currentWarnings(
   return warnings.filter((warning) => !joined.some(({ message }) => message === warning));
 }
 
-/** Machines join by the manager at `address`; managers few at a time. */
-export async function bringNodes(
-  access: SwarmAccess,
+/** Admits machines through the manager at `address`. Only a few managers join at a time. */
+export async function joinThrough(
+  { access, admit, report }: StepContext,
   role: NodeRole,
   machines: readonly Machine[],
   address: string,
-  report: Report,
 ): Promise<Outcome<string>[]> {
   if (machines.length === 0) return [];
   const limit = role === 'manager' ? 9 : access.limit;
-  const outcomes = await joinMachines(
+  const outcomes = await admit(
     { ...access, limit },
     { machines, role, managers: [address], hasFreshLog: true },
     report,

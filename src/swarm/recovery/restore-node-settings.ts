@@ -1,6 +1,8 @@
 import type { Backup } from '../../schemas/backup-state.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { inheritLabels } from '../nodes/inherit-labels.ts';
+import type { SwarmAccess } from '../client/access.ts';
+import { applySettings } from '../nodes/apply-settings.ts';
+import { throwFailure } from '../../machines/outcome-error.ts';
 import { isPinLabel } from '../../planning/volumes/pin-label.ts';
 
 /**
@@ -20,14 +22,19 @@ async function movedPins(swarm: Swarm, backup: Backup): Promise<Set<string>> {
 }
 
 /** Gives new nodes the labels and availability that the backup has for their names. */
-export async function restoreNodeSettings(swarm: Swarm, backup: Backup, names: readonly string[]): Promise<void> {
-  const moved = await movedPins(swarm, backup);
-  for (const { name: node, labels: saved, availability } of backup.nodes) {
-    if (!names.includes(node)) continue;
-    const labels = Object.fromEntries(Object.entries(saved).filter(([key]) => !moved.has(key)));
-    await inheritLabels(swarm, node, labels);
-    if (availability !== 'active') await swarm.cluster('nodes.availability', { node, availability });
-  }
+export async function restoreNodeSettings(
+  access: SwarmAccess,
+  backup: Backup,
+  names: readonly string[],
+): Promise<void> {
+  const moved = await movedPins(access.swarm, backup);
+  const settings = backup.nodes
+    .filter(({ name }) => names.includes(name))
+    .map(({ name, labels: saved, availability }) => {
+      const labels = Object.fromEntries(Object.entries(saved).filter(([key]) => !moved.has(key)));
+      return [name, { labels, availability }] as const;
+    });
+  throwFailure(await applySettings(access, settings));
 }
 
 /**

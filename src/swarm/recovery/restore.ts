@@ -17,7 +17,7 @@ import { bootstrapAll, throwBootstrapFailures, unbootstrapped, unprepared } from
 import { handOverAuthority } from '../client/install-authority.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { FullBackup } from './backup-archive.ts';
-import { bringNodes, rejoinNodes, type StepSight } from './rebuild.ts';
+import { joinThrough, rejoinNodes, type StepContext } from './rebuild.ts';
 import { packForRestore } from './restore-pack.ts';
 import type { NodePlan } from '../../planning/recovery/restore-nodes.ts';
 import { activateFirstManager, restoreNodeSettings } from './restore-node-settings.ts';
@@ -60,8 +60,8 @@ export class RestoreWork {
     this.#remade = remade;
   }
 
-  actions(sight: StepSight): Actions {
-    const { access, machines, report } = sight;
+  actions(context: StepContext): Actions {
+    const { access, machines, report } = context;
     const called = (names: readonly string[]) => names.flatMap((name) => machines.get(name) ?? []);
     // Looked up by each step, because an earlier step may create the machine.
     const first = this.#plan.target.name;
@@ -72,15 +72,15 @@ export class RestoreWork {
       rejoin: async ({ on }) => {
         report({ done: 0, failed: 0, total: on.length, note: 'reconnecting nodes' });
         const engine = this.#backupOn(target()).docker?.facts.address ?? null;
-        this.#rejoined.push(...(await rejoinNodes(sight, on, { address: agentAddress(target()), engine })));
+        this.#rejoined.push(...(await rejoinNodes(context, on, { address: agentAddress(target()), engine })));
       },
       join: async ({ on, as }) => {
         const address = agentAddress(target());
         const strangers = this.#plan.workers.map(({ name }) => name).filter((name) => on.includes(name));
         const joined =
           as === 'manager'
-            ? await bringNodes(access, 'manager', called(on), address, report)
-            : await joinAnew(sight, on, strangers, address);
+            ? await joinThrough(context, 'manager', called(on), address)
+            : await joinAnew(context, on, strangers, address);
         this.#joined.push(...joined);
       },
     };
@@ -123,15 +123,16 @@ export class RestoreWork {
   }
 
   /** After the last step: new nodes get the labels and availability of the nodes that they replace. */
-  async restoreSettings({ access: { swarm } }: StepSight): Promise<void> {
+  async restoreSettings({ access }: StepContext): Promise<void> {
+    const { swarm } = access;
     swarm.forgetSurvey();
     await swarm.survey();
     const back = this.#joined.flatMap(({ name, ok }) => (ok ? [name] : []));
-    await restoreNodeSettings(swarm, this.#backup.agents, [this.#plan.target.name, ...back]);
+    await restoreNodeSettings(access, this.#backup.agents, [this.#plan.target.name, ...back]);
   }
 
   /** Waits for Docker's managers, and lets the first one take tasks again. */
-  async end({ access, report }: StepSight): Promise<Omit<Restored, 'warnings'>> {
+  async end({ access, report }: StepContext): Promise<Omit<Restored, 'warnings'>> {
     const { agents, docker } = this.#backup;
     const manager = this.#plan.target.name;
     const joined = await confirmManagers({ ...access, report }, this.#joined);
@@ -194,7 +195,7 @@ export async function findTakenOver(access: SwarmAccess, machines: readonly Mach
 }
 
 /** Gives future managers that have another cluster's identity a new one. That erases their Swarm state. */
-export async function takeBack({ access, machines, report }: StepSight, names: readonly string[]): Promise<void> {
+export async function takeBack({ access, machines, report }: StepContext, names: readonly string[]): Promise<void> {
   const foreign = names.flatMap((name) => machines.get(name) ?? []);
   access.grants.require(foreign.map(eraseState));
   throwBootstrapFailures(await bootstrapAll(access, foreign, { anew: true }, report));
@@ -226,11 +227,12 @@ async function seat(
 
 /** `strangers`, nodes that the backup does not know or knows as other machines, leave first. */
 async function joinAnew(
-  { access, machines, report, takesWorkers }: StepSight,
+  context: StepContext,
   names: readonly string[],
   strangers: readonly string[],
   address: string,
 ): Promise<Outcome<string>[]> {
+  const { access, machines, takesWorkers } = context;
   const { swarm, signal, limit, grants } = access;
   grants.require(strangers.flatMap((name) => machines.get(name) ?? []).map(eraseState));
   const { nodes } = await swarm.cluster('cluster.nodes', {});
@@ -243,5 +245,5 @@ async function joinAnew(
     { limit, signal, nameOf: (name) => name },
   );
   const ready = left.flatMap(({ name, ok }) => (ok ? (machines.get(name) ?? []) : []));
-  return [...left.filter((outcome) => !outcome.ok), ...(await bringNodes(access, 'worker', ready, address, report))];
+  return [...left.filter((outcome) => !outcome.ok), ...(await joinThrough(context, 'worker', ready, address))];
 }

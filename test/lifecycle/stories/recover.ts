@@ -140,7 +140,7 @@ export const RECOVER_STORIES = {
       'recover',
       5,
       'docker:a is unreachable',
-      'belt swarm rebuild --create --relocate docker:a=d --without-backups',
+      'belt recover --relocate docker:a=d --without-backups',
     ),
   ],
   "recover continues a colleague's relocation at its targets": [

@@ -7,14 +7,14 @@ import { processes } from '../runtime/clock.ts';
 import { snapshotOf } from './snapshot.ts';
 
 const SHOWN_TASKS = /backup|restore|volume|move|verify|prune/;
-const { ask, during } = Workspace.prototype;
+const { prompt, during } = Workspace.prototype;
 
 /** `--yes` and `--progress=none` keep prompts and progress notes out of the output. */
 const show = (line) => processes.getStore()?.shown?.add(line);
 
-Workspace.prototype.ask = function (question, acts) {
+Workspace.prototype.prompt = function (question) {
   show(`? ${question.message.replaceAll('\n', '\n    ')}`);
-  return ask.call(this, question, acts);
+  return prompt.call(this, question);
 };
 
 Workspace.prototype.during = function (code, title, total, act) {

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import type { Machine } from '../../../src/machines/machine.ts';
-import { joinReady } from '../../../src/swarm/nodes/join.ts';
+import { joinMachines } from '../../../src/swarm/nodes/join.ts';
 import type { SwarmAccess } from '../../../src/swarm/client/access.ts';
 
 const machines = Array.from({ length: 40 }, (_, index) => ({ name: `node${index}`, driver: 'local' }) as Machine);
@@ -45,7 +45,7 @@ function fleet(failedCalls: number, listed: readonly string[] = []) {
   const request = { machines, role: 'worker', managers: ['mg0:2378'] } as const;
   const reports: { done?: number | undefined; failed?: number | undefined }[] = [];
   const join = () =>
-    joinReady(access as unknown as SwarmAccess, request, new Map(), (event) => 'done' in event && reports.push(event));
+    joinMachines(access as unknown as SwarmAccess, request, (event) => 'done' in event && reports.push(event));
   return { join, calls, reports };
 }
 

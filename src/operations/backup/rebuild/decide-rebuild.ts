@@ -4,6 +4,7 @@ import { planRebuild, type RebuildInput, type RebuildPlan } from '../../../plann
 import { type MovingWorkers, rebuildSteps } from '../../../planning/recovery/steps.ts';
 import type { Step } from '../../../planning/steps/step.ts';
 import { type LostManager, type recordedManagers, selectSuccessors } from '../../../swarm/records/lost-managers.ts';
+import type { FormerMachines } from '../../../planning/recovery/recreate-plan.ts';
 
 export interface RebuildChoice {
   /** The manager to recover from. Default: the one with the newest state. */
@@ -31,6 +32,7 @@ export interface ObservedRebuild extends SeenManagers {
   readonly lost: readonly LostManager[];
   /** The shared records of the managers that this folder has no record of, which say how they were ordered. */
   readonly forgotten: readonly Machine[];
+  readonly groups?: FormerMachines['groups'];
   /** The IDs of the recorded managers whose machines belt has destroyed. */
   readonly destroyed: ReadonlySet<string>;
   /** When the observation ended, in monotonic ms. */

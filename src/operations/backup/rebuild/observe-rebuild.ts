@@ -7,7 +7,7 @@ import { isElecting, nameMembers, noSwarm, type Survey } from '../../../planning
 import type { ClusterState } from '../../../state/state.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
 import { readLostManagers, recordedManagers } from '../../../swarm/records/lost-managers.ts';
-import { readFormerMachines } from '../former-machines.ts';
+import { readFormerGroups, readFormerMachines } from '../former-machines.ts';
 import { requireMachines } from '../../../workspace/machines.ts';
 import { ANSWER_MS } from '../../../workspace/silence-watch.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
@@ -71,8 +71,11 @@ export async function observeRebuild(ws: WorkspaceView, observing: Observing): P
   const recorded = await recordedManagers(swarm, survivor.machine);
   const { lost } = choice.create === false && spares.length < 2 ? { lost: [] } : await readLostManagers(swarm);
   const unrecorded = [...recorded, ...lost].flatMap(({ name }) => (state.machines[name] === undefined ? name : []));
-  const forgotten = choice.create === false ? [] : await readFormerMachines(swarm, unrecorded);
+  const [forgotten, groups] =
+    choice.create === false
+      ? [[], {}]
+      : await Promise.all([readFormerMachines(swarm, unrecorded), readFormerGroups(swarm)]);
 
   const destroyed = new Set(recorded.map(({ id }) => id).filter((id) => swarm.cache.isDestroyed(id)));
-  return { ...seen, spares, recorded, lost, forgotten, destroyed, at: monotonicMs() };
+  return { ...seen, spares, recorded, lost, forgotten, groups, destroyed, at: monotonicMs() };
 }

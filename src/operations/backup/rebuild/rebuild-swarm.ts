@@ -42,14 +42,15 @@ import {
 import { observeRebuild } from './observe-rebuild.ts';
 import { isProviderError } from '../../../workspace/provider-outage.ts';
 import { warnAboutFirewall } from '../../../workspace/network/network-plan.ts';
+import type { Admit } from '../../../swarm/nodes/join.ts';
+import { readLostManagers } from '../../../swarm/records/lost-managers.ts';
+import { admitNodes, readIntent } from '../../lifecycle/admit.ts';
 
 export interface RebuildRequest extends RebuildChoice {
   /** Continue even if a node reports that the swarm is still running. */
   readonly allowSplitBrain?: boolean;
   /** The nodes that `create` recreates in other regions. */
   readonly move?: { readonly relocation: RegionMove; readonly workers: MovingWorkers };
-  /** The caller has asked, with the acts of {@link previewRebuild}. Any other act stops the rebuild. */
-  readonly isConfirmed?: boolean;
   /**
    * Runs once the agents have a quorum, before the wait for Docker's. The cluster is locked meanwhile, so it requires a
    * `sharedLock` to change it.
@@ -179,7 +180,7 @@ async function confirmRebuild(
   // The warnings are also reported on their own, because `--yes` prints no prompt.
   const warnings = question === '' ? [] : (verdict?.warnings ?? []);
   for (const warning of warnings) ws.tell('recovery_unverified', warning);
-  if (question !== '' && request.isConfirmed !== true) {
+  if (question !== '') {
     const message = [`${question}?`, ...warnings].join(' ');
     await ws.ask({ code: 'rebuild', message, default: false }, rebuildActs(plan, Object.values(state.machines)));
   }
@@ -190,6 +191,18 @@ async function confirmRebuild(
   const choice = { ...request, from: plan.survivor.machine };
   const current = await observeRebuild(ws, { access, state, choice, earlier: observed });
   await planFrom(ws, access, choice, { observed: current, replacements });
+}
+
+/** The intent can only be read once the survivor leads. */
+function admitSuccessors(ws: Workspace): Admit {
+  return async (access, request, report) => {
+    const [{ groups, pending }, { lost }] = await Promise.all([
+      readIntent(access.swarm),
+      readLostManagers(access.swarm),
+    ]);
+    const intent = { groups, pending: new Map([...pending, ...lost.map((one) => [one.name, one] as const)]) };
+    return admitNodes(ws, access, { ...request, intent }, report);
+  };
 }
 
 async function runSteps(
@@ -207,7 +220,8 @@ async function runSteps(
     });
   const joining = steps.flatMap(({ do: action, on }) => (action === 'rejoin' || action === 'join' ? on : []));
   return ws.during('rebuild', 'rebuilding the swarm', joining.length || null, async (report) => {
-    await using recovery = startRecovery(ws, { access, open, report, managers: replacements.names }, recreation);
+    const session = { access, open, report, managers: replacements.names, admit: admitSuccessors(ws) };
+    await using recovery = startRecovery(ws, session, recreation);
     const context = { ...recovery.context, takesWorkers: request.allowSplitBrain === true };
     const job = new RebuildWork(plan);
     const actions: Actions = {
@@ -322,7 +336,7 @@ async function planReplacements(
   const { create } = request;
   if (create === false) return null;
 
-  const { recorded, lost, forgotten } = observed;
+  const { recorded, lost, forgotten, groups } = observed;
   const { plan } = decideRebuild(observed, request, NO_NEW_MANAGERS);
   const { machines } = ws.cluster().state;
   const names = new Set(recorded.map(({ name }) => name));
@@ -333,7 +347,7 @@ async function planReplacements(
   try {
     const inPlace = forgotten.filter(({ name }) => !relocation?.moves.some((move) => move.name === name));
     const records = [...(await withUsableImage(ws, inPlace)), ...Object.values(machines)];
-    const former = { agents: { nodes, takenAt }, machines: records };
+    const former = { agents: { nodes, takenAt }, machines: records, groups };
     const recreation = await planRecreation(ws, former, { create }, relocation);
     // Include the machines that an interrupted run or the operator has already recreated.
     const missing = new Set([...namesIn(recreation), ...plan.gone, ...lost.map(({ name }) => name)]);

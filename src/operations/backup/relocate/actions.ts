@@ -10,7 +10,8 @@ import type { PendingReplacement } from '../../../state/deferred-entry.ts';
 import { claimDestination } from '../../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import { inheritLabels } from '../../../swarm/nodes/inherit-labels.ts';
+import { applySettings } from '../../../swarm/nodes/apply-settings.ts';
+import { throwFailure } from '../../../machines/outcome-error.ts';
 import { noteDeferred, readDeferred, shareDeferred } from '../../../workspace/deferred-work.ts';
 import { publishFacts } from '../../../workspace/facts/publish.ts';
 import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
@@ -127,19 +128,16 @@ async function claimBackups(ws: Workspace, swarm: Swarm): Promise<void> {
 }
 
 export function restoreLabels(context: Relocating): Promise<void> {
-  return withManagers(context, async (_ws, swarm) => {
-    for (const [node, { labels, availability }] of context.move.replacements) {
-      await inheritLabels(swarm, node, labels);
-      if (availability !== 'active') await swarm.cluster('nodes.availability', { node, availability });
-    }
-  });
+  return withManagers(context, async ({ signal }, swarm) =>
+    throwFailure(await applySettings({ swarm, signal }, context.move.replacements)),
+  );
 }
 
 export const replaceRegions = (context: Relocating): Promise<void> =>
   withManagers(context, (ws, swarm) => followRelocation(ws, swarm, context.move.relocation));
 
 /** A setup may mount the file systems that the data belongs on. */
-export async function repeatSetupIfAny(ws: Workspace, swarm: Swarm): Promise<void> {
+async function repeatSetupIfAny(ws: Workspace, swarm: Swarm): Promise<void> {
   if (Object.values((await GroupState.read(swarm)).current.groups).some(hasSetup)) await repeatGroupSetup(ws);
 }
 

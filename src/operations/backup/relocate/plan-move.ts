@@ -11,7 +11,7 @@ import type { PendingReplacement } from '../../../state/deferred-entry.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { livenessIn, readFleet } from '../../../swarm/nodes/read-fleet.ts';
 import { readLostManagers, recordedState } from '../../../swarm/records/lost-managers.ts';
-import { readFormerMachines } from '../former-machines.ts';
+import { readFormerGroups, readFormerMachines } from '../former-machines.ts';
 import { lastKnownRecords } from '../../../swarm/volumes/data-record.ts';
 import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts';
 import { ANSWER_MS, refreshAndProbe } from '../../../workspace/silence-watch.ts';
@@ -112,7 +112,7 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
     const { nodes: members, mesh } = await recordedState(swarm, manager);
     const { lost } = await readLostManagers(swarm);
     const unfinished = unfinishedNodes(ws, rules);
-    const all = [...lost.map((one) => ({ ...one, availability: 'active' as const })), ...members, ...unfinished];
+    const all = [...lost, ...members, ...unfinished];
     const places = new Map(members.map((node) => [node.name, datacenterOfNode(node)]));
     const nodes = [...new Map(all.map((node) => [node.name, node])).values()].map((node) => {
       // A replacement may be lost in turn.
@@ -170,6 +170,14 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
         ...(await describeSetAside(records, declared)),
         ...(await describeAddresses(ws, leader === null ? null : swarm, relocation)),
       );
-    return { relocation, replacements, workers: { former, joining }, requiresBackups, notes };
+    // A size that the operator has named has no alternatives.
+    const groups = typeof request.create === 'string' ? {} : await readFormerGroups(swarm);
+    return {
+      relocation: { ...relocation, groups },
+      replacements,
+      workers: { former, joining },
+      requiresBackups,
+      notes,
+    };
   });
 }

@@ -2,7 +2,7 @@
 import { whileFailing } from '../../../concurrency/poll.ts';
 import type { LostMachine } from '../../../state/deferred-entry.ts';
 import { stopReturned } from '../../deferred/finish-deferred.ts';
-import { BeltError, isBeltError } from '../../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../../errors.ts';
 import { cmd } from '../../../hint.ts';
 import { parseRelocations, relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
 import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
@@ -15,6 +15,8 @@ import { planSwarmRelocation, type RelocationPlan } from './phases.ts';
 import { type ObservedRelocation, observeRelocation, type RelocatingRequest } from './plan-move.ts';
 import { cancelIfReturned, type Relocated, runRelocation } from './run-relocation.ts';
 import { compressNames } from '../../../range/compress.ts';
+import { withLease } from '../../../workspace/with-lease.ts';
+import { afterNodesChangedIfLed } from '../../lifecycle/nodes-changed.ts';
 
 export type { Relocated, RelocatingRequest };
 
@@ -44,6 +46,10 @@ async function rebuild(ws: Workspace, request: RelocatingRequest): Promise<Reloc
 
   const isIncomplete = request.create !== false && lacking.length > 0;
   const problems = isIncomplete ? [`These managers were not recreated: ${compressNames(lacking)}`] : [];
+  if (rebuilt.replaced.length + rebuilt.removed.length > 0) {
+    const failure = await withLease(ws.with({}), afterNodesChangedIfLed, { allowWithoutQuorum: true }).catch(failureIn);
+    if (failure !== undefined) problems.push(failure.message);
+  }
   return { ...rebuilt, volumes: [], problems };
 }
 

@@ -4,7 +4,6 @@ import { isSameMachine } from '../../../machines/identity.ts';
 import { SharedLock } from '../../../state/shared-lock.ts';
 import type { Rebuilt } from '../../../swarm/recovery/rebuild.ts';
 import { publishFacts } from '../../../workspace/facts/publish.ts';
-import { completeListener, type Listener } from '../../../workspace/listener.ts';
 import { type Phase, runPlan } from '../../../workspace/run-plan.ts';
 import { DEPLOYMENT_WAIT_MS, withLease, withLeasedSwarm } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
@@ -27,19 +26,18 @@ export interface Relocated extends Rebuilt {
   readonly problems: readonly string[];
 }
 
-/** Runs a plan whose acts the caller has granted. Asks nothing. Throws `locked` if more machines have failed since. */
+/** Runs a plan whose acts the caller has granted. Throws `locked` if more machines have failed since. */
 export async function runRelocation(
   ws: Workspace,
   request: RelocatingRequest,
   plan: RelocationPlan,
 ): Promise<Relocated> {
-  const ask: Listener['ask'] = async (question) => question.code === 'restore' || ws.listener.ask(question);
-  const confirmed = ws.with({}, { listener: { ...completeListener(ws.listener), ask } });
-  const first = plan.survivor === null ? null : await regainQuorum(confirmed, request, plan.move);
+  ws.grants.addOperations(['rebuild', 'restore']);
+  const first = plan.survivor === null ? null : await regainQuorum(ws, request, plan.move);
 
   const replace = (leased: Workspace): Promise<Relocated> =>
     runStages(leased, request, { confirmed: plan.move, isOrdered: first?.isOrdered ?? false });
-  const result = await withLease(confirmed, replace, { waitMs: DEPLOYMENT_WAIT_MS });
+  const result = await withLease(ws, replace, { waitMs: DEPLOYMENT_WAIT_MS });
   const problems = [...result.problems, ...(await awaitServices(ws.with({}), result))];
   if (first === null) return { ...result, problems };
 
@@ -92,7 +90,7 @@ async function regainQuorum(
     if (ordersFirst) await withLeasedSwarm(rebuilt, publishFacts).catch(failureIn);
     else isOrdered = await tryOrdering(rebuilt, move);
   };
-  const rebuilt = await rebuildSwarm(ws, { ...request, create: false, isConfirmed: true, whileDockerRecovers }).catch(
+  const rebuilt = await rebuildSwarm(ws, { ...request, create: false, whileDockerRecovers }).catch(
     (error: unknown) => cancelIfReturned(origin, error),
   );
   return { ...rebuilt, isOrdered };
@@ -139,7 +137,6 @@ async function runStages(
     from: undefined,
     force: false,
     move,
-    isConfirmed: true,
   });
   const failed = new Set(rebuilt.replaced.flatMap(({ name, ok }) => (ok ? [] : name)));
   const joined = { ...move, replacements: new Map([...move.replacements].filter(([name]) => !failed.has(name))) };

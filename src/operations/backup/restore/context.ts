@@ -9,7 +9,7 @@ import type { ReleaseFacts } from '../../../planning/backups/migrations.ts';
 import type { Service, Workload } from '../../../planning/tasks/workload.ts';
 import type { VolumeCopy } from '../../../planning/volumes/restore.ts';
 import type { FullBackup } from '../../../swarm/recovery/backup-archive.ts';
-import type { StepSight } from '../../../swarm/recovery/rebuild.ts';
+import type { StepContext } from '../../../swarm/recovery/rebuild.ts';
 import type { Restored, RestoreWork } from '../../../swarm/recovery/restore.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { LostMachineAccess } from '../../deferred/open-lost.ts';
@@ -123,7 +123,7 @@ export interface DataStage extends Restore {
 
 /** The stage that has the cluster's folder locked, and changes the machines. */
 export interface SwarmStage extends DataStage {
-  readonly session: StepSight;
+  readonly session: StepContext;
   readonly recovery: Recovery;
   readonly work: RestoreWork;
   /** The functions of the steps that a rebuild has too, and the same made to wait for their machines. */

@@ -49,6 +49,7 @@ import { isStillValid, type Probe, probeMachines } from '../probe-machines.ts';
 import { observeDisks } from '../data/restore-disks.ts';
 import type { RestoreSource } from './source.ts';
 import { findStatelessManagers, withoutManagers } from '../../../swarm/recovery/stateless-managers.ts';
+import { savedGroups } from './restore-groups.ts';
 
 export interface Observation extends ObservedRestore {
   readonly recreation: Recreation | null;
@@ -86,8 +87,12 @@ export async function observeRestore(
   // A colleague may have replaced every manager that this directory knows.
   const { fleet } = await refreshInventory(ws, 'verified');
   await awaitMachinesUp(ws, named);
-  const relocation = await planRestoreMove(ws, source, request);
-  const recreation = request.create === false ? null : await planRecreation(ws, saved, request, relocation);
+  const isSized = typeof request.create === 'string' || request.workers !== undefined;
+  const groups = full === null || isSized ? {} : (await savedGroups(full.setup)).groups;
+  const move = await planRestoreMove(ws, source, request);
+  const relocation = move && { ...move, groups };
+  const recreation =
+    request.create === false ? null : await planRecreation(ws, { ...saved, groups }, request, relocation);
   if (recreation !== null) await refuseFinishedRelocation(source, recreation);
 
   const observed = await withSwarmAccess(ws, async (access, { store, files }) => {

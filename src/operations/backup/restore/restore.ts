@@ -36,6 +36,7 @@ import type { RestoreRequest } from './request.ts';
 import { readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { endIfRefused } from './restore-record.ts';
 import { fileSource, fullSource, type StateFile } from './source.ts';
+import { admitWith, NO_INTENT } from '../../lifecycle/admit.ts';
 
 type Backup = RestoreInputs | StateFile;
 
@@ -232,7 +233,9 @@ function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): 
       const access = { ...current, cluster: { ...current.cluster, mesh: backup.agents.mesh !== null } };
       access.swarm.giveUpManagers(observed.takenOver ?? []);
       const managers = [target, ...plan.others].map(({ name }) => name);
-      await using recovery = startRecovery(ws, { access, open, report, managers }, observed.recreation);
+      // The groups are restored later, and the labels after the images that their tasks require.
+      const admit = admitWith(ws, NO_INTENT);
+      await using recovery = startRecovery(ws, { access, open, report, managers, admit }, observed.recreation);
       const session = { ...recovery.context, takesWorkers: plan.verdict.isOverridden };
 
       const volumes = (signal = access.signal) => volumeAccess({ ...access, signal });

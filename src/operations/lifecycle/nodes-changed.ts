@@ -1,0 +1,52 @@
+/** Lets the firewalls and the resource kinds catch up after nodes were added, replaced or removed. */
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
+import { syncServicePorts } from '../../workspace/network/network-plan.ts';
+import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
+import type { LockedCluster, Workspace } from '../../workspace/workspace.ts';
+import { loadKinds } from '../declaration/kind-hooks.ts';
+import type { ResourceKind } from '../declaration/resource-kind.ts';
+
+/** Tries every kind, and then throws `partly` if one has failed. An unavailable region is only a warning. */
+export async function afterNodesChanged(ws: Workspace, access: SwarmAccess, { store }: LockedCluster): Promise<void> {
+  const failures: string[] = [];
+  const attempt = async (what: string, update: () => Promise<unknown>): Promise<void> => {
+    const error = await update().catch(failureIn);
+    if (!isBeltError(error)) return;
+
+    const message = `Failed to update the ${what}: ${error.message}`;
+    if (error.code === 'driver_unavailable')
+      ws.tell('driver_silent', `${message}. Run belt apply once it is available.`);
+    else failures.push(message);
+  };
+
+  // Most clusters use none of the kinds, so all are asked at once.
+  const kinds = await loadKinds(ws);
+  const isUsed = ({ afterNodesChanged: hook }: ResourceKind): Promise<boolean> =>
+    hook === null ? Promise.resolve(false) : hook.isUsed(access.swarm).catch(() => true);
+  const used = await Promise.all(kinds.map(isUsed));
+
+  await attempt('service ports', () => syncServicePorts(ws, store));
+  for (const { name, afterNodesChanged: hook } of kinds.filter((_, at) => used[at]))
+    await attempt(name, async () => hook?.repair(ws, access));
+
+  ws.signal.throwIfAborted();
+  if (failures.length > 0)
+    throw new BeltError(
+      'partly',
+      ['The nodes have changed, but not everything has followed.', ...failures].join('\n'),
+      {
+        hint: cmd`belt plan`,
+      },
+    );
+}
+
+/** {@link afterNodesChanged} for a command that holds no lock, and also works without quorum. */
+export async function afterNodesChangedIfLed(ws: Workspace): Promise<void> {
+  if (!ws.cluster().exists || agentCache(ws.cluster().files).managers.length === 0) return;
+
+  await withSwarmAccess(ws, async (access, open) => {
+    const survey = await access.swarm.survey().catch(failureIn);
+    if (!isBeltError(survey) && survey.leader !== null) await afterNodesChanged(ws, access, open);
+  });
+}

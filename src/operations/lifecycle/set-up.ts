@@ -1,0 +1,95 @@
+/** Runs a group's packages, files and scripts on its machines, and records which machines have them. */
+import { hash } from 'node:crypto';
+
+import type { SetupFailure } from '../../bootstrap/group-setup.ts';
+import { durationMs } from '../../input/duration.ts';
+import type { Machine } from '../../machines/machine.ts';
+import type { Report } from '../../machines/progress.ts';
+import { groupDrivers, imageOn, sizesOn } from '../../planning/groups/providers.ts';
+import { setupIdentity, setupOf } from '../../planning/groups/setup-specification.ts';
+import { PLAIN_MARK, SETUP_FAILED, setupLookup, setupsOf } from '../../planning/groups/setup-state.ts';
+import type { GroupEntry } from '../../planning/groups/specification.ts';
+import type { DeclaredGroup } from '../../planning/lifecycle/node-spec.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { GroupState, type StoredGroups } from '../declaration/group-state.ts';
+
+const TIMEOUT = '15m';
+
+/** The hash of a machine specification, in a form that every cloud accepts as a tag value. */
+export function markOf(entry: GroupEntry, driver: string, size: string): string {
+  const machine = [driver, size, imageOn(entry, driver) ?? null, entry.spot];
+  const setup = setupOf(entry);
+  // Existing machines are tagged with this hash, so an absent setup must not change it.
+  const parts = setup === null ? machine : [...machine, setupIdentity(setup)];
+  const mark = hash('sha256', JSON.stringify(parts)).slice(0, 12);
+  return entry.role === 'none' ? PLAIN_MARK + mark : mark;
+}
+
+const createdMs = ({ createdAt }: Machine): number | null => (createdAt === null ? null : Date.parse(createdAt));
+
+export function lacksSetupTest({ history }: StoredGroups): (machine: Machine, group: DeclaredGroup) => boolean {
+  const markOfSetup = setupLookup(history);
+  return (machine, { entry }) =>
+    setupOf(entry) !== null && (markOfSetup(machine.name, createdMs(machine)) ?? SETUP_FAILED) === SETUP_FAILED;
+}
+
+/** Logs in even if the group has no setup, which pins the machine's host key. */
+export async function setUpMachine(
+  ws: WorkspaceView,
+  { connections, signal, engineOf }: SwarmAccess,
+  {
+    machine,
+    group: { name, entry },
+  }: { readonly machine: Machine; readonly group: { readonly name: string; readonly entry: Partial<GroupEntry> } },
+  report: Report,
+): Promise<SetupFailure | null> {
+  const setup = setupOf(entry);
+  await using connection = await connections.connect(machine, signal);
+  if (setup === null) return null;
+
+  if (machine.driver === 'local' && setup.packages.length > 0)
+    ws.tell('group_setup', `Skipping the packages of ${name}, because local machines share this computer`);
+  const request = {
+    group: name,
+    setup,
+    timeoutMs: durationMs(entry.setup_timeout ?? TIMEOUT),
+    proxy: engineOf(machine).proxy,
+    onStep: (title: string) => report({ note: `${machine.name}: ${title}` }),
+  };
+  const { runSetup } = await import('../../bootstrap/group-setup.ts');
+  return await runSetup(connection, machine, request, signal);
+}
+
+export function showSetupOutput(ws: WorkspaceView, name: string, { error, output }: SetupFailure): void {
+  const lines = output.map((line) => `\n  | ${line}`).join('');
+  if (lines !== '')
+    ws.tell('group_setup', `The setup of ${name} printed:${lines}\nFor the whole log, run: ${error.next}`);
+}
+
+/** `done` has the group of each machine that was just set up. */
+export async function recordSetups(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  machines: readonly Machine[],
+  done: ReadonlyMap<string, DeclaredGroup>,
+): Promise<void> {
+  if (done.size === 0) return;
+
+  const settings = await ws.settings();
+  const marks = [...done].map(([name, { entry }]) => {
+    const [driver = settings.driver] = groupDrivers(entry, settings.driver);
+    return [name, markOf(entry, driver, sizesOn(entry, driver)[0] ?? '')];
+  });
+
+  const state = await GroupState.read(swarm);
+  const { history } = state.current;
+  const markOfSetup = setupLookup(history);
+  const members = machines.map((machine) => {
+    const createdAt = createdMs(machine);
+    return [machine.name, { name: machine.name, createdAt, setup: markOfSetup(machine.name, createdAt) }] as const;
+  });
+  state.update({ history: { ...history, setups: setupsOf({ members: new Map(members) }, Object.fromEntries(marks)) } });
+  await state.write(swarm);
+}
