@@ -20,6 +20,7 @@ import {
 import { readSource } from './tidy/source.ts';
 import { folderCycles } from './tidy/cycles.ts';
 import { featureOrder } from './tidy/features.ts';
+import { lifecyclePrimitives } from './tidy/lifecycle.ts';
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 const sources = globSync('{src,drivers}/**/*.ts')
@@ -33,6 +34,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   'every file can be read': readable,
   'imports run downward only': layers,
   'features form no cycle': featureOrder,
+  'only the lifecycle creates, joins and destroys nodes': lifecyclePrimitives,
   'a package has one importer': onlyImporters,
   'drivers are loaded when they are used': lazyDrivers,
   'what decides is pure': purity,
@@ -82,6 +84,8 @@ describe('each rule finds what it is for', () => {
       "await import('../apply/b.ts');",
       'src/operations/groups/a.ts: may not import src/operations/apply/b.ts',
     ],
+    [lifecyclePrimitives, 'src/operations/lifecycle/a.ts', 'joinMachines(a);', null],
+    [lifecyclePrimitives, 'src/operations/nodes/a.ts', 'joinMachines(a);', 'src/operations/nodes/a.ts: call operations/lifecycle/ instead of joinMachines()'],
     [featureOrder, 'src/operations/new/a.ts', '', 'src/operations/new/a.ts: add new to test/tidy/features.ts'],
     [
       layers,

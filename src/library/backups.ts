@@ -43,10 +43,10 @@ import type { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
 import { removeFromCatalog } from '../operations/backup/remove-backups.ts';
 import { listCatalog, showBackup as show, verifyAnyBackup } from '../operations/backup/list-catalog.ts';
-import { drillBackup as drill } from '../operations/backup/drill/drill-backup.ts';
-import { restoreFromBackup } from '../operations/backup/restore/restore-cluster.ts';
+import { drillBackup as drill } from '../operations/recovery/drill/drill-backup.ts';
+import { restoreFromBackup } from '../operations/recovery/restore/restore-cluster.ts';
 import { extractData } from '../operations/backup/data/extract-data.ts';
-import { abandonRestore as abandon } from '../operations/backup/restore/restore-record.ts';
+import { abandonRestore as abandon } from '../operations/recovery/restore/restore-record.ts';
 import { drillFailure, pruneFailure } from '../operations/backup/failures.ts';
 import { requireSuccess } from './failed-result.ts';
 

@@ -1,8 +1,8 @@
 /** `belt recover`. */
 import * as v from 'valibot';
 
-import { previewRecovery, recoverCluster } from '../operations/recover/recover.ts';
-import type { RecoverRequest as OwnRequest } from '../operations/recover/request.ts';
+import { previewRecovery, recoverCluster } from '../operations/recovery/recover/recover.ts';
+import type { RecoverRequest as OwnRequest } from '../operations/recovery/recover/request.ts';
 import type { Step } from '../planning/steps/step.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { parseDuration } from '../workspace/duration.ts';

@@ -2,8 +2,8 @@
 import * as v from 'valibot';
 
 import type { BeltError, Outcome } from '../errors.ts';
-import * as rebuild from '../operations/backup/rebuild/rebuild-swarm.ts';
-import { rebuildAndRelocate, relocationFailure } from '../operations/backup/relocate/relocate-swarm.ts';
+import * as rebuild from '../operations/recovery/rebuild/rebuild-swarm.ts';
+import { rebuildAndRelocate, relocationFailure } from '../operations/recovery/relocate/relocate-swarm.ts';
 import { checkServices } from '../operations/tasks/check-services.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { readRanges } from '../workspace/ranges.ts';

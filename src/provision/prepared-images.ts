@@ -2,7 +2,7 @@
  * Decides which prepared images to use, build and remove. An image is a snapshot whose name identifies its inputs, so
  * the cloud's list is the only record, and a restore can read it without managers.
  *
- * `operations/machines/prepared-source.ts` selects the image when machines are ordered, and tags them with their base
+ * `operations/orders/prepared-source.ts` selects the image when machines are ordered, and tags them with their base
  * image. The image is not part of a group's specification hash.
  *
  * Pure.

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-import { resolveCreateRequests } from '../../src/operations/machines/create-request.ts';
+import { resolveCreateRequests } from '../../src/operations/orders/create-request.ts';
 import { SILENT } from '../../src/workspace/listener.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { EVERY_CLOUD } from './every-cloud.ts';

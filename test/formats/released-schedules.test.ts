@@ -5,7 +5,7 @@ import * as v from 'valibot';
 import { expect, test } from 'vitest';
 
 import { formatCommand } from '../../src/hint.ts';
-import { resumedRequest } from '../../src/operations/backup/restore/request.ts';
+import { resumedRequest } from '../../src/operations/recovery/restore/request.ts';
 import { oldScheduleIn, setupOfBackup } from '../../src/operations/backup-store/cluster-setup.ts';
 import { readOldSchedule } from '../../src/operations/backup-store/old-schedule.ts';
 import { intervalText, mergeOldSchedules, replacementCommand } from '../../src/planning/backups/old-schedule.ts';

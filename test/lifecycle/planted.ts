@@ -71,7 +71,7 @@ export const PLANTED = {
   'former-servers': {
     rule: 'membership',
     servers: true,
-    patches: [{ file: 'operations/backup/restore/phases/servers.ts', from: 'after === before', to: 'true' }],
+    patches: [{ file: 'operations/recovery/restore/phases/servers.ts', from: 'after === before', to: 'true' }],
   },
   /** A failover takes the disk from a machine that is still running. */
   'unfenced-disk': {

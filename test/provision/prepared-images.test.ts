@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { baseImageTags, withBaseImage } from '../../src/machines/base-image.ts';
-import { checkLabel } from '../../src/operations/machines/snapshots.ts';
+import { checkLabel } from '../../src/operations/orders/snapshots.ts';
 import { withPrepare } from '../../src/planning/groups/specification.ts';
 import {
   imageFor,

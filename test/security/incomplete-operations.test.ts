@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 
 import { command as rotate } from '../../src/cli/commands/certs-rotate.ts';
 import { BeltError } from '../../src/errors.ts';
-import { rebuildFailure } from '../../src/operations/backup/rebuild/rebuild-swarm.ts';
+import { rebuildFailure } from '../../src/operations/recovery/rebuild/rebuild-swarm.ts';
 import { rotationLeft } from '../../src/operations/certs/rotate-authority.ts';
 
 vi.mock(import('../../src/operations/certs/rotate-authority.ts'), async (original) => ({

@@ -58,7 +58,6 @@ const MIDDLE = [
   'src/state/',
   'src/planning/network/',
   'src/planning/machines/',
-  'src/planning/recover/',
   'src/planning/recovery/',
   'src/planning/swarm/',
 ];
@@ -283,7 +282,6 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     'src/planning/machines/',
     [...PLANS, 'src/state/state.ts', 'src/state/deferred-entry.ts', 'src/state/stop-entry.ts'],
   ],
-  ['src/planning/recover/', PLANS],
   ['src/planning/recovery/', [...PLANS, 'src/net/cidr.ts', 'src/state/state.ts']],
   ['src/certs/', ['src/net/addresses.ts', 'src/errors.ts']],
   ['src/ssh/', LOW],

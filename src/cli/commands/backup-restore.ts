@@ -6,7 +6,7 @@ import {
   type RestoredCluster,
   restoreFolderFromBackup,
   restoreFromBackup,
-} from '../../operations/backup/restore/restore-cluster.ts';
+} from '../../operations/recovery/restore/restore-cluster.ts';
 import { fetchLostData } from '../../operations/backup/data/fetch-lost.ts';
 import { restoreSavedData } from '../../operations/backup/data/restore-volume.ts';
 import { describeSchedule } from '../../planning/backups/specification.ts';
@@ -19,10 +19,10 @@ import type { Ui } from '../output/ui.ts';
 import { BACKUP_FORCE, BACKUP_SOURCE, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
-import { abandonRestore } from '../../operations/backup/restore/restore-record.ts';
+import { abandonRestore } from '../../operations/recovery/restore/restore-record.ts';
 import { extractData } from '../../operations/backup/data/extract-data.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { drillBackup } from '../../operations/backup/drill/drill-backup.ts';
+import { drillBackup } from '../../operations/recovery/drill/drill-backup.ts';
 import { drillFailure } from '../../operations/backup/failures.ts';
 
 /** The parser takes the second server in `--onto root@a root@b` for an argument. */

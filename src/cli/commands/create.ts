@@ -1,7 +1,7 @@
 /** `belt create SIZE RANGE…`: machines in bulk. */
 import { confirmCreate } from '../../operations/machines/confirm-create.ts';
-import { resolveCreateRequest } from '../../operations/machines/create-request.ts';
-import { createMachines } from '../../operations/machines/create-machines.ts';
+import { resolveCreateRequest } from '../../operations/orders/create-request.ts';
+import { createMachines } from '../../operations/orders/create-machines.ts';
 import { previewCreate } from '../../operations/machines/create-preview.ts';
 import { defineCommand } from '../command.ts';
 import { flag, text, textOr } from '../options.ts';

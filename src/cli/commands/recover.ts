@@ -4,7 +4,7 @@ import {
   type Recovered,
   recoverCluster,
   type RecoveryPreview,
-} from '../../operations/recover/recover.ts';
+} from '../../operations/recovery/recover/recover.ts';
 import { counted } from '../../range/counted.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';

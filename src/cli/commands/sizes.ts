@@ -1,5 +1,5 @@
 /** `belt sizes [SIZE]`: the types on offer, and what a size such as 512mb comes out as. */
-import { unknownPrice } from '../../operations/machines/create-cost.ts';
+import { unknownPrice } from '../../operations/orders/create-cost.ts';
 import { listSizes } from '../../operations/machines/list-sizes.ts';
 import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';

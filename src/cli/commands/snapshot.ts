@@ -1,5 +1,5 @@
 /** `belt snapshot …`: copies of machines' disks, from which `create --image` makes new ones. */
-import { listSnapshots } from '../../operations/machines/snapshots.ts';
+import { listSnapshots } from '../../operations/orders/snapshots.ts';
 import { removeSnapshots, snapshotMachines } from '../../operations/machines/take-snapshots.ts';
 import { minuteOf } from '../output/document.ts';
 import { defineCommand } from '../command.ts';

@@ -1,13 +1,13 @@
 /**
  * `belt swarm rebuild`: managers are gone for good; the best survivor goes on and all nodes in reach come back to it.
  */
-import { rebuildWarnings } from '../../operations/backup/rebuild/rebuild-swarm.ts';
+import { rebuildWarnings } from '../../operations/recovery/rebuild/rebuild-swarm.ts';
 import {
   rebuildAndRelocate,
   type Relocated,
   type RelocatingRequest,
   relocationFailure,
-} from '../../operations/backup/relocate/relocate-swarm.ts';
+} from '../../operations/recovery/relocate/relocate-swarm.ts';
 import { compressNames } from '../../range/compress.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';

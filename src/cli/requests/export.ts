@@ -11,7 +11,7 @@ import { isNotFound } from '../../files/file-store.ts';
 import { recoveryScript } from '../../operations/backup/recovery-script.ts';
 import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
 import { hasDestination } from '../../operations/backup-store/destination.ts';
-import { readRestoreInputs } from '../../operations/backup/restore/restore-inputs.ts';
+import { readRestoreInputs } from '../../operations/recovery/restore/restore-inputs.ts';
 
 interface ExportArgs {
   /** `-` for stdout. */

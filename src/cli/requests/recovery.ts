@@ -1,5 +1,5 @@
 /** Turns the arguments of `belt swarm rebuild` into a request. */
-import type { RebuildRequest } from '../../operations/backup/rebuild/rebuild-swarm.ts';
+import type { RebuildRequest } from '../../operations/recovery/rebuild/rebuild-swarm.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 

@@ -1,5 +1,5 @@
 /** Prints the plan of a cluster file, for `plan` and `apply`. */
-import { formatMinDuration } from '../../operations/machines/create-cost.ts';
+import { formatMinDuration } from '../../operations/orders/create-cost.ts';
 import { type GroupsPlan, hasChanges } from '../../operations/apply/plan-groups.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Context } from '../command-context.ts';

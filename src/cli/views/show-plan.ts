@@ -1,5 +1,5 @@
 /** What a `create` would do and cost, as `--dry-run` shows it. */
-import { formatMinDuration, unknownPrice } from '../../operations/machines/create-cost.ts';
+import { formatMinDuration, unknownPrice } from '../../operations/orders/create-cost.ts';
 import type { CreatePreview } from '../../operations/machines/create-preview.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../output/document.ts';

@@ -4,7 +4,7 @@ import { clusterExists } from '../../state/cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { declaredName, onDeclared, readDeclared } from '../declaration/declared.ts';
 import { refuseRunningCluster } from '../hosts/running-cluster.ts';
-import { refuseSameNameCluster } from '../machines/same-name-cluster.ts';
+import { refuseSameNameCluster } from '../orders/same-name-cluster.ts';
 
 /**
  * Whether the cluster file's cluster has neither a folder here nor machines. Throws `refused` if it only has machines,

@@ -5,7 +5,7 @@ import { driverIn } from '../../planning/groups/providers.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import type { GroupContext } from '../groups/context.ts';
 import { orderable, orderedAt } from '../groups/offers.ts';
-import { warnAboutDemands } from '../machines/create-quota.ts';
+import { warnAboutDemands } from '../orders/create-quota.ts';
 
 /** The machines that are created before any is destroyed. Later ones may reuse the quota of those that they replace. */
 function firstCreated(steps: readonly Step[]): string[] {

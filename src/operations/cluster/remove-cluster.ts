@@ -27,7 +27,7 @@ import { clearExistingHosts } from '../hosts/uninstall-hosts.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { removeUnusedParts } from '../doctor/doctor.ts';
 import { describeBackups, keepBackups, keepKeys } from './keep-backups.ts';
-import { snapshotRanges, snapshotsOn } from '../machines/snapshots.ts';
+import { snapshotRanges, snapshotsOn } from '../orders/snapshots.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
 import { forgetCluster, reportMissingCluster } from './forget-cluster.ts';
 import { guardClusterData } from './guard-cluster-data.ts';

@@ -11,7 +11,7 @@ import type { CloudDisk, MachinePower } from '../../planning/disks/cloud.ts';
 import type { Disks } from '../../provision/disks.ts';
 import { runScript } from '../../swarm/client/machine-script.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import type { ResolvedRequest } from '../machines/create-request.ts';
+import type { ResolvedRequest } from '../orders/create-request.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { destroyDisk } from '../../planning/steps/grants.ts';
 

@@ -8,8 +8,8 @@ import { reportOptionEffects, requireFactConsent } from '../../workspace/consent
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { onDeclared } from '../declaration/declared.ts';
-import { unknownPrice } from '../machines/create-cost.ts';
-import { resolveCreateRequest } from '../machines/create-request.ts';
+import { unknownPrice } from '../orders/create-cost.ts';
+import { resolveCreateRequest } from '../orders/create-request.ts';
 import { abilitiesOf } from './list-drivers.ts';
 import { CHECKS, type TestPlan } from './test-checks.ts';
 import { TestCluster } from './test-cluster.ts';

@@ -4,8 +4,8 @@ import { BeltError } from '../../errors.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { takeFullBackup } from '../backup/create/create-backup.ts';
-import { restoreFromBackup } from '../backup/restore/restore-cluster.ts';
-import type { ResolvedRequest } from '../machines/create-request.ts';
+import { restoreFromBackup } from '../recovery/restore/restore-cluster.ts';
+import type { ResolvedRequest } from '../orders/create-request.ts';
 
 const POLL_MS = 3_000;
 

@@ -27,7 +27,7 @@ import {
 import { formerPrices, type Offer, readSupply, type Supply } from './offers.ts';
 import { suppliedContext, withDefaults } from './resolve-group.ts';
 import type { FactValues } from '../../planning/facts/fact.ts';
-import { UnknownRegion } from '../machines/create-request.ts';
+import { UnknownRegion } from '../orders/create-request.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { currentDeclaration } from '../declaration/declared-facts.ts';
 import { learnFacts } from '../../workspace/facts/learn.ts';

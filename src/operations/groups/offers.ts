@@ -24,8 +24,8 @@ import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
 import { isTolerated, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { pricesOf } from '../machines/create-cost.ts';
-import { type ResolvedRequest, resolveCreateRequests } from '../machines/create-request.ts';
+import { pricesOf } from '../orders/create-cost.ts';
+import { type ResolvedRequest, resolveCreateRequests } from '../orders/create-request.ts';
 import { lastKnownPrice } from './provider-state.ts';
 import { markOf } from '../lifecycle/set-up.ts';
 

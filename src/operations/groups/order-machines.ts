@@ -2,8 +2,8 @@
 import { type OrderedMachine, SPEC_TAG } from '../../machines/machine.ts';
 import { driverIn, HOSTS_DRIVER } from '../../planning/groups/providers.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import type { CreateResult } from '../machines/create-machines.ts';
-import type { ResolvedRequest } from '../machines/create-request.ts';
+import type { CreateResult } from '../orders/create-machines.ts';
+import type { ResolvedRequest } from '../orders/create-request.ts';
 import { type Offer, orderable, orderedAt } from './offers.ts';
 import { hasManagerIdentity, MANAGER_TAGS } from '../../machines/manager-identity.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';

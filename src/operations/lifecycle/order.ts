@@ -10,9 +10,9 @@ import type { ClusterState } from '../../state/state.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { isTolerated } from '../../workspace/provider-outage.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { type CreateResult, createMachines, createMachinesLocked } from '../machines/create-machines.ts';
-import type { ResolvedRequest } from '../machines/create-request.ts';
-import { imageOf } from '../machines/snapshots.ts';
+import { type CreateResult, createMachines, createMachinesLocked } from '../orders/create-machines.ts';
+import type { ResolvedRequest } from '../orders/create-request.ts';
+import { imageOf } from '../orders/snapshots.ts';
 
 /** How long the machines may take to start, ms. */
 export const ACTIVE_MS = 600_000;

@@ -1,8 +1,8 @@
 /** Turns named entries of `generic.hosts` into machines. */
 import type { BeltError } from '../../errors.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { createMachines } from './create-machines.ts';
-import { resolveCreateRequest } from './create-request.ts';
+import { createMachines } from '../orders/create-machines.ts';
+import { resolveCreateRequest } from '../orders/create-request.ts';
 
 /** Reads the configuration again. Returns the hosts that failed. */
 export async function claimHosts(

@@ -2,9 +2,9 @@
 import { isBilled } from '../../../drivers/registry.ts';
 import { BeltError } from '../../errors.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { describeMachines, describePrice, totalPrice } from './create-cost.ts';
+import { describeMachines, describePrice, totalPrice } from '../orders/create-cost.ts';
 import { previewCreate } from './create-preview.ts';
-import type { ResolvedRequest } from './create-request.ts';
+import type { ResolvedRequest } from '../orders/create-request.ts';
 
 interface Limits {
   readonly machines: number | undefined;

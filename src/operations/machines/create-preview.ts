@@ -8,10 +8,10 @@ import {
   warnAboutNetwork,
 } from '../../workspace/network/planned-network.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { warnAboutQuotas } from './create-quota.ts';
-import type { ResolvedRequest } from './create-request.ts';
-import { estimateOf, type PriceOf, pricesOf, reportExtraCharge } from './create-cost.ts';
-import { planMachines } from './create-machines.ts';
+import { warnAboutQuotas } from '../orders/create-quota.ts';
+import type { ResolvedRequest } from '../orders/create-request.ts';
+import { estimateOf, type PriceOf, pricesOf, reportExtraCharge } from '../orders/create-cost.ts';
+import { planMachines } from '../orders/create-machines.ts';
 
 /** The machines of one order in one location. */
 export interface IncomingMachines {

@@ -3,7 +3,7 @@ import { topInForce } from '../../config/settings.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { type ResolvedSize, resolveSize, stockWarning } from '../../provision/sizes.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { pricesOf } from './create-cost.ts';
+import { pricesOf } from '../orders/create-cost.ts';
 
 const COMMON = ['512mb', '1gb', '2gb', '4gb', '8gb', '16gb', '32gb', '64gb', '128gb'];
 

@@ -6,7 +6,7 @@ import type { Snapshot, Snapshots } from '../../provision/snapshots.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { checkLabel, listSnapshots, noSnapshots, snapshotNames } from './snapshots.ts';
+import { checkLabel, listSnapshots, noSnapshots, snapshotNames } from '../orders/snapshots.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { deleteSnapshot } from '../../planning/steps/grants.ts';
 import { noteRemoval, refuseMistyped } from '../../workspace/mistyped-removal.ts';

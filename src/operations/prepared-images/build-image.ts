@@ -16,7 +16,7 @@ import {
   type ImageNeed,
   IMAGE_OWNERS,
 } from '../../provision/prepared-images.ts';
-import type { ImageSource } from '../machines/prepared-source.ts';
+import type { ImageSource } from '../orders/prepared-source.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { NO_RECORDED_IDENTITY } from '../../bootstrap/recorded-identity.ts';
@@ -31,9 +31,9 @@ import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { throwBootstrapFailures, bootstrapOrder } from '../../swarm/client/operations.ts';
 import { buildVersion } from '../../swarm-agent/bundle.ts';
 import { orderFor, orderWithoutHooks } from '../lifecycle/order.ts';
-import { imageKeyOf, defersEngine } from '../machines/prepared-source.ts';
+import { imageKeyOf, defersEngine } from '../orders/prepared-source.ts';
 import { withLease, folderId } from '../../workspace/with-lease.ts';
-import { noSnapshots } from '../machines/snapshots.ts';
+import { noSnapshots } from '../orders/snapshots.ts';
 import { renderShell } from '../../files/template.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { resticSourceOf } from '../../workspace/restic-source.ts';

@@ -14,7 +14,7 @@ import { declaredDrivers } from '../../planning/groups/providers.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { failureIn } from '../../errors.ts';
 import { withLease, folderId } from '../../workspace/with-lease.ts';
-import { listPreparedImages } from '../machines/prepared-source.ts';
+import { listPreparedImages } from '../orders/prepared-source.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { deleteSnapshot, destroyMachine, disposable } from '../../planning/steps/grants.ts';

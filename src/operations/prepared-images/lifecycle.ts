@@ -13,7 +13,7 @@ import { planBuilds, lockBuilds, imageNeeds, buildPreparedImage } from './build-
 import { failureIn, cmd } from '../../errors.ts';
 import { removePreparedImage, removeBuilders, preparedDrivers, findBuilders } from './cleanup.ts';
 import { formatCommand } from '../../hint.ts';
-import { listPreparedImages } from '../machines/prepared-source.ts';
+import { listPreparedImages } from '../orders/prepared-source.ts';
 
 /** The assumed size of an image that does not exist yet. */
 const ESTIMATED_GB = 3;

@@ -7,10 +7,10 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { planBuilds, lockBuilds, imageNeeds, buildPreparedImage } from './build-image.ts';
 import { describeBuild } from './lifecycle.ts';
 import { removeBuilders, findBuilders } from './cleanup.ts';
-import { listPreparedImages } from '../machines/prepared-source.ts';
-import { noSnapshots } from '../machines/snapshots.ts';
+import { listPreparedImages } from '../orders/prepared-source.ts';
+import { noSnapshots } from '../orders/snapshots.ts';
 import { protectProject } from '../keys/ignore-files.ts';
-import { resolveCreateRequest } from '../machines/create-request.ts';
+import { resolveCreateRequest } from '../orders/create-request.ts';
 import { topInForce } from '../../config/settings.ts';
 
 export interface PrepareRequest {

@@ -8,7 +8,7 @@ import { folderId } from '../../workspace/with-lease.ts';
 import { lockBuilds } from './build-image.ts';
 import { failureIn, cmd } from '../../errors.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
-import { listPreparedImages } from '../machines/prepared-source.ts';
+import { listPreparedImages } from '../orders/prepared-source.ts';
 
 /** Also true if the lock cannot be tested, as in a read-only folder. */
 function mayBeBuilding(ws: WorkspaceView): boolean {

@@ -129,7 +129,7 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     if (hasRun && !ws.signal.aborted) await catchUp(ws);
     if (!isBeltError(error, 'no_quorum')) throw error;
     const known = tunnelFailure(ws) ?? (await noticeSwarm()).pointToDetach(ws, error);
-    throw explainsOutage ? await (await import('../recover/explain-outage.ts')).explainOutage(ws, known) : known;
+    throw explainsOutage ? await (await import('../recovery/recover/explain-outage.ts')).explainOutage(ws, known) : known;
   });
 
   await saveAccessChange(ws);

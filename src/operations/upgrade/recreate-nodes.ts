@@ -17,7 +17,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { IMAGE_TAG, imageHash } from './image-tag.ts';
 import { orderFor, orderLocked } from '../lifecycle/order.ts';
-import { imageOf } from '../machines/snapshots.ts';
+import { imageOf } from '../orders/snapshots.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import { beforeRemoval } from '../declaration/kind-hooks.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { renderShell } from '../../../src/files/template.ts';
-import { EarlyTransfers } from '../../../src/operations/backup/restore/early-transfers.ts';
+import { EarlyTransfers } from '../../../src/operations/recovery/restore/early-transfers.ts';
 
 async function transfers(...volumes) {
   const node = {

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createAuthority } from '../../../src/certs/authority.ts';
 import { storeAccess } from '../../../src/operations/backup-store/store-access.ts';
 import { addRetired } from '../../../src/operations/backup-store/backup-trust.ts';
-import { fileSource, openCopy } from '../../../src/operations/backup/restore/source.ts';
+import { fileSource, openCopy } from '../../../src/operations/recovery/restore/source.ts';
 import { stampOf } from '../../../src/planning/volumes/backups.ts';
 import { signerIn } from '../../../src/swarm/recovery/backup-keys.ts';
 import { signManifest } from '../../formats/old-writer.ts';

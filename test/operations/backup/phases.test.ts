@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest';
 
 import { runWhenReady } from '../../../src/concurrency/schedule.ts';
-import { forecastOnto } from '../../../src/operations/backup/restore/observe.ts';
-import { restoreStages } from '../../../src/operations/backup/restore/phases.ts';
+import { forecastOnto } from '../../../src/operations/recovery/restore/observe.ts';
+import { restoreStages } from '../../../src/operations/recovery/restore/phases.ts';
 import { relocate, relocateNetwork } from '../../../src/planning/recovery/relocate.ts';
 import { planRestore } from '../../../src/planning/recovery/restore-plan.ts';
 import { savedCopy } from '../../../src/planning/recovery/saved-copies.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { isStillValid } from '../../../src/operations/backup/probe-machines.ts';
+import { isStillValid } from '../../../src/operations/recovery/probe-machines.ts';
 
 const mg0 = { name: 'mg0', id: '1', status: 'active', publicIpv4: '203.0.113.1' };
 const probe = { machines: { mg0 }, answers: [{ health: null }], survey: { reachable: [] }, endedAt: 0 };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { rebuildWarnings } from '../../../src/operations/backup/rebuild/rebuild-swarm.ts';
+import { rebuildWarnings } from '../../../src/operations/recovery/rebuild/rebuild-swarm.ts';
 
 const MACHINES = {
   mg0: { driver: 'ec2' },

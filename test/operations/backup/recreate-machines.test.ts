@@ -1,7 +1,7 @@
 /** Which machines a restore recreates. */
 import { expect, test } from 'vitest';
 
-import { planRecreation, namesIn } from '../../../src/operations/machines/recreate-machines.ts';
+import { planRecreation, namesIn } from '../../../src/operations/recovery/recreate-machines.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
 import { stage } from '../../cli/line.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { restoredConfig } from '../../../src/operations/backup/restore/cluster-from-backup.ts';
+import { restoredConfig } from '../../../src/operations/recovery/restore/cluster-from-backup.ts';
 
 test.each([
   ['servers in one network', '', ['generic:a', 'generic:a'], false, undefined],

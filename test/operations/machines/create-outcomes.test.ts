@@ -3,7 +3,7 @@ import { cpSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
 import { confirmCreate } from '../../../src/operations/machines/confirm-create.ts';
-import { resolveCreateRequest } from '../../../src/operations/machines/create-request.ts';
+import { resolveCreateRequest } from '../../../src/operations/orders/create-request.ts';
 import { executeCreate } from '../../../src/provision/create.ts';
 import { StateStore } from '../../../src/state/store.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';

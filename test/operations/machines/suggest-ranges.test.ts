@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { likelyRanges, requireSize } from '../../../src/operations/machines/suggest-ranges.ts';
+import { likelyRanges, requireSize } from '../../../src/operations/orders/suggest-ranges.ts';
 
 test.each([
   ['node1-5', 'node[1:5]'],

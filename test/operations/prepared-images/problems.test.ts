@@ -8,7 +8,7 @@ import { folderId } from '../../../src/workspace/with-lease.ts';
 import { lockBuilds } from '../../../src/operations/prepared-images/build-image.ts';
 import { preparedImageProblems } from '../../../src/operations/prepared-images/problems.ts';
 
-vi.mock('../../../src/operations/machines/prepared-source.ts', () => ({
+vi.mock('../../../src/operations/orders/prepared-source.ts', () => ({
   listPreparedImages: async () => [
     { name: 'old', isManaged: true, createdAt: '2027-01-01' },
     { name: 'recent', isManaged: true, createdAt: '2027-01-02' },

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 
 import { NO_STATE } from '../../../src/planning/engines/diagnose.ts';
-import { obstacleIn } from '../../../src/planning/recover/obstacle.ts';
-import { planRecovery, subjectsOf } from '../../../src/planning/recover/plan.ts';
-import { rankTargets, withTarget } from '../../../src/planning/recover/targets.ts';
+import { obstacleIn } from '../../../src/planning/recovery/recover/obstacle.ts';
+import { planRecovery, subjectsOf } from '../../../src/planning/recovery/recover/plan.ts';
+import { rankTargets, withTarget } from '../../../src/planning/recovery/recover/targets.ts';
 
 const PLACES = { mg0: 'eu-west-1', mg1: 'eu-west-2', mg2: 'us-east-1', node1: 'eu-west-1' };
 

@@ -2,7 +2,7 @@
 import type { Machine } from '../../../machines/machine.ts';
 import { pricedIn } from '../../../provision/sizes.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
-import { pricesOf } from '../../machines/create-cost.ts';
+import { pricesOf } from '../../orders/create-cost.ts';
 
 /** Prices by {@link priceKey}. Unknown prices are left out. */
 export type Prices = ReadonlyMap<string, number>;

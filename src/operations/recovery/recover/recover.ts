@@ -1,0 +1,277 @@
+/**
+ * `belt recover`: observes, plans, asks, and runs the first stage, until no stage is left. It adds no repair of its own.
+ *
+ * One answer covers the whole plan. belt only asks again if a later observation requires a stage that the plan lacked.
+ */
+import { monotonicMs } from '../../../concurrency/clock.ts';
+import { BeltError, failureIn, isBeltError, TARGET_FULL } from '../../../errors.ts';
+import { type Command, formatCommand } from '../../../hint.ts';
+import type { EngineFinding } from '../../../planning/engines/findings.ts';
+import { stepsOfStage } from '../../../planning/recovery/recover/describe.ts';
+import { obstacleIn } from '../../../planning/recovery/recover/obstacle.ts';
+import { isHarmless, placesIn, planRecovery, type Stage, subjectsOf, usesBackup } from '../../../planning/recovery/recover/plan.ts';
+import type { Step } from '../../../planning/steps/step.ts';
+import type { ServiceHealth } from '../../../planning/tasks/service-health.ts';
+import { compressNames } from '../../../range/compress.ts';
+import { confirmPlan, type Confirmation } from '../../../workspace/confirm-plan.ts';
+import { completeListener, type Listener, type Question } from '../../../workspace/listener.ts';
+import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
+import type { Workspace } from '../../../workspace/workspace.ts';
+import type { VolumeOutcome } from '../restore/context.ts';
+import { cancelUnneeded } from '../order-replacements.ts';
+import { noTargetError, withFailures } from './failures.ts';
+import { type ObservedRecovery, observeRecovery } from './observe-recovery.ts';
+import { previewFolder, requireFolder } from './own-folder.ts';
+import { type PresentedPlan, presentPlan } from './present-plan.ts';
+import { proposeRelocation } from './propose-targets.ts';
+import { type RecoverRequest, recoverCommand } from './request.ts';
+import { runStage } from './run-stage.ts';
+import { verifyApplication } from './verify-application.ts';
+import { checkRequest, checkRules } from './check-request.ts';
+import { actsOfStages, QUESTIONS_OF_STAGE } from '../../../planning/recovery/recover/acts.ts';
+
+export interface Recovered {
+  /** What was wrong. Empty if the cluster was healthy. */
+  readonly summary: string;
+  readonly steps: readonly Step[];
+  readonly volumes: readonly VolumeOutcome[];
+  /** Null if no node has an engine. */
+  readonly services: ServiceHealth | null;
+}
+
+export interface RecoveryPreview extends PresentedPlan {
+  /** The rules that the steps follow. belt proposes those that the request lacks. */
+  readonly relocate: readonly string[];
+  readonly losesData: boolean;
+  /** The command that runs the plan without a prompt. Null if there is nothing to do. */
+  readonly next: string | null;
+}
+
+/** What the earlier rounds have done. */
+class Progress {
+  readonly tried = new Set<string>();
+  readonly confirmed = new Set<string>();
+  readonly steps: Step[] = [];
+  readonly volumes: VolumeOutcome[] = [];
+  readonly failures: BeltError[] = [];
+  summary = '';
+  /** When the last stage ended, in monotonic ms. */
+  changedAt = Number.NEGATIVE_INFINITY;
+  /** What the last stage has left, if it was the repair loop. A new diagnosis would begin with the same repairs. */
+  remaining: readonly EngineFinding[] = [];
+
+  /** Whether an earlier answer is enough for the stage. */
+  covers(stage: Stage): boolean {
+    return subjectsOf(stage).every((one) => this.confirmed.has(one)) || (this.tried.size > 0 && isHarmless(stage));
+  }
+}
+
+interface Round {
+  readonly facts: ObservedRecovery;
+  /** It has the proposed rules. */
+  readonly request: RecoverRequest;
+  readonly stages: readonly Stage[];
+  /** The places that belt proposes to give up, or for which it has found no target. */
+  readonly undecided: readonly string[];
+  readonly hasTargets: boolean;
+  /** Why belt has rejected the best target, if it has found none. */
+  readonly rejection?: string | undefined;
+}
+
+async function planRound(ws: Workspace, request: RecoverRequest, { tried, remaining }: Progress): Promise<Round> {
+  const observed = await observeRecovery(ws, { backups: request.backups });
+  const facts = observed.engines.length > 0 && remaining.length > 0 ? { ...observed, engines: remaining } : observed;
+  const { stages, undecided } = planRecovery(facts, request, tried);
+  if (tried.size === 0 && request.relocate?.length) checkRules(ws, request.relocate, facts, stages);
+  if (undecided.length === 0) return { facts, request, stages, undecided, hasTargets: true };
+
+  const rules = request.relocate?.length ? request.relocate : facts.unfinishedRelocation;
+  const { relocate, rejection } = await proposeRelocation(ws, facts, { places: undecided, rules });
+  if (relocate === undefined) return { facts, request, stages, undecided, hasTargets: false, rejection };
+
+  const proposed = { ...request, relocate };
+  return { facts, request: proposed, stages: planRecovery(facts, proposed, tried).stages, undecided, hasTargets: true };
+}
+
+/** Whether the stage requires a decision that neither `--yes` nor a flag has made. */
+function isOpen(ws: Workspace, { undecided }: Round, stage: Stage): boolean {
+  const dependsOnPlace = undecided.length > 0 && !['access', 'stop', 'start', 'agents', 'engines'].includes(stage.kind);
+  return dependsOnPlace || (usesBackup(stage) && ws.choice.allowDataLoss !== true);
+}
+
+const mayDecide = ({ listener }: Workspace, { isInteractive }: RecoverRequest): boolean =>
+  isInteractive && listener.confirmsInAdvance !== true;
+
+const commandFor = ({ request, stages }: Round): Command =>
+  recoverCommand(request, { losesData: stages.some(usesBackup) });
+
+function questionFor(ws: Workspace, round: Round): Question {
+  const { undecided, stages } = round;
+  const giveUp = undecided.length > 0 && round.hasTargets ? `Give up ${undecided.join(', ')}, and recover` : 'Recover';
+  const loss = stages.some(usesBackup) ? ' Data is replaced with its backup.' : '';
+  const question = { code: 'recover', message: `${giveUp} cluster ${ws.clusterName}?${loss}`, default: false } as const;
+
+  const decides = mayDecide(ws, round.request) && stages.some((stage) => isOpen(ws, round, stage));
+  return decides ? { ...question, instead: formatCommand(commandFor(round)) } : question;
+}
+
+function refuseOpenDecision(round: Round): never {
+  const { undecided, facts } = round;
+  const waits = undecided.length > 0 && facts.quorum === 'lost';
+  const text = waits ? 'While you wait, belt swarm rebuild regains quorum without it.' : undefined;
+  const message =
+    undecided.length > 0
+      ? `Only you can decide to give up ${undecided.join(', ')}. Wait for it to return, or run this command.`
+      : 'The next step replaces data with a backup, which requires --allow-data-loss.';
+  throw new BeltError('protected', message, { hint: { commands: [commandFor(round)], text, verbatim: true } });
+}
+
+function report(ws: Workspace, { summary, steps, notes, warnings }: PresentedPlan): void {
+  const lines = steps.map(({ do: action, on, why }, at) => `  ${at + 1}. ${action} ${compressNames(on)}: ${why}`);
+  ws.tell('recovery_plan', [summary, 'Plan:', ...lines, ...notes].join('\n'));
+  for (const warning of warnings) ws.tell('recovery_unverified', warning);
+}
+
+/** Returns a round whose first stage may run. Throws `protected`. */
+async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Progress): Promise<Round> {
+  const isPrompted = ws.listener.confirmsInAdvance !== true;
+  let reported: string | undefined;
+
+  const observe = async (): Promise<Confirmation & { readonly round: Round }> => {
+    const round = await planRound(ws, request, progress);
+    const { stages } = round;
+    const [first] = stages;
+    if (first === undefined) return { round, question: null, acts: [] };
+
+    const isBlocked = !mayDecide(ws, request) && isOpen(ws, round, first);
+    // No earlier answer has given up a region that has failed since.
+    const hasProposal = mayDecide(ws, request) && round.undecided.length > 0 && round.hasTargets;
+    const isCovered = progress.covers(first) && !hasProposal;
+    if (isCovered && !isBlocked) return { round, question: null, acts: [] };
+
+    const terms = stages.flatMap(subjectsOf).join();
+    const plan = await presentPlan(ws, stages, round, { checksFirst: isPrompted || isBlocked });
+    if (terms !== reported && !isCovered) report(ws, plan);
+    reported = terms;
+    progress.summary ||= plan.summary;
+    if (isBlocked) refuseOpenDecision(round);
+
+    const acts = actsOfStages(stages, round.facts, ws.cluster().state.machines);
+    return { round, question: questionFor(ws, round), acts, terms };
+  };
+
+  const { round, question } = await confirmPlan(ws, observe);
+  if (question !== null) for (const subject of round.stages.flatMap(subjectsOf)) progress.confirmed.add(subject);
+  return round;
+}
+
+/** The stage's operation only asks if it requires an act that the plan did not name. */
+function workspaceFor(ws: Workspace, stage: Stage): Workspace {
+  ws.grants.addOperations(QUESTIONS_OF_STAGE[stage.kind] ?? []);
+  const own = completeListener(ws.listener);
+  const tell: Listener['tell'] = (event) => (event.code === 'survivor' ? undefined : own.tell(event));
+  // For those operations, the flag would override the data guard.
+  return ws.with({ allowDataLoss: false }, { listener: { ...own, tell, confirmsInAdvance: ws.listener.confirmsInAdvance } });
+}
+
+/** Throws `error`. A rerun would choose a target without quota or capacity again, so the hint gets the next best one. */
+async function adviseOtherTarget(ws: Workspace, stage: Stage, round: Round, error: unknown): Promise<never> {
+  const places = placesIn(round.facts);
+  if (!isBeltError(error) || error.reason !== TARGET_FULL || !('rules' in stage) || places.length === 0) throw error;
+
+  const { relocate } = await proposeRelocation(ws, round.facts, { places, rules: [], failed: stage.rules });
+  if (relocate === undefined) throw error;
+
+  const command = commandFor({ ...round, request: { ...round.request, relocate } });
+  throw new BeltError(error.code, error.message, {
+    cause: error,
+    hint: { commands: [command], text: error.hint?.text, verbatim: true },
+  });
+}
+
+async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Progress): Promise<void> {
+  // These two wait for slow machines themselves, while their new machines boot.
+  if (stage.kind !== 'relocate' && stage.kind !== 'restore') await ws.choice.silence?.settle();
+  const result = await runStage(workspaceFor(ws, stage), stage, round).catch((error: unknown) =>
+    adviseOtherTarget(ws.with({}), stage, round, error),
+  );
+  const { failure, volumes = [], remaining = [] } = result;
+
+  for (const subject of subjectsOf(stage)) progress.tried.add(subject);
+  progress.steps.push(...stepsOfStage(stage, ws.clusterName));
+  progress.volumes.push(...volumes);
+  progress.remaining = remaining;
+  progress.changedAt = monotonicMs();
+  if (failure) progress.failures.push(failure);
+}
+
+const obstacleOf = ({ facts, undecided, rejection }: Round): BeltError | null =>
+  undecided.length > 0 ? noTargetError(facts, undecided, rejection) : obstacleIn(facts);
+
+/** Throws `protected` without consent, and `refused` if nothing can be done. After the first step, every error is `partly`. */
+export async function recoverCluster(origin: Workspace, given: RecoverRequest): Promise<Recovered> {
+  checkRequest(origin, given);
+  await requireFolder(origin, given);
+
+  const progress = new Progress();
+  return runRounds(origin, given, progress).catch((error: unknown) => {
+    origin.signal.throwIfAborted();
+    throw withFailures(failureIn(error), progress);
+  });
+}
+
+/** Observes, asks, and runs the first stage if there is one. The stage's operation shares the round's wait for machines. */
+function runRound(origin: Workspace, request: RecoverRequest, progress: Progress): Promise<Round> {
+  return withSilenceWatch(origin, request.relocate, async (ws) => {
+    const round = await confirmRound(ws.with({}), request, progress);
+    const [stage] = round.stages;
+    if (stage !== undefined) {
+      await runFirst(ws.with({}), stage, round, progress);
+      return round;
+    }
+
+    const obstacle = obstacleOf(round);
+    if (obstacle !== null) throw obstacle;
+    return round;
+  });
+}
+
+async function runRounds(origin: Workspace, given: RecoverRequest, progress: Progress): Promise<Recovered> {
+  for (let request = given; ; origin.recent.clear()) {
+    const round = await runRound(origin, request, progress);
+    if (round.stages.length > 0) {
+      // An answer at the prompt has also decided for the later rounds.
+      if (mayDecide(origin, request)) request = round.request;
+      continue;
+    }
+
+    // The rerun of an interrupted relocation gives up its machines if the region has returned. No plan names them here.
+    if (given.relocate?.length) await cancelUnneeded(origin.with({}));
+
+    const { summary, steps, volumes, failures, changedAt } = progress;
+    const { services, failure, mayPass } = await verifyApplication(origin.with({}));
+    if (failure === null) return { summary, steps, volumes, services };
+
+    // The next round also finds a node or an engine that has failed meanwhile.
+    const waits = mayPass && failures.length === 0 && monotonicMs() - changedAt < request.timeoutMs;
+    if (!waits) throw failure;
+  }
+}
+
+/** The plan of {@link recoverCluster}. Throws its refusal if there is no step. */
+export function previewRecovery(origin: Workspace, request: RecoverRequest): Promise<RecoveryPreview> {
+  checkRequest(origin, request);
+
+  return previewFolder(origin, request, async (ws) => {
+    const round = await planRound(ws, request, new Progress());
+    const { stages } = round;
+    if (stages.length === 0) {
+      const failure = obstacleOf(round) ?? (await verifyApplication(ws)).failure;
+      if (failure !== null) throw failure;
+    }
+
+    const plan = await presentPlan(ws, stages, round, { checksFirst: true });
+    const next = stages.length === 0 ? null : formatCommand(commandFor(round));
+    return { ...plan, relocate: round.request.relocate ?? [], losesData: stages.some(usesBackup), next };
+  });
+}

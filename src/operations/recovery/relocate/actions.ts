@@ -1,0 +1,182 @@
+/** What the phases of a relocation do. They run under the lease, so that the controller does not heal the same nodes. */
+import { within } from '../../../concurrency/clock.ts';
+import { asBeltError } from '../../../errors.ts';
+import { nextGeneration } from '../../../machines/generation.ts';
+import { driverIn } from '../../../planning/groups/providers.ts';
+import { lostMachines } from '../../../planning/machines/deferred.ts';
+import { reservationsIn } from '../../../planning/recovery/relocate-orders.ts';
+import type { VolumeCopy } from '../../../planning/volumes/restore.ts';
+import type { PendingReplacement } from '../../../state/deferred-entry.ts';
+import { claimDestination } from '../../../swarm/backups/ownership.ts';
+import { readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { applySettings } from '../../../swarm/nodes/apply-settings.ts';
+import { throwFailure } from '../../../machines/outcome-error.ts';
+import { noteDeferred, readDeferred, shareDeferred } from '../../../workspace/deferred-work.ts';
+import { publishFacts } from '../../../workspace/facts/publish.ts';
+import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
+import { establishedGeneration } from '../../../workspace/generation/own-generation.ts';
+import { requireNewestGeneration } from '../../../workspace/generation/require-newest.ts';
+import { withLeasedSwarm } from '../../../workspace/with-lease.ts';
+import type { Workspace } from '../../../workspace/workspace.ts';
+import { openDestination } from '../../backup-store/destination.ts';
+import { readControllerSetup } from '../../controller/ensure-controller.ts';
+import { installController, updateController } from '../../controller/install-controller.ts';
+import { GroupState } from '../../declaration/group-state.ts';
+import type { LostMachineAccess } from '../../deferred/open-lost.ts';
+import { reconnect } from '../../load-balancers/lifecycle.ts';
+import { declareLost } from '../relocate-machines.ts';
+import { resumeProxies } from '../../proxy/lifecycle.ts';
+import type { VolumeOutcome } from '../restore/context.ts';
+import { hasSetup, repeatGroupSetup } from '../restore-groups.ts';
+import { followRelocation } from '../follow-relocation.ts';
+import { DESTINATION_MS, requireBackups, restoreLostCopy } from '../lost-data.ts';
+import { findRunning, type SwarmMove } from './plan-move.ts';
+import type { RecoveryContext } from '../shared-phases.ts';
+
+export interface Relocating extends RecoveryContext {
+  /** In the stage `settle`, it has only the replacements that have joined. */
+  readonly move: SwarmMove;
+  readonly lostMachines: LostMachineAccess;
+  readonly volumes: VolumeOutcome[];
+}
+
+/** A new workspace reads the machines and the settings again. */
+const withManagers = <T>({ ws }: Relocating, act: (current: Workspace, swarm: Swarm) => Promise<T>): Promise<T> =>
+  withLeasedSwarm(ws.with({}), act);
+
+/** The entries of the lost machines record what a rerun has left to do. */
+function noteProgress(ws: Workspace, name: string, change: (pending: PendingReplacement) => PendingReplacement): void {
+  for (const entry of lostMachines(readDeferred(ws)))
+    if (entry.machine.name === name && entry.replacement !== null)
+      noteDeferred(ws, [{ ...entry, replacement: change(entry.replacement) }]);
+}
+
+export function openBackups({ ws, move }: Relocating): Promise<void> {
+  const rules = new Set([...move.replacements.values()].flatMap((one) => one.rules));
+  return requireBackups(ws, [...rules]);
+}
+
+/** Raises the folder's generation. It works without quorum. */
+export async function noteNextGeneration({ ws, move }: Relocating): Promise<void> {
+  const { moves, misplaced } = move.relocation;
+  const reserved = reservationsIn(ws.cluster().state.orders);
+  // A rerun keeps the generation of its orders.
+  if (misplaced.length === 0 && reserved.some(({ name }) => moves.some((one) => one.name === name))) return;
+
+  await requireNewestGeneration(ws, { signal: ws.signal });
+  noteGeneration(ws, nextGeneration(establishedGeneration(ws), ws.ports.now(), { hasAliases: true }));
+}
+
+/** After a rebuild, the lost managers may be a majority that returns with its controller. */
+export function startGeneration(context: Relocating): Promise<void> {
+  return withManagers(context, async (ws, swarm) => {
+    if ((await swarm.survey()).epoch === 0) return;
+
+    await noteNextGeneration({ ...context, ws });
+    await publishFacts(ws, swarm);
+  });
+}
+
+export const findReturned = (context: Relocating, names: readonly string[]): Promise<string[]> =>
+  withManagers(context, (ws, swarm) => findRunning(ws, swarm, names));
+
+export const declareNodesLost = ({ ws, move }: Relocating): Promise<void> =>
+  declareLost(ws, move.relocation, (name) => move.replacements.get(name) ?? null);
+
+/** Status prints the rules of the last attempt. */
+export function shareProgress(context: Relocating): Promise<void> {
+  return withManagers(context, (ws, swarm) => {
+    for (const [name, { rules }] of context.move.replacements)
+      noteProgress(ws, name, (pending) => (pending.isDone ? pending : { ...pending, rules }));
+    return shareDeferred(ws, swarm);
+  });
+}
+
+/** A lost manager that returns before its removal can win an election, and could then not remove the others. */
+export function leadElsewhere(context: Relocating): Promise<void> {
+  return withManagers(context, async (_ws, swarm) => {
+    const { leader, reachable } = await swarm.survey();
+    const isMoving = (name: string | null): boolean => context.move.relocation.moves.some((one) => one.name === name);
+    const successor = reachable.find((name) => !isMoving(name));
+    if (!isMoving(leader) || successor === undefined) return;
+
+    await swarm.cluster('nodes.lead', { node: successor });
+    swarm.forgetSurvey();
+  });
+}
+
+export const takeOverBackups = (context: Relocating): Promise<void> => withManagers(context, claimBackups);
+
+/** The lost managers may be a majority. Their controller must find that the destination has another owner. */
+async function claimBackups(ws: Workspace, swarm: Swarm): Promise<void> {
+  if ((await readBackupState(swarm)).generation === 0 || (await swarm.survey()).epoch === 0) return;
+
+  const { generation } = await updateBackupState(swarm, (state, now) => ({
+    generation: Math.max(now, state.generation + 1),
+  }));
+  try {
+    const bounded = ws.with({}, { signal: within(DESTINATION_MS, ws.signal) });
+    await claimDestination(await openDestination(bounded, {}), generation);
+  } catch (error) {
+    ws.signal.throwIfAborted();
+    ws.tell(
+      'volume_backup',
+      `The next backup takes over the destination, which failed now: ${asBeltError(error).message}`,
+    );
+  }
+}
+
+export function restoreLabels(context: Relocating): Promise<void> {
+  return withManagers(context, async ({ signal }, swarm) =>
+    throwFailure(await applySettings({ swarm, signal }, context.move.replacements)),
+  );
+}
+
+export const replaceRegions = (context: Relocating): Promise<void> =>
+  withManagers(context, (ws, swarm) => followRelocation(ws, swarm, context.move.relocation));
+
+/** A setup may mount the file systems that the data belongs on. */
+async function repeatSetupIfAny(ws: Workspace, swarm: Swarm): Promise<void> {
+  if (Object.values((await GroupState.read(swarm)).current.groups).some(hasSetup)) await repeatGroupSetup(ws);
+}
+
+export const runGroupSetup = (context: Relocating): Promise<void> => withManagers(context, repeatSetupIfAny);
+
+export async function bringBack(context: Relocating, { volume, node }: VolumeCopy): Promise<void> {
+  const ws = context.ws.with({});
+  const outcome = await restoreLostCopy(ws, context.lostMachines, { volume, node });
+  if (outcome !== null) context.volumes.push(outcome);
+  if (outcome?.status !== 'failed')
+    noteProgress(ws, node, (pending) => ({ ...pending, volumes: pending.volumes.filter((one) => one !== volume) }));
+  await withLeasedSwarm(ws, shareDeferred);
+}
+
+export const reconnectBalancers = (context: Relocating): Promise<unknown> => withManagers(context, reconnect);
+
+/** Records the new addresses of the proxies and balancers, from which the controller updates managed DNS records. */
+export function moveDomains(context: Relocating): Promise<void> {
+  return withManagers(context, async (ws, swarm) => {
+    for (const warning of await resumeProxies(ws, swarm)) ws.tell('left_behind', warning);
+  });
+}
+
+/** An earlier release's controller would destroy a lost machine as a duplicate. Another cloud requires credentials. */
+export async function refreshController(context: Relocating): Promise<void> {
+  const ws = context.ws.with({});
+  const { moves } = context.move.relocation;
+  const setup = await readControllerSetup(ws);
+  if (setup === null) return;
+
+  const hasNewCloud = moves.some(({ datacenter, to }) => driverIn(datacenter) !== driverIn(to));
+  if (hasNewCloud && setup.heals) await installController(ws, { heals: true });
+  else await updateController(ws);
+}
+
+export async function endRelocation({ ws, move, findings, volumes }: Relocating): Promise<void> {
+  if (findings.failures.length > 0) return;
+
+  for (const name of move.replacements.keys())
+    if (!volumes.some(({ node, status }) => node === name && status === 'failed'))
+      noteProgress(ws, name, (pending) => ({ ...pending, isDone: true }));
+}

@@ -1,0 +1,183 @@
+/** Reads what the relocation of a surviving swarm depends on. It works without quorum, and changes nothing. */
+import { pollUntil } from '../../../concurrency/poll.ts';
+import { isBeltError } from '../../../errors.ts';
+import { lostMachines } from '../../../planning/machines/deferred.ts';
+import { type NodeLiveness, showsLife } from '../../../planning/nodes/liveness.ts';
+import { hasLeader, noSurvivorError } from '../../../planning/recovery/rebuild-plan.ts';
+import { parseRelocations, type RelocationRule, ruleFor } from '../../../planning/recovery/relocate-regions.ts';
+import type { MovingWorkers } from '../../../planning/recovery/steps.ts';
+import { withoutPins } from '../../../planning/volumes/pin-label.ts';
+import type { PendingReplacement } from '../../../state/deferred-entry.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { livenessIn, readFleet } from '../../../swarm/nodes/read-fleet.ts';
+import { readLostManagers, recordedState } from '../../../swarm/records/lost-managers.ts';
+import { readFormerGroups, readFormerMachines } from '../former-machines.ts';
+import { lastKnownRecords } from '../../../swarm/volumes/data-record.ts';
+import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts';
+import { ANSWER_MS, refreshAndProbe } from '../../../workspace/silence-watch.ts';
+import { withSwarm } from '../../../workspace/swarm-session.ts';
+import type { Workspace } from '../../../workspace/workspace.ts';
+import {
+  datacenterOfNode,
+  describeRelocation,
+  planRelocation,
+  type RegionMove,
+} from '../relocate-machines.ts';
+import { previewRebuild, type RebuildRequest } from '../rebuild/rebuild-swarm.ts';
+import { describeAddresses } from '../follow-relocation.ts';
+import { copiesOn, describeLostData, describeSetAside } from '../lost-data.ts';
+
+/** The managers take this long to notice that a node has failed. */
+const NOTICE = { forMs: 30_000, everyMs: 2_000 } as const;
+
+export interface RelocatingRequest extends RebuildRequest {
+  readonly relocate?: readonly string[] | undefined;
+  /** Refuse to rebuild, as `belt swarm replace` does. */
+  readonly requiresQuorum?: boolean;
+  /** Sources to add to `allow_from`, separated by commas. */
+  readonly allowFrom?: string | undefined;
+  /** Continue even if the backups cannot be opened. */
+  readonly withoutBackups?: boolean | undefined;
+}
+
+export interface ObservedRelocation {
+  readonly cluster: string;
+  readonly move: SwarmMove;
+  readonly rebuild: Awaited<ReturnType<typeof previewRebuild>>;
+}
+
+export interface SwarmMove {
+  readonly relocation: RegionMove;
+  /** What each moving node had, by name. */
+  readonly replacements: ReadonlyMap<string, PendingReplacement>;
+  readonly workers: MovingWorkers;
+  /** Whether machines are about to be declared lost whose data has a backup. */
+  readonly requiresBackups: boolean;
+  readonly notes: readonly string[];
+}
+
+/**
+ * Docker has no leader if it alone has lost quorum, or if a rebuild was interrupted. The first plan then relies on the
+ * agents. The plan under the lease follows the rebuild and declares machines lost, so it requires Docker's answer.
+ */
+async function readSignsOfLife(ws: Workspace, swarm: Swarm): Promise<(NodeLiveness & { readonly name: string })[]> {
+  try {
+    return livenessIn(await readFleet(swarm));
+  } catch (error) {
+    const mayLackLeader = isBeltError(error, 'engine') || isBeltError(error, 'timeout');
+    if (!mayLackLeader || ws.choice.leased === true) throw error;
+    return (await swarm.cluster('cluster.nodes', {})).nodes.map(({ name, status }) => ({ name, status }));
+  }
+}
+
+/** The operator's own connection to a region can fail while the swarm still reaches it. */
+export async function findRunning(ws: Workspace, swarm: Swarm, names: readonly string[]): Promise<string[]> {
+  const answers = await swarm.healths(names, ANSWER_MS);
+  const silent = new Set(answers.flatMap(({ machine, health }) => (health === null ? machine : [])));
+  const seenByManagers = async (): Promise<string[]> => {
+    const nodes = await readSignsOfLife(ws, swarm);
+    return nodes.filter((node) => silent.has(node.name) && showsLife(node)).map(({ name }) => name);
+  };
+
+  const asks = silent.size > 0 && hasLeader(await swarm.survey());
+  const seen = asks ? await pollUntil(seenByManagers, ({ length }) => length === 0, NOTICE, ws.signal) : [];
+  return names.filter((name) => !silent.has(name) || seen.includes(name));
+}
+
+/** The nodes of an interrupted relocation, which the swarm has forgotten or already replaced. */
+function unfinishedNodes(ws: Workspace, rules: readonly RelocationRule[]) {
+  return lostMachines(readDeferred(ws)).flatMap(({ machine, replacement }) =>
+    replacement?.isDone === false && ruleFor(rules, machine.datacenter) ? { ...machine, ...replacement } : [],
+  );
+}
+
+/** Throws as {@link planSwarmMove} and {@link previewRebuild} do. */
+export async function observeRelocation(ws: Workspace, request: RelocatingRequest): Promise<ObservedRelocation> {
+  await refreshAndProbe(ws);
+  const move = await planSwarmMove(ws, request);
+  return { cluster: ws.clusterName, move, rebuild: await previewRebuild(ws, { ...request, move }) };
+}
+
+/** Throws as {@link planRelocation} does, `refused` if the backups cannot be opened, and `failed` if no manager is reachable. */
+export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): Promise<SwarmMove> {
+  const { relocate: texts = [] } = request;
+  const rules = parseRelocations(texts);
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
+    const { leader, reachable } = await swarm.census();
+    const manager = leader ?? reachable[0];
+    if (manager === undefined) throw noSurvivorError();
+
+    const records = leader === null ? lastKnownRecords(swarm) : swarm;
+    if (leader !== null) await learnDeferred(ws, swarm);
+    const { nodes: members, mesh } = await recordedState(swarm, manager);
+    const { lost } = await readLostManagers(swarm);
+    const unfinished = unfinishedNodes(ws, rules);
+    const all = [...lost, ...members, ...unfinished];
+    const places = new Map(members.map((node) => [node.name, datacenterOfNode(node)]));
+    const nodes = [...new Map(all.map((node) => [node.name, node])).values()].map((node) => {
+      // A replacement may be lost in turn.
+      const datacenter = places.get(node.name);
+      return datacenter !== undefined && ruleFor(rules, datacenter) ? { ...node, datacenter } : node;
+    });
+
+    const { machines } = ws.cluster().state;
+    const unrecorded = nodes.filter(
+      ({ name }) => machines[name] === undefined && !unfinished.some((one) => one.name === name),
+    );
+    const relocation = await planRelocation(ws, {
+      rules: texts,
+      nodes,
+      machines: await readFormerMachines(
+        swarm,
+        unrecorded.map(({ name }) => name),
+      ),
+      sizes: { manager: typeof request.create === 'string' ? request.create : undefined },
+      isMesh: mesh !== null,
+      hasJoined: ({ name, datacenter }) => places.get(name) === datacenter,
+      findRunning: (names) => findRunning(ws, swarm, names),
+    });
+    const moving = new Set(relocation.moves.map(({ name }) => name));
+    const declared = new Set(relocation.lost.flatMap((one) => (relocation.superseded.includes(one) ? [] : one.name)));
+    const pending = new Map(unfinished.map(({ name, volumes }) => [name, volumes]));
+    const copies = (await copiesOn(records, moving)).filter(
+      ({ volume, node }) => declared.has(node) || (pending.get(node)?.includes(volume) ?? true),
+    );
+
+    const replacements = new Map<string, PendingReplacement>();
+    for (const { name, role, labels, availability } of nodes.filter((node) => moving.has(node.name))) {
+      const own = copies.filter(({ node }) => node === name).map(({ volume }) => volume);
+      const volumes = [...new Set([...(pending.get(name) ?? []), ...own])];
+      replacements.set(name, {
+        rules: [...texts],
+        role,
+        labels: withoutPins(labels),
+        availability,
+        volumes,
+        isDone: false,
+      });
+    }
+
+    const moved = relocation.moves.filter(({ role }) => role === 'worker');
+    const former = moved.filter(({ name, datacenter }) => places.get(name) === datacenter).map(({ name }) => name);
+    const joining = moved.map(({ name }) => name).filter((name) => former.includes(name) || !places.has(name));
+
+    const requiresBackups =
+      request.withoutBackups !== true && copies.some(({ node, isInCatalog }) => declared.has(node) && isInCatalog);
+    const notes = describeRelocation(relocation);
+    if (ws.choice.leased !== true && moving.size > 0)
+      notes.push(
+        ...(await describeLostData(ws, copies, { requiresBackups, rules: texts })),
+        ...(await describeSetAside(records, declared)),
+        ...(await describeAddresses(ws, leader === null ? null : swarm, relocation)),
+      );
+    // A size that the operator has named has no alternatives.
+    const groups = typeof request.create === 'string' ? {} : await readFormerGroups(swarm);
+    return {
+      relocation: { ...relocation, groups },
+      replacements,
+      workers: { former, joining },
+      requiresBackups,
+      notes,
+    };
+  });
+}

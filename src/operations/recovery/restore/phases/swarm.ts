@@ -1,0 +1,104 @@
+/** The phases that bring back the machines, the managers and the nodes. */
+import { assert } from '../../../../errors.ts';
+import type { Step } from '../../../../planning/steps/step.ts';
+import { journalDecision } from '../../../../swarm/records/journal.ts';
+import { recordMarks, updateRestores } from '../../../../swarm/records/restores.ts';
+import { endLostOperations } from '../../../../swarm/records/unfinished.ts';
+import { takeBack } from '../../../../swarm/recovery/restore.ts';
+import { restoreLayers, savedLayers } from '../../../backup/data/image-layers.ts';
+import { layersOf, restoreImages } from '../../../images/image-backup.ts';
+import type { SwarmStage } from '../context.ts';
+import { writeDiskRecord } from '../../../backup/data/restore-disks.ts';
+import { openCopy } from '../source.ts';
+import { attempt } from '../../shared-phases.ts';
+import { askFormerSwarm } from './begin.ts';
+import { commitGeneration, shareGeneration } from './generation.ts';
+import { confirmEngines } from '../../../engines/repair-engines.ts';
+
+export async function runMachineStep(stage: SwarmStage, step: Step | null): Promise<void> {
+  const action = step && stage.waitingActions[step.do];
+  assert(step && action, 'a step on machines has an action');
+  if (step.do === 'restore') await commitGeneration(stage);
+  await action(step, () => undefined);
+}
+
+export function takeBackManagers({ plan, session }: SwarmStage): Promise<void> {
+  return takeBack(session, plan.foreign);
+}
+
+/** Creating machines takes minutes. Throws `refused` if the former swarm has returned meanwhile. */
+export function requireManagersStillLost(stage: SwarmStage): Promise<void> {
+  return askFormerSwarm(stage, stage.session.access.swarm, stage.plan.recreated);
+}
+
+export function sendImages({ source: { full }, plan, transfers }: SwarmStage, signal: AbortSignal): Promise<void> {
+  const layers = full?.setup.images.length
+    ? savedLayers(full.destination, full.entry.manifest.layers)
+    : layersOf(plan.backup.images);
+  return transfers.sendLayers(plan.target.name, layers, signal);
+}
+
+export function sendVolumes(stage: SwarmStage, node: string, signal: AbortSignal): Promise<void> {
+  const sources = stage.plan.copies
+    .filter((copy) => copy.isSentEarly && copy.node === node)
+    .map((copy) => ({ volume: copy.volume, node, open: () => openCopy(stage.ws, stage, copy) }));
+  return stage.transfers.sendVolumes(sources, stage.report, signal);
+}
+
+/** Gives the restored managers the records of this restore, the disks and the switches. A rerun keeps what they know. */
+export async function handOverRestore(stage: SwarmStage): Promise<void> {
+  const { plan, data, observed, session } = stage;
+  const { generation: _generation, ...record } = stage.source.record;
+  const { swarm } = session.access;
+  await shareGeneration(stage);
+  await updateRestores(swarm, ({ cluster }) => ({
+    cluster: {
+      hasEnded: false,
+      hasListedData: false,
+      ...cluster,
+      ...record,
+      startedAt: Math.max(record.startedAt, cluster?.startedAt ?? 0),
+    },
+  }));
+  await writeDiskRecord(swarm, observed.disks, plan.witnesses);
+  await recordMarks(swarm, [...plan.witnesses.history, ...data.stamps]);
+}
+
+export async function joinStragglers({ recovery, actions, findings }: SwarmStage): Promise<void> {
+  findings.unstarted = await recovery.finish(actions);
+}
+
+export async function restoreImagesAndLabels(stage: SwarmStage): Promise<void> {
+  const { ws, source, plan, session, work, findings } = stage;
+  const { swarm } = session.access;
+  const { full } = source;
+  if (full?.setup.images.length) {
+    const images = { images: full.setup.images, layers: full.entry.manifest.layers };
+    await attempt(stage, 'restore the images', () => restoreLayers(ws, swarm, full.destination, images));
+  }
+  findings.warnings.push(...(await restoreImages(ws, swarm, plan.backup.images)));
+
+  await work.restoreSettings(session);
+}
+
+export async function activateManagers({ ws, work, session, findings }: SwarmStage): Promise<void> {
+  const nodes = await work.end(session);
+  const { access, report } = session;
+  findings.nodes = { ...nodes, joined: await confirmEngines(ws, access, nodes.joined, { report, hasManagers: false }) };
+}
+
+export async function endSwarmStage({ ws, plan, session, transfers, findings }: SwarmStage): Promise<void> {
+  const { swarm } = session.access;
+  const { journal = [], takenAt } = plan.backup.agents;
+  await transfers.discardRest();
+
+  const survivors = [...plan.rejoining, ...plan.silent].filter((name) => !plan.bare.includes(name));
+  await endLostOperations(swarm, journal, { survivors, now: ws.ports.now() });
+
+  if (findings.nodes?.already !== true)
+    await journalDecision(swarm, {
+      action: 'swarm restore',
+      on: [plan.target.name],
+      why: `from the backup of ${takenAt}`,
+    });
+}
