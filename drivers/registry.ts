@@ -245,6 +245,11 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
   },
 };
 
+/** The drivers whose machines are behind belt's firewalls, and whose controller requires a cloud's permissions. */
+export const CLOUD_DRIVERS: readonly string[] = Object.keys(DRIVERS).filter(
+  (name) => DRIVERS[name]?.firewalls !== undefined,
+);
+
 /** The blocks of those drivers that a variable of the environment configures: most lines need none. */
 export function blocksNamedIn(env: Readonly<Record<string, string | undefined>>): Promise<DriverBlock[]> {
   const names = Object.keys(env);

@@ -39,7 +39,7 @@ const COMPONENT = [
   'test/**/*.component.test.ts',
   'test/bootstrap/{bootstrap-machine,steps/engine}.test.ts',
   'test/cli/{bad-input,damaged-files,invalid-*,machines}.test.ts',
-  'test/clouds/!(booting|*controller*|doctor|first-hour|original-belt|user-bastion).test.ts',
+  'test/clouds/!(*.integration|booting|*controller*|doctor|first-hour|original-belt|user-bastion).test.ts',
   'test/conformance/!(generic|local|plugin).test.ts',
   'test/drivers/{azure,digitalocean,ec2,hetzner,openstack}/*.test.ts',
   'test/fakes/{azure,ec2,independent-clients}.test.ts',

@@ -85,7 +85,12 @@ describe('each rule finds what it is for', () => {
       'src/operations/groups/a.ts: may not import src/operations/apply/b.ts',
     ],
     [lifecyclePrimitives, 'src/operations/lifecycle/a.ts', 'joinMachines(a);', null],
-    [lifecyclePrimitives, 'src/operations/nodes/a.ts', 'joinMachines(a);', 'src/operations/nodes/a.ts: call operations/lifecycle/ instead of joinMachines()'],
+    [
+      lifecyclePrimitives,
+      'src/operations/nodes/a.ts',
+      'joinMachines(a);',
+      'src/operations/nodes/a.ts: call operations/lifecycle/ instead of joinMachines()',
+    ],
     [featureOrder, 'src/operations/new/a.ts', '', 'src/operations/new/a.ts: add new to test/tidy/features.ts'],
     [
       layers,

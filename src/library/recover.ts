@@ -59,7 +59,15 @@ const REQUEST = optionalRequest({
 function ownRequest(request: ReturnType<typeof REQUEST.read>): OwnRequest {
   const { relocate, allowFrom, onto, withoutBackups, timeout, from: location, ...store } = request;
   const timeoutMs = parseDuration(timeout, 'timeout');
-  return { relocate, allowFrom, onto, withoutBackups, backups: { ...store, location }, isInteractive: false, timeoutMs };
+  return {
+    relocate,
+    allowFrom,
+    onto,
+    withoutBackups,
+    backups: { ...store, location },
+    isInteractive: false,
+    timeoutMs,
+  };
 }
 
 /**

@@ -228,7 +228,7 @@ export class Workspace {
     );
   }
 
-  /** Tells the listener what is worth knowing. */
+  /** Reports a note or warning to the listener. */
   tell(code: EventCode, message: string): void {
     this.listener.tell({ code, level: EVENTS[code], message });
   }

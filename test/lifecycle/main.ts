@@ -23,6 +23,7 @@ import { returningSurvivors } from './returning-survivors.ts';
 import { IMAGE_STORIES } from './prepared-images.ts';
 import { VERDICTS } from './verdicts/tables.ts';
 import { disturbedRelocations } from './lost-regions.ts';
+import { killedAdmissions } from './node-kills.ts';
 import { recoverHistories } from './recover.ts';
 import { withHesitantOperator } from './hesitant-operator.ts';
 
@@ -57,6 +58,7 @@ const { values: options } = parseArgs({
     survivors: { type: 'string' },
     relocations: { type: 'string' },
     recover: { type: 'string' },
+    admissions: { type: 'string' },
     enumerate: { type: 'string' },
     kills: { type: 'string' },
     upsets: { type: 'string' },
@@ -89,6 +91,7 @@ function* histories() {
   if (options['stranded-moves']) return yield* strandedMoves().filter(isSelected);
   if (options.relocations) return yield* disturbedRelocations(count('relocations')).filter(isSelected);
   if (options.recover) return yield* recoverHistories(count('recover')).filter(isSelected);
+  if (options.admissions) return yield* killedAdmissions(count('admissions')).filter(isSelected);
   if (options.survivors) return yield* returningSurvivors(count('survivors')).filter(isSelected);
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   if (options.autoscaling) return yield* autoscalingStories();
@@ -170,6 +173,7 @@ async function search(patches) {
       options['disk-stories'] ||
       options.takeovers ||
       options.recover ||
+      options.admissions ||
       options.year ||
       options.traffic ||
       options.outages ||

@@ -46,6 +46,7 @@ import { RECOVER_EVENTS } from './recover.ts';
 import { responseTimes } from '../../src/swarm/client/response-times.ts';
 import { REGION_EVENTS } from './lost-regions.ts';
 import { SILENCE_EVENTS } from './silent-machines.ts';
+import { NODE_EVENTS } from './node-kills.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -68,6 +69,7 @@ const EVENTS = {
   ...IMAGE_EVENTS,
   ...RECOVERY_EVENTS,
   ...RECOVER_EVENTS,
+  ...NODE_EVENTS,
   ...REGION_EVENTS,
   ...SILENCE_EVENTS,
   ...ADVICE_EVENTS,

@@ -61,6 +61,10 @@ describe('the lifecycle simulator', () => {
     expect(reportsOf(await launch('--recover', '17'))).toBe('');
   });
 
+  test('a killed recover, join or apply ends with whole nodes after its rerun', async () => {
+    expect(reportsOf(await launch('--admissions', '5', '--failures', '10'))).toBe('');
+  });
+
   test('every drill has its known outcome', async () => {
     expect(reportsOf(await launch('--drills', '--seeds', '12'))).toBe('');
   });

@@ -22,7 +22,7 @@ const POLL = { timeout: 90_000, interval: 200 };
 const { signal } = new AbortController();
 
 /** Machines in `booting` are listed as new, and those in `refused` cannot be created. */
-function slowCloud({ beforeJoin = async (_machine) => {} } = {}) {
+function slowCloud({ beforeJoin = async (_machine) => {}, install = executeBootstrap } = {}) {
   const cwd = mkdtempSync(path.join(tmpdir(), 'belt-pipeline-'));
   const local = createDriver({ home: path.join(cwd, 'm'), ssh_port: 2222 });
   const [booting, refused, ordered] = [new Set<string>(), new Set<string>(), [] as string[]];
@@ -46,11 +46,10 @@ function slowCloud({ beforeJoin = async (_machine) => {} } = {}) {
     };
     return { ...client, call };
   };
-  async function belt(command: string) {
-    const output = { stdout: '', stderr: '' };
+  async function belt(command: string, output = { stdout: '', stderr: '' }) {
     const into = (to) => ({ write: (part) => void (output[to] += String(part)) });
     const env = { PATH: process.env['PATH'], HOME: cwd, BELT_LOCAL_HOME: path.join(cwd, 'm') };
-    const agents = { install: executeBootstrap, createClient } as never;
+    const agents = { install, createClient } as never;
     const ports = { cwd, env, now: Date.now, signal, drivers: { local: driver }, agents };
     const streams = { stdout: into('stdout'), stderr: into('stderr'), stdin: null };
     return { exit: await run(command.split(' '), streams, ports, '0'), ...output };
@@ -74,7 +73,7 @@ function slowCloud({ beforeJoin = async (_machine) => {} } = {}) {
     rmSync(cwd, { recursive: true, force: true });
   });
   writeFileSync(path.join(cwd, 'belt.cluster.yml'), CLUSTER_FILE);
-  return { belt, booting, refused, ordered, destroyAll, readyNodes, agents };
+  return { cwd, belt, booting, refused, ordered, destroyAll, readyNodes, agents };
 }
 
 test('apply and restore do not wait for a machine that is still booting', async () => {
@@ -128,3 +127,61 @@ test('apply orders no workers without the managers, and lists the machines that 
   expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
   expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
 }, 120_000);
+
+test('swarm join admits a machine while another one is stalled, and names the stalled one', async () => {
+  const stall = Promise.withResolvers<void>();
+  const connect = (order) => async (machine, until) => {
+    if (machine.name === 'node2') await stall.promise;
+    return order.connect(machine, until);
+  };
+  const { belt, readyNodes } = slowCloud({
+    install: (order) => executeBootstrap({ ...order, connect: connect(order) }),
+  });
+  await belt('create 512mb mg0 node[1:2]');
+  await belt('swarm init mg0');
+
+  const output = { stdout: '', stderr: '' };
+  const joining = belt('swarm join mg0 node[1:2] --progress=json', output);
+  await vi
+    .waitFor(async () => {
+      expect(await readyNodes()).toEqual(['mg0', 'node1']);
+      expect(output.stderr.trim().split('\n').at(-1)).toContain('node2: ');
+    }, POLL)
+    .finally(stall.resolve);
+
+  expect(await joining).toMatchObject({ exit: 0 });
+  expect(await readyNodes()).toEqual(['mg0', 'node1', 'node2']);
+}, 180_000);
+
+test('apply retries a bootstrap that has failed at any step', async () => {
+  const workers = ['node1', 'node2', 'node3', 'node4', 'node5', 'node6'];
+  const stepsBegun = new Map();
+  const failed = [];
+  // The nth worker fails once, when its nth step begins.
+  const failOnce = (order) => (progress) => {
+    const name = workers.find((one) => progress.note?.startsWith(`${one}: `));
+    if (name !== undefined && progress.done === undefined) {
+      stepsBegun.set(name, (stepsBegun.get(name) ?? 0) + 1);
+      if (stepsBegun.get(name) === workers.indexOf(name) + 1) {
+        failed.push(name);
+        throw new BeltError('unreachable', 'Connection reset', { machine: name });
+      }
+    }
+    order.report?.(progress);
+  };
+  const { cwd, belt, readyNodes } = slowCloud({
+    install: (order) => executeBootstrap({ ...order, report: failOnce(order) }),
+  });
+  const declare = (count) =>
+    writeFileSync(
+      path.join(cwd, 'belt.cluster.yml'),
+      CLUSTER_FILE.replace('count: 2', `count: ${count}`).replace('3/1', '1/1'),
+    );
+  declare(0);
+  expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
+
+  declare(workers.length);
+  expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
+  expect(failed.toSorted()).toEqual(workers);
+  expect(await readyNodes()).toEqual(['mg0', ...workers]);
+}, 300_000);

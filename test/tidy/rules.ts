@@ -245,6 +245,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ],
   ['src/planning/invitations/', ['src/net/']],
   ['src/planning/images/', ['src/input/secret-kinds.ts', 'src/net/']],
+  ['src/planning/lifecycle/', ['src/planning/groups/', 'src/schemas/']],
   ['src/planning/load-balancers/', ['src/net/', 'src/range/']],
   ['src/planning/metrics/', ['src/planning/topology/']],
   ['src/planning/variables/', ['src/planning/stacks/', 'src/schemas/bindings.ts']],
@@ -404,7 +405,7 @@ const ONLY_IMPORTER: readonly (readonly [packages: RegExp, folder: string])[] = 
 
 /** Decides and does nothing else: no I/O, no clock, no chance, no waiting. */
 const PURE =
-  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|servers|stacks|swarm|recover|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
+  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|servers|stacks|swarm|lifecycle|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
 const PURE_PACKAGES = ['valibot', 'ipaddr.js', 'pretty-bytes', 'es-toolkit/array'];
 const IMPURE =
   /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bset(Timeout|Interval|Immediate)\b|\bqueueMicrotask\b|\bperformance\b|\bprocess\b|\bcrypto\b|\basync\b|\bawait\b|\bPromise\b/;

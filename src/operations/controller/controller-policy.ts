@@ -4,8 +4,8 @@ import { readTemplate } from '../../files/template.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type Declared, findUpward, onDeclared, readDeclared } from '../declaration/declared.ts';
 import { inForce, type Settings } from '../../config/settings.ts';
+import { CLOUD_DRIVERS } from '../../../drivers/registry.ts';
 
-const CLOUDS = ['digitalocean', 'ec2', 'azure', 'openstack', 'hetzner'];
 const ROUTE_53 = {
   Sid: 'MaintainRecords',
   Effect: 'Allow',
@@ -17,7 +17,7 @@ const ROUTE_53 = {
 
 /** The policy in the cloud's own JSON format, or null if the driver has no cloud. */
 export function controllerPolicy(driver: string): string | null {
-  return CLOUDS.includes(driver) ? readTemplate(`keeper/policy-${driver}.json`) : null;
+  return CLOUD_DRIVERS.includes(driver) ? readTemplate(`keeper/policy-${driver}.json`) : null;
 }
 
 function configuredPolicy(

@@ -11,7 +11,7 @@ import { parseTopology } from '../../planning/topology/parse.ts';
 import { detectOwnAddress } from '../../workspace/network/own-address.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { driverIn, HOSTS_DRIVER } from '../../planning/groups/providers.ts';
-import { findDriver } from '../../../drivers/registry.ts';
+import { CLOUD_DRIVERS, findDriver } from '../../../drivers/registry.ts';
 
 export interface InitOptions {
   readonly name?: string | undefined;
@@ -21,9 +21,6 @@ export interface InitOptions {
   readonly workers?: string | undefined;
   readonly 'worker-size'?: string | undefined;
 }
-
-/** Drivers whose firewalls must allow this computer. */
-const FIREWALL_DRIVERS = ['digitalocean', 'ec2', 'azure', 'openstack', 'hetzner'];
 
 const DEFAULT_REGION_COUNT = 3;
 
@@ -92,8 +89,8 @@ export async function initialClusterFile(ws: WorkspaceView, given: InitOptions, 
   const lacks = (name: string, key: string): boolean =>
     drivers.has(name) &&
     (settings.blocks[name]?.[key] ?? (settings.top as Readonly<Record<string, unknown>>)[key]) === undefined;
-  const ownAddress = FIREWALL_DRIVERS.some((name) => drivers.has(name)) ? await ownPublicAddress(ws) : null;
-  const lacksAllowFrom = FIREWALL_DRIVERS.some((name) => lacks(name, 'allow_from'));
+  const ownAddress = CLOUD_DRIVERS.some((name) => drivers.has(name)) ? await ownPublicAddress(ws) : null;
+  const lacksAllowFrom = CLOUD_DRIVERS.some((name) => lacks(name, 'allow_from'));
   return renderInitialFile({
     ...chosen,
     allowFrom: ownAddress ?? (lacksAllowFrom ? FILL_IN : null),

@@ -30,7 +30,9 @@ export async function orderForGroup(
       waiting,
     );
     const own = orderable(offers.filter((offer) => driver === undefined || offer.driver === driver));
-    const [first, ...later] = await Promise.all(own.map((offer) => requestOf(ws, offer, machines, role)));
+    const requests: ResolvedRequest[] = [];
+    for (const offer of own) requests.push(await requestOf(ws, offer, machines, role));
+    const [first, ...later] = requests;
     assert(first !== undefined, 'a planned region offers a size');
 
     const result = await orderMachines(ws, [first, ...later]);

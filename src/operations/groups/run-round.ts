@@ -24,7 +24,7 @@ import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-se
 import type { Workspace } from '../../workspace/workspace.ts';
 import { changeNodes, type PreparedChange, type NodeChangeContext } from '../nodes/change-nodes.ts';
 import { activate } from '../tasks/drain.ts';
-import { type FormRound, formSwarm } from '../nodes/form-swarm.ts';
+import { type FormRound, formInRound } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
 import { upgradeNodes } from '../upgrade/upgrade-nodes.ts';
 import type { ApplyPipeline } from './apply-pipeline.ts';
@@ -161,7 +161,7 @@ async function form(ws: Workspace, { members }: ObservedState, round: FormRound)
   const machines = names.map((name) => ({ name, datacenter: members.get(name)?.place ?? '' }));
   const topology = fittingTopology(names.length, machines);
   const run = async (installer?: AuthorityInstaller): Promise<void> =>
-    throwFirst(await formSwarm(ws, { topology, names }, { ...round, installer }), 'added as managers');
+    throwFirst(await formInRound(ws, { topology, names }, { ...round, installer }), 'added as managers');
 
   // An earlier login could race with the bootstrap's own to replace the machine's temporary host key.
   const first = ws.cluster().state.machines[names[0] ?? ''];

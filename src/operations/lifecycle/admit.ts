@@ -62,8 +62,8 @@ export class Admission implements AsyncDisposable {
   readonly #access: SwarmAccess;
   readonly #request: AdmitRequest;
   readonly #report: Report;
-  readonly #specs: ReadonlyMap<string, NodeSpec>;
-  readonly #needSetup: ReadonlySet<string>;
+  readonly #specs = new Map<string, NodeSpec>();
+  readonly #needSetup = new Set<string>();
   readonly #setUpLimit: LimitFunction;
   readonly #pipeline: BootstrapPipeline;
   readonly #stop = new AbortController();
@@ -72,20 +72,21 @@ export class Admission implements AsyncDisposable {
   #ready: readonly Prepared[] = [];
 
   constructor(ws: WorkspaceView, access: SwarmAccess, request: AdmitRequest, report: Report) {
-    [this.#ws, this.#access, this.#request, this.#report] = [ws, access, request, report];
+    this.#ws = ws;
+    this.#access = access;
+    this.#request = request;
+    this.#report = report;
+
     const { groups, pending } = request.intent;
     const owners = groupsByMachine(groups?.groups ?? {});
     const lacksSetup = groups === null ? () => false : lacksSetupTest(groups);
-    const specs = new Map<string, NodeSpec>();
-    const needSetup = new Set<string>();
     for (const machine of request.machines) {
       const { name } = machine;
       const group = owners.get(name);
-      specs.set(name, specOf(name, { group, lastKnown: pending.get(name) }));
-      if (group !== undefined && lacksSetup(machine, group)) needSetup.add(name);
+      this.#specs.set(name, specOf(name, { group, lastKnown: pending.get(name) }));
+      if (group !== undefined && lacksSetup(machine, group)) this.#needSetup.add(name);
     }
 
-    [this.#specs, this.#needSetup] = [specs, needSetup];
     this.#setUpLimit = pLimit(access.limit);
     this.#pipeline = new BootstrapPipeline(access);
     this.#pipeline.report = report;
@@ -104,7 +105,11 @@ export class Admission implements AsyncDisposable {
 
   /** Returns the outcomes in the order of the machines. */
   async join(): Promise<Outcome<Joined>[]> {
-    for (await this.prepare(); this.#ready.length > 0; await this.#awaitBatch()) await this.#joinBatch(this.#ready);
+    await this.prepare();
+    while (this.#ready.length > 0) {
+      await this.#joinBatch(this.#ready);
+      await this.#awaitBatch();
+    }
     return this.#request.machines.map(({ name }) => this.#outcomes.get(name) as Outcome<Joined>);
   }
 

@@ -6,6 +6,7 @@ import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { LockedCluster, Workspace } from '../../workspace/workspace.ts';
 import { loadKinds } from '../declaration/kind-hooks.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
+import { runAll } from '../../concurrency/run-all.ts';
 
 /** Tries every kind, and then throws `partly` if one has failed. An unavailable region is only a warning. */
 export async function afterNodesChanged(ws: Workspace, access: SwarmAccess, { store }: LockedCluster): Promise<void> {
@@ -22,12 +23,13 @@ export async function afterNodesChanged(ws: Workspace, access: SwarmAccess, { st
 
   // Most clusters use none of the kinds, so all are asked at once.
   const kinds = await loadKinds(ws);
-  const isUsed = ({ afterNodesChanged: hook }: ResourceKind): Promise<boolean> =>
-    hook === null ? Promise.resolve(false) : hook.isUsed(access.swarm).catch(() => true);
-  const used = await Promise.all(kinds.map(isUsed));
+  const isUsed = async ({ afterNodesChanged: hook }: ResourceKind): Promise<boolean> =>
+    hook?.isUsed(access.swarm) ?? false;
+  const used = await runAll(kinds, isUsed, { limit: kinds.length, signal: ws.signal, nameOf: ({ name }) => name });
+  const mayBeUsed = (at: number): boolean => used[at]?.ok !== true || used[at].value;
 
   await attempt('service ports', () => syncServicePorts(ws, store));
-  for (const { name, afterNodesChanged: hook } of kinds.filter((_, at) => used[at]))
+  for (const { name, afterNodesChanged: hook } of kinds.filter((_, at) => mayBeUsed(at)))
     await attempt(name, async () => hook?.repair(ws, access));
 
   ws.signal.throwIfAborted();

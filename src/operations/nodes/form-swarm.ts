@@ -35,6 +35,7 @@ import { confirmEngines } from '../engines/repair-engines.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
 import { admitWith, NO_INTENT } from '../lifecycle/admit.ts';
+import type { Report } from '../../machines/progress.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -66,7 +67,7 @@ interface Planned extends Preview {
  * Forms the swarm, or resumes forming it, and returns an outcome for each manager. Throws `unknown_machine`,
  * `does_not_fit`, `refused`, `no_quorum` (lost swarm) or `config` (no network path).
  */
-export async function formSwarm(ws: Workspace, request: FormRequest, round?: FormRound): Promise<Outcome<Joined>[]> {
+export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Outcome<Joined>[]> {
   await ruleOutSwarm(ws, 'form');
   if (request.anew === true)
     await confirmReset(ws, request.names, async () => {
@@ -75,71 +76,106 @@ export async function formSwarm(ws: Workspace, request: FormRequest, round?: For
         .managers;
     });
 
-  const operation = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
-  return withHooks(ws, joinHookTargets(ws, request.names), operation, (outcomes) =>
-    outcomeError(outcomes, 'added as managers'),
-  );
+  return withFormPlan(ws, request, {
+    async run({ ws: leased, access, planned: { steps, plan }, open, report }) {
+      const { swarm } = access;
+      const { bootstrap, init, join, end } = formWork(access, plan, { report, admit: admitWith(leased, NO_INTENT) });
+      const leave: Action = ({ on }) => discardLostSwarm(leased, swarm, on);
+      const actions = { leave, open, bootstrap, init, join, drain: drainManagersAction(leased, swarm) };
+      await runPlan(leased, { steps, actions, managers: null, journal: { swarm, except: BEFORE_JOURNAL } });
+
+      const outcomes = await end();
+      if (!hasEngines(access, plan.managers)) return outcomes;
+      return confirmEngines(leased, access, outcomes, { report, hasManagers: true });
+    },
+    joined: () => request.names,
+  });
 }
 
-function form(ws: Workspace, request: FormRequest, round?: FormRound): Promise<Outcome<Joined>[]> {
-  const operation = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
+/** {@link formSwarm} with the steps of a round of `belt apply`, which waits for Docker's managers at its own end. */
+export async function formInRound(ws: Workspace, request: FormRequest, round: FormRound): Promise<Outcome<Joined>[]> {
+  const { steps, besideJoins, installer } = round;
+  await ruleOutSwarm(ws, 'form');
+
+  return withFormPlan(ws, request, {
+    async run({ ws: leased, access, planned: { plan }, open, report }) {
+      const { swarm } = access;
+      if (steps[0]?.on[0] !== plan.first.name)
+        throw new BeltError('locked', `${plan.first.name} became a manager after the plan was made`, {
+          hint: { rerun: true },
+        });
+
+      const work = formWork(access, plan, { report, admit: admitWith(leased, NO_INTENT) }, installer);
+      // A round has no steps for firewall rules and bootstrapping, so its `init` includes both.
+      const init = async (): Promise<void> => {
+        if (plan.begun || unprepared(access, plan.managers).length > 0) {
+          for (const action of [open, work.bootstrap]) await action();
+          if (!plan.begun) await work.init();
+          return;
+        }
+        // Bootstrapped managers are reachable already, and only their joins need the rules.
+        await together(open(), work.bootstrap().then(work.init));
+      };
+      const join: Action = async (step, reportFailure) => {
+        const joining = work.join(step, reportFailure);
+        await together(joining, besideJoins?.(joining));
+      };
+      const actions = { init, join, drain: drainManagersAction(leased, swarm) };
+      await runPlan(leased, { steps, actions, managers: null, journal: { swarm, except: BEFORE_JOURNAL } });
+      return work.end();
+    },
+    // The workers that have joined beside the managers get no check of their own.
+    joined: (machines) => (besideJoins === undefined ? request.names : machines),
+  });
+}
+
+const BEFORE_JOURNAL = ['leave', 'open', 'bootstrap', 'init'] as const;
+
+interface Forming {
+  readonly ws: Workspace;
+  readonly access: SwarmAccess;
+  readonly planned: Planned;
+  /** Applies the firewall rules. */
+  readonly open: () => Promise<void>;
+  readonly report: Report;
+}
+
+interface FormRunner {
+  readonly run: (forming: Forming) => Promise<Outcome<Joined>[]>;
+  /** Which of the cluster's machines are checked for problems afterwards. */
+  readonly joined: (machines: readonly string[]) => readonly string[];
+}
+
+/** Runs the hooks, takes the lease, plans, and calls the runner unless it is a dry run. */
+function withFormPlan(origin: Workspace, request: FormRequest, runner: FormRunner): Promise<Outcome<Joined>[]> {
+  const form = async (ws: Workspace, access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
     const { swarm } = access;
-    const { steps, network, plan, leaving } = await planFor(ws, access, store, request);
+    const planned = await planFor(ws, access, store, request);
+    const { steps, network, plan, leaving } = planned;
     if (ws.choice.dryRun) endWithPreview(ws, { steps, network });
 
-    if (round !== undefined && round.steps[0]?.on[0] !== plan.first.name)
-      throw new BeltError('locked', `${plan.first.name} became a manager after the plan was made`, {
-        hint: { rerun: true },
-      });
     // If no machine is left in the old swarm, no step discards it, but its managers are still cached.
     if (leaving?.length === 0) await discardLostSwarm(ws, swarm, leaving);
     if (!plan.begun && hasEngines(access, plan.managers))
       for (const text of networkAdvice(network, plan.managers)) ws.tell('network_kind', text);
-    const formed = await ws.during('form', 'forming the swarm', plan.managers.length, async (report) => {
-      const { bootstrap, init, join, end } = formWork(
-        access,
-        plan,
-        { report, admit: admitWith(ws, NO_INTENT) },
-        round?.installer,
-      );
-      const open = async (): Promise<void> => void (await applyRules(ws, store, network));
-      // A round has no steps for firewall rules and bootstrapping, so its `init` includes both.
-      const prepareAndInit = async (): Promise<void> => {
-        if (plan.begun || unprepared(access, plan.managers).length > 0) {
-          for (const action of plan.begun ? [open, bootstrap] : [open, bootstrap, init]) await action();
-          return;
-        }
-        // Bootstrapped managers are reachable already, and only their joins need the rules.
-        await together(open(), bootstrap().then(init));
-      };
-      const joinOthers: Action = async (step, reportFailure) => {
-        const joined = join(step, reportFailure);
-        await together(joined, round?.besideJoins?.(joined));
-      };
-      const leave: Action = ({ on }) => discardLostSwarm(ws, swarm, on);
-      const drain = drainManagersAction(ws, swarm);
-      const actions = {
-        leave,
-        open,
-        bootstrap,
-        init: round === undefined ? init : prepareAndInit,
-        join: joinOthers,
-        drain,
-      };
-      const journal = { swarm, except: ['leave', 'open', 'bootstrap', 'init'] } as const;
-      await runPlan(ws, { steps: round?.steps ?? steps, actions, managers: null, journal });
-      const outcomes = await end();
-      // `belt apply` joins its workers meanwhile, and waits at its end.
-      const waits = round === undefined && hasEngines(access, plan.managers);
-      return waits ? confirmEngines(ws, access, outcomes, { report, hasManagers: true }) : outcomes;
-    });
-    await warnAboutSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
-    // The workers that have joined beside the managers get no check of their own.
-    const joined = round?.besideJoins === undefined ? request.names : Object.keys(store.state.machines);
-    if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, joined);
+
+    const open = async (): Promise<void> => void (await applyRules(ws, store, network));
+    const formed = await ws.during('form', 'forming the swarm', plan.managers.length, (report) =>
+      runner.run({ ws, access, planned, open, report }),
+    );
+
+    const machines = Object.keys(store.state.machines);
+    await warnAboutSmallManagers(ws, swarm, machines.length);
+    if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, runner.joined(machines));
     return formed;
   };
-  return withSwarmAccess(ws, operation, ws.choice.dryRun ? [] : request.names);
+
+  const locked = (ws: Workspace): Promise<Outcome<Joined>[]> =>
+    withSwarmAccess(ws, (access, open) => form(ws, access, open), ws.choice.dryRun ? [] : request.names);
+  const operation = (): Promise<Outcome<Joined>[]> => withLease(origin, locked, { allowWithoutQuorum: true });
+  return withHooks(origin, joinHookTargets(origin, request.names), operation, (outcomes) =>
+    outcomeError(outcomes, 'added as managers'),
+  );
 }
 
 /** The survey of machines that have never been in a swarm. */

@@ -8,7 +8,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { StepContext } from '../../swarm/recovery/rebuild.ts';
 import { type Batch, type FormerMachines, planRecreate } from '../../planning/recovery/recreate-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
-import { hasHooks } from '../../workspace/hooks.ts';
+import { hasHooks, withHooks } from '../../workspace/hooks.ts';
 import { listClouds } from '../../workspace/inventory/clouds.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { checkTargets, type RegionMove, relocatedMachines } from './relocate-machines.ts';
@@ -24,6 +24,8 @@ import { refreshInventory } from '../../workspace/inventory/refresh.ts';
 import { hasManagerIdentity } from '../../machines/manager-identity.ts';
 import { orderFor, orderLocked } from '../lifecycle/order.ts';
 import type { ResolvedRequest } from '../orders/create-request.ts';
+import { outcomeError } from '../../machines/outcome-error.ts';
+import type { Admit } from '../../swarm/nodes/join.ts';
 
 export interface RecreateOptions {
   /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
@@ -227,8 +229,13 @@ export function startRecovery(
     access.swarm.meet(ordered);
     await pipeline.watch(ordered);
   };
+  const admitWithHooks: Admit = (through, request, progress) => {
+    const names = request.machines.map(({ name }) => name);
+    const failureOf = (outcomes: readonly Outcome<unknown>[]): BeltError | null => outcomeError(outcomes, 'joined');
+    return withHooks(ws, { join: names }, () => admit(through, request, progress), failureOf);
+  };
   return {
-    context: { access, machines, report, admit },
+    context: { access, machines, report, admit: admitWithHooks },
     around: (actions, required = []) => ({ ...pipeline.around(actions, required), create }),
     finish: (actions) => pipeline.finish(actions),
     warnOnFailure: (run) =>

@@ -53,7 +53,8 @@ function hasRestoreFile(ws: Workspace): boolean {
   try {
     return existsSync(clusterFiles(ws.home, ws.clusterName).restore);
   } catch (error) {
-    return failureIn(error) && false;
+    failureIn(error);
+    return false;
   }
 }
 
@@ -129,7 +130,9 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     if (hasRun && !ws.signal.aborted) await catchUp(ws);
     if (!isBeltError(error, 'no_quorum')) throw error;
     const known = tunnelFailure(ws) ?? (await noticeSwarm()).pointToDetach(ws, error);
-    throw explainsOutage ? await (await import('../recovery/recover/explain-outage.ts')).explainOutage(ws, known) : known;
+    throw explainsOutage
+      ? await (await import('../recovery/recover/explain-outage.ts')).explainOutage(ws, known)
+      : known;
   });
 
   await saveAccessChange(ws);

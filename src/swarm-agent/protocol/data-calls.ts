@@ -81,7 +81,9 @@ export const DATA_CALLS = {
       name: v.optional(
         v.pipe(
           v.string(),
-          v.regex(/^((data|volume-backup-list|machines)(-\d{1,3})?|volume-backups|backups|facts|disks|domains|groups)$/),
+          v.regex(
+            /^((data|volume-backup-list|machines)(-\d{1,3})?|volume-backups|backups|facts|disks|domains|groups)$/,
+          ),
         ),
         'data',
       ),

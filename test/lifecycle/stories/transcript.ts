@@ -59,14 +59,20 @@ function* fieldsOf(value, path = '') {
   for (const [key, inner] of Object.entries(value)) yield* fieldsOf(inner, path === '' ? key : `${path}.${key}`);
 }
 
+/** A change with many fields gets one line for each, so that a diff shows the field that differs. */
+function wrapped(head, fields) {
+  const line = `${head} ${fields.join(' ')}`;
+  return line.length <= 116 ? line : [head, ...fields].join('\n        ');
+}
+
 function changesBetween(before, after) {
   const lines = [...before.keys()].filter((name) => !after.has(name)).map((name) => `- ${name}`);
   for (const [name, fields] of after) {
     const old = before.get(name) ?? new Map();
     const set = [...fields].filter(([key, value]) => old.get(key) !== value).map(([key, value]) => `${key}=${value}`);
     const unset = [...old.keys()].filter((key) => !fields.has(key)).map((key) => `!${key}`);
-    if (!before.has(name)) lines.push(`+ ${name} ${set.join(' ')}`);
-    else if (set.length + unset.length > 0) lines.push(`* ${name} ${[...set, ...unset].join(' ')}`);
+    if (!before.has(name)) lines.push(wrapped(`+ ${name}`, set));
+    else if (set.length + unset.length > 0) lines.push(wrapped(`* ${name}`, [...set, ...unset]));
   }
   return lines.toSorted((a, b) => (a.slice(2) < b.slice(2) ? -1 : 1));
 }

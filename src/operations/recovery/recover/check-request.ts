@@ -6,7 +6,12 @@ import { BeltError, cmd } from '../../../errors.ts';
 import { lostMachines } from '../../../planning/machines/deferred.ts';
 import type { RecoveryFacts } from '../../../planning/recovery/recover/facts.ts';
 import type { Stage } from '../../../planning/recovery/recover/plan.ts';
-import { isWithinPlace, parseRelocations, ruleProblems, targetsFor } from '../../../planning/recovery/relocate-regions.ts';
+import {
+  isWithinPlace,
+  parseRelocations,
+  ruleProblems,
+  targetsFor,
+} from '../../../planning/recovery/relocate-regions.ts';
 import { readDeferred } from '../../../workspace/deferred-work.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { checkStoreFlags } from '../../backup-store/store-flags.ts';

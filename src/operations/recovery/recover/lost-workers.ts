@@ -22,6 +22,8 @@ import { RESUME_MS } from '../../../swarm/records/journal.ts';
 import { notePendingNodes } from '../../../swarm/records/pending-nodes.ts';
 import { awaitMachinesUp } from '../../../workspace/booting-machines.ts';
 import { ManagerPlanner } from '../../../planning/steps/fleet.ts';
+import { runAll } from '../../../concurrency/run-all.ts';
+import { throwFailure } from '../../../machines/outcome-error.ts';
 
 /** Asks the clouds which of the nodes have no machine, and how each was ordered. */
 export async function planLostNodes(
@@ -72,7 +74,8 @@ async function prepareRejoin(
   const back = namesOf(nodesIn({ nodes }, 'ready')).filter(isMember);
   const reset = namesOf(nodes).filter((name) => !recreated.includes(name) && !back.includes(name));
   const replaced = [...recreated, ...reset].filter(isMember);
-  await Promise.all(reset.map((name) => requireReachable(ws, context, name)));
+  const { limit, signal } = context.access;
+  throwFailure(await runAll(reset, (name) => requireReachable(ws, context, name), { limit, signal, nameOf: String }));
 
   const drain = planReachableDrain(context, replaced);
   const { list } = new ManagerPlanner(context.fleet, replaced);

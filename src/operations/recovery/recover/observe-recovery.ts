@@ -9,7 +9,12 @@ import type { Machine } from '../../../machines/machine.ts';
 import { isDown, type MachineFleet } from '../../../planning/machines/fleet.ts';
 import { stoppedTest } from '../../../planning/machines/stops.ts';
 import { isAgentReady, type NodeLiveness, showsLife } from '../../../planning/nodes/liveness.ts';
-import { conditionOf, reachesAnyMachine, type RecoveryFacts, type RecoveryNode } from '../../../planning/recovery/recover/facts.ts';
+import {
+  conditionOf,
+  reachesAnyMachine,
+  type RecoveryFacts,
+  type RecoveryNode,
+} from '../../../planning/recovery/recover/facts.ts';
 import { hasLeader } from '../../../planning/recovery/rebuild-plan.ts';
 import { type Answer, isElecting, type Survey } from '../../../planning/swarm/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';

@@ -70,7 +70,8 @@ function describeErasure(stages: readonly Stage[], facts: RecoveryFacts): string
   const erased = new Set(stages.flatMap((stage) => erasedBy(stage, facts)));
   const existing = facts.nodes.filter(({ name, condition }) => erased.has(name) && condition !== 'gone');
   // A single surviving manager is the one that keeps its state.
-  const isSurvivor = existing.length === 1 && existing[0]?.role === 'manager' && stages.some(({ kind }) => kind === 'rebuild');
+  const isSurvivor =
+    existing.length === 1 && existing[0]?.role === 'manager' && stages.some(({ kind }) => kind === 'rebuild');
   return existing.length === 0 || isSurvivor ? [] : [`The Swarm state on ${rangeOf(existing)} may be replaced.`];
 }
 

@@ -4,7 +4,12 @@ import { failureIn } from '../../../errors.ts';
 import { driverIn } from '../../../planning/groups/providers.ts';
 import { isDown } from '../../../planning/machines/fleet.ts';
 import { namesOf, nodesIn } from '../../../planning/recovery/recover/facts.ts';
-import { placesOfRules, rankTargets, type TargetInput, withTarget } from '../../../planning/recovery/recover/targets.ts';
+import {
+  placesOfRules,
+  rankTargets,
+  type TargetInput,
+  withTarget,
+} from '../../../planning/recovery/recover/targets.ts';
 import { isWithinPlace } from '../../../planning/recovery/relocate-regions.ts';
 import { proposedRegions } from '../../../planning/topology/default-regions.ts';
 import { regionsOffering } from '../../../provision/searched-regions.ts';

@@ -9,7 +9,14 @@ import { type Command, formatCommand } from '../../../hint.ts';
 import type { EngineFinding } from '../../../planning/engines/findings.ts';
 import { stepsOfStage } from '../../../planning/recovery/recover/describe.ts';
 import { obstacleIn } from '../../../planning/recovery/recover/obstacle.ts';
-import { isHarmless, placesIn, planRecovery, type Stage, subjectsOf, usesBackup } from '../../../planning/recovery/recover/plan.ts';
+import {
+  isHarmless,
+  placesIn,
+  planRecovery,
+  type Stage,
+  subjectsOf,
+  usesBackup,
+} from '../../../planning/recovery/recover/plan.ts';
 import type { Step } from '../../../planning/steps/step.ts';
 import type { ServiceHealth } from '../../../planning/tasks/service-health.ts';
 import { compressNames } from '../../../range/compress.ts';
@@ -171,7 +178,10 @@ function workspaceFor(ws: Workspace, stage: Stage): Workspace {
   const own = completeListener(ws.listener);
   const tell: Listener['tell'] = (event) => (event.code === 'survivor' ? undefined : own.tell(event));
   // For those operations, the flag would override the data guard.
-  return ws.with({ allowDataLoss: false }, { listener: { ...own, tell, confirmsInAdvance: ws.listener.confirmsInAdvance } });
+  return ws.with(
+    { allowDataLoss: false },
+    { listener: { ...own, tell, confirmsInAdvance: ws.listener.confirmsInAdvance } },
+  );
 }
 
 /** Throws `error`. A rerun would choose a target without quota or capacity again, so the hint gets the next best one. */

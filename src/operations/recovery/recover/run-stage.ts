@@ -76,7 +76,11 @@ async function restoreVolumes(ws: Workspace, { copies }: StageOf<'volumes'>): Pr
   return { volumes, failure: volumeFailure(volumes) };
 }
 
-async function rebuild(ws: Workspace, relocate: readonly string[], { facts, request }: StageContext): Promise<StageResult> {
+async function rebuild(
+  ws: Workspace,
+  relocate: readonly string[],
+  { facts, request }: StageContext,
+): Promise<StageResult> {
   const create = relocate.length > 0 || nodesIn(facts, 'gone', 'blank').some(({ role }) => role === 'manager');
   const withoutBackups = relocate.length > 0 && request.withoutBackups;
   const result = await rebuildAndRelocate(ws, { managers: [], create, force: false, relocate, withoutBackups });

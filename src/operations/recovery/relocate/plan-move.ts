@@ -17,12 +17,7 @@ import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts
 import { ANSWER_MS, refreshAndProbe } from '../../../workspace/silence-watch.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import {
-  datacenterOfNode,
-  describeRelocation,
-  planRelocation,
-  type RegionMove,
-} from '../relocate-machines.ts';
+import { datacenterOfNode, describeRelocation, planRelocation, type RegionMove } from '../relocate-machines.ts';
 import { previewRebuild, type RebuildRequest } from '../rebuild/rebuild-swarm.ts';
 import { describeAddresses } from '../follow-relocation.ts';
 import { copiesOn, describeLostData, describeSetAside } from '../lost-data.ts';

@@ -90,8 +90,8 @@ async function regainQuorum(
     if (ordersFirst) await withLeasedSwarm(rebuilt, publishFacts).catch(failureIn);
     else isOrdered = await tryOrdering(rebuilt, move);
   };
-  const rebuilt = await rebuildSwarm(ws, { ...request, create: false, whileDockerRecovers }).catch(
-    (error: unknown) => cancelIfReturned(origin, error),
+  const rebuilt = await rebuildSwarm(ws, { ...request, create: false, whileDockerRecovers }).catch((error: unknown) =>
+    cancelIfReturned(origin, error),
   );
   return { ...rebuilt, isOrdered };
 }

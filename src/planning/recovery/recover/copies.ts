@@ -4,7 +4,14 @@ import { type Machine, machineKey } from '../../../machines/machine.ts';
 import type { DiskEntry } from '../../disks/record.ts';
 import type { Restores } from '../../../schemas/restores.ts';
 import { currentDisk } from '../../disks/record.ts';
-import { type DataCopy, type DataEntry, type DataRecord, homeOf, isOnMachine, isSetAside } from '../../volumes/copies.ts';
+import {
+  type DataCopy,
+  type DataEntry,
+  type DataRecord,
+  homeOf,
+  isOnMachine,
+  isSetAside,
+} from '../../volumes/copies.ts';
 import { servicesUsing, type VolumeView } from '../../volumes/locate.ts';
 import { restoreTarget, whyNoHome } from '../../volumes/rules.ts';
 import type { AffectedCopy, RecoveryNode } from './facts.ts';

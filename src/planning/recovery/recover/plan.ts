@@ -147,7 +147,8 @@ function restoreStages(facts: RecoveryFacts, { relocate = [], onto }: RecoveryCh
 
 /** Whether the agents or Docker's managers have lost quorum. */
 export const lacksQuorum = ({ quorum, engines }: RecoveryFacts): boolean =>
-  quorum === 'lost' || engines.some(({ cause, repair }) => repair === 'rebuild' || (cause === 'no-leader' && repair === 'none'));
+  quorum === 'lost' ||
+  engines.some(({ cause, repair }) => repair === 'rebuild' || (cause === 'no-leader' && repair === 'none'));
 
 /** The stages for a swarm with a surviving manager. A relocation also rebuilds, and recreates the other lost managers. */
 function repairStages(facts: RecoveryFacts, rules: readonly string[]): Stage[] {
