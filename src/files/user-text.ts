@@ -43,22 +43,23 @@ export const decodeUserText = (bytes: Buffer): string => decodeBytes(bytes).repl
 
 const hasCrlf = (file: string): boolean => legacyHookDecode(readHead(file, LIMITS.fileBytes.max)).includes('\r\n');
 
-/** Reading has replaced each invalid byte with U+FFFD, so writing the text back would lose those characters. */
-function refuseLossyEdit(file: string, text: string): void {
-  if (!text.includes('\uFFFD') || isUtf8(readHead(file, LIMITS.fileBytes.max))) return;
+/** The text to write in place of a user-edited file, with that file's CRLF line endings. Throws `config` if it is lossy. */
+export function editedText(file: string, text: string): string {
+  if (!existsSync(file)) return text;
 
-  throw new BeltError('config', `Cannot edit ${file}, because it is not valid UTF-8`, {
-    hint: { rerun: true, text: 'Save the file as UTF-8, and rerun the command.' },
-  });
+  // Reading has replaced each invalid byte with U+FFFD, so writing the text back would lose those characters.
+  if (text.includes('\uFFFD') && !isUtf8(readHead(file, LIMITS.fileBytes.max)))
+    throw new BeltError('config', `Cannot edit ${file}, because it is not valid UTF-8`, {
+      hint: { rerun: true, text: 'Save the file as UTF-8, and rerun the command.' },
+    });
+  return hasCrlf(file) ? text.replace(/\r?\n/g, '\r\n') : text;
 }
 
 /** Writes a user-edited file as UTF-8. Follows symlinks, and preserves the file's permissions and its CRLF line endings. */
 export function writeUserText(file: string, text: string): void {
   const exists = existsSync(file);
   const real = exists ? realpathSync(file) : file;
-  if (exists) refuseLossyEdit(real, text);
-
   const mode = exists ? statSync(real).mode & 0o777 : 0o666 & ~process.umask();
-  replaceFileSync(real, exists && hasCrlf(real) ? text.replace(/\r?\n/g, '\r\n') : text);
+  replaceFileSync(real, editedText(real, text));
   chmodSync(real, mode);
 }

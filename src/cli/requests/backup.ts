@@ -47,7 +47,9 @@ async function readStoreKey({ ports }: WorkspaceView): Promise<StoreKey> {
 }
 
 export async function readDestination(ws: WorkspaceView, args: StoreFlags): Promise<DestinationChoice> {
-  const { from: location, identity, endpoint, region } = args;
+  const { from, identity, endpoint, region } = args;
+  // As a location, `latest` would stand for the newest backup anywhere.
+  const location = from === 'latest' ? './latest' : from;
   checkStoreFlags(ws, { endpoint, region });
   return { location, identity, endpoint, region, key: args['store-key'] ? await readStoreKey(ws) : undefined };
 }

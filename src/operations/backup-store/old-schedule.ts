@@ -107,6 +107,15 @@ export async function refuseOldSchedule(ws: WorkspaceView, swarm: Swarm): Promis
   );
 }
 
+/** For a recovery, which upgrades the agents although that stops their schedule. */
+export async function warnOfOldSchedule(ws: WorkspaceView, swarm: Swarm): Promise<void> {
+  const old = await readOldSchedule(swarm);
+  if (old === null) return;
+
+  const { command } = await replacementFor(ws, swarm, old);
+  ws.tell('old_backup', `The ${describe(old)} no longer runs. Replace it with ${formatCommand(command)}`);
+}
+
 export async function oldScheduleProblem(ws: WorkspaceView, swarm: Swarm, old: OldSchedule): Promise<Problem> {
   const { command } = await replacementFor(ws, swarm, old);
   return warning(OLD_SCHEDULE, `The ${describe(old)} no longer runs`, command);

@@ -4,7 +4,7 @@ import path from 'node:path';
 
 import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
-import { readUserText } from '../../files/user-text.ts';
+import { editedText, readUserText } from '../../files/user-text.ts';
 import { clusterExists, clusterFiles, viewCluster } from '../../state/cluster.ts';
 import { blocksSet, editConfig, fullPath } from '../../config/config-edit.ts';
 import { configError, isSecretKey, withoutSecrets } from '../../config/config-problem.ts';
@@ -51,7 +51,7 @@ export async function createCluster(
   const isChanged = config !== before && words.length > 0;
   if (isChanged) await requireUsable(ws.with({ cluster: name }), { before, after: config });
   const settle = (): void => {
-    if (isChanged) replaceFileSync(files.config, config);
+    if (isChanged) replaceFileSync(files.config, editedText(files.config, config));
     writeCurrent(home, { ...readCurrent(home), cluster: name });
   };
   const already = clusterExists(home, name);
@@ -105,7 +105,7 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
     protectProject(ws);
     const before = readOrEmpty(files.config);
     const after = editConfig(before, words, blocks, driver, path.relative(ws.ports.cwd, files.config));
-    if (after !== before) replaceFileSync(files.config, after);
+    if (after !== before) replaceFileSync(files.config, editedText(files.config, after));
     return after === before;
   });
   const already = isFileUnchanged && !keys.some((key) => key in overrides);

@@ -103,7 +103,7 @@ async function findLatest(ws: Workspace): Promise<Opened> {
 function refuseUnopened(found: Opened, rules: readonly string[]): void {
   if (!isBeltError(found)) return;
 
-  const replace = formatCommand(cmd`belt recover ${relocateFlags(rules)} --without-backups`);
+  const replace = formatCommand([...cmd`belt recover --without-backups`, ...relocateFlags(rules)]);
   throw new BeltError('refused', `Failed to open the backups, so nothing was declared lost: ${found.message}`, {
     cause: found,
     hint: {

@@ -55,12 +55,22 @@ export async function upgradeOldAgents<T>(ws: Workspace, act: Act<T>): Promise<T
   const tried = new Set<string>();
   for (;;) {
     const outcome = await attempt(ws, act, { checksAnswers: true, ignored: tried });
-    if ('result' in outcome) return outcome.result;
+    if ('result' in outcome) {
+      if (tried.size > 0) await warnOfStoppedSchedule(ws.with({}));
+      return outcome.result;
+    }
 
     await upgrade(ws.with({}), outcome.old);
     for (const { name } of outcome.old) tried.add(name);
     ws.recent.clear();
   }
+}
+
+/** Status reports the schedule too, so a failure here must not fail the recovery. */
+async function warnOfStoppedSchedule(ws: Workspace): Promise<void> {
+  const { warnOfOldSchedule } = await import('../backup-store/old-schedule.ts');
+  const { withSwarm } = await import('../../workspace/swarm-session.ts');
+  await withSwarm(ws, ws.cluster(), (swarm) => warnOfOldSchedule(ws, swarm)).catch(failureIn);
 }
 
 /** Plans with the old agents. Throws `refused` if they lack a call that the plan requires. */

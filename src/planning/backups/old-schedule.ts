@@ -87,7 +87,7 @@ export function replacementCommand(old: OldSchedule, place: StorePlace = {}): Co
   const every = intervalText(old.everyMs ?? 6 * HOUR_MS);
   const keep = old.keep === null ? [] : ['--keep', String(old.keep)];
   const to = bucketOf(old) ?? 's3://BUCKET/PREFIX';
-  return cmd`belt backup schedule --every ${every} --to ${to} ${[...keep, ...storeOptions(place, old.recipients)]}`;
+  return [...cmd`belt backup schedule --every ${every} --to ${to}`, ...keep, ...storeOptions(place, old.recipients)];
 }
 
 /** The command that sets the current schedule again, which clears an old one beside it. */
@@ -95,5 +95,5 @@ export function repeatCommand(entry: BackupEntry): Command {
   const keep = Object.entries(entry.keep).map(([period, count]) => `${period}=${count}`);
   const options = storeOptions(entry, entry.recipients ?? []);
   if (entry.instance_role) options.push('--instance-role');
-  return cmd`belt backup schedule --every ${entry.every} --to ${entry.to} --keep ${keep.join(',')} ${options}`;
+  return [...cmd`belt backup schedule --every ${entry.every} --to ${entry.to} --keep ${keep.join(',')}`, ...options];
 }

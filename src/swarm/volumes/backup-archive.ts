@@ -42,7 +42,7 @@ const Signed = v.object({
 
 /** The text is part of every signature. Parsing puts the keys in the order of the schema. */
 export const digestOf = (manifest: Manifest): Buffer =>
-  hash('sha256', `belt volume backup ${JSON.stringify(v.parse(Manifest, manifest))}`, 'buffer');
+  hash('sha256', ['belt', 'volume backup', JSON.stringify(v.parse(Manifest, manifest))].join(' '), 'buffer');
 
 export const damagedVolumeBackup = (file: string, why: string, cause?: unknown): BeltError =>
   new BeltError('state_damaged', `${file} is not a usable backup: ${why}`, { cause, hint: 'Specify another backup.' });

@@ -136,7 +136,7 @@ export const RECOVER_STORIES = {
     BACKED_UP,
     loseRegions('a'),
     assume({ storeFault: 'down' }),
-    refused('recover', 5, 'docker:a is unreachable', 'belt recover --relocate docker:a=d --without-backups'),
+    refused('recover', 5, 'docker:a is unreachable', 'belt recover --without-backups --relocate docker:a=d'),
   ],
   "recover continues a colleague's relocation at its targets": [
     BACKED_UP,

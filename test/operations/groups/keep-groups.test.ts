@@ -50,7 +50,7 @@ vi.mock('../../../src/operations/groups/observe.ts', () => ({
 vi.mock('../../../src/operations/load-balancers/reconcile.ts', () => ({ maintainBalancers: () => undefined }));
 vi.mock('../../../src/operations/control-loop/controller-checks.ts', () => ({ checkController: () => [] }));
 vi.mock('../../../src/operations/orders/create-machines.ts', () => ({
-  createMachines: (_ws: unknown, { names: [name] }: { names: string[] }) => {
+  createMachines: async (_ws: unknown, { names: [name] }: { names: string[] }) => {
     if (name === 'db1') throw new BeltError('driver', 'the cloud is down');
     return {
       failure: null,
