@@ -66,7 +66,8 @@ export async function on<T>(
 ): Promise<T> {
   const { folder, cluster, driver, env, listener, allowDataLoss, acceptUnpaused } = place;
   // belt would otherwise find the project of a parent directory, and act on that one's cluster.
-  if (folder !== undefined && statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true) throw new BeltError('usage', `Folder ${folder} not found`);
+  if (folder !== undefined && statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true)
+    throw new BeltError('usage', `Folder ${folder} not found`);
 
   // Many calls can share the caller's signal. Listeners on a derived one do not count towards its limit.
   const signal = place.signal instanceof AbortSignal ? AbortSignal.any([place.signal]) : place.signal;

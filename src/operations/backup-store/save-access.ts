@@ -25,7 +25,10 @@ async function saveToEarlier(ws: WorkspaceView, current: string | undefined, wri
     const failure = await openDestination(bounded, { location }).then(write).catch(asBeltError);
     ws.signal.throwIfAborted();
     if (failure !== undefined && failure.reason !== 'not_found')
-      ws.tell('old_backup', `Failed to update the earlier destination ${location}, so a restore from there would undo this change: ${failure.message}`);
+      ws.tell(
+        'old_backup',
+        `Failed to update the earlier destination ${location}, so a restore from there would undo this change: ${failure.message}`,
+      );
   }
 }
 
