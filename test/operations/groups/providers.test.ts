@@ -11,7 +11,7 @@ import { openContext } from '../../../src/operations/apply/open-context.ts';
 import { policyInUse } from '../../../src/operations/controller/controller-policy.ts';
 import { GroupState } from '../../../src/operations/declaration/group-state.ts';
 import { observe } from '../../../src/operations/groups/observe.ts';
-import { orderMachines } from '../../../src/operations/groups/order-machines.ts';
+import { orderForGroup } from '../../../src/operations/groups/order-machines.ts';
 import { planGroups } from '../../../src/operations/apply/plan-groups.ts';
 import { outdatedReason } from '../../../src/planning/groups/regions.ts';
 import { GroupEntry } from '../../../src/planning/groups/specification.ts';
@@ -129,7 +129,7 @@ async function orderWeb(failures) {
   const ws = created.declare(SCALED);
   await newCluster(ws.home, ws.clusterName, 'plan', ws.ports);
   const ctx = await openContext(ws);
-  await orderMachines(ctx.ws, ctx.offers.get('web'), ['web1'], { web1: 'ec2:eu-central-1' });
+  await orderForGroup(ctx.ws, ctx.offers.get('web'), ['web1'], { web1: 'ec2:eu-central-1' });
   return { ...created, sizes: [...created.cloud.machines.values()].map(({ size }) => size) };
 }
 
@@ -146,7 +146,7 @@ test('an interrupted order is resumed with its size, even if an earlier size is 
   const failures = { small: 'driver_capacity' };
   const { cloud, declare } = await orderWeb(failures);
   const { ws, offers } = await openContext(declare(SCALED));
-  const order = () => orderMachines(ws, offers.get('web'), ['web2'], { web2: 'ec2:eu-central-1' });
+  const order = () => orderForGroup(ws, offers.get('web'), ['web2'], { web2: 'ec2:eu-central-1' });
   cloud.dieAfter = 0;
   await order();
   const unlisted = [...cloud.machines.values()].at(-1);
@@ -185,22 +185,18 @@ test('the controller gets a policy and credentials for each cloud, and no instan
   expect(env).toMatchObject({ BELT_HETZNER_TOKEN: 'h', BELT_EC2_SECRET_ACCESS_KEY: 'a' });
 });
 
-test.each([
-  [{}, undefined],
-  [{ driver: 'ec2' }, 2],
-  [{ regions: 'ec2:eu-west-1' }, 2],
-  [{ size: ['1gb'] }, 2],
-  [{ image: { ec2: 'debian' } }, 2],
-  [{ autoscale: { min: 1, max: 2 } }, 2],
-])('a group with %j is stored with version %s', async (keys, version) => {
-  let text = null;
-  const cluster = async (_call, params) => ({ text: (text = params.text ?? text), revision: 1 });
-  const state = new GroupState();
-  state.update({ groups: { web: v.parse(GroupEntry, { size: '1gb', ...keys }) } });
-  await state.write({ cluster });
-  expect(JSON.parse(text).version).toBe(version);
-  expect((await GroupState.read({ cluster })).current.groups).toEqual(state.current.groups);
-});
+test.each([{}, { driver: 'ec2' }, { size: ['1gb'] }, { autoscale: { min: 1, max: 2 } }])(
+  'a group with %j is stored in the newest format',
+  async (keys) => {
+    let text = null;
+    const cluster = async (_call, params) => ({ text: (text = params.text ?? text), revision: 1 });
+    const state = new GroupState();
+    state.update({ groups: { web: v.parse(GroupEntry, { size: '1gb', ...keys }) } });
+    await state.write({ cluster });
+    expect(JSON.parse(text).version).toBe(4);
+    expect((await GroupState.read({ cluster })).current.groups).toEqual(state.current.groups);
+  },
+);
 
 test.each([
   [{ joining: ['web1'] }, 'driver_unavailable', 'warns'],
