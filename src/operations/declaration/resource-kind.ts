@@ -17,7 +17,6 @@ import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import type { Command } from '../../hint.ts';
 import type { CreateAsk } from '../../provision/create-plan.ts';
 import type { IrreversibleAct } from '../../planning/steps/grants.ts';
-import type { SwarmAccess } from '../../swarm/client/access.ts';
 
 export interface ResourceKind {
   /** A plural noun for messages, such as `load balancers`. */
@@ -50,12 +49,12 @@ export interface ResourceKind {
   readonly problems: readonly ProblemCheck[];
 }
 
-/** Runs under the lease and the folder's lock, after a command has added, replaced or removed nodes. */
+/** Runs under the lease, after a command has added, replaced or removed nodes. */
 export interface NodesHook {
   /** Only reads the kind's record. */
   readonly isUsed: (swarm: Swarm) => Promise<boolean>;
   /** Observes the nodes, and repairs what differs. */
-  readonly repair: (ws: Workspace, access: SwarmAccess) => Promise<unknown>;
+  readonly repair: (ws: Workspace, swarm: Swarm) => Promise<unknown>;
 }
 
 export interface RemovalLimit {

@@ -5,6 +5,7 @@ import { currentDisks } from '../../planning/disks/record.ts';
 import { readDisks, diskRequestRecord, diskRecord } from '../../swarm/volumes/disk-record.ts';
 import { ownSetup } from '../controller/controller-secret.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 
 /** A controller that does not heal has no cloud credentials. */
 const mayUseCloud = (ws: Workspace): boolean => ownSetup(ws)?.heals ?? true;
@@ -22,6 +23,12 @@ async function runRequests(ws: Workspace): Promise<null> {
   return null;
 }
 
+async function attachDisks(ws: Workspace, swarm: Swarm): Promise<void> {
+  const { attachLooseDisks } = await import('../volumes/attach-disks.ts');
+  const { withVolumeAccess } = await import('../volumes/volume-access.ts');
+  await withVolumeAccess(ws, (access) => attachLooseDisks(ws, access), swarm);
+}
+
 const none = (): Promise<never[]> => Promise.resolve([]);
 
 export const cloudDisks: ResourceKind = {
@@ -29,13 +36,7 @@ export const cloudDisks: ResourceKind = {
   schema: null,
   records: [diskRecord, diskRequestRecord],
   plan: null,
-  apply: {
-    async afterGroups({ ws }, swarm) {
-      const { attachLooseDisks } = await import('../volumes/attach-disks.ts');
-      const { withVolumeAccess } = await import('../volumes/volume-access.ts');
-      await withVolumeAccess(ws, (access) => attachLooseDisks(ws, access), swarm);
-    },
-  },
+  apply: { afterGroups: ({ ws }, swarm) => attachDisks(ws, swarm) },
   describe: null,
   backup: { omits: [diskRequestRecord] },
   // Disks come back with the other data, before their services start (recovery/restore-disks.ts).
@@ -52,11 +53,7 @@ export const cloudDisks: ResourceKind = {
   beforeRemoval: null,
   afterNodesChanged: {
     isUsed: async (swarm) => currentDisks({ disks: await readDisks(swarm) }).length > 0,
-    async repair(ws, access) {
-      const { attachLooseDisks } = await import('../volumes/attach-disks.ts');
-      const { volumeAccess } = await import('../volumes/volume-access.ts');
-      await attachLooseDisks(ws, volumeAccess(access));
-    },
+    repair: attachDisks,
   },
   duties: [
     { name: 'the failover of disks', changesCloud: true, run: runFailovers },

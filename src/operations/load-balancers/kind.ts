@@ -39,7 +39,7 @@ export const loadBalancers: ResourceKind = {
   beforeRemoval: null,
   afterNodesChanged: {
     isUsed: async (swarm) => Object.keys((await readStored(swarm)).declared).length > 0,
-    repair: async (ws, { swarm }) => (await lifecycle()).reconnect(ws, swarm),
+    repair: async (ws, swarm) => (await lifecycle()).reconnect(ws, swarm),
   },
   duties: [],
   problems: [],

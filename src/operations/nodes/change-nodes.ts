@@ -269,7 +269,7 @@ function planAndRun(
     await withHooks(ws, hookTargetsOf(ws, steps), () => ws.during('change', title, steps.length, action));
 
     const changesMembers = namesInSteps(steps, 'join', 'leave', 'forget').length > 0;
-    if (changesMembers && options.isRound !== true) await afterNodesChanged(ws, access, open);
+    if (changesMembers && options.isRound !== true) await afterNodesChanged(ws, swarm, open.store);
     else if (hasDisks) await attachLooseDisks(ws, volumeAccess(access));
     return { steps, warnings, done: true };
   });

@@ -101,9 +101,8 @@ export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Out
 }
 
 function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
-  const action = async (access: SwarmAccess, open: LockedCluster): Promise<Outcome<Joined>[]> => {
+  const action = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
     const { swarm } = access;
-    const { store } = open;
     const { role, round } = request;
     const joiningManagers = round?.joiningManagers;
     const planned = await planFor(ws, access, store, request);
@@ -133,7 +132,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
     };
     if (hasEngines(access, machines)) [joined] = await together(confirmJoined(ws, access, joined, role), warn());
     if (round === undefined && !ws.signal.aborted && joined.some(({ ok }) => ok))
-      await afterNodesChanged(ws, access, open);
+      await afterNodesChanged(ws, swarm, store);
     return joined;
   };
   return withSwarmAccess(ws, action, ws.choice.dryRun ? [] : request.names);

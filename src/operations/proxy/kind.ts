@@ -56,7 +56,7 @@ export const domainRoutes: ResourceKind = {
   beforeRemoval: null,
   afterNodesChanged: {
     isUsed: async (swarm) => (await proxyRecord.value(swarm)).isEnabled,
-    repair: async (ws, { swarm }) => (await lifecycle()).followNodes(ws, swarm),
+    repair: async (ws, swarm) => (await lifecycle()).followNodes(ws, swarm),
   },
   duties: [
     proxyDuty('the update of routes', 'updateRoutes'),
