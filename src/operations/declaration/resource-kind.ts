@@ -49,7 +49,7 @@ export interface ResourceKind {
   readonly problems: readonly ProblemCheck[];
 }
 
-/** Runs under the lease, after a command has added, replaced or removed nodes. */
+/** Runs after a command has added, replaced or removed nodes. */
 export interface NodesHook {
   /** Only reads the kind's record. */
   readonly isUsed: (swarm: Swarm) => Promise<boolean>;

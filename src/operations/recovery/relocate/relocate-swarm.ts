@@ -15,7 +15,6 @@ import { planSwarmRelocation, type RelocationPlan } from './phases.ts';
 import { type ObservedRelocation, observeRelocation, type RelocatingRequest } from './plan-move.ts';
 import { cancelIfReturned, type Relocated, runRelocation } from './run-relocation.ts';
 import { compressNames } from '../../../range/compress.ts';
-import { withLease } from '../../../workspace/with-lease.ts';
 import { afterNodesChangedIfLed } from '../../lifecycle/nodes-changed.ts';
 
 export type { Relocated, RelocatingRequest };
@@ -47,7 +46,8 @@ async function rebuild(ws: Workspace, request: RelocatingRequest): Promise<Reloc
   const isIncomplete = request.create !== false && lacking.length > 0;
   const problems = isIncomplete ? [`These managers were not recreated: ${compressNames(lacking)}`] : [];
   if (rebuilt.replaced.length + rebuilt.removed.length > 0) {
-    const failure = await withLease(ws.with({}), afterNodesChangedIfLed, { allowWithoutQuorum: true }).catch(failureIn);
+    // The command that lost the quorum could not release its lease, and a rebuild does not wait for that to expire.
+    const failure = await afterNodesChangedIfLed(ws.with({})).catch(failureIn);
     if (failure !== undefined) problems.push(failure.message);
   }
   return { ...rebuilt, volumes: [], problems };
