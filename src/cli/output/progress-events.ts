@@ -31,13 +31,22 @@ export async function runWithEvents<T>(
   let lastMs = startMs;
   const emit = (event: TaskEvent['event']): void =>
     write({ event, code, title, ...progress, ms: Math.round(performance.now() - startMs) });
+  let delayed: NodeJS.Timeout | undefined;
+  const emitProgress = (): void => {
+    clearTimeout(delayed);
+    delayed = undefined;
+    lastMs = performance.now();
+    emit('progress');
+  };
+
   emit('begin');
   try {
     const result = await action((change) => {
       Object.assign(progress, change);
-      if (performance.now() - lastMs < EVENT_INTERVAL_MS) return;
-      lastMs = performance.now();
-      emit('progress');
+      const waitMs = lastMs + EVENT_INTERVAL_MS - performance.now();
+      if (waitMs <= 0) emitProgress();
+      // The last change before a long wait names what is awaited, so it must not be dropped.
+      else delayed ??= setTimeout(emitProgress, waitMs).unref();
     });
     progress = finalProgress(progress, result);
     return result;
@@ -45,6 +54,7 @@ export async function runWithEvents<T>(
     progress = abortedProgress(progress, error);
     throw error;
   } finally {
+    clearTimeout(delayed);
     emit('end');
   }
 }

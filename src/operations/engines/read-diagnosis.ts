@@ -8,6 +8,7 @@ import { type ServiceState, tryReadingServices } from '../../swarm/services/read
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import type { CheckContext } from '../../workspace/problem-check.ts';
 import { readNodeRows } from './node-readings.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 
 /** The services, or why Docker did not list them. Null if no node has an engine. */
 export async function readServices({
@@ -39,6 +40,9 @@ function looksHealthy({ engines, tolerates }: CheckContext['status']): boolean {
   return down.length + suspects.length === 0 && tolerance != null && tolerance >= tolerates.nodes;
 }
 
+/** Doctor fails if a check cannot run, so it waits while Docker's managers elect a leader. */
+const ELECTION = { forMs: 15_000, everyMs: 1_000 } as const;
+
 /** Null if there is nothing to diagnose, or if a read-only certificate has no access to Docker. */
 export async function readDiagnosis(context: CheckContext): Promise<EngineDiagnosis | null> {
   const { ws, swarm, status, files, isThorough, read } = context;
@@ -47,13 +51,16 @@ export async function readDiagnosis(context: CheckContext): Promise<EngineDiagno
   // A swarm that `docker swarm init` has just created has no services, and the leader may not have seen it yet.
   if (!isThorough && !isBeltError(services) && services.length > 0 && looksHealthy(status)) return null;
 
-  const observed = await readEngines(
-    { swarm, signal: ws.signal },
-    {
-      rows: await read(readNodeRows),
-      suspects: isThorough ? 'all' : status.engines?.suspects,
-      isUnlisted: isBeltError(services) && isUnanswered(services),
-    },
+  const options = {
+    rows: await read(readNodeRows),
+    suspects: isThorough ? ('all' as const) : status.engines?.suspects,
+    isUnlisted: isBeltError(services) && isUnanswered(services),
+  };
+  const observed = await pollUntil(
+    () => readEngines({ swarm, signal: ws.signal }, options),
+    ({ listed }) => listed !== null || isBeltError(services) || !isThorough,
+    ELECTION,
+    ws.signal,
   );
   if (observed.listed === null && !isBeltError(services))
     throw new BeltError('engine', 'Docker did not list its nodes');

@@ -7,6 +7,7 @@ import type { Step } from '../../planning/steps/step.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { notePendingNodes } from '../../swarm/records/pending-nodes.ts';
 import { type NodeChangeContext, settingsOf } from '../nodes/change-nodes.ts';
+import { isSpotLabel } from '../../planning/nodes/spot.ts';
 
 /** A machine that gets the name later than this belongs to another change, ms. */
 const SUCCESSION_MS = 3_600_000;
@@ -21,7 +22,7 @@ export function noteSuccessors(
     if (group === undefined) return [];
 
     const isManual = ([key]: [string, string]): boolean =>
-      !Object.hasOwn(group.labels, key) && !group.unlabels.includes(key);
+      !isSpotLabel(key) && !Object.hasOwn(group.labels, key) && !group.unlabels.includes(key);
     const settings = { labels: Object.fromEntries(Object.entries(withoutPins(labels)).filter(isManual)), availability };
     return isDeepStrictEqual(settings, { labels: {}, availability: 'active' }) ? [] : [[name, settings] as const];
   });

@@ -61,6 +61,7 @@ import { requireHealthyEngines } from '../engines/repair-engines.ts';
 import { admitNodes, reachableManagers, readIntent } from '../lifecycle/admit.ts';
 import { afterNodesChanged } from '../lifecycle/nodes-changed.ts';
 import { retireMachines } from '../lifecycle/retire.ts';
+import { EVICTED_LABEL } from '../../planning/nodes/spot.ts';
 
 /** A planned change that has not started. */
 export interface PreparedChange extends JournaledOperation {
@@ -316,7 +317,11 @@ export function settingsOf(
   const own = ownAvailability(pendingReverts, rows);
   const nodes = rows.filter(({ name }) => names.includes(name));
   return new Map(
-    nodes.map(({ name, labels, availability }) => [name, { labels, availability: own.get(name) ?? availability }]),
+    nodes.map(({ name, labels, availability }) => [
+      name,
+      // An eviction notice has drained only that machine.
+      { labels, availability: EVICTED_LABEL in labels ? 'active' : (own.get(name) ?? availability) },
+    ]),
   );
 }
 

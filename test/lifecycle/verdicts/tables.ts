@@ -151,7 +151,7 @@ const EXPIRING_CERTIFICATE = [wait(85 * DAY), ['warning certificate/operator'], 
 const expectation = (problems) => (problems.length === 0 ? [] : { do: 'expect-problems', problems });
 const stepsOf = ([breakage, problems, repair]) =>
   [breakage, wait(40), expectation(problems), repair, wait(70), { do: 'expect-resolved' }].flat();
-const table = (rows, ...setup) => [...start('db'), ...setup, ...rows.flatMap(stepsOf)];
+const table = (rows, ...setup) => [...start('db'), ok(CREATE), ...setup, ...rows.flatMap(stepsOf)];
 
 const failingEach = (rows) => rows.map(([command, code, fact]) => ({ do: 'fail-each-request', command, code, fact }));
 
@@ -182,7 +182,8 @@ export const VERDICTS = {
   'a bind mount without a backup': {
     steps: [
       ...start('files'),
-      ...['swarm status', 'doctor --fail-on warning'].map((belt) => ok(belt, 'shop_files has no backup')),
+      ok('swarm status', 'shop_files has no backup'),
+      run('doctor --fail-on warning', 1, 'shop_files has no backup'),
       ok('metrics', 'backup/none'),
       ok(CREATE),
       ok('swarm status', '!has no backup'),

@@ -45,6 +45,8 @@ import { warnAboutFirewall } from '../../../workspace/network/network-plan.ts';
 import type { Admit } from '../../../swarm/nodes/join.ts';
 import { readLostManagers } from '../../../swarm/records/lost-managers.ts';
 import { admitNodes, readIntent } from '../../lifecycle/admit.ts';
+import { RESUME_MS } from '../../../swarm/records/journal.ts';
+import { notePendingNodes } from '../../../swarm/records/pending-nodes.ts';
 
 export interface RebuildRequest extends RebuildChoice {
   /** Continue even if a node reports that the swarm is still running. */
@@ -196,12 +198,11 @@ async function confirmRebuild(
 /** The intent can only be read once the survivor leads. */
 function admitSuccessors(ws: Workspace): Admit {
   return async (access, request, report) => {
-    const [{ groups, pending }, { lost }] = await Promise.all([
-      readIntent(access.swarm),
-      readLostManagers(access.swarm),
-    ]);
-    const intent = { groups, pending: new Map([...pending, ...lost.map((one) => [one.name, one] as const)]) };
-    return admitNodes(ws, access, { ...request, intent }, report);
+    const { swarm } = access;
+    const { lost } = await readLostManagers(swarm);
+    const replaced = lost.filter(({ name }) => request.machines.some((machine) => machine.name === name));
+    await notePendingNodes(swarm, new Map(replaced.map((one) => [one.name, one])), RESUME_MS);
+    return admitNodes(ws, access, { ...request, intent: await readIntent(swarm) }, report);
   };
 }
 

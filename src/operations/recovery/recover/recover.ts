@@ -36,6 +36,7 @@ import { runStage } from './run-stage.ts';
 import { verifyApplication } from './verify-application.ts';
 import { checkRequest, checkRules } from './check-request.ts';
 import { actsOfStages, QUESTIONS_OF_STAGE } from '../../../planning/recovery/recover/acts.ts';
+import { finishAdmissions } from '../../lifecycle/finish-admissions.ts';
 
 export interface Recovered {
   /** What was wrong. Empty if the cluster was healthy. */
@@ -257,6 +258,8 @@ async function runRounds(origin: Workspace, given: RecoverRequest, progress: Pro
 
     // The rerun of an interrupted relocation gives up its machines if the region has returned. No plan names them here.
     if (given.relocate?.length) await cancelUnneeded(origin.with({}));
+
+    await finishAdmissions(origin.with({}));
 
     const { summary, steps, volumes, failures, changedAt } = progress;
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));
