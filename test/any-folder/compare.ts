@@ -41,6 +41,8 @@ export function compareFolders({ driver, settings = '', env = {}, deploy }) {
     writeFileSync(path.join(site.folder, 'compose.yaml'), '');
     switchTo(null);
     await site.done('apply --yes');
+    // The first backup creates the key, which every folder requires.
+    await site.done(`backup create --to ${backups} --yes`);
     save('outdated');
 
     await site.done('swarm remove --destroy --yes node1 node2');

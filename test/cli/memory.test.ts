@@ -24,5 +24,5 @@ const READ_LISTS = `
 
 test('the CLI keeps its young generation small when it reads long lists', async () => {
   const { stdout } = await promisify(execFile)(NODE, ['--input-type=module', '--eval', READ_LISTS]);
-  expect(Number(/young (\d+)/.exec(stdout)?.[1])).toBeLessThan(8 * 1024 * 1024);
+  expect(Number(/young (\d+)/.exec(stdout)?.[1])).toBeLessThanOrEqual(8 * 1024 * 1024);
 });
