@@ -83,3 +83,15 @@ test.each([
   expect((await belt(cli, 'cluster config')).stdout).not.toMatch(/^open /m);
   expect(existsSync(path.join(cli.folder, '.belt/shop/state.json'))).toBe(false);
 });
+
+test.each(['certs operator bad! --dry-run', 'backup create --endpoint banana --dry-run'])(
+  'belt %s fails like the real command',
+  async (command) => {
+    using cli = stage();
+    await belt(cli, 'create 512mb node1');
+    expect(await belt(cli, command)).toMatchObject({
+      exit: 2,
+      stderr: expect.stringMatching(/banana|bad!|--endpoint/),
+    });
+  },
+);

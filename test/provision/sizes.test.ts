@@ -89,3 +89,8 @@ describe('sizes', () => {
     );
   });
 });
+
+test('a word is no instance type where all types are amounts of memory', () => {
+  const types = [{ name: '512mb', memoryMb: 512, vcpus: 1, pricePerHour: null, regions: null }];
+  expect(() => resolveSize(types, 'banana', [])).toThrow("Unknown size 'banana'");
+});

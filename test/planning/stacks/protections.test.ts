@@ -47,6 +47,7 @@ test.each([
   ['cpuset', { cpuset: '0' }],
   ['storage_opt', { storage_opt: { size: '1G' } }],
   ['size=10%', { tmpfs: ['/run:size=10%'] }],
+  ['uid=1000', { tmpfs: ['/run:uid=1000,mode=0700'] }],
   ['devices', { devices: [{ source: '/dev/fuse' }] }],
   ['reservations.devices', { deploy: { resources: { reservations: { devices: [{}] } } } }],
   ['use_api_socket', { use_api_socket: true }],
