@@ -45,6 +45,7 @@ export function withCloudNames(driver: Driver, { aliasOf, nameOf }: AliasScheme)
     abilities: driver.abilities,
     validate: (signal, image, regions) => driver.validate(signal, image, regions),
     verifyWrite: async (machine, cluster, signal) => driver.verifyWrite?.(machine, cluster, signal),
+    ...(driver.tag && { tag: driver.tag.bind(driver) }),
     types: (signal, regions) => driver.types(signal, regions),
     create: (order, signal) => (hasAlias(order) ? createWithAliases(order, signal) : driver.create(order, signal)),
     async list(cluster, signal, regions) {

@@ -165,6 +165,11 @@ export interface Driver {
   /** Rejects with `driver_auth` if the credentials cannot change this listed machine. Changes nothing. */
   verifyWrite?(machine: Machine, cluster: ClusterTag, signal: AbortSignal): Promise<void>;
   /**
+   * Adds these tags to a listed machine, or replaces their values. Its other tags stay. Without this method, a recovery
+   * that creates no machine leaves no mark in the cloud.
+   */
+  tag?(machine: Machine, tags: Machine['tags'], cluster: ClusterTag, signal: AbortSignal): Promise<void>;
+  /**
    * Outcomes carry the machine's id as `name`. What is already as asked is ok with a note. An unknown id is a failure.
    */
   power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]>;

@@ -17,6 +17,7 @@ export function checkedDriver(driver: Driver): Driver {
     abilities: driver.abilities,
     validate: (signal, image, regions) => driver.validate(signal, image, regions),
     verifyWrite: async (machine, cluster, signal) => driver.verifyWrite?.(machine, cluster, signal),
+    ...(driver.tag && { tag: driver.tag.bind(driver) }),
     types: (signal, regions) => driver.types(signal, regions),
     create: (order, signal) => checkedCreate(driver, order, signal),
     list: async (cluster, signal, regions) => {

@@ -10,7 +10,7 @@ import { HostKeyRecord, MachineRecord } from './state.ts';
  * - `unlisted`: its cloud no longer lists it. A region that is recovering may list it again.
  * - `dormant`: it is off, but belt has not stopped its services. They would run if the cloud started it.
  * - `stopped`: its agent, controller and engine are stopped.
- * - `off`: belt has powered it off. An operator may start it to read its disk.
+ * - `off`: belt has powered it off, and does so again whenever its cloud lists it as running.
  * - `removing`, `removed`: an operator has asked to destroy it.
  */
 export const LOST_STATES = ['lost', 'unlisted', 'dormant', 'stopped', 'off', 'removing', 'removed'] as const;
@@ -35,6 +35,8 @@ const LostMachine = v.object({
   /** When an operator declared it lost together with every other machine of its datacenter, ms since 1970. */
   datacenterLostAt: v.nullable(v.number()),
   replacement: v.nullable(Replacement),
+  /** Until when it stays on for a command that reads its disk, and when that command said so, ms since 1970. */
+  reading: v.optional(v.object({ until: v.number(), at: v.number() })),
   changedAt: v.number(),
 });
 export type LostMachine = v.InferOutput<typeof LostMachine>;
@@ -49,5 +51,27 @@ const FirewallUpdate = v.object({
 });
 export type FirewallUpdate = v.InferOutput<typeof FirewallUpdate>;
 
-export const DeferredEntry = v.variant('kind', [LostMachine, FirewallUpdate]);
+/** A machine that has a successor, but keeps its name and its place in the inventory, so that it can rejoin. */
+const FencedNode = v.object({
+  kind: v.literal('node'),
+  machine: MachineRecord,
+  /** `running` until its cloud has confirmed that it is off. `released` ends the fence. */
+  state: v.picklist(['running', 'off', 'released']),
+  /** Its volumes and bind mounts that another node serves now. Without any, it is powered off only once. */
+  superseded: v.array(v.string()),
+  changedAt: v.number(),
+});
+export type FencedNode = v.InferOutput<typeof FencedNode>;
+
+/** A generation that a cloud or the backup destination has yet to show. */
+const GenerationMark = v.object({
+  kind: v.literal('mark'),
+  /** Null for the backup destination. */
+  driver: v.nullable(v.string()),
+  isDone: v.boolean(),
+  changedAt: v.number(),
+});
+export type GenerationMark = v.InferOutput<typeof GenerationMark>;
+
+export const DeferredEntry = v.variant('kind', [LostMachine, FirewallUpdate, FencedNode, GenerationMark]);
 export type DeferredEntry = v.InferOutput<typeof DeferredEntry>;

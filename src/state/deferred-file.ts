@@ -9,7 +9,7 @@ import { refuseNewerJson } from '../files/format-version.ts';
 import { cmd } from '../hint.ts';
 import { DeferredEntry } from './deferred-entry.ts';
 
-const DeferredFile = v.object({ version: v.literal(1), entries: v.array(DeferredEntry) });
+const DeferredFile = v.object({ version: v.picklist([1, 2]), entries: v.array(DeferredEntry) });
 const fileIn = (folder: string): string => path.join(folder, 'deferred.json');
 
 /** Throws `state_damaged` and `state_newer`. */
@@ -18,7 +18,7 @@ export function readDeferredFile(folder: string): DeferredEntry[] {
   if (!existsSync(file)) return [];
 
   const text = readFileSync(file, 'utf8');
-  refuseNewerJson(text, 1, file);
+  refuseNewerJson(text, 2, file);
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), DeferredFile), text);
   if (parsed.success) return parsed.output.entries;
   throw new BeltError('state_damaged', `${file}, which lists the lost machines, is corrupt`, {
@@ -27,5 +27,6 @@ export function readDeferredFile(folder: string): DeferredEntry[] {
 }
 
 export function writeDeferredFile(folder: string, entries: readonly DeferredEntry[]): void {
-  replaceFileSync(fileIn(folder), `${JSON.stringify({ version: 1, entries })}\n`);
+  const version = entries.some(({ kind }) => kind === 'node' || kind === 'mark') ? 2 : 1;
+  replaceFileSync(fileIn(folder), `${JSON.stringify({ version, entries })}\n`);
 }

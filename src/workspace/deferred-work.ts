@@ -6,6 +6,7 @@ import { isUnwritable } from '../files/atomic-file.ts';
 import { isSameMachine } from '../machines/identity.ts';
 import {
   deferredKey,
+  isFinished,
   isLostDatacenter,
   lostMachines,
   mergeDeferred,
@@ -13,7 +14,13 @@ import {
 } from '../planning/machines/deferred.ts';
 import type { Outage } from '../planning/machines/fleet.ts';
 import { clusterFiles } from '../state/cluster.ts';
-import type { DeferredEntry, FirewallUpdate, LostMachine } from '../state/deferred-entry.ts';
+import type {
+  DeferredEntry,
+  FencedNode,
+  FirewallUpdate,
+  GenerationMark,
+  LostMachine,
+} from '../state/deferred-entry.ts';
 import { readDeferredFile, writeDeferredFile } from '../state/deferred-file.ts';
 import { forget } from '../state/machine-records.ts';
 import type { StateStore } from '../state/store.ts';
@@ -50,12 +57,30 @@ export async function shareDeferred(ws: WorkspaceView, client: RecordClient): Pr
   const own = readDeferred(ws);
   if (own.length === 0) return;
 
-  const merge = (shared: readonly DeferredEntry[]): DeferredEntry[] =>
-    mergeDeferred([...shared, ...own], ws.ports.now());
+  const merge = (shared: readonly DeferredEntry[]): DeferredEntry[] => {
+    // The end of a fence or a mark is only of use to those who know of its start.
+    const known = new Set(shared.map(deferredKey));
+    const isNews = (one: DeferredEntry): boolean =>
+      one.kind === 'machine' || one.kind === 'firewall' || !isFinished(one) || known.has(deferredKey(one));
+    return mergeDeferred([...shared, ...own.filter(isNews)], ws.ports.now());
+  };
   const shared = await deferredRecord.read(client);
   if (!isDeepStrictEqual(merge(shared), shared))
     await whileFailing('refused', () => deferredRecord.update(client, merge), CONFLICTS, ws.signal);
   noteDeferred(ws, own);
+}
+
+/** Replaces entries of which the latest counts. Another computer's clock may be ahead, so each gets a later time. */
+export function replaceDeferred(
+  ws: WorkspaceView,
+  entries: readonly (Omit<FencedNode, 'changedAt'> | Omit<GenerationMark, 'changedAt'>)[],
+): void {
+  const known = new Map(readDeferred(ws).map((one) => [deferredKey(one), one.changedAt]));
+  const dated = entries.map((one) => ({ ...one, changedAt: ws.ports.now() }));
+  noteDeferred(
+    ws,
+    dated.map((one) => ({ ...one, changedAt: Math.max(one.changedAt, (known.get(deferredKey(one)) ?? 0) + 1) })),
+  );
 }
 
 /** Records the result of an update of all firewalls. Those that have not failed are up to date, or no longer in use. */

@@ -28,6 +28,9 @@ import { isolatedListers } from '../../workspace/provider-outage.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { keepNodesFenced } from './fenced-nodes.ts';
+import { finishMarks } from './marks.ts';
+import { powerOffMachines } from './power-off.ts';
 import { stopLostNodes } from './stop-lost.ts';
 import { destroyMachine } from '../../planning/steps/grants.ts';
 
@@ -110,7 +113,10 @@ async function finishMachines(ws: Workspace, name: string, patience: Patience, r
   const listed = await listWithLost(ws, name, LIMITS[patience].listMs);
   const own = lostMachines(readDeferred(ws)).filter((one) => one.machine.driver === name && awaitsCloud(one));
   const isRestoring = restores.cluster?.hasEnded === false || readRestoreFile(ws.cluster().files) !== null;
-  const plan = planLostMachines(own, listed, (node) => isRestoring || restores.data.some((one) => one.node === node));
+  const isAwaited = ({ machine }: LostMachine): boolean =>
+    isRestoring || restores.data.some(({ node }) => node === machine.name);
+  const isRead = ({ reading }: LostMachine): boolean => (reading?.until ?? 0) > ws.ports.now();
+  const plan = planLostMachines(own, listed, (one) => isRead(one) || isAwaited(one));
   advance(ws, plan.unlisted, 'unlisted');
   advance(ws, plan.dormant, 'dormant');
   advance(ws, plan.removed, 'removed');
@@ -122,7 +128,16 @@ async function finishMachines(ws: Workspace, name: string, patience: Patience, r
 
   const driver = await ws.driver(name);
   const limitMs = stopped.length > 0 ? RETURNED_MS : LIMITS[patience].actionMs;
-  advance(ws, await inCloud(ws, plan.toPowerOff, limitMs, (ids, signal) => driver.power(ids, 'stop', signal)), 'off');
+  const running = plan.toPowerOff.map(({ machine }) => machine);
+  const outcomes = await powerOffMachines(ws, running, limitMs);
+  const failure = outcomeError([...outcomes.values()], 'powered off');
+  if (failure !== null) ws.tell('deferred', `Some lost machines may still be running. ${failure.message}`);
+  advance(
+    ws,
+    plan.toPowerOff.filter(({ machine }) => outcomes.get(machine)?.ok),
+    'off',
+  );
+
   // Only a confirmed removal records a machine as `removing`.
   ws.grants.add(
     plan.toDestroy.map(({ machine }) => destroyMachine(machine)),
@@ -171,7 +186,15 @@ export async function finishDeferred(origin: Workspace, patience: Patience): Pro
   const waiting = lostMachines(readDeferred(origin)).filter(awaitsCloud);
   for (const driver of new Set(waiting.map(({ machine }) => machine.driver)))
     await finishMachines(origin.with({ listsLost: true }), driver, patience, restores);
-  if (readDeferred(origin).length > 0) await withManagers(shareDeferred);
+  if (readDeferred(origin).length > 0)
+    await withManagers(async (ws, swarm) => {
+      try {
+        await finishMarks(ws, swarm);
+        await keepNodesFenced(ws, swarm, LIMITS[patience]);
+      } finally {
+        await shareDeferred(ws, swarm);
+      }
+    });
 
   await finishFirewalls(origin.with({}));
 }

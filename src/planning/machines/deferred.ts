@@ -11,7 +11,9 @@ import { isSameMachine, machineUid } from '../../machines/identity.ts';
 import { type Machine, machineKey } from '../../machines/machine.ts';
 import {
   type DeferredEntry,
+  type FencedNode,
   type FirewallUpdate,
+  type GenerationMark,
   LOST_STATES,
   type LostMachine,
   type PendingReplacement,
@@ -23,8 +25,11 @@ import { isDown, type Sweep } from './fleet.ts';
 /** How long finished work is remembered, so that an outdated copy does not bring it back, ms. */
 const FINISHED_MS = 30 * 86_400_000;
 
-export const deferredKey = (entry: DeferredEntry): string =>
-  entry.kind === 'machine' ? machineUid(entry.machine) : `firewall ${entry.driver} ${entry.region}`;
+export function deferredKey(entry: DeferredEntry): string {
+  if (entry.kind === 'firewall') return `firewall ${entry.driver} ${entry.region}`;
+  if (entry.kind === 'mark') return `mark ${entry.driver}`;
+  return entry.kind === 'node' ? `node ${machineUid(entry.machine)}` : machineUid(entry.machine);
+}
 
 export const lostMachines = (entries: readonly DeferredEntry[]): LostMachine[] =>
   entries.filter((entry) => entry.kind === 'machine');
@@ -32,13 +37,26 @@ export const lostMachines = (entries: readonly DeferredEntry[]): LostMachine[] =
 export const pendingFirewalls = (entries: readonly DeferredEntry[]): FirewallUpdate[] =>
   entries.filter((entry) => entry.kind === 'firewall').filter(({ isDone }) => !isDone);
 
-export const awaitsCloud = ({ state }: LostMachine): boolean => state !== 'off' && state !== 'removed';
+export const fencedNodes = (entries: readonly DeferredEntry[]): FencedNode[] =>
+  entries.filter((entry) => entry.kind === 'node').filter(({ state }) => state !== 'released');
+
+export const pendingMarks = (entries: readonly DeferredEntry[]): GenerationMark[] =>
+  entries.filter((entry) => entry.kind === 'mark').filter(({ isDone }) => !isDone);
+
+/** Anybody can start a machine in its cloud, so belt compares it with the cloud's list until it is destroyed. */
+export const awaitsCloud = ({ state }: LostMachine): boolean => state !== 'removed';
 export const mayBeBilled = ({ state }: LostMachine): boolean => state !== 'unlisted' && state !== 'removed';
 
 export const hasUnrestoredData = ({ replacement }: LostMachine): boolean => (replacement?.volumes.length ?? 0) > 0;
 
 export const hasPendingWork = (entries: readonly DeferredEntry[]): boolean =>
-  lostMachines(entries).some(awaitsCloud) || pendingFirewalls(entries).length > 0;
+  lostMachines(entries).some(awaitsCloud) ||
+  [pendingFirewalls, fencedNodes, pendingMarks].some((select) => select(entries).length > 0);
+
+export function isFinished(entry: DeferredEntry): boolean {
+  if (entry.kind === 'machine') return !mayBeBilled(entry);
+  return entry.kind === 'node' ? entry.state === 'released' : entry.isDone;
+}
 
 /** The name of a lost machine. A node that was relocated twice leaves two machines with this name. */
 export const lostName = ({ machine }: LostMachine): string => `${machine.name}-lost`;
@@ -99,15 +117,14 @@ function mergeReplacements(a: PendingReplacement | null, b: PendingReplacement |
 }
 
 function mergeEntry(a: DeferredEntry, b: DeferredEntry): DeferredEntry {
-  if (a.kind === 'firewall' || b.kind === 'firewall') return b.changedAt > a.changedAt ? b : a;
+  if (a.kind !== 'machine' || b.kind !== 'machine') return b.changedAt > a.changedAt ? b : a;
 
   const later = LOST_STATES.indexOf(b.state) > LOST_STATES.indexOf(a.state) ? b : a;
-  return { ...later, replacement: mergeReplacements(a.replacement, b.replacement) };
+  const reading = (b.reading?.at ?? 0) > (a.reading?.at ?? 0) ? b.reading : a.reading;
+  return { ...later, ...(reading && { reading }), replacement: mergeReplacements(a.replacement, b.replacement) };
 }
 
 export function mergeDeferred(entries: readonly DeferredEntry[], now: number): DeferredEntry[] {
-  const isFinished = (entry: DeferredEntry): boolean =>
-    entry.kind === 'firewall' ? entry.isDone : !mayBeBilled(entry);
   return [...Map.groupBy(entries, deferredKey).values()]
     .map((same) => same.reduce(mergeEntry))
     .filter((entry) => !isFinished(entry) || now - entry.changedAt < FINISHED_MS);
@@ -159,12 +176,12 @@ type LostPlan = Record<
 /**
  * Sorts one driver's lost machines by what its list shows. Some clouds reuse IDs, so only a machine that is in the list
  * is powered off or destroyed. `listed` is missing if this process has no cloud credentials. A machine stays on while
- * its data is not restored, because it has the newest copy. `awaited` names the nodes that a restore has yet to fill.
+ * its data is not restored, because it has the newest copy. `isNeeded` names the others that must stay on.
  */
 export function planLostMachines(
   lost: readonly LostMachine[],
   listed: Sweep | undefined,
-  awaited: (node: string) => boolean = () => false,
+  isNeeded: (entry: LostMachine) => boolean = () => false,
 ): LostPlan {
   const plan: LostPlan = { unlisted: [], dormant: [], removed: [], off: [], toStop: [], toPowerOff: [], toDestroy: [] };
   const byId = new Map(listed?.machines.map((machine) => [machine.id, machine]));
@@ -172,9 +189,9 @@ export function planLostMachines(
   for (const entry of lost) {
     const { machine, state } = entry;
     const current = byId.get(machine.id);
-    const isSource = hasUnrestoredData(entry) || awaited(machine.name);
+    const isSource = hasUnrestoredData(entry) || isNeeded(entry);
     if (listed === undefined || isDown(listed.down, machine)) {
-      if (state === 'lost' || state === 'removing') plan.toStop.push(entry);
+      if (state === 'lost' || state === 'off' || state === 'removing') plan.toStop.push(entry);
     } else if (current === undefined || !isSameMachine(current, machine)) {
       if (state === 'removing') plan.removed.push(entry);
       // The credentials of another account list none of the cluster's machines.
@@ -186,7 +203,7 @@ export function planLostMachines(
       if (!isSource) plan.toPowerOff.push(entry);
     } else if (state === 'stopped') {
       if (!isSource) plan.off.push(entry);
-    } else {
+    } else if (state !== 'off') {
       plan.dormant.push(entry);
     }
   }

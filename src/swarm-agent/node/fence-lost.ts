@@ -25,9 +25,6 @@ import type { AgentHandle } from '../recovery/agent-handle.ts';
 const CALL_MS = 3_000;
 const CONCURRENCY = 20;
 
-/** The states of a lost machine in which belt has stopped its agent, or destroyed it. */
-const HALTED: readonly string[] = ['stopped', 'off', 'removed'];
-
 const Text = v.optional(v.nullable(v.string()), null);
 const Machine = v.object({
   name: v.string(),
@@ -38,8 +35,8 @@ const Machine = v.object({
   network: Text,
   sshPort: v.number(),
 });
-/** An entry about a firewall has neither field. */
-const Entry = v.object({ machine: v.optional(Machine), state: v.optional(v.string(), '') });
+/** Only the entries of the kind `machine` are about lost machines. */
+const Entry = v.object({ kind: v.string(), machine: v.optional(Machine), state: v.optional(v.string(), '') });
 
 interface LostAgent {
   readonly name: string;
@@ -48,9 +45,10 @@ interface LostAgent {
 
 /** The agents of the lost machines that may be running, as a manager in `networks` dials them. */
 function lostAgents(state: ReplicatedState, networks: readonly string[]): LostAgent[] {
-  return (readPagedRecord(state, 'deferred', Entry) ?? []).flatMap(({ machine, state: progress }) => {
+  return (readPagedRecord(state, 'deferred', Entry) ?? []).flatMap(({ kind, machine, state: progress }) => {
     const host = machine?.publicIpv4 ?? machine?.privateIpv4 ?? machine?.hostName;
-    if (machine === undefined || host == null || HALTED.includes(progress)) return [];
+    // A machine that belt has powered off can be started again, with its tasks.
+    if (kind !== 'machine' || machine === undefined || host == null || progress === 'removed') return [];
 
     const address = joinHostPort(host, agentPortOf(machine));
     const near = privateEndpointOf({ ...machine, address });
