@@ -281,6 +281,18 @@ class AzureDriver implements Driver {
     await requireWrite(await this.#api(), placeOf(id).group, signal);
   }
 
+  async tag({ id }: Machine, added: Machine['tags'], _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
+    const api = (await this.#api()).look();
+    const { group, name } = placeOf(id);
+    const vms = api.compute.virtualMachines;
+    const options = { abortSignal: signal };
+
+    // An update replaces all tags.
+    const { tags } = await api.call('listVm', () => vms.get(group, name, options), signal);
+    const update = () => vms.update(group, name, { tags: { ...tags, ...added } }, options).submitted();
+    await api.call('changeVm', update, signal);
+  }
+
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
     if (action === 'pause' || action === 'unpause') return cannotPause(ids, 'Azure does not support pausing a machine');
     return powerMachines(await this.#api(), ids, action, this.#pace, signal);

@@ -39,7 +39,7 @@ import { ensureFirewall, ensureKeys, ensureVpcs, removeNetwork, removeTags } fro
 import type { DigitalOceanOptions } from './options.ts';
 import { removeOrderTags } from './order-tags.ts';
 import { RULE_LIMITS } from './rules.ts';
-import { clusterTag, EVERY, isOrderTag, readTags, whoseTag } from './tags.ts';
+import { clusterTag, EVERY, isOrderTag, readTags, valueTag, whoseTag } from './tags.ts';
 import { bulkActions } from './bulk-actions.ts';
 import { nothingOrdered } from '../../src/provision/nothing-ordered.ts';
 
@@ -184,6 +184,22 @@ class DigitalOceanDriver implements Driver {
   async list(cluster: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
     const droplets = await (await this.#api()).look().dropletsByTag(whoseTag(cluster), signal);
     return droplets.map((droplet) => machineOf(droplet, this.#options, this.#pace.now()));
+  }
+
+  async tag(
+    { id, tags: before }: Machine,
+    tags: Machine['tags'],
+    _cluster: ClusterTag,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const api = (await this.#api()).look();
+    // A tag is one word, so another value is another tag.
+    for (const [key, value] of Object.entries(tags)) {
+      const former = before[key];
+      await api.tagDroplets(valueTag(key, value), true, [Number(id)], signal);
+      if (former !== undefined && former !== value)
+        await api.tagDroplets(valueTag(key, former), false, [Number(id)], signal);
+    }
   }
 
   async verifyWrite({ id }: Machine, { clusterId }: ClusterTag, signal: AbortSignal): Promise<void> {

@@ -22,9 +22,11 @@ export const isOrderTag = (tag: string): boolean => tag.startsWith('belt-req:');
 const word = (text: string): string => Buffer.from(text, 'utf8').toString('base64url');
 const plain = (text: string): string => Buffer.from(text, 'base64url').toString('utf8');
 
+export const valueTag = (key: string, value: string): string => `belt-t:${word(key)}:${word(value)}`;
+
 /** The tags of a machine of the order. */
 export function writeTags(cluster: ClusterTag, orderId: string, tags: Readonly<Record<string, string>>): string[] {
-  const own = Object.entries(tags).map(([key, value]) => `belt-t:${word(key)}:${word(value)}`);
+  const own = Object.entries(tags).map(([key, value]) => valueTag(key, value));
   return [EVERY, clusterTag(cluster.clusterId), nameTag(cluster.cluster), orderTag(orderId), ...own];
 }
 

@@ -16,6 +16,7 @@ import {
   type Problem,
   uniqueName,
 } from '../../src/provision/driver.ts';
+import { addTags, removeAddedTags, withAddedTags } from './added-tags.ts';
 import { allocateTo } from './addresses.ts';
 import { asDriverError, hasStatus, sentence } from './engine-errors.ts';
 import { ensureImage, imageNamed, imageProblems } from './image.ts';
@@ -199,7 +200,7 @@ class DockerDriver implements Driver {
       const machines: Machine[] = [];
       for await (const machine of eachOf(containers, ({ Id: id }) => this.#read(id), signal))
         if (machine !== null) machines.push(machine);
-      return machines;
+      return cluster.clusterId === null ? machines : await withAddedTags(this.#docker, cluster.clusterId, machines);
     } catch (error) {
       throw asDriverError(error, 'Failed to list machines');
     }
@@ -214,6 +215,12 @@ class DockerDriver implements Driver {
       if (hasStatus(error, 404)) return null;
       throw error;
     }
+  }
+
+  async tag({ id, name }: Machine, tags: Machine['tags'], cluster: ClusterTag): Promise<void> {
+    await addTags(this.#docker, id, tags, cluster).catch((error: unknown) => {
+      throw asDriverError(error, `Failed to tag machine ${name}`, name);
+    });
   }
 
   power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
@@ -242,6 +249,7 @@ class DockerDriver implements Driver {
     const outcomes = await this.#each(ids, signal, 'Failed to remove the machine', async (container, id) => {
       const note = await destroyOne(container, clusters);
       await releaseDisks(this.#docker, id);
+      await removeAddedTags(this.#docker, id);
       return note;
     });
     try {

@@ -186,9 +186,14 @@ class Ec2Driver implements Driver {
     return machines;
   }
 
-  async verifyWrite({ id, region: name }: Machine, _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
-    const region = await this.#regions.open(name);
-    const input = { Resources: [id.slice(id.indexOf('/') + 1)], Tags: [{ Key: 'belt', Value: '1' }] };
+  verifyWrite(machine: Machine, cluster: ClusterTag, signal: AbortSignal): Promise<void> {
+    return this.tag(machine, { belt: '1' }, cluster, signal);
+  }
+
+  async tag(machine: Machine, tags: Machine['tags'], _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
+    const region = await this.#regions.open(machine.region);
+    const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
+    const input = { Resources: [machine.id.slice(machine.id.indexOf('/') + 1)], Tags };
     await region.call('tags', new region.sdk.CreateTagsCommand(input), signal);
   }
 

@@ -49,6 +49,12 @@ export function createDriver(options: HetznerOptions, ports: ApiPorts = {}): Dri
         .look()
         .call('PUT', `servers/${encodeURIComponent(id)}`, {});
     },
+    async tag({ id }, tags, _cluster, signal) {
+      const api = open(signal).look();
+      const server = await api.get('server', id, Server);
+      // An update replaces all labels.
+      await api.call('PUT', `servers/${encodeURIComponent(id)}`, { labels: { ...server?.labels, ...tags } });
+    },
     async list(cluster, signal) {
       const api = open(signal).look();
       const servers = await (cluster.clusterId === null

@@ -6,6 +6,7 @@ import * as v from 'valibot';
 import { isBeltError, type Outcome } from '../../src/errors.ts';
 import { withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
 import type { ClusterName, ClusterTag, Machine } from '../../src/machines/machine.ts';
+import { throwFailure } from '../../src/machines/outcome-error.ts';
 import { done, failed } from '../../src/machines/outcome.ts';
 import type { Created, CreateOrder, Driver, PowerAction, Problem } from '../../src/provision/driver.ts';
 import { askHost, type HostLocation } from './host-client.ts';
@@ -39,6 +40,7 @@ export function createDriver(options: LocalOptions = v.parse(LocalOptions, {})):
       memoryMbOf(type);
       return change({ op: 'resize', ids: [...ids], type }, signal);
     },
+    tag: async ({ id }, tags, _cluster, signal) => throwFailure(await change({ op: 'tag', id, tags }, signal)),
     destroy: (ids, signal) => change({ op: 'destroy', ids: [...ids] }, signal),
   };
 }

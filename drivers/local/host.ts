@@ -115,6 +115,8 @@ class Host {
         return outcomes(await machines.exclusive(() => machines.power(request.ids, request.action)));
       case 'resize':
         return outcomes(await machines.exclusive(() => machines.resize(request.ids, request.type)));
+      case 'tag':
+        return outcomes([await machines.exclusive(() => machines.tag(request.id, request.tags))]);
       case 'destroy':
         return outcomes(await machines.exclusive(() => machines.destroy(request.ids)));
       case 'retire':

@@ -156,6 +156,12 @@ export class Machines {
     return outcomes;
   }
 
+  async tag(id: string, tags: Readonly<Record<string, string>>): Promise<Outcome> {
+    const one = this.#live.get(id);
+    if (one !== undefined) await this.#save(one, { tags: { ...one.record.tags, ...tags } });
+    return this.#outcome(id, undefined, undefined);
+  }
+
   async destroy(ids: readonly string[]): Promise<Outcome[]> {
     const known = ids.filter((id) => this.#live.has(id) || this.#damaged.has(id));
     for (const id of known) await this.#close(this.#live.get(id));

@@ -34,6 +34,7 @@ export const requestSchema = v.variant('op', [
     action: v.picklist(['start', 'stop', 'kill', 'reboot', 'pause', 'unpause']),
   }),
   v.object({ op: v.literal('resize'), ids: idsSchema, type: v.string() }),
+  v.object({ op: v.literal('tag'), id: v.string(), tags: v.record(v.string(), v.string()) }),
   v.object({ op: v.literal('destroy'), ids: idsSchema }),
 ]);
 export type LocalRequest = v.InferOutput<typeof requestSchema>;

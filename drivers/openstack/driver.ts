@@ -183,6 +183,11 @@ class OpenStackDriver implements Driver {
     await this.#cloud.region(regionOfId(id)).failFast().call('nova', 'PUT', path, {}, signal);
   }
 
+  async tag({ id }: Machine, metadata: Machine['tags'], _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
+    const path = `/servers/${id.slice(id.lastIndexOf('/') + 1)}/metadata`;
+    await this.#cloud.region(regionOfId(id)).failFast().call('nova', 'POST', path, { body: { metadata } }, signal);
+  }
+
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
     const { outcomes } = await changeAll(this.#cloud, ids, powerChange(action, signal), signal);
     return outcomes;

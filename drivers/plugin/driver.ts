@@ -23,7 +23,11 @@ export async function createDriver(plugin: Plugin, options: PluginOptions, pace:
   const description = await describePlugin(plugin);
   const client = new PluginClient(plugin, description, options, pace);
   const { methods, userData } = description;
+  const tag: Driver['tag'] = async ({ id }, tags, _cluster, signal) => {
+    await client.call('tag', { id, tags }, signal, LOOK_RETRY);
+  };
   return {
+    ...(methods.includes('tag') && { tag }),
     name: plugin.name,
     abilities: { userData, resize: methods.includes('resize'), pause: false, destroys: true, givesAddress: null },
     validate: (signal) => validate(client, signal),

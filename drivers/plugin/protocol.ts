@@ -8,7 +8,7 @@ export const PROTOCOL = 1;
 
 export const TAG = { cluster: 'belt.cluster', clusterId: 'belt.cluster-id', order: 'belt.order' } as const;
 
-export type Method = 'describe' | 'sizes' | 'list' | 'create' | 'destroy' | 'power' | 'resize' | DiskMethod;
+export type Method = 'describe' | 'sizes' | 'list' | 'create' | 'destroy' | 'power' | 'resize' | 'tag' | DiskMethod;
 type DiskMethod = `disk.${'offer' | 'list' | 'get' | 'create' | 'attach' | 'detach' | 'grow' | 'remove'}` | 'power.get';
 
 const Text = v.pipe(v.string(), v.regex(/^[^\p{C}]{1,255}$/u, 'must be 1 to 255 printable characters'));

@@ -31,6 +31,7 @@ export function twinMachines(cloudName, home) {
   const wrap = (cloud) => ({
     validate: (...args) => cloud.validate(...args),
     verifyWrite: async (...args) => cloud.verifyWrite?.(...args),
+    tag: (...args) => cloud.tag(...args),
     types: (...args) => cloud.types(...args),
     resize: (...args) => cloud.resize(...args),
     name: 'local',

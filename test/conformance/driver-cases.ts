@@ -191,6 +191,21 @@ export const DRIVER_CASES = {
     expect(types.map(({ name }) => name)).toEqual(expect.arrayContaining([...harness.types]));
     for (const type of types) expect(type.memoryMb).toBeGreaterThan(0);
   },
+  'adds a tag to one machine, replaces its value, and keeps the other tags': async (stage) => {
+    const driver = await stage.harness.driver();
+    const [first, second] = await createAll(stage, driver, orderOf(stage, 2));
+    // The method is optional for existing servers and for plugins.
+    if (!CLOUDS.includes(driver.name) && driver.tag === undefined) return;
+
+    let tagged = first;
+    for (const value of ['1700000000', '1800000000']) {
+      await driver.tag(tagged, { 'belt.generation': value }, stage.cluster, stage.signal);
+      const listed = await settled(stage, driver, 'active', 2);
+      tagged = listed.find(({ id }) => id === first.id);
+      expect(tagged).toEqual({ ...first, tags: { ...first.tags, 'belt.generation': value } });
+      expect(listed.find(({ id }) => id === second.id)).toEqual(second);
+    }
+  },
   'creates one machine as ordered': async (stage) => {
     const driver = await stage.harness.driver();
     const order = orderOf(stage, 1);

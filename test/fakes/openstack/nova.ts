@@ -52,6 +52,8 @@ export class FakeNova {
     if (method === 'DELETE') return this.#delete(server);
     // belt only repeats a tag that the server has.
     if (method === 'PUT' && sub === 'tags') return { status: 204 };
+    if (method === 'POST' && sub === 'metadata')
+      return { status: 200, body: { metadata: Object.assign(server.metadata, body['metadata']) } };
     if (method === 'POST' && sub === 'action') return this.#runAction(server, body);
     return { status: 200, body: { server: this.#render(server) } };
   }

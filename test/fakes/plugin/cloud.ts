@@ -39,7 +39,7 @@ export class PluginCloud {
   readonly requests: Request[] = [];
   description: object = {
     protocol: 1,
-    methods: ['sizes', 'power', 'resize'],
+    methods: ['sizes', 'power', 'resize', 'tag'],
     regions: ['north', 'south'],
     credentials: ['ACME_LOGIN'],
     batch: 10,
@@ -121,6 +121,7 @@ done
     const machine = this.machines.get(id);
     if (method === 'destroy') this.machines.delete(id);
     else if (machine === undefined) return [refusal('failed')];
+    else if (method === 'tag') machine.tags = { ...machine.tags, ...request.tags };
     else if (method === 'resize') machine.size = size;
     else machine.status = action === 'stop' || action === 'kill' ? 'off' : 'active';
     return [DONE];

@@ -136,6 +136,13 @@ export function simulatedDriver(world, io, name = 'docker') {
       if (down().length === 0) return own().map(listed);
       throw new ListedInPart(own().map(listed), new Map(down().map((region) => [region, regionError(region)])));
     },
+    tag: async ({ id, region }, tags, _cluster, signal) => {
+      await io.call({ changes: true, signal });
+      await reach();
+      const machine = own().find((one) => one.listed.id === id);
+      if (machine === undefined) throw regionRefusal(region) ?? new BeltError('driver', `No such machine: ${id}`);
+      machine.listed = { ...machine.listed, tags: { ...machine.listed.tags, ...tags } };
+    },
     power: (ids, action, signal) =>
       each(ids, signal, (machine) => {
         if (action === 'kill' && world.state.diskFault === 'stuck-power') return;
