@@ -9,20 +9,17 @@ import { loadKinds } from '../declaration/kind-hooks.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 
-/**
- * Tries every kind, and then throws `partly` if one has failed. An unavailable region is only a warning. A caller that has
- * the cluster locked passes `store`.
- */
-export async function afterNodesChanged(ws: Workspace, swarm: Swarm, store?: StateStore): Promise<void> {
-  const failures: string[] = [];
+interface Failure {
+  readonly what: string;
+  readonly error: BeltError;
+}
+
+/** Tries every kind, and returns the failures. A caller that has the cluster locked passes `store`. */
+async function repairAll(ws: Workspace, swarm: Swarm, store?: StateStore): Promise<Failure[]> {
+  const failures: Failure[] = [];
   const attempt = async (what: string, update: () => Promise<unknown>): Promise<void> => {
     const error = await update().catch(failureIn);
-    if (!isBeltError(error)) return;
-
-    const message = `Failed to update the ${what}: ${error.message}`;
-    if (error.code === 'driver_unavailable')
-      ws.tell('driver_silent', `${message}. Run belt apply once it is available.`);
-    else failures.push(message);
+    if (isBeltError(error)) failures.push({ what, error });
   };
 
   // Most clusters use none of the kinds, so all are asked at once.
@@ -38,22 +35,38 @@ export async function afterNodesChanged(ws: Workspace, swarm: Swarm, store?: Sta
     await attempt(name, async () => hook?.repair(ws, swarm));
 
   ws.signal.throwIfAborted();
-  if (failures.length > 0)
-    throw new BeltError(
-      'partly',
-      ['The nodes have changed, but not everything has followed.', ...failures].join('\n'),
-      {
-        hint: cmd`belt plan`,
-      },
-    );
+  return failures;
 }
 
-/** {@link afterNodesChanged} for a command that holds no lock, and also works without quorum. */
+const describe = ({ what, error }: Failure): string => `Failed to update the ${what}: ${error.message}`;
+
+/** An unavailable region is only a warning. Throws `partly` for any other failure. */
+function reportFailures(ws: Workspace, failures: readonly Failure[]): void {
+  const deferred = failures.filter(({ error }) => error.code === 'driver_unavailable');
+  for (const failure of deferred) ws.tell('driver_silent', `${describe(failure)}. Run belt apply once it is available.`);
+
+  const lines = failures.filter((one) => !deferred.includes(one)).map(describe);
+  if (lines.length === 0) return;
+
+  const message = ['The nodes have changed, but not everything has followed.', ...lines].join('\n');
+  throw new BeltError('partly', message, { hint: cmd`belt plan` });
+}
+
+/** Throws `partly` if a kind has failed. A caller that has the cluster locked passes `store`. */
+export async function afterNodesChanged(ws: Workspace, swarm: Swarm, store?: StateStore): Promise<void> {
+  reportFailures(ws, await repairAll(ws, swarm, store));
+}
+
+/** {@link afterNodesChanged} for a command that may have given up the quorum. The recovery then runs the hook. */
 export async function afterNodesChangedIfLed(ws: Workspace): Promise<void> {
   if (!ws.cluster().exists || agentCache(ws.cluster().files).managers.length === 0) return;
 
   await withSwarm(ws, ws.cluster(), async (swarm) => {
     const survey = await swarm.survey().catch(failureIn);
-    if (!isBeltError(survey) && survey.leader !== null) await afterNodesChanged(ws, swarm);
+    if (isBeltError(survey) || survey.leader === null) return;
+
+    // A leader takes some seconds to notice that it has lost its quorum.
+    const failures = (await repairAll(ws, swarm)).filter(({ error }) => error.code !== 'no_quorum');
+    reportFailures(ws, failures);
   });
 }
