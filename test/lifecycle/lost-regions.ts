@@ -154,7 +154,7 @@ export const REGION_STORIES = {
     setUp(
       {
         belt: 'backup restore latest --create --relocate all=d,e,f',
-        during: { change: 30, step: { do: 'lose-regions', regions: ['a', 'b', 'c', 'd'] } },
+        during: { change: 31, step: { do: 'lose-regions', regions: ['a', 'b', 'c', 'd'] } },
       },
       wait(130),
     ),

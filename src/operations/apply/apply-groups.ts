@@ -17,7 +17,7 @@ import { refuseProtected } from '../../workspace/protection.ts';
 import { agentCache, hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { ApplyPipeline } from '../groups/apply-pipeline.ts';
+import { EarlyBootstraps } from '../groups/early-bootstraps.ts';
 import { warnOfBilledMachines } from './billed-machines.ts';
 import { converge } from '../groups/converge.ts';
 import { everDeclared, type StoredGroups } from '../declaration/group-state.ts';
@@ -219,7 +219,7 @@ async function reconcile(
   const ws = new Workspace(ports, listener, { ...choice, ...shared }, command, consents);
   const ctx = { ...context, ws };
   // Hooks run before each bootstrap and may run belt, which requires the lock that the pipeline holds.
-  await using pipeline = hasHooks(home) ? undefined : new ApplyPipeline(ctx);
+  await using pipeline = hasHooks(home) ? undefined : new EarlyBootstraps(ctx);
   const options = { action: 'apply', drainMs: request.drainMs, force: request.force, pipeline } as const;
   // Until the swarm exists, only a lock on this computer is available.
   if (!(await hasSwarm(ctx.ws))) {

@@ -27,7 +27,7 @@ import { activate } from '../tasks/drain.ts';
 import { type FormRound, formInRound } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
 import { upgradeNodes } from '../upgrade/upgrade-nodes.ts';
-import type { ApplyPipeline } from './apply-pipeline.ts';
+import type { EarlyBootstraps } from './early-bootstraps.ts';
 import type { Observation } from './observe.ts';
 import { movingAmong } from './protect-data.ts';
 import type { GroupContext } from './context.ts';
@@ -65,7 +65,7 @@ export interface RoundOptions {
   /** Wait for new machines to boot, because no later run will check them soon. */
   readonly awaitsBoot?: boolean;
   /** Bootstraps new machines in the background. Without it, the step that joins a machine bootstraps it. */
-  readonly pipeline?: ApplyPipeline | undefined;
+  readonly pipeline?: EarlyBootstraps | undefined;
   /** Runs while the other managers of a new swarm join the first one. */
   readonly besideJoins?: FormRound['besideJoins'];
   /** The managers of a new swarm, if some of them are still joining. */
@@ -322,7 +322,6 @@ async function change(
       steps,
       warnings: [],
       question: null,
-      isGranted: true,
       actions,
       atStart: () => noteSuccessors(context, ctx.desired.groups, steps),
     };

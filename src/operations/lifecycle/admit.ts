@@ -4,38 +4,36 @@
  * Each worker advances by itself, and those that are ready at about the same time join together. Managers wait for each
  * other, because Raft takes them one at a time. Every part is safe to repeat.
  */
-import pLimit, { type LimitFunction } from 'p-limit';
-
-import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
-import { asBeltError, type BeltError, type Outcome } from '../../errors.ts';
+import type { Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { failed } from '../../machines/outcome.ts';
 import type { Report } from '../../machines/progress.ts';
-import { groupsByMachine, type NodeSettings, type NodeSpec, specOf } from '../../planning/lifecycle/node-spec.ts';
+import { groupsByMachine, type NodeSettings, specOf } from '../../planning/lifecycle/node-spec.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import { recordBootstrapped } from '../../swarm/client/record-bootstrap.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { applySettings } from '../../swarm/nodes/apply-settings.ts';
 import { type Admit, type Joined, joinersToBootstrap, joinMachines, type JoinRequest } from '../../swarm/nodes/join.ts';
-import { BootstrapPipeline } from '../../swarm/nodes/pipeline.ts';
-import { clearPendingNodes, readPendingNodes } from '../../swarm/records/pending-nodes.ts';
+import {
+  clearPendingNodes,
+  endsWithAdmission,
+  type PendingNodes,
+  readPendingNodes,
+} from '../../swarm/records/pending-nodes.ts';
 import { withOwnPins } from '../../swarm/volumes/read-data.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { GroupState, type StoredGroups } from '../declaration/group-state.ts';
-import { inBatches } from './in-batches.ts';
-import { lacksSetupTest, recordSetups, setUpMachine, showSetupOutput } from './set-up.ts';
+import { type Arrival, bootstrapsOf, NodePipeline, type Prepared } from './pipeline.ts';
+import { type DueSetup, dueSetups, recordSetups, requireSetup } from './set-up.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
-
-/** How long machines that are ready wait for another one, ms. Swarm places tasks on the first nodes to join. */
-const BATCH_MS = 3_000;
 
 /** What the cluster knows about the nodes that it expects. */
 export interface NodeIntent {
   /** Null if the caller's own steps set up and label the groups' machines, or there are no groups yet. */
   readonly groups: StoredGroups | null;
   /** The settings of the nodes that are being replaced. */
-  readonly pending: ReadonlyMap<string, NodeSettings>;
+  readonly pending: PendingNodes;
 }
 
 export const NO_INTENT: NodeIntent = { groups: null, pending: new Map() };
@@ -49,115 +47,84 @@ export interface AdmitRequest extends JoinRequest {
   readonly intent: NodeIntent;
 }
 
-/** A machine whose bootstrap and setup have ended. */
-interface Prepared {
-  readonly machine: Machine;
-  /** Set if the bootstrap has not been recorded yet. */
-  readonly bootstrap: Outcome<Bootstrapped> | null;
-  readonly error: BeltError | null;
-}
-
 export class Admission implements AsyncDisposable {
   readonly #ws: WorkspaceView;
   readonly #access: SwarmAccess;
   readonly #request: AdmitRequest;
   readonly #report: Report;
-  readonly #specs = new Map<string, NodeSpec>();
-  readonly #needSetup = new Set<string>();
-  readonly #setUpLimit: LimitFunction;
-  readonly #pipeline: BootstrapPipeline;
-  readonly #stop = new AbortController();
+  readonly #setups: ReadonlyMap<string, DueSetup>;
+  readonly #pipeline: NodePipeline;
   readonly #outcomes = new Map<string, Outcome<Joined>>();
-  #batches: AsyncGenerator<Prepared[], void> | null = null;
-  #ready: readonly Prepared[] = [];
+  /** Null until the machines are being prepared. */
+  #ready: readonly Prepared[] | null = null;
 
   constructor(ws: WorkspaceView, access: SwarmAccess, request: AdmitRequest, report: Report) {
     this.#ws = ws;
     this.#access = access;
     this.#request = request;
     this.#report = report;
+    this.#pipeline = new NodePipeline(access, report);
 
-    const { groups, pending } = request.intent;
-    const owners = groupsByMachine(groups?.groups ?? {});
-    const lacksSetup = groups === null ? () => false : lacksSetupTest(groups);
-    for (const machine of request.machines) {
-      const { name } = machine;
-      const group = owners.get(name);
-      this.#specs.set(name, specOf(name, { group, lastKnown: pending.get(name) }));
-      if (group !== undefined && lacksSetup(machine, group)) this.#needSetup.add(name);
-    }
-
-    this.#setUpLimit = pLimit(access.limit);
-    this.#pipeline = new BootstrapPipeline(access);
-    this.#pipeline.report = report;
+    const { groups } = request.intent;
+    const setups = groups === null ? [] : dueSetups(groups, request.machines);
+    this.#setups = new Map(setups.map((due) => [due.machine.name, due]));
   }
 
   /** Starts to prepare every machine, and resolves when the first ones can join. */
   async prepare(): Promise<void> {
-    if (this.#batches !== null) return;
+    if (this.#ready !== null) return;
 
-    const { machines, role } = this.#request;
-    const bootstraps = await this.#startBootstraps();
-    const prepared = machines.map((machine) => this.#prepareOne(machine, bootstraps.get(machine.name)));
-    this.#batches = inBatches(prepared, role === 'manager' ? Number.POSITIVE_INFINITY : BATCH_MS);
+    const access = this.#access;
+    const { machines, isBootstrapped } = this.#request;
+    const bare = new Set(isBootstrapped === true ? [] : joinersToBootstrap(access, machines));
+    if (bare.size > 0) this.#report({ done: 0, failed: 0, total: bare.size, note: 'bootstrapping machines' });
+    if (this.#hasManagers([...bare])) {
+      for (const outcome of await bootstrapAll(access, [...bare], {}, this.#report))
+        if (!outcome.ok) this.#outcomes.set(outcome.name, outcome);
+      bare.clear();
+    }
+
+    const arrivals = machines
+      .filter(({ name }) => !this.#outcomes.has(name))
+      .map((machine) => ({ machine, isManager: false, hasAgent: !bare.has(machine), setUp: this.#setupOf(machine) }));
+    this.#pipeline.add(arrivals, access.cluster.mesh === true);
     await this.#awaitBatch();
   }
 
   /** Returns the outcomes in the order of the machines. */
   async join(): Promise<Outcome<Joined>[]> {
     await this.prepare();
-    while (this.#ready.length > 0) {
-      await this.#joinBatch(this.#ready);
+    do {
+      await this.#joinBatch(this.#ready ?? []);
       await this.#awaitBatch();
-    }
+    } while (this.#ready?.length);
     return this.#request.machines.map(({ name }) => this.#outcomes.get(name) as Outcome<Joined>);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    this.#stop.abort();
-    return this.#pipeline.close();
+    return this.#pipeline[Symbol.asyncDispose]();
   }
 
-  async #startBootstraps(): Promise<Map<string, Promise<Omit<Prepared, 'machine'>>>> {
-    const access = this.#access;
-    const { machines, role, isBootstrapped } = this.#request;
-    const bare = isBootstrapped === true ? [] : joinersToBootstrap(access, machines);
-    if (bare.length === 0) return new Map();
-
-    this.#report({ done: 0, failed: 0, total: bare.length, note: 'bootstrapping machines' });
-    const errorOf = (outcome: Outcome<unknown>): BeltError | null => (outcome.ok ? null : outcome.error);
-    // A bootstrap may restart an agent, which only one manager may do at a time.
-    if (role === 'manager' || bare.some(({ name }) => access.swarm.cache.managers.some((one) => one.name === name))) {
-      const outcomes = await bootstrapAll(access, bare, {}, this.#report);
-      return new Map(outcomes.map((one) => [one.name, Promise.resolve({ bootstrap: null, error: errorOf(one) })]));
-    }
-
-    const arrivals = bare.map((machine) => ({ machine, isManager: false }));
-    const outcomes = this.#pipeline.add(arrivals, access.cluster.mesh === true);
-    return new Map(
-      [...outcomes].map(([name, one]) => [name, one.then((bootstrap) => ({ bootstrap, error: errorOf(bootstrap) }))]),
-    );
+  /** A bootstrap may restart an agent, which only one manager may do at a time. */
+  #hasManagers(bare: readonly Machine[]): boolean {
+    const { managers } = this.#access.swarm.cache;
+    return bare.some(({ name }) => this.#request.role === 'manager' || managers.some((one) => one.name === name));
   }
 
-  async #prepareOne(machine: Machine, bootstrapping?: Promise<Omit<Prepared, 'machine'>>): Promise<Prepared> {
-    const { bootstrap = null, error = null } = (await bootstrapping) ?? {};
-    const group = this.#specs.get(machine.name)?.group;
-    if (error !== null || !group || !this.#needSetup.has(machine.name)) return { machine, bootstrap, error };
-
-    const access = { ...this.#access, signal: AbortSignal.any([this.#access.signal, this.#stop.signal]) };
-    try {
-      const failure = await this.#setUpLimit(() => setUpMachine(this.#ws, access, { machine, group }, this.#report));
-      if (failure !== null) showSetupOutput(this.#ws, machine.name, failure);
-      return { machine, bootstrap, error: failure?.error ?? null };
-    } catch (cause) {
-      return { machine, bootstrap, error: asBeltError(cause, 'failed', { machine: machine.name }) };
-    }
+  #setupOf({ name }: Machine): Arrival['setUp'] {
+    const due = this.#setups.get(name);
+    return due && ((access) => requireSetup(this.#ws, access, due, this.#report));
   }
 
   async #awaitBatch(): Promise<void> {
-    this.#pipeline.reportAwaited();
-    this.#ready = (await this.#batches?.next())?.value ?? [];
-    const bootstraps = this.#ready.flatMap(({ bootstrap }) => bootstrap ?? []);
+    const pipeline = this.#pipeline;
+    const { names } = pipeline;
+    const quietMs = this.#request.role === 'manager' ? Number.POSITIVE_INFINITY : undefined;
+    pipeline.reportAwaited();
+    await pipeline.wait(() => pipeline.delayMs(names, quietMs));
+    this.#ready = pipeline.take(names);
+
+    const bootstraps = bootstrapsOf(this.#ready);
     if (bootstraps.length === 0) return;
 
     await recordBootstrapped(this.#access, bootstraps);
@@ -168,9 +135,9 @@ export class Admission implements AsyncDisposable {
   }
 
   async #joinBatch(batch: readonly Prepared[]): Promise<void> {
-    for (const { machine, error } of batch)
-      if (error !== null) this.#outcomes.set(machine.name, failed(machine.name, error));
-    const machines = batch.flatMap(({ machine, error }) => (error === null ? machine : []));
+    for (const { name, error } of batch) if (error !== null) this.#outcomes.set(name, failed(name, error));
+    const ready = new Set(batch.flatMap(({ name, error }) => (error === null ? name : [])));
+    const machines = this.#request.machines.filter(({ name }) => ready.has(name));
 
     const earlier = [...this.#outcomes.values()];
     const doneBefore = earlier.filter(({ ok }) => ok).length;
@@ -189,32 +156,44 @@ export class Admission implements AsyncDisposable {
       this.#outcomes.set(outcome.name, outcome);
       if (outcome.ok) for (const warning of outcome.value.warnings) this.#ws.tell('join_problem', warning);
     }
-    await this.#applySpecs(outcomes.flatMap(({ name, ok }) => (ok ? name : [])));
+    const joined = outcomes.flatMap(({ name, ok }) => (ok ? name : []));
+    const failures = await applyIntent(this.#access, joined, this.#request.intent);
+    for (const failure of failures) this.#outcomes.set(failure.name, failure);
+    await endPending(
+      this.#access.swarm,
+      joined.filter((name) => this.#outcomes.get(name)?.ok),
+      this.#request.intent,
+    );
   }
 
   #recordSetups(machines: readonly Machine[]): Promise<void> {
-    const done = machines.flatMap(({ name }) => {
-      const group = this.#specs.get(name)?.group;
-      return group && this.#needSetup.has(name) ? [[name, group] as const] : [];
-    });
+    const done = machines.flatMap(({ name }) => this.#setups.get(name) ?? []);
     const all = done.length === 0 ? [] : [...Object.values(this.#ws.cluster().state.machines), ...machines];
-    return recordSetups(this.#ws, this.#access.swarm, all, new Map(done));
+    return recordSetups(this.#ws, this.#access.swarm, all, done);
+  }
+}
+
+/** Gives nodes their labels and availability, and returns the failures. */
+export async function applyIntent(
+  access: Pick<SwarmAccess, 'swarm' | 'signal'>,
+  names: readonly string[],
+  { groups, pending }: NodeIntent,
+): Promise<Outcome<never>[]> {
+  const owners = groupsByMachine(groups?.groups ?? {});
+  const settings = new Map<string, NodeSettings>();
+  for (const name of names) {
+    const { labels, availability } = specOf(name, { group: owners.get(name), lastKnown: pending.get(name) });
+    settings.set(name, { labels: await withOwnPins(access, name, labels), availability });
   }
 
-  async #applySpecs(names: readonly string[]): Promise<void> {
-    const access = this.#access;
-    const settings = new Map<string, NodeSettings>();
-    for (const { name, labels, availability } of names.flatMap((one) => this.#specs.get(one) ?? []))
-      settings.set(name, { labels: await withOwnPins(access, name, labels), availability });
+  return (await applySettings(access, settings)).filter((outcome) => !outcome.ok);
+}
 
-    const outcomes = await applySettings(access, settings);
-    for (const outcome of outcomes) if (!outcome.ok) this.#outcomes.set(outcome.name, outcome);
-    const { pending } = this.#request.intent;
-    await clearPendingNodes(
-      access.swarm,
-      outcomes.flatMap(({ name, ok }) => (ok && pending.has(name) ? name : [])),
-    );
-  }
+function endPending(swarm: Swarm, names: readonly string[], { pending }: NodeIntent): Promise<void> {
+  return clearPendingNodes(
+    swarm,
+    names.filter((name) => endsWithAdmission(pending.get(name))),
+  );
 }
 
 export async function admitNodes(
@@ -227,8 +206,10 @@ export async function admitNodes(
   return await admission.join();
 }
 
-export function admitWith(ws: WorkspaceView, intent: NodeIntent): Admit {
-  return (access, request, report) => admitNodes(ws, access, { ...request, intent }, report);
+/** The admission for the code below the lifecycle. Each call reads the intent again. */
+export function admitWith(ws: WorkspaceView, read: (swarm: RecordClient) => NodeIntent | Promise<NodeIntent>): Admit {
+  return async (access, request, report) =>
+    admitNodes(ws, access, { ...request, intent: await read(access.swarm) }, report);
 }
 
 /** The addresses of the managers that a new node can join through. */

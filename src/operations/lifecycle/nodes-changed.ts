@@ -43,7 +43,8 @@ const describe = ({ what, error }: Failure): string => `Failed to update the ${w
 /** An unavailable region is only a warning. Throws `partly` for any other failure. */
 function reportFailures(ws: Workspace, failures: readonly Failure[]): void {
   const deferred = failures.filter(({ error }) => error.code === 'driver_unavailable');
-  for (const failure of deferred) ws.tell('driver_silent', `${describe(failure)}. Run belt apply once it is available.`);
+  for (const failure of deferred)
+    ws.tell('driver_silent', `${describe(failure)}. Run belt apply once it is available.`);
 
   const lines = failures.filter((one) => !deferred.includes(one)).map(describe);
   if (lines.length === 0) return;

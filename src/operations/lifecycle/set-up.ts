@@ -9,7 +9,7 @@ import { groupDrivers, imageOn, sizesOn } from '../../planning/groups/providers.
 import { setupIdentity, setupOf } from '../../planning/groups/setup-specification.ts';
 import { PLAIN_MARK, SETUP_FAILED, setupLookup, setupsOf } from '../../planning/groups/setup-state.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
-import type { DeclaredGroup } from '../../planning/lifecycle/node-spec.ts';
+import { type DeclaredGroup, groupsByMachine } from '../../planning/lifecycle/node-spec.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -29,10 +29,20 @@ export function markOf(entry: GroupEntry, driver: string, size: string): string 
 
 const createdMs = ({ createdAt }: Machine): number | null => (createdAt === null ? null : Date.parse(createdAt));
 
-export function lacksSetupTest({ history }: StoredGroups): (machine: Machine, group: DeclaredGroup) => boolean {
+export interface DueSetup {
+  readonly machine: Machine;
+  readonly group: DeclaredGroup;
+}
+
+/** The machines whose group has a setup that they lack. */
+export function dueSetups({ groups, history }: StoredGroups, machines: readonly Machine[]): DueSetup[] {
+  const owners = groupsByMachine(groups);
   const markOfSetup = setupLookup(history);
-  return (machine, { entry }) =>
-    setupOf(entry) !== null && (markOfSetup(machine.name, createdMs(machine)) ?? SETUP_FAILED) === SETUP_FAILED;
+  return machines.flatMap((machine) => {
+    const group = owners.get(machine.name);
+    const isDone = (markOfSetup(machine.name, createdMs(machine)) ?? SETUP_FAILED) !== SETUP_FAILED;
+    return group === undefined || setupOf(group.entry) === null || isDone ? [] : { machine, group };
+  });
 }
 
 /** Logs in even if the group has no setup, which pins the machine's host key. */
@@ -68,17 +78,31 @@ export function showSetupOutput(ws: WorkspaceView, name: string, { error, output
     ws.tell('group_setup', `The setup of ${name} printed:${lines}\nFor the whole log, run: ${error.next}`);
 }
 
-/** `done` has the group of each machine that was just set up. */
+/** Like {@link setUpMachine}, but shows the output of a failure, and throws it. */
+export async function requireSetup(
+  ws: WorkspaceView,
+  access: SwarmAccess,
+  due: DueSetup,
+  report: Report,
+): Promise<void> {
+  const failure = await setUpMachine(ws, access, due, report);
+  if (failure === null) return;
+
+  showSetupOutput(ws, due.machine.name, failure);
+  throw failure.error;
+}
+
+/** `done` are those of `machines` that were just set up. */
 export async function recordSetups(
   ws: WorkspaceView,
   swarm: Swarm,
   machines: readonly Machine[],
-  done: ReadonlyMap<string, DeclaredGroup>,
+  done: readonly DueSetup[],
 ): Promise<void> {
-  if (done.size === 0) return;
+  if (done.length === 0) return;
 
   const settings = await ws.settings();
-  const marks = [...done].map(([name, { entry }]) => {
+  const marks = done.map(({ machine: { name }, group: { entry } }) => {
     const [driver = settings.driver] = groupDrivers(entry, settings.driver);
     return [name, markOf(entry, driver, sizesOn(entry, driver)[0] ?? '')];
   });

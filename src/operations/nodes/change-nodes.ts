@@ -62,6 +62,8 @@ import { admitNodes, reachableManagers, readIntent } from '../lifecycle/admit.ts
 import { afterNodesChanged } from '../lifecycle/nodes-changed.ts';
 import { retireMachines } from '../lifecycle/retire.ts';
 import { EVICTED_LABEL } from '../../planning/nodes/spot.ts';
+import type { Machine } from '../../machines/machine.ts';
+import type { IrreversibleAct } from '../../planning/steps/grants.ts';
 
 /** A planned change that has not started. */
 export interface PreparedChange extends JournaledOperation {
@@ -75,8 +77,6 @@ export interface PreparedChange extends JournaledOperation {
   readonly question: string | null;
   /** The machines whose Swarm state one of the `actions` erases. */
   readonly erases?: readonly string[];
-  /** The caller has obtained the grants of the steps. */
-  readonly isGranted?: boolean;
   readonly inheritedSettings?: NodeSettings | undefined;
   /** Actions that only this change uses. */
   readonly actions?: Actions;
@@ -144,14 +144,17 @@ interface PlannedChange extends Confirmation {
 async function confirmationOf(
   ws: WorkspaceView,
   { store }: LockedCluster,
-  { steps, question, isGranted, erases = [] }: PreparedChange,
+  { steps, question, erases = [] }: PreparedChange,
 ): Promise<Confirmation> {
+  const actsOn = (machines: readonly Machine[]): IrreversibleAct[] =>
+    actsOfSteps([...steps, ...stepOn('clear', erases, '')], machines);
+  const isGranted = question === null && ws.grants.missing(actsOn(Object.values(store.state.machines))).length === 0;
   if (isGranted || steps.length === 0) return { question: null, acts: [] };
 
   const destroyed = namesInSteps(steps, 'destroy');
   const recorded = Object.values(store.state.machines).filter(({ name }) => !destroyed.includes(name));
   const listed = destroyed.length === 0 ? [] : await machinesToDestroy(ws, ws.cluster(store), destroyed);
-  const acts = actsOfSteps([...steps, ...stepOn('clear', erases, '')], [...recorded, ...listed]);
+  const acts = actsOn([...recorded, ...listed]);
 
   const missing = ws.grants.missing(acts);
   const message = question ?? (missing.length === 0 ? null : `Continue, and ${describeActs(missing)}?`);

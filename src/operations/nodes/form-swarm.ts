@@ -79,7 +79,10 @@ export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Ou
   return withFormPlan(ws, request, {
     async run({ ws: leased, access, planned: { steps, plan }, open, report }) {
       const { swarm } = access;
-      const { bootstrap, init, join, end } = formWork(access, plan, { report, admit: admitWith(leased, NO_INTENT) });
+      const { bootstrap, init, join, end } = formWork(access, plan, {
+        report,
+        admit: admitWith(leased, () => NO_INTENT),
+      });
       const leave: Action = ({ on }) => discardLostSwarm(leased, swarm, on);
       const actions = { leave, open, bootstrap, init, join, drain: drainManagersAction(leased, swarm) };
       await runPlan(leased, { steps, actions, managers: null, journal: { swarm, except: BEFORE_JOURNAL } });
@@ -105,7 +108,7 @@ export async function formInRound(ws: Workspace, request: FormRequest, round: Fo
           hint: { rerun: true },
         });
 
-      const work = formWork(access, plan, { report, admit: admitWith(leased, NO_INTENT) }, installer);
+      const work = formWork(access, plan, { report, admit: admitWith(leased, () => NO_INTENT) }, installer);
       // A round has no steps for firewall rules and bootstrapping, so its `init` includes both.
       const init = async (): Promise<void> => {
         if (plan.begun || unprepared(access, plan.managers).length > 0) {

@@ -94,9 +94,17 @@ export async function applyProxySection(input: ApplyInput, swarm: Swarm): Promis
   });
 }
 
+const readTargets = async (swarm: Swarm): Promise<readonly string[]> =>
+  targetsOf(await proxyRecord.value(swarm), await proxyStateRecord.value(swarm));
+
 export async function followNodes(ws: Workspace, swarm: Swarm): Promise<void> {
+  const before = await readTargets(swarm);
   await recordBalancers(ws, swarm);
-  for (const { message } of (await syncProxies(ws, swarm, { isQuick: true })) ?? []) ws.tell('left_behind', message);
+  const warnings = ((await syncProxies(ws, swarm, { isQuick: true })) ?? []).map(({ message }) => message);
+
+  const after = await readTargets(swarm);
+  if (before.some((target) => !after.includes(target))) warnings.push(...(await adviseOnDns(swarm)));
+  for (const warning of warnings) ws.tell('left_behind', warning);
 }
 
 export async function resumeProxies(ws: Workspace, swarm: Swarm): Promise<string[]> {
@@ -108,7 +116,11 @@ export async function resumeProxies(ws: Workspace, swarm: Swarm): Promise<string
   const { own } = await (await KeyRing.open(swarm)).keys(swarm, ws.signal);
   if (settings?.certificate !== undefined && own === null)
     warnings.push('The key of your own certificate was not restored. Set it again with belt proxy config.');
+  return [...warnings, ...(await adviseOnDns(swarm))];
+}
 
+/** The warning about the DNS records that belt does not manage, and that point elsewhere. */
+async function adviseOnDns(swarm: Swarm): Promise<string[]> {
   const state = await proxyStateRecord.value(swarm);
   const proxy = await proxyRecord.value(swarm);
   const zone = (await dnsRecord.value(swarm)).entry?.zone;
@@ -118,9 +130,9 @@ export async function resumeProxies(ws: Workspace, swarm: Swarm): Promise<string
   const stale = [...(await lookUpNames(manual, proxy, state))].flatMap(([host, { reach }]) =>
     reach === 'ours' || reach === 'rejected' ? [] : host,
   );
-  if (stale.length > 0)
-    warnings.push(`Point the DNS records of ${stale.join(', ')} at ${targetsOf(proxy, state).join(', ')}.`);
-  return warnings;
+  return stale.length === 0
+    ? []
+    : [`Point the DNS records of ${stale.join(', ')} at ${targetsOf(proxy, state).join(', ')}.`];
 }
 
 /** A name that the user has yet to repoint does not hold up the restore. */

@@ -32,7 +32,7 @@ import { findBackup } from '../backup-store/list-backups.ts';
 import { syncData } from '../volumes/sync-data.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
 import { type RestoredVolume, restoreFrom, restoreSavedData } from '../backup/data/restore-volume.ts';
-import type { VolumeOutcome } from './restore/context.ts';
+import type { VolumeOutcome } from './volume-outcome.ts';
 
 /** The destination may be in the lost region too, ms. */
 export const DESTINATION_MS = 30_000;

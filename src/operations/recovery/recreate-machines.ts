@@ -12,7 +12,8 @@ import { hasHooks, withHooks } from '../../workspace/hooks.ts';
 import { listClouds } from '../../workspace/inventory/clouds.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { checkTargets, type RegionMove, relocatedMachines } from './relocate-machines.ts';
-import { RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
+import { WaitingSteps } from './waiting-steps.ts';
+import { type BootWatch, NodePipeline } from '../lifecycle/pipeline.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
 import { type Outage, isDown, type MachineFleet, mergeFleet, nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Amounts, addAmounts, formatAmounts } from '../../planning/groups/prices.ts';
@@ -202,12 +203,12 @@ const mayBeOrdered = (request: ResolvedRequest): ResolvedRequest => ({ ...reques
 /** Prepares the execution of a recovery that may recreate lost machines. */
 export function startRecovery(
   ws: Workspace,
-  { admit, ...session }: Omit<RecoverySession, 'ws' | 'machines'> & Pick<StepContext, 'admit'>,
+  { access, open, report, managers, admit }: Omit<StepContext, 'machines'> & Pick<BootWatch, 'open' | 'managers'>,
   recreation: Recreation | null,
 ): Recovery {
-  const { access, open, report } = session;
   const machines = new Map<string, Machine>(Object.entries(open.store.state.machines));
-  const pipeline = new RecoveryPipeline({ ...session, ws, machines });
+  const pipeline = new NodePipeline(access, report);
+  const steps = new WaitingSteps(access, pipeline);
   // A post-create hook expects running machines.
   const wait = hasHooks(ws.home);
   const create: Action = async () => {
@@ -227,7 +228,7 @@ export function startRecovery(
       ordered.push(...created);
     }
     access.swarm.meet(ordered);
-    await pipeline.watch(ordered);
+    pipeline.addOrdered(ordered, { ws, open, managers, onUp: (machine) => void machines.set(machine.name, machine) });
   };
   const admitWithHooks: Admit = (through, request, progress) => {
     const names = request.machines.map(({ name }) => name);
@@ -236,8 +237,8 @@ export function startRecovery(
   };
   return {
     context: { access, machines, report, admit: admitWithHooks },
-    around: (actions, required = []) => ({ ...pipeline.around(actions, required), create }),
-    finish: (actions) => pipeline.finish(actions),
+    around: (actions, required = []) => ({ ...steps.around(actions, required), create }),
+    finish: (actions) => steps.finish(actions),
     warnOnFailure: (run) =>
       run().catch((error: unknown) => {
         const names = namesIn(recreation).filter((name) => open.store.state.machines[name] !== undefined);

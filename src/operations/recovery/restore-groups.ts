@@ -1,7 +1,5 @@
-/** Restores the groups' declaration, and the setup of their recreated machines. */
-import { observe } from '../groups/observe.ts';
+/** Restores the groups' declaration. */
 import { setupOf } from '../../planning/groups/setup-specification.ts';
-import { BeltError } from '../../errors.ts';
 import type { ClusterSetup } from '../backup-store/cluster-setup.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { type StoredGroups, GroupState } from '../declaration/group-state.ts';
@@ -9,11 +7,9 @@ import { NO_HISTORY } from '../../planning/groups/observed-state.ts';
 import { RESTORED_PAUSE } from '../../planning/backups/specification.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { openAppliedContext } from '../groups/context.ts';
-import { ownersOf } from '../../planning/groups/group.ts';
 import { savedRecords } from '../resources/copied-records.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
-import { setUpMachines } from '../groups/set-up-machines.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import type { NodeIntent } from '../lifecycle/admit.ts';
 
 /** The groups in a backup. */
 export async function savedGroups({ records }: ClusterSetup): Promise<StoredGroups> {
@@ -42,20 +38,9 @@ export async function hasPausedGroups(swarm: Swarm): Promise<boolean> {
 
 export const hasSetup = (group: GroupEntry | undefined): boolean => group !== undefined && setupOf(group) !== null;
 
-/** Gives recreated machines the packages, files and setup script of their groups. */
-export async function repeatGroupSetup(ws: Workspace): Promise<void> {
-  const ctx = await openAppliedContext(ws);
-  const { observed } = await observe(ctx);
-  const owners = ownersOf(ctx.desired.groups);
-  const names = [...observed.members.values()].flatMap(({ name, node, setup }) =>
-    node !== null && setup === undefined && hasSetup(ctx.declared.groups[owners.get(name)?.name ?? '']) ? name : [],
-  );
-  const results: { rejectedSpecs: Record<string, string>; joinFailures: Record<string, string> } = {
-    rejectedSpecs: {},
-    joinFailures: {},
-  };
-  if (names.length > 0) await setUpMachines(ctx, observed, names, results);
-  await withSwarm(ws, ws.cluster(), (swarm) => ctx.groupState.write(swarm));
-  const [why] = Object.values({ ...results.rejectedSpecs, ...results.joinFailures });
-  if (why !== undefined) throw new BeltError('failed', why);
+/** A restore sets the labels itself, after the images that their tasks require. */
+export async function readIntentWithoutLabels(swarm: RecordClient): Promise<NodeIntent> {
+  const { current } = await GroupState.read(swarm);
+  const groups = Object.entries(current.groups).map(([name, entry]) => [name, { ...entry, labels: {} }]);
+  return { groups: { ...current, groups: Object.fromEntries(groups) }, pending: new Map() };
 }

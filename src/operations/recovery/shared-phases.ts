@@ -5,11 +5,10 @@ import type { Phase } from '../../workspace/run-plan.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { cancelReplacements, cancelUnneeded, orderReplacements } from './order-replacements.ts';
 import type { RegionMove } from './relocate-machines.ts';
-import type { Findings } from './restore/context.ts';
 
 export interface RecoveryContext {
   readonly ws: Workspace;
-  readonly findings: Findings;
+  readonly findings: { readonly failures: string[] };
 }
 
 /** Runs `action`, and keeps its failure for the end of the recovery. */

@@ -11,7 +11,7 @@ import type { Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { applySettings } from '../../swarm/nodes/apply-settings.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
-import { savePlacements, type Placement, type Placements } from '../../swarm/records/placements.ts';
+import { type PendingNodes, type ReimagedNode, updatePendingNodes } from '../../swarm/records/pending-nodes.ts';
 import { forExplicitImage, ProblemCollector } from '../../workspace/hints/problems.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
@@ -22,6 +22,11 @@ import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import { beforeRemoval } from '../declaration/kind-hooks.ts';
 import type { NodeSettings } from '../../planning/lifecycle/node-spec.ts';
+
+export type Placements = Readonly<Record<string, ReimagedNode>>;
+
+export const placementsIn = (pending: PendingNodes): Placements =>
+  Object.fromEntries([...pending].flatMap(([name, node]) => (node.cause === 'image' ? [[name, node]] : [])));
 
 type Records = Readonly<Record<string, Machine>>;
 
@@ -126,7 +131,9 @@ export function recreateActions(context: RecreateContext): Actions {
         return machine === undefined ? [] : [[name, placementOf({ rows }, machine)] as const];
       });
       for (const [name, placement] of replaced) placements.set(name, placement);
-      await savePlacements(swarm, Object.fromEntries(replaced));
+      await updatePendingNodes(swarm, (pending) => {
+        for (const [name, placement] of replaced) pending.set(name, placement);
+      });
       await beforeRemoval(context.ws, swarm);
       throwFailure(await executeLeave(access, on, () => undefined));
     },
@@ -158,16 +165,17 @@ export function recreateActions(context: RecreateContext): Actions {
   };
 }
 
-function placementOf({ rows }: Pick<NodeChangeContext, 'rows'>, machine: Machine): Placement {
+function placementOf({ rows }: Pick<NodeChangeContext, 'rows'>, machine: Machine): ReimagedNode {
   const { name, id, createdAt, driver, size, spot = false, region, datacenter, privateIpv4 } = machine;
   const row = rows.find((one) => one.name === name);
   const manages = row?.role === 'manager';
-  return { id, createdAt, driver, size, spot, region, datacenter, privateIpv4, manages, labels: row?.labels ?? {} };
+  const place = { driver, size, spot, region, datacenter, privateIpv4 };
+  return { cause: 'image', id, createdAt, ...place, manages, labels: row?.labels ?? {}, availability: 'active' };
 }
 
 async function recreateMachines(
   { ws, changeContext: { access, open }, image: wanted, size: newSize }: RecreateContext,
-  places: readonly { readonly name: string; readonly placement: Placement }[],
+  places: readonly { readonly name: string; readonly placement: ReimagedNode }[],
 ): Promise<void> {
   for (const group of Map.groupBy(
     places,

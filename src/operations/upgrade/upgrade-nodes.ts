@@ -17,7 +17,7 @@ import { leftDrained } from '../../swarm/records/pending-reverts.ts';
 import { requireAmong } from '../../swarm/client/nodes.ts';
 import { RESPONSE_TIMEOUT_MS, awaitReachable } from '../../swarm/nodes/read-fleet.ts';
 import { recordRestarts, readRestarts } from '../../swarm/records/restarts.ts';
-import { savePlacements, readPlacements, type Placements } from '../../swarm/records/placements.ts';
+import { clearPendingNodes, readPendingNodes } from '../../swarm/records/pending-nodes.ts';
 import { lossesOn } from '../../planning/tasks/drain.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
@@ -34,7 +34,16 @@ import {
 import { describeSourceChange } from './engine-changes.ts';
 import { engineUpgradeWarnings } from '../engines/engine-warnings.ts';
 import { requireUndeclared } from '../declaration/undeclared.ts';
-import { absentNodes, requireImage, recreateActions, recreatePrompt, trialsFor, withTrials } from './recreate-nodes.ts';
+import {
+  absentNodes,
+  type Placements,
+  placementsIn,
+  requireImage,
+  recreateActions,
+  recreatePrompt,
+  trialsFor,
+  withTrials,
+} from './recreate-nodes.ts';
 import { healthBaseline, previouslyDrained, rollActions } from './upgrade-actions.ts';
 import { type PendingChanges, requireSupported, type UpgradeOptions, pendingChanges } from './pending-changes.ts';
 
@@ -137,7 +146,7 @@ async function prepareUpgrade(
   const { access, open, rows } = changeContext;
   if (image !== null || request.size !== null) await requireUndeclared(access.swarm, names);
   const action = reboot ? 'swarm reboot' : 'swarm upgrade';
-  const placements = image === null ? {} : await readPlacements(access.swarm);
+  const placements = image === null ? {} : placementsIn(await readPendingNodes(access.swarm));
   const nodes = rows.map(({ name }) => name);
   const missing = absentNodes(names, placements, nodes, open.store.state.machines);
   const present = names.filter((name) => !missing.some((one) => one.name === name));
@@ -221,7 +230,7 @@ function withRecreation(
       ...recreateActions({ ...recreation, trials }),
       activate: async (step, reportFailure) => {
         await actions.activate?.(step, reportFailure);
-        await savePlacements(changeContext.access.swarm, {}, step.on);
+        await clearPendingNodes(changeContext.access.swarm, step.on);
       },
     },
   };

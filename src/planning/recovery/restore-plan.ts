@@ -75,8 +75,6 @@ export interface RestorePlan<B extends SavedSwarm = SavedSwarm> extends MachineP
   /** The servers of `--onto`. */
   readonly servers: readonly string[];
   readonly copies: readonly PlannedCopy[];
-  /** The data waits for the groups' setup, which may mount the file systems that it belongs on. */
-  readonly defersData: boolean;
   /** The next `belt apply` requires a cluster file, which may be lost with the project. */
   readonly writesClusterFile: boolean;
   readonly verdict: RecoveryVerdict;
@@ -92,7 +90,6 @@ export function planRestore<B extends SavedSwarm & { readonly data?: readonly Da
   const { nodeIds, verdict, disks } = observed;
   const machines = planMachines(backup, observed.machines);
   const isKnown = ({ name, id }: (typeof machines.workers)[number]): boolean => nodeIds.get(name) === id;
-  const defersData = setup?.hasGroupSetup === true;
 
   const managers = [machines.target, ...machines.others].map(({ name }) => name);
 
@@ -110,10 +107,8 @@ export function planRestore<B extends SavedSwarm & { readonly data?: readonly Da
     copies: planCopies(withSwitchedCopies(withDiskCopies(copies, disks), backup.data ?? [], witnesses), machines, {
       disks,
       witnesses,
-      defersData,
     }),
     witnesses,
-    defersData,
     hasImages,
     lacksImages,
     setup,
@@ -155,7 +150,7 @@ function withSwitchedCopies(
 function planCopies(
   copies: readonly SavedCopy[],
   { backup, target, others, bare, workers }: MachinePlan<SavedSwarm>,
-  { disks, witnesses, defersData }: { disks: ObservedDisks; witnesses: DataWitnesses; defersData: boolean },
+  { disks, witnesses }: { disks: ObservedDisks; witnesses: DataWitnesses },
 ): PlannedCopy[] {
   const hasServices = backup.docker !== null;
   const newNodes = new Set([target.name, ...others.map(({ name }) => name), ...bare]);
@@ -184,7 +179,7 @@ function planCopies(
       wasOnNode,
       survivor: survivor === undefined ? null : diskName(survivor),
       within: paths.filter((path) => path.length < volume.length && isWithin(volume, path)),
-      isSentEarly: hasServices && !defersData && isStaged && newNodes.has(node),
+      isSentEarly: hasServices && isStaged && newNodes.has(node),
       exposedOn,
     };
   });

@@ -1,39 +1,31 @@
-/**
- * Permanently lost managers. They stay on record until they are replaced, so a rebuild restores the original number of
- * managers even if it takes several runs.
- */
-import * as v from 'valibot';
-
+/** Permanently lost managers, and the choice of their successors. They stay pending until they are replaced. */
 import { isBeltError } from '../../errors.ts';
 import { unpackBackup } from '../../swarm-agent/protocol/backup.ts';
-import { BackupNode } from '../../schemas/backup-state.ts';
 import type { Candidate } from '../../planning/topology/placement.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { ClusterRecord, type RecordClient } from './cluster-record.ts';
+import type { RecordClient } from './cluster-record.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
-import { Availability } from '../../schemas/shapes.ts';
+import { type LostNode, type PendingNodes, readPendingNodes, updatePendingNodes } from './pending-nodes.ts';
 
-const LostManager = v.object({
-  ...v.pick(BackupNode, ['name', 'role', 'driver', 'region', 'datacenter', 'size', 'privateIpv4', 'labels']).entries,
-  availability: v.optional(Availability, 'active'),
-});
-export type LostManager = v.InferOutput<typeof LostManager>;
+export type LostManager = Omit<LostNode, 'cause'> & { readonly name: string };
 
-const record = new ClusterRecord<readonly LostManager[]>('lost-managers', v.array(LostManager), { empty: [] });
 const BACKUP_TIMEOUT_MS = 30_000;
 /** The ways in which a call fails when the cluster has no working leader. */
 const NO_LEADER = ['no_quorum', 'timeout', 'unreachable'] as const;
+
+const lostAmong = (nodes: PendingNodes): LostManager[] =>
+  [...nodes].flatMap(([name, node]) => (node.cause === 'lost' ? { ...node, name } : []));
 
 /**
  * Reads the lost managers. A rebuild is planned without quorum, so the list is empty if no leader answers.
  * Any other failure rejects.
  */
 export async function readLostManagers(swarm: RecordClient): Promise<{ readonly lost: readonly LostManager[] }> {
-  const stored = await record.read(swarm).catch((error: unknown) => {
+  const pending = await readPendingNodes(swarm).catch((error: unknown) => {
     if (NO_LEADER.some((code) => isBeltError(error, code))) return null;
     throw error;
   });
-  return { lost: stored?.value ?? [] };
+  return { lost: lostAmong(pending ?? new Map()) };
 }
 
 /** Returns the local state of manager `by`. Works without quorum. */
@@ -54,12 +46,22 @@ export async function recordedManagers(
   );
 }
 
-/** Updates the lost managers and returns the new list. Requires quorum. */
-export function updateLostManagers(
-  swarm: RecordClient,
-  change: (lost: readonly LostManager[]) => readonly LostManager[],
-): Promise<readonly LostManager[]> {
-  return record.update(swarm, change);
+/** Records what the managers were, before the swarm forgets them. Requires quorum. */
+export async function noteLostManagers(swarm: RecordClient, managers: readonly LostManager[]): Promise<void> {
+  await updatePendingNodes(swarm, (nodes) => {
+    for (const { name, role, driver, region, datacenter, size, privateIpv4, labels, availability } of managers)
+      nodes.set(name, { cause: 'lost', role, driver, region, datacenter, size, privateIpv4, labels, availability });
+  });
+}
+
+/** Lets `successors` take the places of lost managers, and returns the names that are still open. Requires quorum. */
+export async function replaceLostManagers(swarm: RecordClient, successors: readonly Candidate[]): Promise<string[]> {
+  const pending = await updatePendingNodes(swarm, (nodes) => {
+    const lost = lostAmong(nodes);
+    const open = stillLost(lost, successors);
+    for (const one of lost) if (!open.includes(one)) nodes.delete(one.name);
+  });
+  return lostAmong(pending).map(({ name }) => name);
 }
 
 /** Returns the managers that are not replaced yet. A successor replaces one by name, else by datacenter. */

@@ -13,7 +13,7 @@ import { runAll } from '../../concurrency/run-all.ts';
 import type { NodeRole } from '../../schemas/shapes.ts';
 import { agentAddress } from '../client/agent-address.ts';
 import type { Admit } from '../nodes/join.ts';
-import { updateLostManagers, recordedManagers, stillLost } from '../records/lost-managers.ts';
+import { noteLostManagers, readLostManagers, recordedManagers, replaceLostManagers } from '../records/lost-managers.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
@@ -35,22 +35,19 @@ export interface Rebuilt {
   readonly rejoined: readonly Outcome<string>[];
   readonly replaced: readonly Outcome<string>[];
   readonly removed: readonly string[];
-  /** Managers that are gone, and whose places no other has taken. */
+  /** Lost managers that have no successor. */
   readonly missing: readonly string[];
   readonly absent: readonly string[];
-  /** What the new leader has to say, of engines above all. */
+  /** The new leader's warnings, mostly about engines. */
   readonly warnings: readonly string[];
-  /** False: the engines' swarm was not back when the wait for it ended, or no manager could say. */
+  /** False if Docker's swarm had not recovered when the wait ended, or no manager answered. */
   readonly enginesBack: boolean;
 }
 
 /** How long the survivor may take to lead, and a node to come back, ms. */
 const REFORM_MS = 120_000;
 const REJOIN_MS = 60_000;
-/**
- * How long the engines' half is waited for and how often it is asked after, ms: Docker alone takes up to 25 s to show
- * that its quorum is lost.
- */
+/** The wait for Docker's swarm, ms. Docker takes up to 25 s to report that its quorum is lost. */
 const ENGINES = { forMs: 180_000, everyMs: 1_000 } as const;
 
 /** What the steps of a rebuild or a restore work with: the machines as they are recorded when the step begins. */
@@ -63,7 +60,9 @@ export interface StepContext {
   readonly takesWorkers?: boolean;
 }
 
-/** Carries out the steps between nodes and managers, and keeps what came of them. */
+export type EndContext = Omit<StepContext, 'admit'>;
+
+/** Executes the steps of a rebuild, and collects their results. */
 export class RebuildWork {
   readonly #plan: RebuildPlan;
   #epoch: number;
@@ -72,7 +71,10 @@ export class RebuildWork {
   readonly #removed: string[] = [];
   readonly #rejoined: Outcome<string>[] = [];
   readonly #replaced: Outcome<string>[] = [];
-  readonly #workers: Outcome<string>[] = [];
+  /** The workers that have joined, and the machines that have failed to start. */
+  readonly #others: Outcome<string>[] = [];
+  /** The lost managers' names. A successor that has one replaces that manager when it is admitted. */
+  readonly #namesakes = new Set<string>();
 
   constructor(plan: RebuildPlan) {
     this.#plan = plan;
@@ -97,7 +99,8 @@ export class RebuildWork {
         if (this.#engineSource !== survivor) await handOverRebuild(context, this.#engineSource, address);
       },
       forget: async ({ on }) => {
-        await rememberManagers(swarm, survivor, on);
+        const lost = (await recordedManagers(swarm, survivor)).filter(({ name }) => on.includes(name));
+        await noteLostManagers(swarm, lost);
         this.#removed.push(...(await removeGone(swarm, on)));
       },
       rejoin: async ({ on }, reportFailure) => {
@@ -110,10 +113,11 @@ export class RebuildWork {
         const successors = on.flatMap((name) => machines.get(name) ?? []);
         if (as === 'worker') {
           const joined = await joinThrough(context, 'worker', successors, address);
-          this.#workers.push(...joined);
+          this.#others.push(...joined);
           return reportFailure(outcomeError(joined, 'joined as workers')?.message ?? '');
         }
 
+        for (const { name } of (await readLostManagers(swarm)).lost) this.#namesakes.add(name);
         if (access.cluster.mesh === true)
           await takeOverAddresses(
             swarm,
@@ -138,7 +142,11 @@ export class RebuildWork {
     };
   }
 
-  /** The survivor goes on alone. */
+  addFailures(failures: readonly Outcome<never>[]): void {
+    this.#others.push(...failures);
+  }
+
+  /** Makes the survivor the only manager. */
   async #reform(swarm: Swarm, report: Report): Promise<void> {
     const { survivor, epoch, force } = this.#plan;
     const { machine } = survivor;
@@ -150,7 +158,7 @@ export class RebuildWork {
     this.#epoch = raft.epoch;
   }
 
-  async #awaitEngines({ access, report }: StepContext): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
+  async #awaitEngines({ access, report }: EndContext): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
     const engines = await awaitDockerSwarm(access, report);
     if (!engines.enginesBack) return engines;
 
@@ -165,14 +173,14 @@ export class RebuildWork {
   }
 
   /** After the last step: waits for Docker's swarm, and repairs its networks. */
-  async end(context: StepContext): Promise<Rebuilt> {
+  async end(context: EndContext): Promise<Rebuilt> {
     const { access, machines, report } = context;
     const { survivor, reform, absent } = this.#plan;
     access.swarm.forgetSurvey();
-    const successors = this.#replaced.flatMap(({ ok, name }) => (ok ? (machines.get(name) ?? []) : []));
-    const missing = (await updateLostManagers(access.swarm, (lost) => stillLost(lost, successors))).map(
-      ({ name }) => name,
-    );
+    const successors = this.#replaced
+      .filter(({ ok, name }) => ok && !this.#namesakes.has(name))
+      .flatMap(({ name }) => machines.get(name) ?? []);
+    const missing = await replaceLostManagers(access.swarm, successors);
     const engines = await this.#awaitEngines(context);
     const confirmed = async (outcomes: Outcome<string>[]): Promise<Outcome<string>[]> =>
       engines.enginesBack ? confirmManagers({ ...access, report }, outcomes) : outcomes;
@@ -186,7 +194,7 @@ export class RebuildWork {
       reformed: reform,
       epoch: this.#epoch,
       rejoined,
-      replaced: [...replaced, ...this.#workers],
+      replaced: [...replaced, ...this.#others],
       removed: this.#removed,
       missing,
       absent,
@@ -196,7 +204,7 @@ export class RebuildWork {
   }
 
   /** Any survivor's engine may have forced the new cluster, also in an interrupted run. Returns warnings. */
-  async #repairNetworks({ access, machines, report }: StepContext): Promise<string[]> {
+  async #repairNetworks({ access, machines, report }: EndContext): Promise<string[]> {
     const warnings: string[] = [];
     for (const { machine: name } of this.#plan.survivors) {
       const machine = machines.get(name);
@@ -239,15 +247,6 @@ async function handOverRebuild(context: StepContext, node: string, address: stri
   swarm.forgetSurvey();
 }
 
-/** What these managers were, before the swarm forgets them. */
-async function rememberManagers(swarm: Swarm, survivor: string, gone: readonly string[]): Promise<void> {
-  const records = (await recordedManagers(swarm, survivor)).filter(({ name }) => gone.includes(name));
-  await updateLostManagers(swarm, (lost) => [
-    ...lost.filter(({ name }) => !records.some((record) => record.name === name)),
-    ...records,
-  ]);
-}
-
 /** Workers' engines look for managers at their former mesh addresses. A successor of the same name gets its own. */
 async function takeOverAddresses(swarm: Swarm, successors: readonly string[], lost: readonly string[]): Promise<void> {
   const open = lost.filter((name) => !successors.includes(name));
@@ -255,7 +254,7 @@ async function takeOverAddresses(swarm: Swarm, successors: readonly string[], lo
     const of = lost.includes(name) ? name : open.shift();
     if (of === undefined) continue;
     await swarm.cluster('nodes.inherit', { name, of }).catch((error: unknown) => {
-      // One that never had an address leaves none.
+      // The lost manager never had a mesh address.
       if (!isBeltError(error, 'refused')) throw error;
     });
   }
@@ -275,7 +274,7 @@ export interface Leader {
   readonly engine: string | null;
 }
 
-/** Null where it cannot be told, too: engines look for their managers by themselves. */
+/** The address of a manager's engine, or null if it is unknown. Engines then find their managers by themselves. */
 async function engineOf(swarm: Swarm, name: string): Promise<string | null> {
   const listed = await swarm.cluster('cluster.nodes', {}).catch(() => null);
   const node = listed?.nodes.find((one) => one.name === name);
@@ -283,7 +282,7 @@ async function engineOf(swarm: Swarm, name: string): Promise<string | null> {
   return node?.dockerId != null && address !== null && isIpv4(address) ? address : null;
 }
 
-/** Managers one after another, as Raft takes them; workers many at once. */
+/** Points the nodes at the leader. Raft admits the managers among them one at a time. */
 export async function rejoinNodes(
   { access, report, takesWorkers = false }: StepContext,
   names: readonly string[],
@@ -311,16 +310,14 @@ export async function rejoinNodes(
   );
 }
 
-/**
- * Waits for the engines' swarm; the agents bring it back whether or not belt waits. Resolves with what there is to say.
- */
+/** Waits for Docker's swarm, which the agents recover whether or not belt waits. */
 async function awaitDockerSwarm(
   { swarm, signal }: SwarmAccess,
   report: Report,
 ): Promise<Pick<Rebuilt, 'warnings' | 'enginesBack'>> {
   const deadline = performance.now() + ENGINES.forMs;
   for (;;) {
-    // What is done is done, whether or not a manager can be asked about it now.
+    // The rebuild has succeeded, even if no manager answers now.
     const status = await swarm.cluster('cluster.status', {}).catch(() => null);
     if (status === null || !status.rebuilding || performance.now() > deadline)
       return {

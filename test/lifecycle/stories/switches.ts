@@ -97,7 +97,7 @@ export const SWITCH_STORIES = {
   'after an abandoned restore, the advice keeps the surviving copy': [
     FAILED_OVER,
     lose({ survivors: ['node1', 'node2'] }),
-    setUp(killedAt(29, RECOVER), wait(130), 'backup restore --abandon'),
+    setUp(killedAt(30, RECOVER), wait(130), 'backup restore --abandon'),
     ok('swarm status', 'Run: belt swarm label node2 belt.volume.shop_data=true'),
     ok('swarm label node2 belt.volume.shop_data=true'),
     ok('swarm status', '!has not finished'),

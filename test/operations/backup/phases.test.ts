@@ -121,10 +121,9 @@ describe('a slow phase', () => {
   });
 });
 
-test("data waits for the groups' setup", () => {
-  const stages = stagesWith([['pg', 'w2']], { ...SETUP, hasGroupSetup: true });
-  expect(stepsIn(stages).slice(9, 13)).toEqual(['label m0', 'update shop', 'setup shop', 'copy w2']);
-  expect(stages.swarm.map(({ id }) => id)).not.toContain('send to w2');
+test("the swarm and its data wait for the groups' setup", async () => {
+  const { swarm } = stagesWith([['pg', 'w2']], { ...SETUP, hasGroupSetup: true });
+  expect(await heldBy(swarm, 'group setup')).toEqual(expect.arrayContaining(['restore', 'send to w2', 'copy pg']));
 });
 
 describe('--onto with a backup from a network migration', () => {

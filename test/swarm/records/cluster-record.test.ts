@@ -5,8 +5,8 @@ import { BeltError, type ErrorCode } from '../../../src/errors.ts';
 import { GroupState } from '../../../src/operations/declaration/group-state.ts';
 import { ClusterRecord, type RecordClient } from '../../../src/swarm/records/cluster-record.ts';
 import { isLeaseHeld } from '../../../src/swarm/records/lease.ts';
-import { updateLostManagers, readLostManagers } from '../../../src/swarm/records/lost-managers.ts';
-import { savePlacements, readPlacements } from '../../../src/swarm/records/placements.ts';
+import { noteLostManagers, readLostManagers } from '../../../src/swarm/records/lost-managers.ts';
+import { readPendingNodes } from '../../../src/swarm/records/pending-nodes.ts';
 import { readRestarts } from '../../../src/swarm/records/restarts.ts';
 import { NOTE_MAX } from '../../../src/swarm-agent/protocol/journal-calls.ts';
 
@@ -46,7 +46,7 @@ test('a large value is compressed', async () => {
 });
 
 const readers = [
-  readPlacements,
+  readPendingNodes,
   readLostManagers,
   GroupState.read,
   (swarm: RecordClient) => readRestarts(swarm, ['a']),
@@ -54,7 +54,7 @@ const readers = [
 
 test.each(['not json', '~not deflate', '7'])('invalid text (%s) is an error and is not overwritten', async (text) => {
   const swarm = managers(text);
-  for (const use of [...readers, () => updateLostManagers(swarm, () => []), () => savePlacements(swarm, {})])
+  for (const use of [...readers, () => noteLostManagers(swarm, [])])
     await expect(use(swarm)).rejects.toMatchObject({ code: 'state_newer' });
   expect(swarm.stored).toEqual({ text, revision: 1 });
   expect(await isLeaseHeld(swarm)).toBe(true);
@@ -67,5 +67,5 @@ test('a failed read is an error', async () => {
 
 test('without quorum, a rebuild can be planned but the lost managers cannot be updated', async () => {
   expect(await readLostManagers(failing('no_quorum'))).toEqual({ lost: [] });
-  await expect(updateLostManagers(failing('no_quorum'), (lost) => lost)).rejects.toMatchObject({ code: 'no_quorum' });
+  await expect(noteLostManagers(failing('no_quorum'), [])).rejects.toMatchObject({ code: 'no_quorum' });
 });

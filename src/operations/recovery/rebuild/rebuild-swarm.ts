@@ -6,8 +6,8 @@ import type { Actions } from '../../../planning/steps/step.ts';
 import { forget } from '../../../state/machine-records.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { SwarmAccess } from '../../../swarm/client/access.ts';
-import { RebuildWork, type Rebuilt } from '../../../swarm/recovery/rebuild.ts';
-import { hasLeader, type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
+import { type EndContext, RebuildWork, type Rebuilt } from '../../../swarm/recovery/rebuild.ts';
+import { type RebuildPlan, rebuildWitnesses } from '../../../planning/recovery/rebuild-plan.ts';
 import type { IrreversibleAct } from '../../../planning/steps/grants.ts';
 import { type MovingWorkers, rebuildActs } from '../../../planning/recovery/steps.ts';
 import { noteFirewalls } from '../../../workspace/deferred-work.ts';
@@ -42,22 +42,13 @@ import {
 import { observeRebuild } from './observe-rebuild.ts';
 import { isProviderError } from '../../../workspace/provider-outage.ts';
 import { warnAboutFirewall } from '../../../workspace/network/network-plan.ts';
-import type { Admit } from '../../../swarm/nodes/join.ts';
-import { readLostManagers } from '../../../swarm/records/lost-managers.ts';
-import { admitNodes, readIntent } from '../../lifecycle/admit.ts';
-import { RESUME_MS } from '../../../swarm/records/journal.ts';
-import { notePendingNodes } from '../../../swarm/records/pending-nodes.ts';
+import { admitWith, readIntent } from '../../lifecycle/admit.ts';
 
 export interface RebuildRequest extends RebuildChoice {
   /** Continue even if a node reports that the swarm is still running. */
   readonly allowSplitBrain?: boolean;
   /** The nodes that `create` recreates in other regions. */
   readonly move?: { readonly relocation: RegionMove; readonly workers: MovingWorkers };
-  /**
-   * Runs once the agents have a quorum, before the wait for Docker's. The cluster is locked meanwhile, so it requires a
-   * `sharedLock` to change it.
-   */
-  readonly whileDockerRecovers?: ((ws: Workspace) => Promise<void>) | undefined;
 }
 
 interface PlannedRebuild extends DecidedRebuild {
@@ -154,17 +145,54 @@ export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Prom
   }
 
   checkRequest(request);
+  return withLeasedPlan(ws, request, async (leased, planned, session) => {
+    await confirmRebuild(leased, request, planned, session);
+    return runSteps(leased, request, { ...planned, session }, awaitsDocker);
+  });
+}
+
+/** The first half of {@link rebuildSwarm}, which ends when the agents have a quorum. {@link awaitDocker} is the second. */
+export function regainQuorum(ws: Workspace, choice: RebuildRequest): Promise<RebuildWork> {
+  const request = { ...choice, create: false };
+  return withLeasedPlan(ws, request, async (leased, planned, session) => {
+    await confirmRebuild(leased, request, planned, session);
+    return runSteps(leased, request, { ...planned, session }, (work) => Promise.resolve(work));
+  });
+}
+
+export function awaitDocker(ws: Workspace, work: RebuildWork): Promise<Rebuilt> {
+  return withSwarmAccess(ws, (access, { store }) => {
+    const machines = new Map(Object.entries(store.state.machines));
+    return ws.during('rebuild', 'rebuilding the swarm', null, (report) => work.end({ access, machines, report }));
+  });
+}
+
+/** Replaces the lost nodes of a swarm that has a quorum. The caller has the consent. Throws `no_quorum` otherwise. */
+export function replaceLostNodes(ws: Workspace, choice: RebuildRequest): Promise<Rebuilt> {
+  const request = { ...choice, from: undefined, force: false };
+  return withLeasedPlan(ws, request, (leased, planned, session) => {
+    if (planned.plan.reform)
+      throw new BeltError('no_quorum', 'The swarm lost its quorum during the relocation', { hint: { rerun: true } });
+    return runSteps(leased, request, { ...planned, session }, awaitsDocker);
+  });
+}
+
+const awaitsDocker = (work: RebuildWork, context: EndContext): Promise<Rebuilt> => work.end(context);
+
+/** {@link withRebuildPlan} under the lease, if the managers can grant one. */
+async function withLeasedPlan<T>(
+  ws: Workspace,
+  request: RebuildRequest,
+  act: (leased: Workspace, planned: PlannedRebuild, session: Session) => Promise<T>,
+): Promise<T> {
   // The request for the lease would otherwise wait for the lost managers first, and the clouds' lists after it.
   const listed = await listMachines(ws);
-  const rebuild = async (leased: Workspace): Promise<Rebuilt> => {
+  const plan = async (leased: Workspace): Promise<T> => {
     await leased.choice.silence?.settle();
     const current = isOutdated(listed) ? await listMachines(leased) : listed;
-    return withRebuildPlan(leased, request, current, async (planned, session) => {
-      await confirmRebuild(leased, request, planned, session);
-      return runSteps(leased, request, planned, session);
-    });
+    return withRebuildPlan(leased, request, current, (planned, session) => act(leased, planned, session));
   };
-  return withLease(ws, rebuild, { allowWithoutQuorum: true, restoresQuorum: true });
+  return withLease(ws, plan, { allowWithoutQuorum: true, restoresQuorum: true });
 }
 
 async function confirmRebuild(
@@ -195,23 +223,12 @@ async function confirmRebuild(
   await planFrom(ws, access, choice, { observed: current, replacements });
 }
 
-/** The intent can only be read once the survivor leads. */
-function admitSuccessors(ws: Workspace): Admit {
-  return async (access, request, report) => {
-    const { swarm } = access;
-    const { lost } = await readLostManagers(swarm);
-    const replaced = lost.filter(({ name }) => request.machines.some((machine) => machine.name === name));
-    await notePendingNodes(swarm, new Map(replaced.map((one) => [one.name, one])), RESUME_MS);
-    return admitNodes(ws, access, { ...request, intent: await readIntent(swarm) }, report);
-  };
-}
-
-async function runSteps(
+async function runSteps<T>(
   ws: Workspace,
   request: RebuildRequest,
-  { plan, steps, replacements, observed }: PlannedRebuild,
-  { access, open }: Session,
-): Promise<Rebuilt> {
+  { plan, steps, replacements, session: { access, open } }: PlannedRebuild & { readonly session: Session },
+  end: (work: RebuildWork, context: EndContext) => Promise<T>,
+): Promise<T> {
   const { store } = open;
   const { recreation } = replacements;
   const workers = request.move?.workers.joining ?? [];
@@ -221,7 +238,8 @@ async function runSteps(
     });
   const joining = steps.flatMap(({ do: action, on }) => (action === 'rejoin' || action === 'join' ? on : []));
   return ws.during('rebuild', 'rebuilding the swarm', joining.length || null, async (report) => {
-    const session = { access, open, report, managers: replacements.names, admit: admitSuccessors(ws) };
+    // The intent can only be read once the survivor leads.
+    const session = { access, open, report, managers: replacements.names, admit: admitWith(ws, readIntent) };
     await using recovery = startRecovery(ws, session, recreation);
     const context = { ...recovery.context, takesWorkers: request.allowSplitBrain === true };
     const job = new RebuildWork(plan);
@@ -242,11 +260,8 @@ async function runSteps(
       ...job.actions(context),
     };
     await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));
-    const unstarted = await recovery.finish(actions);
-    // Managers without a leader have granted no lease.
-    await request.whileDockerRecovers?.(ws.with({ leased: hasLeader(observed.survey) }));
-    const rebuilt = await job.end(context);
-    return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
+    job.addFailures(await recovery.finish(actions));
+    return await end(job, context);
   });
 }
 

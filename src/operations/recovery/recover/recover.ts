@@ -24,7 +24,7 @@ import { confirmPlan, type Confirmation } from '../../../workspace/confirm-plan.
 import { completeListener, type Listener, type Question } from '../../../workspace/listener.ts';
 import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import type { VolumeOutcome } from '../restore/context.ts';
+import type { VolumeOutcome } from '../volume-outcome.ts';
 import { cancelUnneeded } from '../order-replacements.ts';
 import { noTargetError, withFailures } from './failures.ts';
 import { type ObservedRecovery, observeRecovery } from './observe-recovery.ts';

@@ -7,11 +7,11 @@ import type { Stage, StageOf } from '../../../planning/recovery/recover/plan.ts'
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { restoreLostCopy } from '../lost-data.ts';
 import { rebuildAndRelocate, relocationFailure } from '../relocate/relocate-swarm.ts';
-import type { VolumeOutcome } from '../restore/context.ts';
+import type { VolumeOutcome } from '../volume-outcome.ts';
 import { addOperatorAccess, admitOperator } from '../operator-access.ts';
 import { type RestoreRequest, resumedRequest } from '../restore/request.ts';
 import { restoreFromBackup } from '../restore/restore-cluster.ts';
-import { volumeFailure } from '../restore/result.ts';
+import { volumeFailure } from '../volume-outcome.ts';
 import { finishDeferred } from '../../deferred/finish-deferred.ts';
 import { LostMachineAccess } from '../../deferred/open-lost.ts';
 import { fixEngines } from '../../doctor/fix-engines.ts';

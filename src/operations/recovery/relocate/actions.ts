@@ -10,8 +10,6 @@ import type { PendingReplacement } from '../../../state/deferred-entry.ts';
 import { claimDestination } from '../../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import { applySettings } from '../../../swarm/nodes/apply-settings.ts';
-import { throwFailure } from '../../../machines/outcome-error.ts';
 import { noteDeferred, readDeferred, shareDeferred } from '../../../workspace/deferred-work.ts';
 import { publishFacts } from '../../../workspace/facts/publish.ts';
 import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
@@ -22,17 +20,17 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import { openDestination } from '../../backup-store/destination.ts';
 import { readControllerSetup } from '../../controller/ensure-controller.ts';
 import { installController, updateController } from '../../controller/install-controller.ts';
-import { GroupState } from '../../declaration/group-state.ts';
 import type { LostMachineAccess } from '../../deferred/open-lost.ts';
-import { reconnect } from '../../load-balancers/lifecycle.ts';
 import { declareLost } from '../relocate-machines.ts';
-import { resumeProxies } from '../../proxy/lifecycle.ts';
-import type { VolumeOutcome } from '../restore/context.ts';
-import { hasSetup, repeatGroupSetup } from '../restore-groups.ts';
+import type { VolumeOutcome } from '../volume-outcome.ts';
 import { followRelocation } from '../follow-relocation.ts';
 import { DESTINATION_MS, requireBackups, restoreLostCopy } from '../lost-data.ts';
 import { findRunning, type SwarmMove } from './plan-move.ts';
 import type { RecoveryContext } from '../shared-phases.ts';
+import { RESUME_MS } from '../../../swarm/records/journal.ts';
+import { notePendingNodes } from '../../../swarm/records/pending-nodes.ts';
+import { finishAdmissions } from '../../lifecycle/finish-admissions.ts';
+import { afterNodesChanged } from '../../lifecycle/nodes-changed.ts';
 
 export interface Relocating extends RecoveryContext {
   /** In the stage `settle`, it has only the replacements that have joined. */
@@ -86,10 +84,12 @@ export const declareNodesLost = ({ ws, move }: Relocating): Promise<void> =>
 
 /** Status prints the rules of the last attempt. */
 export function shareProgress(context: Relocating): Promise<void> {
-  return withManagers(context, (ws, swarm) => {
-    for (const [name, { rules }] of context.move.replacements)
+  return withManagers(context, async (ws, swarm) => {
+    const { replacements } = context.move;
+    for (const [name, { rules }] of replacements)
       noteProgress(ws, name, (pending) => (pending.isDone ? pending : { ...pending, rules }));
-    return shareDeferred(ws, swarm);
+    await shareDeferred(ws, swarm);
+    await notePendingNodes(swarm, replacements, RESUME_MS);
   });
 }
 
@@ -127,21 +127,10 @@ async function claimBackups(ws: Workspace, swarm: Swarm): Promise<void> {
   }
 }
 
-export function restoreLabels(context: Relocating): Promise<void> {
-  return withManagers(context, async ({ signal }, swarm) =>
-    throwFailure(await applySettings({ swarm, signal }, context.move.replacements)),
-  );
-}
+export const finishNodes = ({ ws }: Relocating): Promise<void> => finishAdmissions(ws.with({}));
 
 export const replaceRegions = (context: Relocating): Promise<void> =>
   withManagers(context, (ws, swarm) => followRelocation(ws, swarm, context.move.relocation));
-
-/** A setup may mount the file systems that the data belongs on. */
-async function repeatSetupIfAny(ws: Workspace, swarm: Swarm): Promise<void> {
-  if (Object.values((await GroupState.read(swarm)).current.groups).some(hasSetup)) await repeatGroupSetup(ws);
-}
-
-export const runGroupSetup = (context: Relocating): Promise<void> => withManagers(context, repeatSetupIfAny);
 
 export async function bringBack(context: Relocating, { volume, node }: VolumeCopy): Promise<void> {
   const ws = context.ws.with({});
@@ -152,14 +141,7 @@ export async function bringBack(context: Relocating, { volume, node }: VolumeCop
   await withLeasedSwarm(ws, shareDeferred);
 }
 
-export const reconnectBalancers = (context: Relocating): Promise<unknown> => withManagers(context, reconnect);
-
-/** Records the new addresses of the proxies and balancers, from which the controller updates managed DNS records. */
-export function moveDomains(context: Relocating): Promise<void> {
-  return withManagers(context, async (ws, swarm) => {
-    for (const warning of await resumeProxies(ws, swarm)) ws.tell('left_behind', warning);
-  });
-}
+export const followNodes = (context: Relocating): Promise<void> => withManagers(context, afterNodesChanged);
 
 /** An earlier release's controller would destroy a lost machine as a duplicate. Another cloud requires credentials. */
 export async function refreshController(context: Relocating): Promise<void> {

@@ -7,7 +7,6 @@
 import type { IrreversibleAct } from '../../../planning/steps/grants.ts';
 import type { Step } from '../../../planning/steps/step.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
-import { syncServicePortsWithLock } from '../../../workspace/network/network-plan.ts';
 import { type Phase, stepsOf } from '../../../workspace/run-plan.ts';
 import * as act from './actions.ts';
 import type { Relocating } from './actions.ts';
@@ -78,15 +77,9 @@ export function settleStage({ replacements }: SwarmMove, cluster: string): Phase
       id: 'label',
       title: "restore the nodes' labels and availability",
       step: { do: 'label', on: [...replacements.keys()] },
-      run: act.restoreLabels,
+      run: act.finishNodes,
     },
     { id: 'regions', title: REGIONS_TITLE, step: update, run: act.replaceRegions },
-    {
-      id: 'group setup',
-      title: "run the groups' setup, if they have one",
-      step: { do: 'setup', on: [cluster] },
-      run: act.runGroupSetup,
-    },
     ...copies.map(
       (copy): Phase<Relocating> => ({
         id: `copy ${copy.volume} to ${copy.node}`,
@@ -96,13 +89,11 @@ export function settleStage({ replacements }: SwarmMove, cluster: string): Phase
       }),
     ),
     optional({
-      id: 'ports',
-      title: 'open the service ports',
-      step: { do: 'open', on: [cluster] },
-      run: ({ ws }) => syncServicePortsWithLock(ws.with({})),
+      id: 'follow',
+      title: 'update the service ports, load balancers and domains',
+      step: update,
+      run: act.followNodes,
     }),
-    optional({ id: 'balancers', title: 'update the load balancers', step: update, run: act.reconnectBalancers }),
-    optional({ id: 'domains', title: 'move the domains', step: update, run: act.moveDomains }),
     optional({ id: 'controller', title: 'update the controller', step: update, run: act.refreshController }),
     { id: 'end', title: 'recording the end of the relocation', run: act.endRelocation },
   ];

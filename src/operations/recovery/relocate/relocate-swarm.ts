@@ -10,7 +10,7 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import { endWithPreview } from '../../preview.ts';
 import { rebuildFailure, rebuildSwarm } from '../rebuild/rebuild-swarm.ts';
 import { addOperatorAccess, admitOperator } from '../operator-access.ts';
-import { volumeFailure } from '../restore/result.ts';
+import { volumeFailure } from '../volume-outcome.ts';
 import { planSwarmRelocation, type RelocationPlan } from './phases.ts';
 import { type ObservedRelocation, observeRelocation, type RelocatingRequest } from './plan-move.ts';
 import { cancelIfReturned, type Relocated, runRelocation } from './run-relocation.ts';

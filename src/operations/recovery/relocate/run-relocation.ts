@@ -1,7 +1,6 @@
 /** Runs the stages of a confirmed relocation in a swarm that has a surviving manager. */
 import { BeltError, failureIn, isBeltError, STILL_RUNNING } from '../../../errors.ts';
 import { isSameMachine } from '../../../machines/identity.ts';
-import { SharedLock } from '../../../state/shared-lock.ts';
 import type { Rebuilt } from '../../../swarm/recovery/rebuild.ts';
 import { publishFacts } from '../../../workspace/facts/publish.ts';
 import { type Phase, runPlan } from '../../../workspace/run-plan.ts';
@@ -10,9 +9,9 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import { LostMachineAccess } from '../../deferred/open-lost.ts';
 import { cancelUnneeded } from '../order-replacements.ts';
 import { followData } from '../../volumes/sync-data.ts';
-import { rebuildSwarm } from '../rebuild/rebuild-swarm.ts';
+import { awaitDocker, regainQuorum, replaceLostNodes } from '../rebuild/rebuild-swarm.ts';
 import { awaitApplication } from '../await-application.ts';
-import { Findings, type VolumeOutcome } from '../restore/context.ts';
+import type { VolumeOutcome } from '../volume-outcome.ts';
 import type { Relocating } from './actions.ts';
 import { declareStage, orderStage, type RelocationPlan, settleStage } from './phases.ts';
 import { planSwarmMove, type RelocatingRequest, type SwarmMove } from './plan-move.ts';
@@ -33,7 +32,7 @@ export async function runRelocation(
   plan: RelocationPlan,
 ): Promise<Relocated> {
   ws.grants.addOperations(['rebuild', 'restore']);
-  const first = plan.survivor === null ? null : await regainQuorum(ws, request, plan.move);
+  const first = plan.survivor === null ? null : await rebuildAndOrder(ws, request, plan.move);
 
   const replace = (leased: Workspace): Promise<Relocated> =>
     runStages(leased, request, { confirmed: plan.move, isOrdered: first?.isOrdered ?? false });
@@ -53,7 +52,7 @@ export async function runRelocation(
 
 const beginProgress = (ws: Workspace): Omit<Relocating, 'move'> => ({
   ws,
-  findings: new Findings(),
+  findings: { failures: [] },
   lostMachines: new LostMachineAccess(ws),
   volumes: [],
 });
@@ -76,24 +75,19 @@ async function tryOrdering(ws: Workspace, move: SwarmMove, { precedesRebuild = f
  * Rebuilds the swarm, and orders the replacements during its first long wait. That is usually the one for Docker. If a
  * lost machine accepts connections without answering, the rebuild itself has to wait, and the order precedes it.
  */
-async function regainQuorum(
-  origin: Workspace,
+async function rebuildAndOrder(
+  ws: Workspace,
   request: RelocatingRequest,
   move: SwarmMove,
 ): Promise<Rebuilt & { readonly isOrdered: boolean }> {
-  const ws = origin.with({ sharedLock: new SharedLock() });
   const ordersFirst = ws.choice.silence?.awaitsSlowAgent === true;
   let isOrdered = ordersFirst && (await tryOrdering(ws, move, { precedesRebuild: true }));
+  const work = await regainQuorum(ws.with({}), request).catch((error: unknown) => cancelIfReturned(ws, error));
 
-  const whileDockerRecovers = async (rebuilt: Workspace): Promise<void> => {
-    // The survivors must know the generation of the new machines, or their controller would count as replaced.
-    if (ordersFirst) await withLeasedSwarm(rebuilt, publishFacts).catch(failureIn);
-    else isOrdered = await tryOrdering(rebuilt, move);
-  };
-  const rebuilt = await rebuildSwarm(ws, { ...request, create: false, whileDockerRecovers }).catch((error: unknown) =>
-    cancelIfReturned(origin, error),
-  );
-  return { ...rebuilt, isOrdered };
+  // The survivors must know the generation of the new machines, or their controller would count as replaced.
+  if (ordersFirst) await withLeasedSwarm(ws.with({}), publishFacts).catch(failureIn);
+  else isOrdered = await tryOrdering(ws.with({}), move);
+  return { ...(await awaitDocker(ws.with({}), work)), isOrdered };
 }
 
 /** Plans again, because machines may have returned or failed since the prompt. */
@@ -132,12 +126,7 @@ async function runStages(
   const ordering = orderStage(move).filter(({ id }) => !(isRepeated && id === 'order'));
   await runStage([...ordering, ...declareStage(move, ws.clusterName)], move);
 
-  const rebuilt = await rebuildSwarm(ws.with({}), {
-    ...request,
-    from: undefined,
-    force: false,
-    move,
-  });
+  const rebuilt = await replaceLostNodes(ws.with({}), { ...request, move });
   const failed = new Set(rebuilt.replaced.flatMap(({ name, ok }) => (ok ? [] : name)));
   const joined = { ...move, replacements: new Map([...move.replacements].filter(([name]) => !failed.has(name))) };
   await runStage(settleStage(joined, ws.clusterName), joined);

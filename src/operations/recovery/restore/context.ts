@@ -25,16 +25,8 @@ import type { RestoreSource } from './source.ts';
 import type { StartOrder } from './start-order.ts';
 import type { DataHistory } from '../../../planning/backups/history.ts';
 import type { SurvivingHost } from '../../../planning/recovery/surviving-copies.ts';
-
-export interface VolumeOutcome extends VolumeCopy {
-  /** `kept`: the node still had data, which is newer than the backup. */
-  readonly status: 'restored' | 'kept' | 'failed';
-  /** The moment of the data, for a restored volume. */
-  readonly takenAt: string | null;
-  /** For a failure: its cause, and the services that stay stopped. */
-  readonly error: string | null;
-  readonly stopped: readonly string[];
-}
+import type { VolumeOutcome } from '../volume-outcome.ts';
+import type { DueSetup } from '../../lifecycle/set-up.ts';
 
 /** One copy on its way back. */
 export interface CopyProgress {
@@ -126,6 +118,10 @@ export interface SwarmStage extends DataStage {
   readonly session: StepContext;
   readonly recovery: Recovery;
   readonly work: RestoreWork;
+  /** The machines that are prepared before the swarm is restored, its first manager first. */
+  readonly required: readonly string[];
+  /** Those of them that this run has set up. */
+  readonly setUp: DueSetup[];
   /** The functions of the steps that a rebuild has too, and the same made to wait for their machines. */
   readonly actions: Actions;
   readonly waitingActions: Actions;

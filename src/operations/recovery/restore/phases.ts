@@ -52,7 +52,6 @@ export function restoreStages(restore: Planned) {
     begin: beginPhases(restore),
     swarm: swarmPhases(restore),
     records: recordPhases(restore),
-    lateData: restore.plan.defersData ? dataPhases(restore, { joined: [], labeled: [], activated: [] }) : [],
     finish: finishPhases(restore),
   };
 }
@@ -140,6 +139,13 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
       run: ({ session }) => eraseManagers(session.access, plan.stateless),
     },
     machinePhase({ id: 'bootstrap', title: LACK, step: { do: 'bootstrap', on: coming } }),
+    optional({
+      id: 'group setup',
+      title: "run the groups' setup",
+      isNeeded: plan.setup?.hasGroupSetup === true,
+      step: onCluster(restore, 'setup'),
+      run: swarm.setUpFirstMachines,
+    }),
     {
       id: 'still lost',
       title: 'checking the former managers again',
@@ -246,40 +252,28 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
       run: swarm.restoreImagesAndLabels,
     },
     { id: 'activate', title: "waiting for Docker's managers", after: ['label'], run: swarm.activateManagers },
-    ...(plan.defersData
-      ? []
-      : dataPhases(restore, { joined: ['joined'], labeled: ['label'], activated: ['activate'], receivers })),
+    ...dataPhases(restore, receivers),
     { id: 'journal', title: 'cleaning up', run: swarm.endSwarmStage },
   ];
 }
 
-/** What the data waits for. After the groups' setup, all of that has happened. */
-interface DataWaits {
-  /** Every machine is a node. */
-  readonly joined: readonly string[];
-  /** The images and the nodes' labels are back. */
-  readonly labeled: readonly string[];
-  /** Every node takes tasks. A service without a pin could start on the wrong node before then. */
-  readonly activated: readonly string[];
-  /** The nodes that have a phase `send to NODE`. */
-  readonly receivers?: ReadonlySet<string>;
-}
-
-/** Each volume has its own phases, so that no service waits for the data of another. */
-function dataPhases({ plan, request }: Planned, waits: DataWaits): Phase<DataStage>[] {
-  const { joined, labeled, activated, receivers } = waits;
+/**
+ * Each volume has its own phases, so that no service waits for the data of another. A service without a pin waits until
+ * every node takes tasks, or it could start on the wrong one. `receivers` are the nodes that have a phase `send to NODE`.
+ */
+function dataPhases({ plan, request }: Planned, receivers: ReadonlySet<string>): Phase<DataStage>[] {
   const volumePhases = (volume: string, copies: readonly PlannedCopy[]): Phase<DataStage>[] => {
     const saved = copies.filter(({ backup, isOnDisk }) => backup !== null || isOnDisk).map(({ node }) => node);
-    const transfers = copies.filter(({ node }) => receivers?.has(node)).map(({ node }) => `send to ${node}`);
+    const transfers = copies.filter(({ node }) => receivers.has(node)).map(({ node }) => `send to ${node}`);
     const outer = copies.flatMap(({ within }) => within).map((path) => `copy ${path}`);
     // Any node of its zone may get a disk.
-    const nodes = copies.some(({ isOnDisk }) => isOnDisk) ? activated : joined;
+    const nodes = copies.some(({ isOnDisk }) => isOnDisk) ? 'activate' : 'joined';
 
     return [
       {
         id: `copy ${volume}`,
         title: copyTitle(volume, copies),
-        after: [...nodes, ...transfers, ...outer],
+        after: [nodes, ...transfers, ...outer],
         step: saved.length === 0 ? undefined : { do: 'copy', on: saved, subject: volume },
         run: (stage, signal) => placeVolume(stage, volume, signal),
       },
@@ -292,7 +286,7 @@ function dataPhases({ plan, request }: Planned, waits: DataWaits): Phase<DataSta
       {
         id: `start unpinned ${volume}`,
         title: `starting the services of ${volume}`,
-        after: [`start pinned ${volume}`, ...activated],
+        after: [`start pinned ${volume}`, 'activate'],
         run: (stage) => start.startServicesOf(stage, volume, { isPinned: false }),
       },
     ];
@@ -302,7 +296,7 @@ function dataPhases({ plan, request }: Planned, waits: DataWaits): Phase<DataSta
     {
       id: 'data record',
       title: 'restoring the data record',
-      after: labeled,
+      after: ['label'],
       isNeeded: (plan.backup.data ?? []).length > 0,
       run: start.restoreRecordOfData,
     },
@@ -310,7 +304,7 @@ function dataPhases({ plan, request }: Planned, waits: DataWaits): Phase<DataSta
     {
       id: 'start dependents',
       title: 'starting services in the order of their dependencies',
-      after: activated,
+      after: ['activate'],
       isNeeded: plan.copies.length > 0,
       run: start.startDependents,
     },
@@ -357,13 +351,6 @@ const recordPhases = (restore: Planned): Phase<Restore>[] => [
     step: onCluster(restore, 'update'),
     run: finish.replaceRegions,
   },
-  optional({
-    id: 'group setup',
-    title: "run the groups' setup",
-    isNeeded: restore.plan.defersData,
-    step: onCluster(restore, 'setup'),
-    run: finish.runGroupSetup,
-  }),
 ];
 
 function finishPhases(restore: Planned): Phase<Restore>[] {

@@ -14,7 +14,8 @@ import { type BackupDescription, describeEntry } from '../../backup/inspect-back
 import { describeFile, openStateFile } from '../../backup/inspect-files.ts';
 import { shareDestination } from '../../backup-schedules/write-destination.ts';
 import { recreateFolder } from './cluster-from-backup.ts';
-import type { Findings, VolumeOutcome } from './context.ts';
+import type { VolumeOutcome } from '../volume-outcome.ts';
+import type { Findings } from './context.ts';
 import { commonOptions, machineOptions, type RestoreRequest } from './request.ts';
 import { restoreCluster, withLostManagers } from './restore.ts';
 import { readRestoreInputs } from './restore-inputs.ts';

@@ -21,7 +21,7 @@ import { LostMachineAccess } from '../../deferred/open-lost.ts';
 import { openRecoveryPaths, startRecovery } from '../recreate-machines.ts';
 import { endWithPreview, type Preview } from '../../preview.ts';
 import { savedRecords } from '../../resources/copied-records.ts';
-import { volumeAccess, withVolumeAccess } from '../../volumes/volume-access.ts';
+import { volumeAccess } from '../../volumes/volume-access.ts';
 import { recreateFolder, withScratchFolder } from './cluster-from-backup.ts';
 import { confirmRestore, reportMove } from './confirm-restore.ts';
 import { DataProgress, Findings, type Restore, type SwarmStage } from './context.ts';
@@ -36,7 +36,8 @@ import type { RestoreRequest } from './request.ts';
 import { readRestoreInputs, type RestoreInputs } from './restore-inputs.ts';
 import { endIfRefused } from './restore-record.ts';
 import { fileSource, fullSource, type StateFile } from './source.ts';
-import { admitWith, NO_INTENT } from '../../lifecycle/admit.ts';
+import { admitWith } from '../../lifecycle/admit.ts';
+import { readIntentWithoutLabels } from '../restore-groups.ts';
 
 type Backup = RestoreInputs | StateFile;
 
@@ -94,7 +95,6 @@ async function runRestore(
   const restore = { ...(await restoreSwarm(ws, opened, lease)), ws };
   const stages = restoreStages(restore);
   await runStage(restore, stages.records);
-  if (stages.lateData.length > 0) await withLease(ws, (leased) => runLateData({ ...restore, ws: leased }, stages));
   await runStage({ ...restore, ws: held.with({}) }, stages.finish);
   return restore;
 }
@@ -233,8 +233,7 @@ function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): 
       const access = { ...current, cluster: { ...current.cluster, mesh: backup.agents.mesh !== null } };
       access.swarm.giveUpManagers(observed.takenOver ?? []);
       const managers = [target, ...plan.others].map(({ name }) => name);
-      // The groups are restored later, and the labels after the images that their tasks require.
-      const admit = admitWith(ws, NO_INTENT);
+      const admit = admitWith(ws, readIntentWithoutLabels);
       await using recovery = startRecovery(ws, { access, open, report, managers, admit }, observed.recreation);
       const session = { ...recovery.context, takesWorkers: plan.verdict.isOverridden };
 
@@ -261,21 +260,12 @@ function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): 
         session,
         recovery,
         work,
+        required,
+        setUp: [],
         actions,
         waitingActions: recovery.around(actions, required),
       };
       await recovery.warnOnFailure(() => runStage(stage, phases, report));
-    }),
-  );
-}
-
-/** The cluster's folder is not locked meanwhile, because a transfer can take hours. */
-function runLateData(restore: Restore, { lateData }: ReturnType<typeof restoreStages>): Promise<void> {
-  return restore.ws.during('restore', 'restoring data', null, (report) =>
-    withVolumeAccess(restore.ws, async (access) => {
-      await using transfers = new EarlyTransfers(access.open);
-      const stage = { ...restore, volumes: () => access, transfers, report: (note: string) => report({ note }) };
-      await runStage(stage, lateData, report);
     }),
   );
 }

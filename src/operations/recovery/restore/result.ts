@@ -4,7 +4,8 @@ import { formatCommand, formatHint, type Hint } from '../../../hint.ts';
 import { outcomeError } from '../../../machines/outcome-error.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { Restored } from '../../../swarm/recovery/restore.ts';
-import type { Restore, VolumeOutcome } from './context.ts';
+import { volumeFailure, type VolumeOutcome } from '../volume-outcome.ts';
+import type { Restore } from './context.ts';
 
 export interface RestoreResult extends Restored {
   readonly volumes: readonly VolumeOutcome[];
@@ -32,22 +33,6 @@ export function resultOf(restore: Restore): RestoreResult {
 
   const failure = source.full === null ? fileFailure(restore, lost) : fullFailure(restore, lost);
   return { ...nodes, volumes, warnings: [...warnings, ...source.warnings], failure };
-}
-
-export function volumeFailure(outcomes: readonly VolumeOutcome[]): BeltError | null {
-  const failed = outcomes.filter(({ status }) => status === 'failed');
-  if (failed.length === 0) return null;
-
-  const lines = failed.map(({ volume, node, error, stopped }) => {
-    const effect = stopped.length === 0 ? '' : `, so service ${stopped.join(', ')} stays stopped`;
-    return `Volume ${volume} on ${node} was not restored${effect}: ${error}`;
-  });
-  return new BeltError('partly', lines.join('\n'), {
-    hint: {
-      commands: [cmd`belt backup restore --help`],
-      text: 'Restore the volume from another backup, or on another node. To start without it, run belt deploy --allow-data-loss.',
-    },
-  });
 }
 
 /** The error for the nodes and volumes that were not recovered. */

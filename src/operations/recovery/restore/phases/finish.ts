@@ -10,7 +10,7 @@ import { resultsOf, updateBackupState } from '../../../../swarm/backups/record.t
 import { readRestores, recordMarks } from '../../../../swarm/records/restores.ts';
 import { awaitStarted } from '../../../../swarm/volumes/volume-services.ts';
 import { withSwarm } from '../../../../workspace/swarm-session.ts';
-import { withLease, withLeasedSwarm } from '../../../../workspace/with-lease.ts';
+import { withLeasedSwarm } from '../../../../workspace/with-lease.ts';
 import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
 import { shareDestination } from '../../../backup-schedules/write-destination.ts';
 import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
@@ -23,7 +23,7 @@ import { publishHistory } from '../../../volumes/publish-history.ts';
 import { followRelocation } from '../../follow-relocation.ts';
 import { awaitApplication } from '../../await-application.ts';
 import type { Restore } from '../context.ts';
-import { hasPausedGroups, repeatGroupSetup, restoreGroups } from '../../restore-groups.ts';
+import { hasPausedGroups } from '../../restore-groups.ts';
 import type { RestoreInputs } from '../restore-inputs.ts';
 import { endClusterRestore } from '../restore-record.ts';
 import { kindsToRestore, savedClusterOf, startController } from '../restore-resources.ts';
@@ -51,10 +51,9 @@ export async function restoreClusterRecords(restore: Restore): Promise<void> {
   const generation = source.record.startedAt;
   await shareDestination(ws, destination);
 
-  await withLeasedSwarm(ws, async (leased, swarm) => {
+  await withLeasedSwarm(ws, async (_leased, swarm) => {
     await updateBackupState(swarm, (state) => ({ generation, ...resultsOf(destination.to, catalog.entries, state) }));
     await restoreRecords(swarm, setup.records);
-    await restoreGroups(leased, swarm, setup);
     if (await hasPausedGroups(swarm)) restore.findings.warnings.push('The groups are paused until you run belt apply.');
   });
   await attempt(restore, 'take over the destination', () => claimDestination(destination, generation));
@@ -74,8 +73,6 @@ export async function replaceRegions({ ws, observed, findings }: Restore): Promi
       );
   });
 }
-
-export const runGroupSetup = ({ ws }: Restore): Promise<void> => withLease(ws, repeatGroupSetup);
 
 export async function restoreResource(restore: Restore, name: string): Promise<void> {
   const { ws, plan, findings } = restore;

@@ -14,12 +14,32 @@ import { attempt } from '../../shared-phases.ts';
 import { askFormerSwarm } from './begin.ts';
 import { commitGeneration, shareGeneration } from './generation.ts';
 import { confirmEngines } from '../../../engines/repair-engines.ts';
+import { runAll } from '../../../../concurrency/run-all.ts';
+import { throwFailure } from '../../../../machines/outcome-error.ts';
+import { type DueSetup, dueSetups, recordSetups, requireSetup } from '../../../lifecycle/set-up.ts';
+import { restoreGroups, savedGroups } from '../../restore-groups.ts';
 
 export async function runMachineStep(stage: SwarmStage, step: Step | null): Promise<void> {
   const action = step && stage.waitingActions[step.do];
   assert(step && action, 'a step on machines has an action');
   if (step.do === 'restore') await commitGeneration(stage);
   await action(step, () => undefined);
+}
+
+/** A setup may mount the file systems that the data belongs on. The other machines get theirs when they are admitted. */
+export async function setUpFirstMachines({ ws, source, session, required, setUp }: SwarmStage): Promise<void> {
+  if (source.full === null) return;
+
+  const { access, machines, report } = session;
+  const first = required.flatMap((name) => machines.get(name) ?? []);
+  const due = dueSetups(await savedGroups(source.full.setup), first);
+  const run = async (one: DueSetup): Promise<void> => {
+    await requireSetup(ws, access, one, report);
+    setUp.push(one);
+  };
+  throwFailure(
+    await runAll(due, run, { limit: access.limit, signal: access.signal, nameOf: (one) => one.machine.name }),
+  );
 }
 
 export function takeBackManagers({ plan, session }: SwarmStage): Promise<void> {
@@ -45,7 +65,7 @@ export function sendVolumes(stage: SwarmStage, node: string, signal: AbortSignal
   return stage.transfers.sendVolumes(sources, stage.report, signal);
 }
 
-/** Gives the restored managers the records of this restore, the disks and the switches. A rerun keeps what they know. */
+/** Gives the restored managers the records of this restore, the disks, the switches and the groups. A rerun keeps what they know. */
 export async function handOverRestore(stage: SwarmStage): Promise<void> {
   const { plan, data, observed, session } = stage;
   const { generation: _generation, ...record } = stage.source.record;
@@ -62,6 +82,10 @@ export async function handOverRestore(stage: SwarmStage): Promise<void> {
   }));
   await writeDiskRecord(swarm, observed.disks, plan.witnesses);
   await recordMarks(swarm, [...plan.witnesses.history, ...data.stamps]);
+
+  if (stage.source.full === null) return;
+  await restoreGroups(stage.ws, swarm, stage.source.full.setup);
+  await recordSetups(stage.ws, swarm, [...session.machines.values()], stage.setUp);
 }
 
 export async function joinStragglers({ recovery, actions, findings }: SwarmStage): Promise<void> {

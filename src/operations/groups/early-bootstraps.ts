@@ -5,26 +5,22 @@
 import { recordRoundEnd } from '../../planning/groups/history.ts';
 import type { ObservedState, RoundPolicy } from '../../planning/groups/observed-state.ts';
 import { machinesToBootstrap } from '../../planning/groups/reconcile.ts';
-import { batchDelayMs } from '../../planning/steps/batch.ts';
 import { compressNames } from '../../range/compress.ts';
 import { throwBootstrapFailures } from '../../swarm/client/operations.ts';
 import { recordBootstrapped } from '../../swarm/client/record-bootstrap.ts';
-import { BootstrapPipeline } from '../../swarm/nodes/pipeline.ts';
+import { bootstrapsOf, NodePipeline } from '../lifecycle/pipeline.ts';
 import { agentCache, requiresMeshSoFar, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { GroupContext } from './context.ts';
 import type { WaitProgress } from './wait-progress.ts';
 import { failureText } from '../../machines/outcome-error.ts';
 
-/** How long bootstrapped machines wait for another one to finish, so that they can join in the same round, ms. */
-const BATCH_MS = 3_000;
-
 interface Session {
-  readonly pipeline: BootstrapPipeline;
+  readonly pipeline: NodePipeline;
   readonly close: () => Promise<void>;
 }
 
-export class ApplyPipeline implements AsyncDisposable {
+export class EarlyBootstraps implements AsyncDisposable {
   readonly #ctx: GroupContext;
   /** Holds the cluster lock. Null while no machine is being bootstrapped. */
   #session: Session | null = null;
@@ -74,15 +70,11 @@ export class ApplyPipeline implements AsyncDisposable {
     const names = this.#unreleased();
     const end = performance.now() + limitMs;
     const report = await progress.show('bootstrap', `bootstrapping ${compressNames(names)}`);
-    pipeline.report = ({ note }) => report({ note: `${pipeline.finished.size} of ${names.length} finished, ${note}` });
+    const finished = (): number => names.filter((name) => !pipeline.isPending(name)).length;
+    pipeline.report = ({ note }) => report({ note: `${finished()} of ${names.length} finished, ${note}` });
     pipeline.reportAwaited();
     try {
-      for (;;) {
-        const delays = this.#batches().map((batch) => batchDelayMs(pipeline.progressOf(batch), BATCH_MS));
-        const delayMs = Math.min(end - performance.now(), ...delays);
-        if (delayMs <= 0) return;
-        await pipeline.changed(delayMs);
-      }
+      await pipeline.wait(() => Math.min(end - performance.now(), ...this.#batches().map((one) => pipeline.delayMs(one))));
     } finally {
       pipeline.report = () => undefined;
     }
@@ -93,12 +85,9 @@ export class ApplyPipeline implements AsyncDisposable {
     const pipeline = this.#session?.pipeline;
     if (pipeline === undefined) return true;
 
-    const ended = Promise.allSettled([end]).then(() => 'ended' as const);
-    for (;;) {
-      const delayMs = batchDelayMs(pipeline.progressOf(this.#unreleased()), BATCH_MS);
-      if (delayMs <= 0) return true;
-      if ((await Promise.race([ended, pipeline.changed(delayMs)])) === 'ended') return false;
-    }
+    const isReleased = pipeline.wait(() => pipeline.delayMs(pipeline.names)).then(() => true);
+    isReleased.catch(() => undefined);
+    return await Promise.race([isReleased, Promise.allSettled([end]).then(() => false)]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -106,8 +95,7 @@ export class ApplyPipeline implements AsyncDisposable {
   }
 
   #unreleased(): string[] {
-    const pipeline = this.#session?.pipeline;
-    return pipeline === undefined ? [] : [...pipeline.pending, ...pipeline.finished.keys()];
+    return this.#session?.pipeline.names ?? [];
   }
 
   /** Managers and workers are released separately, so that the swarm forms while the workers are bootstrapped. */
@@ -119,8 +107,8 @@ export class ApplyPipeline implements AsyncDisposable {
     const { ws, groupState } = this.#ctx;
     const pipeline = this.#session?.pipeline;
     if (pipeline === undefined) return;
-    const due = this.#batches().filter((batch) => batchDelayMs(pipeline.progressOf(batch), BATCH_MS) <= 0);
-    const outcomes = pipeline.take(due.flat());
+    const due = this.#batches().filter((batch) => pipeline.delayMs(batch) <= 0);
+    const outcomes = bootstrapsOf(pipeline.take(due.flat()));
     if (outcomes.length === 0) return;
     // The pipeline's own connection may predate the swarm.
     await withSwarmAccess(ws, (access) => recordBootstrapped(access, outcomes, { mayHaveSwarm: hasSwarm }));
@@ -144,14 +132,13 @@ function openSession(ws: Workspace): Promise<Session> {
   const opened = Promise.withResolvers<Session>();
   const closing = Promise.withResolvers<void>();
   const running: Promise<void> = withSwarmAccess(ws, async (access) => {
-    const pipeline = new BootstrapPipeline(access);
+    await using pipeline = new NodePipeline(access);
     const close = (): Promise<void> => {
       closing.resolve();
       return running;
     };
     opened.resolve({ pipeline, close });
     await closing.promise;
-    await pipeline.close();
   });
   running.catch(opened.reject);
   return opened.promise;
