@@ -59,7 +59,7 @@ export const restore = defineCommand({
     overwrite: flag('With --volume: replace existing data, and keep it under another name'),
     abandon: flag('End an unfinished restore, or with --volume, accept the data that the volume has now'),
     'allow-data-loss': flag(
-      'Use the backup if the current copy is unknown, and with --onto, omit copies that would share a server',
+      'Use the backup if the current copy is unknown or may still run, and with --onto, omit copies that would share a server',
     ),
     ...ALLOW_SPLIT_BRAIN,
     ...ACCEPT_UNPAUSED,
@@ -93,8 +93,6 @@ export const restore = defineCommand({
     const machine = args['from-machine'];
     if (machine !== undefined && (args.id !== undefined || args.from !== undefined))
       throw new BeltError('usage', 'Specify either a backup or --from-machine');
-    if (args['allow-data-loss'] && volume !== undefined)
-      throw new BeltError('usage', '--allow-data-loss cannot be used with --volume');
     const [one, other] = (['volume', 'create', 'managers', 'onto', 'folder-only'] as const).filter(
       (name) => args[name],
     );

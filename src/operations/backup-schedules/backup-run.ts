@@ -12,6 +12,7 @@ import { Workspace } from '../../workspace/workspace.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from '../volumes/volume-access.ts';
 import { openWriter, type WriterTarget } from '../backup-store/destination.ts';
 import { refuseDuringRestore } from '../../workspace/unfinished-restore.ts';
+import { requireNewestGeneration } from '../../workspace/generation/require-newest.ts';
 
 export interface BackupRun {
   /** Aborted if the claim or the destination is lost. */
@@ -82,6 +83,8 @@ export function withBackupRun<T>(
       });
     }, CLAIM_MS.renew);
     try {
+      // A recovery that could not write to the store has only left its mark in the cloud.
+      await requireNewestGeneration(own, { signal: own.signal });
       await claimDestination(destination, state.generation);
       return await withVolumeAccess(own, (nodes) =>
         act({ ws: own, nodes, destination, state, startedAt: state.run?.since ?? 0, elapsedMs, report, confirm }),

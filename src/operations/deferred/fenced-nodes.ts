@@ -33,17 +33,19 @@ export async function listFor(
   return sweeps && mergeFleet({ ...state, machines: {} }, sweeps);
 }
 
-export function noteFenced(ws: WorkspaceView, entries: readonly FencedNode[], state: FencedNode['state']): void {
+function noteFenced(ws: WorkspaceView, entries: readonly FencedNode[], state: FencedNode['state']): void {
   replaceDeferred(
     ws,
     entries.map((entry) => ({ ...entry, state })),
   );
 }
 
-/** Ends the fence of these machines. The next lease holder in this folder shares that. */
-export function releaseFences(ws: WorkspaceView, machines: readonly Machine[]): void {
+/** Ends the fence of these machines, and returns their entries. The next lease holder in this folder shares that. */
+export function releaseFences(ws: WorkspaceView, machines: readonly Machine[]): FencedNode[] {
   const isNamed = ({ machine }: FencedNode): boolean => machines.some((one) => isSameMachine(one, machine));
-  noteFenced(ws, fencedNodes(readDeferred(ws)).filter(isNamed), 'released');
+  const named = fencedNodes(readDeferred(ws)).filter(isNamed);
+  noteFenced(ws, named, 'released');
+  return named;
 }
 
 interface FencedView {
@@ -90,15 +92,20 @@ export async function keepNodesFenced(
     actionMs,
   );
   const off = upkeep.powerOff.filter(({ machine }) => outcomes.get(machine)?.ok);
-  notePoweredOff(ws, off);
+  noteOff(ws, off);
+  reportPoweredOff(
+    ws,
+    off.map(({ machine }) => machine),
+  );
 }
 
 /** A node without superseded data may rejoin whenever it is started. */
-export function notePoweredOff(ws: WorkspaceView, entries: readonly FencedNode[]): void {
-  if (entries.length === 0) return;
-
+export function noteOff(ws: WorkspaceView, entries: readonly FencedNode[]): void {
   for (const [staysOff, same] of Map.groupBy(entries, ({ superseded }) => superseded.length > 0))
     noteFenced(ws, same, staysOff ? 'off' : 'released');
-  const names = compressNames(entries.map(({ machine }) => machine.name));
-  ws.tell('deferred_done', `Powered off ${names}. The disks are kept.`);
+}
+
+export function reportPoweredOff(ws: WorkspaceView, machines: readonly Machine[]): void {
+  if (machines.length > 0)
+    ws.tell('deferred_done', `Powered off ${compressNames(machines.map(({ name }) => name))}. The disks are kept.`);
 }

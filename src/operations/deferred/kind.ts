@@ -1,16 +1,26 @@
 /** The work that waits for an unavailable region, as a resource kind. */
 import { runAll } from '../../concurrency/run-all.ts';
-import type { LostMachine } from '../../state/deferred-entry.ts';
+import { decideFence, mayBeRunning, planFenceUpkeep } from '../../planning/lifecycle/fence.ts';
+import type { Problem } from '../../planning/problems/problem.ts';
+import type { FencedNode, LostMachine } from '../../state/deferred-entry.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 import { machineKey } from '../../machines/machine.ts';
-import { deferredKey, hasPendingWork, lostMachines, lostName, mayBeBilled } from '../../planning/machines/deferred.ts';
+import {
+  deferredKey,
+  fencedNodes,
+  hasPendingWork,
+  lostMachines,
+  lostName,
+  mayBeBilled,
+} from '../../planning/machines/deferred.ts';
 import { deferredRecord } from '../../swarm/records/deferred.ts';
 import { learnDeferred } from '../../workspace/deferred-work.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
-import { deferredProblems, type RunningServices } from './problems.ts';
+import { deferredProblems, fenceProblems, type LostActivity, NO_ACTIVITY, type RunningServices } from './problems.ts';
 
-const PROBE = { connectMs: 3_000, concurrency: 200 } as const;
+const PROBE = { connectMs: 3_000, listMs: 5_000, concurrency: 200 } as const;
 
 async function runDuty(ws: Workspace): Promise<null> {
   const entries = await withSwarm(ws, ws.cluster(), (swarm) => learnDeferred(ws, swarm));
@@ -20,15 +30,51 @@ async function runDuty(ws: Workspace): Promise<null> {
   return null;
 }
 
-/** Asks the machines that belt has not stopped yet. */
-export async function findRunningServices(ws: WorkspaceView, lost: readonly LostMachine[]): Promise<RunningServices> {
-  const suspects = lost.filter(({ state }) => ['lost', 'unlisted', 'dormant', 'removing'].includes(state));
-  if (suspects.length === 0) return new Map();
+/** Asks the machines whose services belt has not disabled. */
+async function readServices(ws: WorkspaceView, lost: readonly LostMachine[]): Promise<RunningServices> {
+  if (lost.length === 0) return new Map();
 
   const { readRunningServices } = await import('./reach-lost.ts');
   const read = (entry: LostMachine): Promise<string[]> => readRunningServices(ws, entry, PROBE.connectMs);
-  const outcomes = await runAll(suspects, read, { limit: PROBE.concurrency, signal: ws.signal, nameOf: deferredKey });
+  const outcomes = await runAll(lost, read, { limit: PROBE.concurrency, signal: ws.signal, nameOf: deferredKey });
   return new Map(outcomes.flatMap((outcome) => (outcome.ok ? [[outcome.name, outcome.value]] : [])));
+}
+
+/** Anybody can start a machine that belt has powered off. Only those that a list shows as off or gone are not asked. */
+async function readRestarted(ws: WorkspaceView, off: readonly LostMachine[]): Promise<LostActivity> {
+  if (off.length === 0) return NO_ACTIVITY;
+
+  const machines = off.map(({ machine }) => machine);
+  const plan = decideFence(machines, await (await import('./fenced-nodes.ts')).listFor(ws, machines, PROBE.listMs));
+  const suspects = off.filter(({ machine }) => mayBeRunning(plan).includes(machine));
+  const restarted = off.filter(({ machine }) => plan.powerOff.includes(machine));
+  return { services: await readServices(ws, suspects), restarted: new Set(restarted.map(deferredKey)) };
+}
+
+/** What lost machines do now, whatever their entries say. */
+export async function readLostActivity(ws: WorkspaceView, lost: readonly LostMachine[]): Promise<LostActivity> {
+  const inState = (...states: readonly LostMachine['state'][]): LostMachine[] =>
+    lost.filter(({ state }) => states.includes(state));
+  const [services, off] = await Promise.all([
+    readServices(ws, inState('lost', 'unlisted', 'removing')),
+    readRestarted(ws, inState('dormant', 'off')),
+  ]);
+  return { services: new Map([...services, ...off.services]), restarted: off.restarted };
+}
+
+export const findRunningServices = async (ws: WorkspaceView, lost: readonly LostMachine[]): Promise<RunningServices> =>
+  (await readLostActivity(ws, lost)).services;
+
+async function readFenceProblems(ws: WorkspaceView, swarm: Swarm, fenced: readonly FencedNode[]): Promise<Problem[]> {
+  if (fenced.length === 0) return [];
+
+  const { observeFenced } = await import('./fenced-nodes.ts');
+  const { plan, hasRejoined } = await observeFenced(ws, swarm, fenced, PROBE.listMs);
+  const { released } = planFenceUpkeep(fenced, plan, hasRejoined);
+  return fenceProblems(
+    fenced.filter((one) => !released.includes(one)),
+    plan,
+  );
 }
 
 export const deferredWork: ResourceKind = {
@@ -56,7 +102,11 @@ export const deferredWork: ResourceKind = {
       scopes: ['deferred'],
       run: async ({ ws, swarm }) => {
         const entries = await learnDeferred(ws, swarm);
-        return { problems: deferredProblems(entries, await findRunningServices(ws, lostMachines(entries))) };
+        const [activity, ofNodes] = await Promise.all([
+          readLostActivity(ws, lostMachines(entries)),
+          readFenceProblems(ws, swarm, fencedNodes(entries)),
+        ]);
+        return { problems: [...deferredProblems(entries, activity), ...ofNodes] };
       },
     },
   ],

@@ -6,7 +6,7 @@ import { untilAborted, within } from '../../concurrency/clock.ts';
 import { asBeltError } from '../../errors.ts';
 import { generationOf, generationTags } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { pendingMarks } from '../../planning/machines/deferred.ts';
+import { describeMark, pendingMarks } from '../../planning/machines/deferred.ts';
 import type { GenerationMark } from '../../state/deferred-entry.ts';
 import { claimDestination } from '../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../swarm/backups/record.ts';
@@ -21,8 +21,6 @@ import { controllerSecret } from '../controller/controller-secret.ts';
 
 /** Neither a dead API nor a hung store may hold up a recovery, ms. */
 const MARK_MS = 10_000;
-
-export const describeMark = ({ driver }: Pick<GenerationMark, 'driver'>): string => driver ?? 'the backup destination';
 
 /** Runs `write`, which returns whether the mark is done. A failure leaves the mark pending, and is only a warning. */
 async function attempt(

@@ -1,15 +1,16 @@
 /** Opens the data of lost machines that have returned. */
 import { monotonicMs, untilAborted, within } from '../../concurrency/clock.ts';
 import { lookFor } from '../../concurrency/poll.ts';
-import { asBeltError, isBeltError } from '../../errors.ts';
+import { asBeltError, failureIn, isBeltError } from '../../errors.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { deferredKey, lostName } from '../../planning/machines/deferred.ts';
+import { deferredKey, hasUnrestoredData, lostMachines, lostName } from '../../planning/machines/deferred.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import type { LostMachine } from '../../state/deferred-entry.ts';
 import { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
-import { noteDeferred } from '../../workspace/deferred-work.ts';
+import { noteDeferred, readDeferred, shareDeferred } from '../../workspace/deferred-work.ts';
 import { resticSourceOf } from '../../workspace/restic-source.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { listWithLost } from './finish-deferred.ts';
 import { canIdentify, logInToLost, stopNode } from './reach-lost.ts';
@@ -18,6 +19,8 @@ import { canIdentify, logInToLost, stopNode } from './reach-lost.ts';
 const ANSWER_MS = 5_000;
 /** How long a machine counts as unreachable, so that a node with many volumes does not wait for each, ms. */
 const ABSENT_MS = 10_000;
+/** How long a machine stays on for a reader that does not release it, because it was killed, ms. */
+const READING_MS = 12 * 3_600_000;
 const POWER_MS = 60_000;
 const BOOT = { forMs: 180_000, everyMs: 3_000 } as const;
 
@@ -50,10 +53,12 @@ export class LostMachineAccess {
     if (this.#wasAbsent(entry)) return null;
 
     const ws = this.#ws;
+    await this.#keepOn(entry, READING_MS);
     const found = await this.#find(entry);
     const connection = found.connection ?? (found.listed?.status === 'off' ? await this.#start(entry) : null);
     if (connection === null) {
       this.#absentAt.set(deferredKey(entry), monotonicMs());
+      await this.#keepOn(entry, 0);
       return null;
     }
 
@@ -70,6 +75,21 @@ export class LostMachineAccess {
   /** Powers a machine off again if {@link open} has started it. */
   async release(entry: LostMachine): Promise<void> {
     if (this.#started.has(deferredKey(entry))) await this.#power(entry, 'stop');
+    await this.#keepOn(entry, 0);
+  }
+
+  /** Keeps the controller from powering the machine off. A relocation's source stays on anyway. */
+  async #keepOn(entry: LostMachine, forMs: number): Promise<void> {
+    if (hasUnrestoredData(entry)) return;
+
+    const ws = this.#ws;
+    const known = lostMachines(readDeferred(ws)).find((one) => deferredKey(one) === deferredKey(entry))?.reading;
+    const now = ws.ports.now();
+    if (forMs === 0 && (known?.until ?? 0) <= now) return;
+
+    noteDeferred(ws, [{ ...entry, reading: { until: now + forMs, at: Math.max(now, (known?.at ?? 0) + 1) } }]);
+    // Without a quorum, no controller runs.
+    await withSwarm(ws, ws.cluster(), (swarm) => shareDeferred(ws, swarm)).catch(failureIn);
   }
 
   #wasAbsent(entry: LostMachine): boolean {

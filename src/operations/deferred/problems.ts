@@ -4,20 +4,31 @@ import {
   deferredKey,
   hasUnrestoredData,
   lostMachines,
+  describeMark,
   lostNaming,
   pendingFirewalls,
+  pendingMarks,
 } from '../../planning/machines/deferred.ts';
+import type { FencePlan } from '../../planning/lifecycle/fence.ts';
 import { nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import { relocateFlags } from '../../planning/recovery/relocate-regions.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { DeferredEntry, LostMachine } from '../../state/deferred-entry.ts';
+import type { DeferredEntry, FencedNode, LostMachine } from '../../state/deferred-entry.ts';
 
 const FINISH = cmd`belt network apply`;
 
 /** The services that lost machines are running now, by `deferredKey()`. */
 export type RunningServices = ReadonlyMap<string, readonly string[]>;
+
+export interface LostActivity {
+  readonly services: RunningServices;
+  /** The keys of the machines that were off, and that their cloud lists as running. */
+  readonly restarted: ReadonlySet<string>;
+}
+
+export const NO_ACTIVITY: LostActivity = { services: new Map(), restarted: new Set() };
 
 const resumeCommand = (some: readonly LostMachine[]): Command =>
   cmd`belt swarm replace ${relocateFlags([...new Set(some.flatMap(({ replacement }) => replacement?.rules ?? []))])}`;
@@ -31,10 +42,15 @@ function returnedProblem(entry: LostMachine, name: string, services: readonly st
   return { ...problem, id: `deferred/returned/${name}`, severity: 'critical', subject: { kind: 'machine', name } };
 }
 
-export function deferredProblems(entries: readonly DeferredEntry[], services: RunningServices = new Map()): Problem[] {
+export function deferredProblems(
+  entries: readonly DeferredEntry[],
+  { services, restarted }: LostActivity = NO_ACTIVITY,
+): Problem[] {
   const lost = lostMachines(entries);
+  const stateOf = (one: LostMachine): LostMachine['state'] =>
+    restarted.has(deferredKey(one)) || services.get(deferredKey(one))?.length ? 'lost' : one.state;
   const inState = (...states: readonly LostMachine['state'][]): LostMachine[] =>
-    lost.filter(({ state }) => states.includes(state));
+    lost.filter((one) => states.includes(one.state === 'removing' ? one.state : stateOf(one)));
   const nameOf = lostNaming(lost);
   const describe = (some: readonly LostMachine[]): string =>
     listSome(some.map((one) => `${nameOf(one)} (${one.machine.datacenter}, ${one.machine.id})`));
@@ -53,7 +69,7 @@ export function deferredProblems(entries: readonly DeferredEntry[], services: Ru
     problems.push(warning('deferred/relocation', message, resumeCommand(unfinished)));
   }
 
-  const running = inState('lost', 'stopped').filter((one) => one.state === 'lost' || !hasUnrestoredData(one));
+  const running = inState('lost', 'stopped').filter((one) => stateOf(one) === 'lost' || !hasUnrestoredData(one));
   if (running.length > 0) {
     const risk = inState('lost').length > 0 ? ', so their tasks may be running' : '';
     const message = `Lost machines are not powered off yet${risk}: ${describe(running)}`;
@@ -69,6 +85,12 @@ export function deferredProblems(entries: readonly DeferredEntry[], services: Ru
   if (firewalls.length > 0)
     problems.push(warning('deferred/firewall', `The firewall on ${firewalls.join(', ')} has missed an update`, FINISH));
 
+  const marks = pendingMarks(entries).map(describeMark);
+  if (marks.length > 0) {
+    const message = `The last recovery is not marked in ${marks.join(' and ')} yet, so former managers could still change what is there`;
+    problems.push(warning('deferred/mark', message, FINISH));
+  }
+
   const kept = inState('dormant', 'off');
   const unrestored = inState('dormant', 'stopped', 'off').filter(hasUnrestoredData);
   if (unrestored.length > 0) {
@@ -81,3 +103,29 @@ export function deferredProblems(entries: readonly DeferredEntry[], services: Ru
   }
   return problems;
 }
+
+function fenceProblem({ machine, state, superseded }: FencedNode, plan: FencePlan): Problem {
+  const { name } = machine;
+  const id = `deferred/fenced/${name}`;
+  const subject = { kind: 'machine', name } as const;
+  if (superseded.length === 0)
+    return { ...warning(id, `${name} has a successor, and is not powered off yet`, FINISH), subject };
+
+  const copy = `a superseded copy of ${listSome(superseded)}`;
+  const remove = cmd`belt rm ${name} --allow-data-loss`;
+  if (plan.powerOff.includes(machine)) {
+    const message = `${name} is running outside the swarm with ${copy}. What clients write there does not reach the cluster`;
+    return { id, subject, severity: 'critical', message, commands: [FINISH] };
+  }
+  if (machine.driver === 'generic')
+    return { ...warning(id, `${name} may be running with ${copy}. Shut it down, or reconnect it`, remove), subject };
+  if (state === 'running' && !plan.off.includes(machine))
+    return { ...warning(id, `${name} is not powered off yet, and may be running with ${copy}`, FINISH), subject };
+
+  const message = `${name} stays off, because it has ${copy}, which may have writes that the restored one lacks. Start it to take it back, or remove it`;
+  return { id, subject, severity: 'notice', message, commands: [cmd`belt start ${name}`, remove] };
+}
+
+/** `plan` is what the clouds' lists show of these nodes now. */
+export const fenceProblems = (fenced: readonly FencedNode[], plan: FencePlan): Problem[] =>
+  fenced.map((one) => fenceProblem(one, plan));

@@ -28,6 +28,7 @@ import { runFormingRound } from './early-joins.ts';
 import { pausePoll } from '../../concurrency/poll.ts';
 import { actsOfRounds, grantRound } from './round-consent.ts';
 import { stepOn } from '../../workspace/propose.ts';
+import { fenceRetained } from './fence-retained.ts';
 
 /** Consecutive rounds that may fail because the cluster changed after they were planned. */
 const STALE_ROUNDS_MAX = 5;
@@ -134,6 +135,7 @@ export async function reconcileOnce(
       return null;
     await options.beforeRound?.(ws, round.steps);
   }
+  await fenceRetained(ctx, observedState, round);
   groupState.update({ history: recordRoundStart(groupState.current.history, round, rules.now, folderId(ws)) });
   if (round.steps.length === 0 && rules.replaces === undefined && rules.grows === undefined)
     groupState.update({ former: openOf(groupState.current.former, round.waits) });

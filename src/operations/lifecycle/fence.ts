@@ -12,11 +12,11 @@ import {
   NO_FENCE,
   type UnfencedMachine,
 } from '../../planning/lifecycle/fence.ts';
-import { deferredKey, fencedNodes, newLostMachine } from '../../planning/machines/deferred.ts';
-import type { FencedNode, PendingReplacement } from '../../state/deferred-entry.ts';
-import { noteDeferred, readDeferred, setMachinesAside } from '../../workspace/deferred-work.ts';
+import { fencedNodes, lostMachines, newLostMachine } from '../../planning/machines/deferred.ts';
+import type { FencedNode, LostMachine, PendingReplacement } from '../../state/deferred-entry.ts';
+import { noteDeferred, readDeferred, replaceDeferred, setMachinesAside } from '../../workspace/deferred-work.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { listFor, noteFenced, notePoweredOff } from '../deferred/fenced-nodes.ts';
+import { listFor, noteOff, reportPoweredOff } from '../deferred/fenced-nodes.ts';
 import { powerOffMachines } from '../deferred/power-off.ts';
 
 /** How long a plan waits for the clouds' lists, ms. */
@@ -56,36 +56,49 @@ const existing = ({ off, powerOff, unfenced }: FencePlan): Machine[] => [
   ...unfenced.map(({ machine }) => machine),
 ];
 
+function nodeEntries(ws: WorkspaceView, plan: FencePlan, superseded: readonly string[]): FencedNode[] {
+  const earlier = fencedNodes(readDeferred(ws));
+  const recorded = ws.cluster().state.machines;
+  return existing(plan)
+    .filter((machine) => isSameMachine(recorded[machine.name], machine))
+    .map((machine) => {
+      const before = earlier.find((one) => isSameMachine(one.machine, machine))?.superseded ?? [];
+      return {
+        kind: 'node',
+        machine: { ...machine, tags: { ...machine.tags } },
+        state: plan.off.includes(machine) ? 'off' : 'running',
+        superseded: [...new Set([...before, ...superseded])],
+        changedAt: ws.ports.now(),
+      };
+    });
+}
+
+/** belt can never power off an existing server, so only its data is worth a record. */
+const leavesWork = ({ superseded, state, machine }: FencedNode): boolean =>
+  superseded.length > 0 || (state === 'running' && machine.driver !== 'generic');
+
 /**
- * Powers off machines that stay in the inventory, and returns those that may still run. With `superseded` data, a
- * machine stays fenced until it is destroyed or taken back. The caller's lease shares the record.
+ * Powers the machines off, and returns those that may still run. One with `superseded` data stays fenced until it is
+ * destroyed or taken back, as a lost machine does. The caller's lease shares the record.
  */
 export async function fenceMachines(
   ws: WorkspaceView,
   plan: FencePlan,
   { superseded = [] }: { readonly superseded?: readonly string[] } = {},
 ): Promise<UnfencedMachine[]> {
-  const earlier = fencedNodes(readDeferred(ws));
-  const entries = existing(plan).map((machine): FencedNode => {
-    const before = earlier.find((one) => isSameMachine(one.machine, machine))?.superseded ?? [];
-    return {
-      kind: 'node',
-      machine: { ...machine, tags: { ...machine.tags } },
-      state: plan.off.includes(machine) ? 'off' : 'running',
-      superseded: [...new Set([...before, ...superseded])],
-      changedAt: ws.ports.now(),
-    };
-  });
   // The record comes first, so that the deferred work finishes an interrupted fence.
-  const hasWork = (one: FencedNode): boolean =>
-    one.superseded.length > 0 || (one.state === 'running' && one.machine.driver !== 'generic');
-  for (const [state, same] of Map.groupBy(entries.filter(hasWork), (one) => one.state)) noteFenced(ws, same, state);
+  const nodes = nodeEntries(ws, plan, superseded);
+  replaceDeferred(ws, nodes.filter(leavesWork));
 
-  const { off, unfenced } = await powerOff(ws, plan);
-  notePoweredOff(
+  const { off, unfenced } = await powerOff(ws.with({ listsLost: true }), plan);
+  const isOff = ({ machine }: FencedNode | LostMachine): boolean => off.some((one) => isSameMachine(one, machine));
+  noteOff(ws, nodes.filter(isOff));
+  const lost = lostMachines(readDeferred(ws)).filter(isOff);
+  noteDeferred(
     ws,
-    entries.filter(({ machine }) => off.some((one) => isSameMachine(one, machine))),
+    lost.map((one) => ({ ...one, state: 'dormant', changedAt: ws.ports.now() })),
   );
+  reportPoweredOff(ws, off);
   return unfenced;
 }
 
@@ -98,20 +111,15 @@ export async function fenceAndSetAside(
   plan: FencePlan,
   replacementOf: (name: string) => PendingReplacement | null = () => null,
 ): Promise<UnfencedMachine[]> {
-  const entries = await ws.change(async ({ store }) => {
-    const lost = existing(plan).map((machine) => ({
-      ...newLostMachine(machine, store.state.hostKeys[machine.name], ws.ports.now()),
-      replacement: replacementOf(machine.name),
-    }));
-    await setMachinesAside(ws, store, lost);
-    return lost;
+  await ws.change(({ store }) => {
+    const lost = existing(plan).map(
+      (machine): LostMachine => ({
+        ...newLostMachine(machine, store.state.hostKeys[machine.name], ws.ports.now()),
+        state: plan.off.includes(machine) ? 'dormant' : 'lost',
+        replacement: replacementOf(machine.name),
+      }),
+    );
+    return setMachinesAside(ws, store, lost);
   });
-
-  const { off, unfenced } = await powerOff(ws.with({ listsLost: true }), plan);
-  const stopped = new Set([...plan.off, ...off].map((one) => deferredKey(newLostMachine(one, undefined, 0))));
-  noteDeferred(
-    ws,
-    entries.filter((one) => stopped.has(deferredKey(one))).map((one) => ({ ...one, state: 'dormant' })),
-  );
-  return unfenced;
+  return fenceMachines(ws, plan);
 }

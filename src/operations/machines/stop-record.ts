@@ -10,6 +10,8 @@ import { agentCache } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { clusterFileIn } from '../../state/find-home.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
+import { releaseFences } from '../deferred/fenced-nodes.ts';
 
 /** The errors after which the cloud may still stop the machine. */
 const UNDECIDED: readonly string[] = ['interrupted', 'outcome_unknown', 'timeout'];
@@ -30,6 +32,7 @@ export async function withStopRecord(
 
   const stops = action === 'stop' || action === 'pause';
   if (stops) await recordStop(ws, machines);
+  else await takeBack(ws, machines);
   const outcomes = await act();
 
   const isRunning = (one: Outcome): boolean => (stops ? !one.ok && !UNDECIDED.includes(one.error.code) : one.ok);
@@ -41,6 +44,19 @@ export async function withStopRecord(
     { isStopped: false },
   );
   return outcomes;
+}
+
+/** The controller would power a fenced machine off again before it has rejoined. */
+async function takeBack(ws: Workspace, machines: readonly Machine[]): Promise<void> {
+  const released = releaseFences(ws, machines).filter(({ superseded }) => superseded.length > 0);
+  if (released.length === 0) return;
+
+  await ws.choice.share?.('machines');
+  for (const { machine, superseded } of released)
+    ws.tell(
+      'deferred',
+      `${machine.name} has a superseded copy of ${listSome(superseded)}, and is no longer fenced. Its old tasks can run until it has rejoined the swarm.`,
+    );
 }
 
 async function recordStop(ws: Workspace, machines: readonly Machine[]): Promise<void> {

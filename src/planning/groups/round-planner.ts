@@ -36,6 +36,8 @@ export interface Round {
   readonly engineUpgrades?: readonly string[];
   /** Unhealthy machines that stay because they may hold data. They do not count as members of their group. */
   readonly retained?: readonly string[];
+  /** Those of them that have data. The others stay because of a protection or an outage. */
+  readonly withData?: readonly string[];
 }
 
 /** Machine states from worst to best. Machines that cannot recover are replaced first. */
@@ -304,7 +306,8 @@ export class RoundPlanner {
   round(): Round {
     const { places, waits, pauses, heals, engineUpgrades } = this;
     const retained = this.retained.map(({ member: observedMember }) => observedMember.name);
-    return { steps: this.list.steps, places, waits, pauses, heals, engineUpgrades, retained };
+    const withData = this.retained.flatMap(({ member }) => (this.#holdsData(member) ? member.name : []));
+    return { steps: this.list.steps, places, waits, pauses, heals, engineUpgrades, retained, withData };
   }
 }
 

@@ -43,6 +43,8 @@ export const fencedNodes = (entries: readonly DeferredEntry[]): FencedNode[] =>
 export const pendingMarks = (entries: readonly DeferredEntry[]): GenerationMark[] =>
   entries.filter((entry) => entry.kind === 'mark').filter(({ isDone }) => !isDone);
 
+export const describeMark = ({ driver }: Pick<GenerationMark, 'driver'>): string => driver ?? 'the backup destination';
+
 /** Anybody can start a machine in its cloud, so belt compares it with the cloud's list until it is destroyed. */
 export const awaitsCloud = ({ state }: LostMachine): boolean => state !== 'removed';
 export const mayBeBilled = ({ state }: LostMachine): boolean => state !== 'unlisted' && state !== 'removed';

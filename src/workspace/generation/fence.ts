@@ -40,7 +40,7 @@ export function fenceDriver(ws: GenerationContext, driver: Driver): Driver {
       yield* driver.create(order, signal);
     },
     async power(ids, action, signal) {
-      await check(ws, driver.name, 'changes', signal);
+      await check(ws, driver.name, action === 'start' || action === 'unpause' ? 'changes' : 'destroys', signal);
       return driver.power(ids, action, signal);
     },
     async resize(ids, type, signal) {

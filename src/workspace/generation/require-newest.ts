@@ -19,8 +19,11 @@ import {
 } from './listed-generations.ts';
 import { ownGeneration } from './own-generation.ts';
 
-/** How long a list shows that there is no successor, ms. A recovery takes longer than this to put data on a machine. */
-const VALID_MS = 30_000;
+/**
+ * How long a list shows that there is no successor, ms. A rebuild takes only seconds, so whatever stops or deletes
+ * something requires a list of its own, unless one has only just arrived.
+ */
+const VALID_MS = { changes: 30_000, destroys: 2_000 } as const;
 
 /** The machines of a newer generation in the lists so far. */
 export function listedSuccessors(ws: GenerationContext): Machine[] {
@@ -73,14 +76,14 @@ async function requireListing(ws: GenerationContext, driver: string, signal: Abo
   const cause = await list(ws, driver, signal).catch(failureIn);
   if (cause === undefined) return;
 
-  const message = `Nothing is destroyed while ${driver} does not list the cluster's machines: ${cause.message}`;
+  const message = `Nothing is stopped or destroyed while ${driver} does not list the cluster's machines: ${cause.message}`;
   throw new BeltError(cause.code, message, { cause, hint: cause.hint ?? { rerun: true } });
 }
 
 interface CloudChange {
   /** The driver that makes the change, if any. */
   readonly driver?: string;
-  /** The change deletes something, so it requires that driver's list. */
+  /** The change stops or deletes something, so it requires that driver's list. */
   readonly destroys?: boolean;
   readonly signal: AbortSignal;
 }
@@ -91,12 +94,12 @@ export async function requireNewestGeneration(ws: GenerationContext, change: Clo
 
   const { state, tag } = ws.cluster();
   const listings = listingsOf(ws, tag.clusterId);
-  const isOutdated = (driver: string, time: Exclude<keyof Listing, 'machines'>): boolean =>
-    monotonicMs() - (listings.get(driver) ?? NEVER_LISTED)[time] > VALID_MS;
+  const ageMs = (driver: string, time: Exclude<keyof Listing, 'machines'>): number =>
+    monotonicMs() - (listings.get(driver) ?? NEVER_LISTED)[time];
   const update = async (driver: string): Promise<void> => {
     const isRequired = change.destroys === true && driver === change.driver;
-    if (isRequired && isOutdated(driver, 'answeredAt')) await requireListing(ws, driver, change.signal);
-    else if (isOutdated(driver, 'askedAt')) await tryListing(ws, driver, change.signal);
+    if (isRequired && ageMs(driver, 'answeredAt') > VALID_MS.destroys) await requireListing(ws, driver, change.signal);
+    else if (ageMs(driver, 'askedAt') > VALID_MS.changes) await tryListing(ws, driver, change.signal);
   };
 
   // The generic driver has no cloud. It only lists the hosts that this computer has claimed.

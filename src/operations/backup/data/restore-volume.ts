@@ -59,6 +59,8 @@ import { labelCommand } from '../../../planning/volumes/rules.ts';
 import { savedConsistency } from './saved-consistency.ts';
 import { overwriteVolume } from '../../../planning/steps/grants.ts';
 import { type Confirmation, confirmPlan } from '../../../workspace/confirm-plan.ts';
+import type { FencePlan } from '../../../planning/lifecycle/fence.ts';
+import { fenceWriters, lossQuestion, planWriterFence, runningNames, writerWarnings } from './fence-writers.ts';
 
 export interface DataRequest extends OpenOptions {
   readonly volume: string;
@@ -162,6 +164,7 @@ interface PlannedRestore extends Confirmation {
   readonly usable: DataSource;
   readonly use: CopyUse;
   readonly plan: RestorePlan;
+  readonly fence: FencePlan;
   readonly migrations: RestoredVolume['migrations'];
 }
 
@@ -200,6 +203,8 @@ async function planVolumeRestore(
   const migrations = warnOfMigrations(ws, volume, backup, { ...view, releases: await readReleaseFacts(swarm) });
   for (const warning of omissionWarnings('backup', { ...backup, name: volume })) ws.tell('data_omitted', warning);
   for (const warning of stillWaiting(plan, volume)) ws.tell('volume_backup', warning);
+  const fence = await planWriterFence(ws, { volume, plan, view });
+  for (const warning of writerWarnings(volume, fence)) ws.tell('volume_backup', warning);
 
   // Nothing serves a copy under a new name, which is how an operator reads a dump.
   const isUnusedCopy = services.length === 0 && volume !== (request.original ?? volume);
@@ -213,6 +218,11 @@ async function planVolumeRestore(
   const usable = use.action === 'hold' ? backup : usableSource(loadContext(ws, swarm), volume, backup, use);
   endDryRun(ws, [
     ...stepOn('copy', use.action === 'load' ? [node] : [], 'load the dump into an empty volume'),
+    ...stepOn(
+      'stop',
+      fence.powerOff.map(({ name }) => name),
+      'power the machine off, and keep its disk',
+    ),
     ...stepOn('suspend', services, 'stop the services'),
     ...stepOn('restore', [node], `restore ${volume} from the backup of ${savedAt}${kept}`),
     ...stepOn('update', [volume], 'record the restore, so that latest continues from this backup'),
@@ -221,17 +231,23 @@ async function planVolumeRestore(
 
   const origin = backup.machine === undefined ? `the backup of ${savedAt}` : `the data on ${backup.machine}`;
   const message = `Replace the data in ${describeData(volume)} on ${node} with ${origin}?`;
-  const question = replaces ? ({ code: 'restore', message, default: false } as const) : null;
+  const overwrites = request.overwrite ? ['--overwrite'] : [];
+  const accepting = cmd`belt ${backup.command} --node ${node} ${overwrites} --allow-data-loss`;
+  const giveUp = `Give up the newer data on ${runningNames(fence)}, and run ${describeData(volume)} on ${node} from ${origin}?`;
+  const question =
+    lossQuestion(ws, fence, giveUp, accepting) ??
+    (replaces ? ({ code: 'restore', message, default: false } as const) : null);
   return {
     view,
     backup,
     usable,
     use,
     plan,
+    fence,
     migrations,
     question,
     acts: [],
-    terms: [node, backup.file, savedAt, replaces].join(),
+    terms: [node, backup.file, savedAt, replaces, runningNames(fence)].join(),
   };
 }
 
@@ -240,14 +256,19 @@ export function restoreFrom(ws: Workspace, request: RestoreRequest, choose: Choo
   const { volume } = request;
   return withLease(ws, (leased) =>
     withVolumeAccess(leased, async (access) => {
-      const { view, backup, usable, use, plan, migrations } = await confirmPlan(leased, () =>
+      const { view, backup, usable, use, plan, fence, migrations } = await confirmPlan(leased, () =>
         planVolumeRestore(leased, access, request, choose),
       );
       const { node } = plan;
+      const beforeSwitch = async (): Promise<void> => {
+        await request.beforeSwitch?.();
+        if (use.action !== 'hold') await fenceWriters(leased, { volume, plan, view }, fence);
+      };
+      const options = { ...request, view, use, beforeSwitch };
 
       const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
         withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
-          execute(leased, access, plan, usable, { ...request, view, use, report: (note) => report({ note }) }),
+          execute(leased, access, plan, usable, { ...options, report: (note) => report({ note }) }),
         ),
       );
       return {
