@@ -68,6 +68,8 @@ const GenerationMark = v.object({
   kind: v.literal('mark'),
   /** Null for the backup destination. */
   driver: v.nullable(v.string()),
+  /** Whether the cluster's record of backups has the new owner, which the destination then only has to show. */
+  isRecorded: v.optional(v.boolean()),
   isDone: v.boolean(),
   changedAt: v.number(),
 });

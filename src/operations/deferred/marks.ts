@@ -2,13 +2,15 @@
  * Writes a generation where the cluster that it replaces can read it with one request: as a tag on the managers'
  * machines, which every list shows, and as the owner of the backup destination.
  */
+import { existsSync } from 'node:fs';
+
 import { untilAborted, within } from '../../concurrency/clock.ts';
-import { asBeltError } from '../../errors.ts';
+import { asBeltError, BeltError } from '../../errors.ts';
 import { generationOf, generationTags } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { describeMark, pendingMarks } from '../../planning/machines/deferred.ts';
 import type { GenerationMark } from '../../state/deferred-entry.ts';
-import { claimDestination } from '../../swarm/backups/ownership.ts';
+import { claimDestination, readOwners } from '../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readDeferred, replaceDeferred } from '../../workspace/deferred-work.ts';
@@ -16,21 +18,34 @@ import { publishFacts } from '../../workspace/facts/publish.ts';
 import { ownGeneration } from '../../workspace/generation/own-generation.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { STORE_SECRET } from '../backup-store/backup-facts.ts';
-import { openDestination, openWriter, type WriterTarget } from '../backup-store/destination.ts';
+import {
+  cachedDestination,
+  type DestinationChoice,
+  openDestination,
+  openWriter,
+  type WriterTarget,
+} from '../backup-store/destination.ts';
 import { controllerSecret } from '../controller/controller-secret.ts';
+import { readRestoreFile } from '../../state/restore-file.ts';
+import type { Destination } from '../../swarm/backups/catalog.ts';
+import { SILENT } from '../../workspace/listener.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
 
 /** Neither a dead API nor a hung store may hold up a recovery, ms. */
 const MARK_MS = 10_000;
+/** How long a stop or a deletion waits for the destination, ms. An outage of the store must not prevent them. */
+const CHECK_MS = 3_000;
 
-/** Runs `write`, which returns whether the mark is done. A failure leaves the mark pending, and is only a warning. */
+/** A failure leaves the mark pending, and is only a warning. */
 async function attempt(
   ws: WorkspaceView,
   mark: GenerationMark,
-  write: (bounded: WorkspaceView) => Promise<boolean>,
+  write: (bounded: WorkspaceView) => Promise<void>,
 ): Promise<void> {
   const signal = within(MARK_MS, ws.signal);
   try {
-    if (await untilAborted(write(ws.with({}, { signal })), signal)) replaceDeferred(ws, [{ ...mark, isDone: true }]);
+    await untilAborted(write(ws.with({}, { signal })), signal);
+    replaceDeferred(ws, [{ ...mark, isDone: true }]);
   } catch (error) {
     ws.signal.throwIfAborted();
     const why = signal.aborted ? 'it did not respond' : asBeltError(error).message;
@@ -38,11 +53,11 @@ async function attempt(
   }
 }
 
-async function tagMachines(ws: WorkspaceView, name: string, managers: readonly Machine[]): Promise<boolean> {
+async function tagMachines(ws: WorkspaceView, name: string, managers: readonly Machine[]): Promise<void> {
   const { number } = ownGeneration(ws);
   const driver = await ws.driver(name);
   // A driver without tags shows the generation on the next machine that the cluster creates.
-  if (driver.tag === undefined) return true;
+  if (driver.tag === undefined) return;
 
   const own = managers.filter((one) => one.driver === name);
   const untagged = own.filter((one) => generationOf(one).number < number);
@@ -54,7 +69,6 @@ async function tagMachines(ws: WorkspaceView, name: string, managers: readonly M
   // One tag is enough. The other managers may be in a region that is down.
   const failures = results.filter((one) => one.status === 'rejected');
   if (failures[0] !== undefined && failures.length === own.length) throw failures[0].reason;
-  return true;
 }
 
 /** Writes the pending marks of the clouds. It works without quorum. */
@@ -68,20 +82,20 @@ export async function markClouds(ws: WorkspaceView, managers: readonly Machine[]
   await Promise.all(pendingMarks(readDeferred(ws)).map(write));
 }
 
-/** The record comes first, so the cluster's next backup claims the destination even if this write fails. */
-async function claimBackups(ws: WorkspaceView, swarm: Swarm): Promise<boolean> {
-  if ((await readBackupState(swarm)).generation === 0) return true;
-
-  const startedAt = ownGeneration(ws).number * 1000;
-  const { generation } = await updateBackupState(swarm, (state, now) =>
-    state.generation > startedAt ? {} : { generation: Math.max(now, startedAt + 1) },
-  );
+function openOwnDestination(ws: WorkspaceView, choice: DestinationChoice): Promise<Destination> {
   const secret = controllerSecret(ws, STORE_SECRET);
-  const destination = await (secret === null
-    ? openDestination(ws, {})
-    : openWriter(ws, JSON.parse(secret) as WriterTarget));
-  await claimDestination(destination, generation);
-  return true;
+  return secret === null ? openDestination(ws, choice) : openWriter(ws, JSON.parse(secret) as WriterTarget);
+}
+
+/** The record comes first, so the cluster's next backup claims the destination even if this write fails. */
+async function claimBackups(ws: WorkspaceView, swarm: Swarm, mark: GenerationMark): Promise<void> {
+  if ((await readBackupState(swarm)).generation === 0) return;
+
+  const { generation } = await updateBackupState(swarm, (state, now) =>
+    mark.isRecorded ? {} : { generation: Math.max(now, state.generation + 1) },
+  );
+  if (!mark.isRecorded) replaceDeferred(ws, [{ ...mark, isRecorded: true }]);
+  await claimDestination(await openOwnDestination(ws, {}), generation);
 }
 
 /** Gives the folder's generation to the managers, and writes the marks that are pending. Requires a quorum. */
@@ -93,5 +107,37 @@ export async function finishMarks(ws: WorkspaceView, swarm: Swarm): Promise<void
   const { machines } = ws.cluster().state;
   const managers = (await swarm.survey()).reachable.flatMap((name) => machines[name] ?? []);
   const store = pending.find(({ driver }) => driver === null);
-  await Promise.all([markClouds(ws, managers), store && attempt(ws, store, (bounded) => claimBackups(bounded, swarm))]);
+  await Promise.all([
+    markClouds(ws, managers),
+    store && attempt(ws, store, (bounded) => claimBackups(bounded, swarm, store)),
+  ]);
+}
+
+/** The file that shows another cluster as the destination's owner, or null. */
+async function findSuccessorMark(ws: WorkspaceView): Promise<string | null> {
+  const { store } = await openOwnDestination(ws, cachedDestination(ws));
+  const [owner, former] = await readOwners(store);
+  // Only a recovery adds a second owner.
+  if (owner === undefined || former === undefined) return null;
+
+  const { generation } = await withSwarm(ws, ws.cluster(), readBackupState);
+  return generation > 0 && owner.generation > generation ? `${store.location}/${owner.file}` : null;
+}
+
+/** Throws `refused` if the destination shows a recovery of this cluster. That recovery's cloud may have no mark. */
+export async function requireOwnDestination(ws: WorkspaceView): Promise<void> {
+  const { files } = ws.cluster();
+  const isSuccessor = readRestoreFile(files) !== null || pendingMarks(readDeferred(ws)).some(({ driver }) => !driver);
+  if (isSuccessor || !(existsSync(files.backupKey) || controllerSecret(ws, STORE_SECRET))) return;
+
+  const signal = within(CHECK_MS, ws.signal);
+  const mark = await untilAborted(findSuccessorMark(ws.with({}, { signal, listener: SILENT })), signal).catch(
+    () => null,
+  );
+  ws.signal.throwIfAborted();
+  if (mark === null) return;
+
+  throw new BeltError('refused', 'A recovery has replaced this cluster, so belt stops and deletes nothing for it', {
+    hint: `Use the folder that ran the recovery. If the recovered cluster no longer exists, delete ${mark}.`,
+  });
 }

@@ -117,7 +117,11 @@ export class LostMachineAccess {
 
     this.#ws.tell('relocation', `Starting ${lostName(entry)} to read its data`);
     if (!(await this.#power(entry, 'start'))) return null;
-    return lookFor(async () => (await this.#find(entry)).connection, BOOT, this.#ws.signal);
+
+    const connection = await lookFor(async () => (await this.#find(entry)).connection, BOOT, this.#ws.signal);
+    // belt cannot stop its tasks, and the caller restores a backup instead.
+    if (connection === null) await this.#power(entry, 'stop');
+    return connection;
   }
 
   async #power(entry: LostMachine, action: 'start' | 'stop'): Promise<boolean> {

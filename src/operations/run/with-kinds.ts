@@ -1,8 +1,19 @@
-import type { Ports } from '../../workspace/workspace.ts';
+import type { MarkChecks } from '../../workspace/generation/context.ts';
+import type { Ports, Workspace } from '../../workspace/workspace.ts';
 import type { KindPorts } from '../declaration/kind-hooks.ts';
 
-/** Adds the table of resource kinds, which loads on first use. The CLI, the library and the controller start with it. */
-export const withKinds = (ports: Ports): KindPorts => ({
+const marks: MarkChecks = {
+  learn: async (ws: Workspace) =>
+    (await import('../../workspace/facts/confirm.ts')).confirmFacts(ws, { readOnly: true }),
+  requireOwner: async (ws: Workspace) => (await import('../deferred/marks.ts')).requireOwnDestination(ws),
+};
+
+/**
+ * Adds what lower layers require of the features: the table of resource kinds, and the checks of a recovery's marks.
+ * Both load on first use. The CLI, the library and the controller start with it.
+ */
+export const withKinds = (ports: Ports): KindPorts & { readonly marks: MarkChecks } => ({
   ...ports,
+  marks,
   kinds: async () => (await import('../resources/kinds.ts')).KINDS,
 });

@@ -1,5 +1,5 @@
 /**
- * Which incarnation of a cluster may write to a destination. Each restore gives the cluster a higher generation, and
+ * Which incarnation of a cluster may write to a destination. Each recovery gives the cluster a higher generation, and
  * leaves a file `owners/GENERATION-KEYID`. These files are never replaced, so no store needs conditional writes.
  */
 import { BeltError } from '../../errors.ts';
@@ -15,13 +15,17 @@ export interface DestinationOwner {
 
 export const clusterFolderName = (clusterId: string): string => `cluster-${clusterId}`;
 
-export async function readOwner(store: FileStore): Promise<DestinationOwner | undefined> {
+/** The current owner comes first. */
+export async function readOwners(store: FileStore): Promise<DestinationOwner[]> {
   const owners = (await store.list('owners')).flatMap(({ name }) => {
     const [, generation, keyId] = /^(\d{1,15})-([0-9a-f]{16})$/.exec(name) ?? [];
     return keyId === undefined ? [] : { file: `owners/${name}`, generation: Number(generation), keyId };
   });
-  return owners.toSorted((a, b) => b.generation - a.generation)[0];
+  return owners.toSorted((a, b) => b.generation - a.generation);
 }
+
+export const readOwner = async (store: FileStore): Promise<DestinationOwner | undefined> =>
+  (await readOwners(store))[0];
 
 /** Throws `refused` if a restored cluster has taken the destination over. */
 export async function requireOwner(store: FileStore, generation: number): Promise<DestinationOwner | undefined> {

@@ -25,7 +25,7 @@ async function check(ws: GenerationContext, driver: string, effect: Effect, sign
 
 /** Throws `refused` if the lists that this process has received so far show a newer generation. */
 export async function refuseEarly(ws: GenerationContext): Promise<void> {
-  if (hasListedRecovery(ws)) (await import('./require-newest.ts')).refuseIfSuperseded(ws);
+  if (hasListedRecovery(ws)) await (await import('./require-newest.ts')).refuseUnlessSuccessor(ws);
 }
 
 export function fenceDriver(ws: GenerationContext, driver: Driver): Driver {

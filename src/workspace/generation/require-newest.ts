@@ -55,6 +55,12 @@ export function refuseIfSuperseded(ws: GenerationContext): void {
   if (successors.length > 0) throw supersededError(ws, successors);
 }
 
+/** Like {@link refuseIfSuperseded}. A folder of the recovered cluster may only have missed the recovery, so it asks first. */
+export async function refuseUnlessSuccessor(ws: GenerationContext): Promise<void> {
+  if (listedSuccessors(ws).length > 0) await ws.ports.marks?.learn(ws);
+  refuseIfSuperseded(ws);
+}
+
 async function list(ws: GenerationContext, driver: string, signal: AbortSignal): Promise<void> {
   await (await ws.driver(driver)).list(ws.cluster().tag, signal).catch((error: unknown) => {
     if (!(error instanceof ListedInPart)) throw error;
@@ -105,6 +111,6 @@ export async function requireNewestGeneration(ws: GenerationContext, change: Clo
   // The generic driver has no cloud. It only lists the hosts that this computer has claimed.
   const clouds = new Set([...driversInPlay(state), change.driver ?? 'generic']);
   clouds.delete('generic');
-  await eachOf([...clouds], update);
-  refuseIfSuperseded(ws);
+  await Promise.all([eachOf([...clouds], update), change.destroys && ws.ports.marks?.requireOwner(ws)]);
+  await refuseUnlessSuccessor(ws);
 }

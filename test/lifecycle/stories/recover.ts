@@ -165,7 +165,8 @@ export const SERVER_RECOVER_STORIES = {
     refused('recover', 5, 'node1 is unreachable.*generic.hosts', 'next: belt swarm remove node1', '!belt start'),
     setUp('swarm remove node1 --allow-data-loss'),
     refused('recover', 5, 'next: belt backup restore --volume shop_data --node node2'),
-    setUp('backup restore --volume shop_data --node node2', ok('recover', 'is healthy')),
+    refused('backup restore --volume shop_data --node node2', 5, 'Cannot power off node1', '--allow-data-loss'),
+    setUp('backup restore --volume shop_data --node node2 --allow-data-loss', ok('recover', 'is healthy')),
     rows(1),
   ],
 };

@@ -49,7 +49,12 @@ export const REPORT_STORIES = {
     refused('backup restore --volume shop_data', 1, 'node1 is unreachable'),
     refused('backup restore --volume shop_data --node node99', 1, 'not in the swarm'),
     refused('backup restore --volume shop_data --node mg0', 5, 'node.role==worker'),
-    quiet('backup restore --volume shop_data --node node2', 'restored on node2', '!replaced'),
+    ok(
+      'backup restore --volume shop_data --node node2',
+      'node1 is off, and stays off',
+      'restored on node2',
+      '!replaced',
+    ),
     POWER_ON,
     ok('volume ls', 'node1 +shop_data .*superseded', 'node2 +shop_data .*current'),
     refused('rm node1', 5, 'superseded copy', '!only copy'),

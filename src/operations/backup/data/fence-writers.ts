@@ -55,16 +55,20 @@ export function writerWarnings(volume: string, fence: FencePlan): string[] {
   return warnings;
 }
 
+/** A recovery has asked in its own plan. */
+export const isLossAccepted = (ws: Workspace): boolean =>
+  ws.choice.allowDataLoss === true || ws.grants.covers('restore', []);
+
 /** Null if no machine may be running, or the operator has accepted the loss. `--yes` does not answer it. */
 export function lossQuestion(ws: Workspace, fence: FencePlan, message: string, accepting: Command): Question | null {
-  if (runningNames(fence) === '' || ws.choice.allowDataLoss === true) return null;
+  if (runningNames(fence) === '' || isLossAccepted(ws)) return null;
   return { code: 'restore', message, default: false, instead: formatCommand(accepting) };
 }
 
 /** The transfer takes time, so the clouds are asked again. Throws `refused` if a machine was started meanwhile. */
 export async function fenceWriters(ws: Workspace, change: Supersession, confirmed: FencePlan): Promise<void> {
   const fence = await planWriterFence(ws, change);
-  const isAccepted = ws.choice.allowDataLoss === true || runningNames(confirmed) !== '';
+  const isAccepted = isLossAccepted(ws) || runningNames(confirmed) !== '';
   if (fence.powerOff.length > 0 && !isAccepted)
     throw new BeltError('refused', `${runningNames(fence)} was started during the restore. The data is unchanged.`, {
       hint: { rerun: true },
