@@ -35,6 +35,17 @@ export interface RecoverResult {
   }[];
   /** Null if no node has an engine. */
   readonly services: ServiceHealth | null;
+  /** The writes that the live data lacks. `keptOn` is the machine or disk that may still have them. */
+  readonly lostWrites: readonly {
+    readonly volume: string;
+    /** ISO 8601. */
+    readonly from: string;
+    readonly until: string;
+    readonly keptOn: string | null;
+    readonly message: string;
+  }[];
+  /** The machines that were replaced and still exist, such as `node1-lost`. */
+  readonly givenUp: readonly { readonly name: string; readonly datacenter: string; readonly isStopped: boolean }[];
 }
 
 export interface RecoverPreview extends Pick<RecoverResult, 'summary' | 'steps'> {
@@ -73,7 +84,7 @@ function ownRequest(request: ReturnType<typeof REQUEST.read>): OwnRequest {
 /**
  * Recovers the cluster in the way that loses least. Rejects with `protected` unless the listener confirms, if a region
  * must be given up without `relocate`, or if data must be replaced with a backup without `allowDataLoss`. Rejects with
- * `refused` or `partly` if something remains that only an operator can repair.
+ * `refused` or `partly` if something remains that only an operator can repair, or if healing or backups do not work.
  */
 export const recover: (place: Workplace, request?: RecoverRequest) => Promise<RecoverResult> = libraryFunction(
   'recover',

@@ -57,6 +57,7 @@ import { fenceBeside, fenceDriver, refuseEarly } from './generation/fence.ts';
 import { type Outages, outagesIn } from '../provision/outages.ts';
 import { guardDisks, guardDriver, guardSnapshots } from './require-grants.ts';
 import type { Machine } from '../machines/machine.ts';
+import type { PlannedBackups } from '../planning/recovery/planned-backup.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports extends RemotePorts {
@@ -173,6 +174,8 @@ export interface Choice {
   readonly agentCheck?: AgentCheck | undefined;
   /** Spares the steps of a recovery their own waits for machines that are presumed lost. */
   readonly silence?: SilenceWatch | undefined;
+  /** The backups that the plan of a recovery has named, which its restores use. */
+  readonly plannedBackups?: PlannedBackups | undefined;
   /** Keeps one SSH login for each machine. Only for a command that neither restarts machines nor changes their keys. */
   readonly sharesLogins?: boolean | undefined;
   /** Authorizes the cluster's key on a host, and returns true, if the confirmed plan says so. */

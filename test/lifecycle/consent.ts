@@ -79,7 +79,7 @@ export function mayDelete(process, place) {
 
   const [name, node] = place.split(' on ');
   if (line.startsWith('volume rm')) return words.includes(node) && name === process.removable;
-  if (line.startsWith('rm ')) return words[1] === node;
+  if (line.startsWith('rm ')) return [node, `${node}-lost`].includes(words[1]);
   const isAbout = (text) => mentions(text, node) && (mentions(text, name) || /may hold data|and \d+ more/.test(text));
   return line.startsWith('apply') && (stdout + stderr).split('\n').some(isAbout);
 }

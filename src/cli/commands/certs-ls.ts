@@ -6,6 +6,7 @@ import { defineCommand } from '../command.ts';
 import { LIST, showList } from '../views/list.ts';
 import { TOKEN_PREFIX } from '../../planning/tokens/grant.ts';
 import { problemLine } from '../../planning/problems/problem.ts';
+import { rotationProblems } from '../../operations/certs/problems.ts';
 
 export const command = defineCommand({
   options: LIST,
@@ -22,6 +23,8 @@ export const command = defineCommand({
         SERIAL: ({ serial }) => serial,
       },
     });
-    for (const problem of expiryProblems(ctx.cluster().files, now)) ctx.ui.warn(problemLine(problem));
+    const { files } = ctx.cluster();
+    for (const problem of [...expiryProblems(files, now), ...rotationProblems(files)])
+      ctx.ui.warn(problemLine(problem));
   },
 });

@@ -14,11 +14,12 @@ import type { Ui } from '../output/ui.ts';
 import { BACKUP_FROM, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
 import { STEP_COLUMNS } from '../views/steps.ts';
+import { describeLosses } from '../../operations/recovery/recover/losses.ts';
 
 export const command = defineCommand({
   options: {
     ...DRY_RUN,
-    'allow-data-loss': flag('With --yes: also accept steps that replace data with a backup'),
+    'allow-data-loss': flag('With --yes: also accept steps that give up data or replace it with a backup'),
     ...RELOCATE,
     ...WITHOUT_BACKUPS,
     ...ALLOW_FROM,
@@ -68,9 +69,11 @@ function showPreview(ui: Ui, { summary, steps, notes, warnings, next }: Recovery
   ui.line(ui.suggest(`next: ${next}`));
 }
 
-function showRecovered(ui: Ui, cluster: string, { steps, volumes, services }: Recovered): void {
+function showRecovered(ui: Ui, cluster: string, recovered: Recovered): void {
+  const { steps, volumes, services } = recovered;
   ui.text(steps.length === 0 ? `Cluster ${cluster} is healthy. Nothing to recover.` : `Recovered cluster ${cluster}`);
   for (const { volume, node, status, takenAt } of volumes)
     if (status === 'restored') ui.text(`${volume} on ${node}: restored as of ${takenAt}`);
   showServices(ui, services);
+  for (const line of describeLosses(recovered)) ui.text(line);
 }

@@ -3,18 +3,20 @@ import { cmd } from '../../hint.ts';
 import { warning } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import { isBeltError } from '../../errors.ts';
-import { requestVisibleBackups } from '../../swarm/backups/record.ts';
+import { type BackupState, requestVisibleBackups } from '../../swarm/backups/record.ts';
 import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { journalOf } from '../../swarm/records/journal.ts';
 import { lastBackupAt, staleBackup } from './stale-backup.ts';
 import { backupFindings } from './fact-findings.ts';
-import { backupProblems } from './schedule-problems.ts';
+import { backupProblems, UNDONE, undoneProblem } from './schedule-problems.ts';
 import { readServices } from '../engines/read-diagnosis.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { type DataMount, serviceData } from '../../planning/volumes/service-data.ts';
 import { OLD_SCHEDULE, oldScheduleProblem, readOldSchedule } from '../backup-store/old-schedule.ts';
 import { LOST_KEY, lostKeyProblems } from './lost-key.ts';
 import { readClusterRestore } from '../../workspace/unfinished-restore.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import { readDataHistory } from '../../swarm/records/restores.ts';
 
 export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestVisibleBackups> =>
   requestVisibleBackups(swarm);
@@ -62,9 +64,29 @@ const staleBackupCheck: ProblemCheck = {
   },
 };
 
+/** The data in the last backup that `latest` skips. A later switch in this cluster has decided which data counts. */
+export async function readUndone(swarm: RecordClient, { last }: BackupState): Promise<string[]> {
+  if (last?.undone === undefined) return [];
+
+  const history = await readDataHistory(swarm);
+  return last.undone.filter((name) => !history.some((mark) => mark.name === name && mark.at > last.takenAt));
+}
+
+const undoneCheck: ProblemCheck = {
+  scopes: [UNDONE],
+  async run({ swarm, read }) {
+    const state = await read(readBackups);
+    if (state?.last == null) return { problems: [] };
+
+    const { id } = state.last;
+    return { problems: (await readUndone(swarm, state)).map((name) => undoneProblem(name, id)) };
+  },
+};
+
 export const BACKUP_CHECKS: readonly ProblemCheck[] = [
   missingBackupCheck,
   staleBackupCheck,
+  undoneCheck,
   { scopes: [LOST_KEY], run: async ({ ws }) => ({ problems: await lostKeyProblems(ws) }) },
   {
     scopes: [OLD_SCHEDULE],

@@ -1,9 +1,10 @@
 /** The problems of the backup schedule, from its record. Times are in ms since 1970. Pure. */
-import { cmd } from '../../hint.ts';
+import { cmd, RECOVER } from '../../hint.ts';
 import { type CheckResult, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { MissingPart } from '../../planning/backups/manifest.ts';
 import { type BackupState, PARTS_MAX } from '../../swarm/backups/record.ts';
 import { spanOf } from '../../range/counted.ts';
+import { describeData } from '../../planning/volumes/copies.ts';
 
 /** A run may start this late without a warning, ms. */
 export const LATE_MS = 900_000;
@@ -14,6 +15,16 @@ function partProblem({ part, name, node, why }: MissingPart): Problem {
   if (name !== null) return { ...problem, subject: { kind: 'volume', name } };
   return node === null ? problem : { ...problem, subject: { kind: 'node', name: node } };
 }
+
+export const UNDONE = 'backup/undone';
+
+export const undoneProblem = (name: string, id: string): Problem => ({
+  id: `${UNDONE}/${name}`,
+  severity: 'critical',
+  subject: { kind: 'volume', name },
+  message: `A restore of the cluster would skip ${describeData(name)} in backup ${id}, because another copy of this cluster has recorded other data as current in the destination`,
+  commands: [RECOVER],
+});
 
 function lastBackupProblems(last: BackupState['last']): { problems: Problem[]; unknown: string[] } {
   if (last === null) return { problems: [], unknown: ['backup/partial'] };

@@ -1,16 +1,18 @@
 /** Lists a cluster's known certificates and their status. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 
 import { readPem } from '../../certs/authority.ts';
-import { splitPem } from '../../certs/identity.ts';
+import { signedByOne, splitPem } from '../../certs/identity.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import { compareNames } from '../../range/compare-names.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
-import { ownCertificate } from '../../workspace/cluster-credentials.ts';
+import { ownCertificate, readRoots } from '../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { judgingTime } from '../../workspace/judging-time.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
+import { nextFiles } from '../../workspace/next-authority.ts';
 
 type Row = CallResult<'certs.list'>['certificates'][number];
 /** A certificate, including root CAs. Managers do not issue machine certificates, so their serials are unknown. */
@@ -31,7 +33,7 @@ export async function listCertificates(ws: WorkspaceView): Promise<{ certificate
     now = await judgingTime(ws, swarm);
     const unrevoked = nodes.filter(({ revokedAt }) => revokedAt === null);
     return [
-      ...localCertificates(cluster.files),
+      ...localCertificates(cluster.files, await droppedRoots(swarm, cluster.files)),
       ...machineCertificates(swarm, new Set(unrevoked.map(({ name }) => name))),
       ...nodes,
     ];
@@ -54,8 +56,22 @@ export function certificateStatus({ notAfter, revokedAt, caDropped }: Certificat
   return new Date(notAfter).getTime() < nowMs ? 'expired' : 'valid';
 }
 
+/** Between rotations, the managers trust only the CA of the certificate that they have just accepted. */
+async function droppedRoots(swarm: Swarm, files: ClusterFiles): Promise<string[]> {
+  const roots = readRoots(files);
+  if (roots.length === 1 || !(await swarm.formed())) return [];
+
+  const status = await swarm.cluster('ca.status', {}).catch(failureIn);
+  if (isBeltError(status) || status.phase !== 'none') return [];
+
+  const own = readPem(readFileSync(files.operatorCertificate, 'utf8'));
+  const [nextFile] = nextFiles(files);
+  const next = existsSync(nextFile) ? readFileSync(nextFile, 'utf8').trim() : null;
+  return roots.filter((root) => root.trim() !== next && !signedByOne(own, [root]));
+}
+
 /** Reads the locally stored root certificates and the operator's certificate. */
-function localCertificates(files: ClusterFiles): Certificate[] {
+function localCertificates(files: ClusterFiles, dropped: readonly string[]): Certificate[] {
   const roots = splitPem(readFileSync(files.caCertificate, 'utf8')).map((pem): Certificate => {
     const x509 = readPem(pem);
     return {
@@ -64,7 +80,8 @@ function localCertificates(files: ClusterFiles): Certificate[] {
       name: /CN=(.*)/.exec(x509.subject)?.[1] ?? null,
       nodeId: null,
       notAfter: x509.validToDate.toISOString(),
-      ...NOT_REVOKED,
+      revokedAt: null,
+      caDropped: dropped.includes(pem),
     };
   });
   const { serial, name, notAfter } = ownCertificate(files);

@@ -62,9 +62,6 @@ export async function readLostActivity(ws: WorkspaceView, lost: readonly LostMac
   return { services: new Map([...services, ...off.services]), restarted: off.restarted };
 }
 
-export const findRunningServices = async (ws: WorkspaceView, lost: readonly LostMachine[]): Promise<RunningServices> =>
-  (await readLostActivity(ws, lost)).services;
-
 async function readFenceProblems(ws: WorkspaceView, swarm: Swarm, fenced: readonly FencedNode[]): Promise<Problem[]> {
   if (fenced.length === 0) return [];
 

@@ -46,7 +46,7 @@ export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
 }
 
 /** These fail `--strict` too, but have no finding of their own. */
-const FAILING_BACKUPS = ['backup/failing', 'backup/overdue', 'backup/partial', 'backup/old-schedule'];
+const FAILING_BACKUPS = ['backup/failing', 'backup/undone', 'backup/overdue', 'backup/partial', 'backup/old-schedule'];
 
 export const failsStrict = ({ finding, problem }: Advice): boolean =>
   finding !== OTHER_FINDING || isInScope(problem, FAILING_BACKUPS);

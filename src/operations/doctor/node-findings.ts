@@ -93,9 +93,9 @@ async function diagnoseUnreachable(
     responses.map((one): [string, string] => {
       const command = `belt logs ${one.name}`;
       if (!one.ok && one.error.code === 'certificate') return [one.name, `${one.error.message}: ${one.error.next}`];
-      if (!one.ok && one.error.code === 'unreachable')
-        return [one.name, `belt bootstrap ${one.name} # starts the agent; for the cause, run ${command}`];
-      const [problem] = one.ok ? one.value.problems : [];
+      if (!one.ok) return [one.name, `belt recover # starts the agent or the machine; for the cause, run ${command}`];
+
+      const [problem] = one.value.problems;
       return [one.name, problem === undefined ? command : `${quoteMachine(one.name, problem)}: ${command}`];
     }),
   );

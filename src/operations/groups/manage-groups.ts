@@ -121,10 +121,8 @@ export function pauseGroups(ws: Workspace, names: readonly string[], why: string
 }
 
 /** Resumes the groups, with a new healing budget. */
-export function resumeGroups(ws: Workspace, names: readonly string[]): Promise<void> {
-  return updateGroups(ws, names, { action: 'resume', why: 'requested by an operator' }, (stored, now) =>
-    resumed(stored, names, now),
-  );
+export function resumeGroups(ws: Workspace, names: readonly string[], why = 'requested by an operator'): Promise<void> {
+  return updateGroups(ws, names, { action: 'resume', why }, (stored, now) => resumed(stored, names, now));
 }
 
 /** The history after the groups are resumed. Pure. */

@@ -7,15 +7,19 @@ import { keysRecord } from '../../swarm/records/keys.ts';
 const keyCheck: ProblemCheck = {
   scopes: ['exposed-key/node', 'outdated-key/ssh'],
   isThorough: true,
-  async run({ ws, swarm }) {
+  async run({ ws, swarm, status }) {
     const { diskExists, keyIdsOf } = await import('../../workspace/former-managers.ts');
     const { files, state } = ws.cluster();
     const own = keyIdsOf(files);
     const { ssh = null, former = [] } = await keysRecord.value(swarm);
 
     const problems: Problem[] = [];
+    // A manager that has rejoined has the keys by right.
+    const isManager = (name: string): boolean => status.managers.some((one) => one.name === name);
     for (const manager of former.filter((one) => diskExists(one, state))) {
-      const { name } = manager;
+      const { name, machine, driver } = manager;
+      if (isManager(name) && (driver !== 'generic' || state.machines[name]?.id === machine)) continue;
+
       const exposed = (key: string, command: Command, more = ''): void => {
         const message = `The disk of the former manager ${name} may still have the ${key} key. Destroy the machine, or rotate the key.${more}`;
         problems.push(

@@ -17,7 +17,7 @@ import { awaitAgents } from './await-agents.ts';
 import { changeSizes, refreshRecords, clearPendingRestart } from './resize-machines.ts';
 import { drainOrWarn, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import { runOnMachines } from '../remote/run-on-machines.ts';
-import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
+import { inspectMachines, inspectRunning, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn, withHolds } from '../volumes/restart-holds.ts';
 import { followData } from '../volumes/sync-data.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
@@ -70,7 +70,7 @@ export async function powerMachines(
   if (action === 'stop') await drainOrWarn(ws, names, drain);
   if (action === 'stop') await notePlannedStop(ws, names, { isStopped: true });
   if (action !== 'reboot') return switchPower(ws, action, known, force);
-  const inspection = await inspectMachines(ws, names);
+  const inspection = await inspectRunning(ws, names);
   await warnAboutStoppedTasks(ws, inspection, { containers: true });
   return withHolds(ws, inspection, 'reboot', () => switchPower(ws, action, known, force));
 }

@@ -1,7 +1,6 @@
 /** The data of the lost nodes of a running swarm: what the backups have of it, and its return. */
-import { within } from '../../concurrency/clock.ts';
 import { whileFailing } from '../../concurrency/poll.ts';
-import { asBeltError, BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { cmd, formatCommand } from '../../hint.ts';
 import { holderOf, lostMachines, lostName } from '../../planning/machines/deferred.ts';
 import { relocateFlags } from '../../planning/recovery/relocate-regions.ts';
@@ -12,8 +11,6 @@ import { startService } from '../../swarm/volumes/volume-services.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { LostMachineAccess } from '../deferred/open-lost.ts';
 import { lostSource } from '../backup/data/lost-source.ts';
-import { currentLine } from '../../planning/backups/history.ts';
-import { dataVersions } from '../../planning/backups/manifest.ts';
 import { currentDisk, currentDisks } from '../../planning/disks/record.ts';
 import { copyKey } from '../../planning/recovery/decide-data.ts';
 import { describeData, homeOf, isSetAside } from '../../planning/volumes/copies.ts';
@@ -21,21 +18,19 @@ import { currentHome, hasData, servicesUsing, type VolumeView } from '../../plan
 import { requiresPin } from '../../planning/volumes/pin-label.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { spanOf } from '../../range/counted.ts';
+import { describePlannedBackup } from '../../planning/recovery/planned-backup.ts';
+import { openBackups, type OpenedBackups, planBackups } from './planned-backups.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { endDataRestores, readRestores } from '../../swarm/records/restores.ts';
 import { readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
 import { isDeclaredLost, readDeferred } from '../../workspace/deferred-work.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { findBackup } from '../backup-store/list-backups.ts';
 import { syncData } from '../volumes/sync-data.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
-import { type RestoredVolume, restoreFrom, restoreSavedData } from '../backup/data/restore-volume.ts';
+import { type DataRequest, type RestoredVolume, restoreFrom, restoreSavedData } from '../backup/data/restore-volume.ts';
 import type { VolumeOutcome } from './volume-outcome.ts';
 
-/** The destination may be in the lost region too, ms. */
-export const DESTINATION_MS = 30_000;
 /** Docker shows a new node's labels a moment after belt has set them. */
 const PLACEMENT = { forMs: 30_000, everyMs: 2_000 } as const;
 const SERVICE_MS = 600_000;
@@ -49,12 +44,6 @@ export interface LostCopy extends VolumeCopy {
 
 export const OLD_MACHINES_FIRST =
   'If an old machine answers by then, or its cloud can start it, belt stops its tasks and copies its newer data instead.';
-
-export function describeBackupAge({ volume, node, savedAt }: LostCopy, now: number): string {
-  const data = `${describeData(volume)} of ${node}`;
-  if (savedAt === null) return `No backup has ${data}. Services that require it stay stopped.`;
-  return `Restore ${data} from a backup that is ${spanOf(Math.max(0, now - savedAt))} old.`;
-}
 
 /** The volumes and bind mounts whose current copies are on `nodes`. */
 export async function copiesOn(records: RecordClient, nodes: ReadonlySet<string>): Promise<LostCopy[]> {
@@ -91,16 +80,7 @@ export async function describeSetAside(records: RecordClient, nodes: ReadonlySet
   return [`Copies that were set aside are not restored, and stay on the lost machines: ${listSome(kept)}.`];
 }
 
-type Opened = Awaited<ReturnType<typeof findBackup>> | BeltError;
-
-async function findLatest(ws: Workspace): Promise<Opened> {
-  const bounded = ws.with({}, { signal: within(DESTINATION_MS, ws.signal) });
-  const found = await findBackup(bounded, { id: 'latest', force: false, purpose: 'data' }).catch(asBeltError);
-  ws.signal.throwIfAborted();
-  return found;
-}
-
-function refuseUnopened(found: Opened, rules: readonly string[]): void {
+function refuseUnopened(found: OpenedBackups, rules: readonly string[]): void {
   if (!isBeltError(found)) return;
 
   const replace = formatCommand([...cmd`belt recover --without-backups`, ...relocateFlags(rules)]);
@@ -115,7 +95,7 @@ function refuseUnopened(found: Opened, rules: readonly string[]): void {
 
 /** Throws `refused` if the destination is unavailable, or its key or credentials are missing. */
 export async function requireBackups(ws: Workspace, rules: readonly string[]): Promise<void> {
-  refuseUnopened(await findLatest(ws), rules);
+  refuseUnopened(await openBackups(ws), rules);
 }
 
 /** Opens the destination, so that a missing key or credential is known before the prompt. */
@@ -126,28 +106,26 @@ export async function describeLostData(
 ): Promise<string[]> {
   if (copies.length === 0) return [];
 
-  const found = await findLatest(ws);
+  const found = await openBackups(ws);
   if (requiresBackups) refuseUnopened(found, rules);
 
-  const catalog = !isBeltError(found) && found.format === 'backup' ? found.catalog : null;
-  const versions = catalog === null ? [] : currentLine(dataVersions(catalog.entries), catalog.history);
-  const lines = copies.map((copy) => {
-    const version = versions.find(({ name, node }) => name === copy.volume && node === copy.node);
-    return describeBackupAge(
-      { ...copy, savedAt: Math.max(version?.savedAt ?? 0, copy.savedAt ?? 0) || null },
-      ws.ports.now(),
-    );
-  });
-  if (isBeltError(found) && copies.some(({ savedAt }) => savedAt !== null))
-    lines.push(`The data may not follow, because belt failed to open the backups: ${found.message}`);
+  const planned = await planBackups(ws, copies, found);
+  const lines = copies.map((copy) => describePlannedBackup(copy, planned.get(copyKey(copy)), ws.ports.now()));
   return [...lines, OLD_MACHINES_FIRST];
+}
+
+/** Throws why the plan has found no backup. A copy that appeared after the plan has no entry, and takes the latest one. */
+async function restorePlanned(ws: Workspace, request: DataRequest & VolumeCopy): Promise<RestoredVolume> {
+  const planned = ws.choice.plannedBackups?.get(copyKey(request));
+  if (isBeltError(planned)) throw planned;
+  return await restoreSavedData(ws, { ...request, id: planned?.id ?? 'latest', location: planned?.location });
 }
 
 /** The old machine has returned while its backup was being read. */
 const RETURNED = 'lost machine returned';
 
 /**
- * Takes the data from its old machine if that answers, and otherwise from the latest backup. `isHalfDone`: the node has
+ * Takes the data from its old machine if that answers, and otherwise from the planned backup. `isHalfDone`: the node has
  * files from an interrupted restore.
  */
 async function restoreNewest(
@@ -158,10 +136,10 @@ async function restoreNewest(
   const { volume, node, holder, isHalfDone } = copy;
   // A task without a pin may have initialized the empty volume. Its files are kept under another name.
   const request = { id: 'latest', volume, node, overwrite: true, force: false, timeoutMs: SERVICE_MS };
-  if (holder === undefined) return restoreSavedData(ws, request);
+  if (holder === undefined) return restorePlanned(ws, request);
 
   const source = await lostSource(ws, machines, { entry: holder, volume, isCurrent: true });
-  if (source === 'empty') return restoreSavedData(ws, request);
+  if (source === 'empty') return restorePlanned(ws, request);
   if (source !== 'unreachable') {
     const restored = await restoreFrom(ws, { ...request, id: source.file }, () => Promise.resolve(source));
     ws.tell('relocation', `Copied ${describeData(volume)} from ${source.machine}, which is newer than any backup`);
@@ -178,7 +156,7 @@ async function restoreNewest(
     if (await machines.isAvailable(holder))
       throw new BeltError('refused', `${lostName(holder)} has returned`, { reason: RETURNED });
   };
-  return restoreSavedData(ws, { ...request, beforeSwitch }).catch((error: unknown) => {
+  return restorePlanned(ws, { ...request, beforeSwitch }).catch((error: unknown) => {
     if (isBeltError(error) && error.reason === RETURNED) return restoreNewest(ws, machines, copy);
     throw error;
   });

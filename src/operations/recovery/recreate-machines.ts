@@ -27,6 +27,8 @@ import { orderFor, orderLocked } from '../lifecycle/order.ts';
 import type { ResolvedRequest } from '../orders/create-request.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Admit } from '../../swarm/nodes/join.ts';
+import { lostMachines, mayBeBilled, wasAbandoned } from '../../planning/machines/deferred.ts';
+import { readDeferred } from '../../workspace/deferred-work.ts';
 
 export interface RecreateOptions {
   /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
@@ -105,11 +107,15 @@ export async function planRecreation(
   const addressDrivers = new Set(
     (await ws.drivers(drivers)).filter(({ abilities }) => abilities.givesAddress !== null).map(({ name }) => name),
   );
+  // A machine that hung keeps its address for as long as its disk is kept.
+  const abandoned = lostMachines(readDeferred(ws)).flatMap((one) =>
+    wasAbandoned(one) && mayBeBilled(one) ? one.machine : [],
+  );
   const batches = planRecreate({
     withManagerIdentity: await driversWithManagerIdentity(ws, drivers),
     backup,
     existing: new Set([...existing.map(({ name }) => name), ...skipped]),
-    taken: new Set(existing.flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
+    taken: new Set([...existing, ...abandoned].flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
     managers: typeof options.create === 'string' ? options.create : null,
     workers: options.workers ?? null,
     givesAddress: (driver) => addressDrivers.has(driver),

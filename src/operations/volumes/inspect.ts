@@ -17,6 +17,7 @@ import { currentDisk } from '../../planning/disks/record.ts';
 import { readRestores } from '../../swarm/records/restores.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
 import { withDiskItems } from '../../planning/volumes/locate-disks.ts';
+import { isAgentDown } from '../../planning/nodes/liveness.ts';
 
 /** The nodes, and what Swarm runs on them. `workload` is null if there are no engines, or Docker does not answer. */
 export interface ClusterWorkload {
@@ -152,6 +153,19 @@ export function mayHoldData(cluster: ClusterView, names: readonly string[]): boo
   if (!cluster.exists || names.every((name) => cluster.state.machines[name]?.driver === 'local')) return false;
   const cache = agentCache(cluster.files);
   return cache.managers.length > 0 || names.some((name) => cache.keyOf(name) !== undefined);
+}
+
+/** Like {@link inspectMachines}, without the nodes whose agent and engine are down. A scan of a hung one takes 30 s. */
+export function inspectRunning(ws: WorkspaceView, names: readonly string[]): Promise<Inspection> {
+  if (!mayHoldData(ws.cluster(), names)) return Promise.resolve({ rows: [], workload: null, hosts: [] });
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
+    const found = await readClusterWorkload(swarm);
+    const hasLeft = ({ dockerId }: NodeRow): boolean =>
+      found.workload?.nodes.some(({ id, ready }) => id === dockerId && !ready) === true;
+    const down = new Set(found.rows.flatMap((row) => (isAgentDown(row) && hasLeft(row) ? row.name : [])));
+    const running = names.filter((name) => !down.has(name));
+    return { ...found, hosts: await inspectHosts(ws, swarm, found, running) };
+  });
 }
 
 /** Reads the workload and the data on `names` over a connection of its own. Null stands for all machines and nodes. */

@@ -17,6 +17,7 @@ import { isLeaseHeld } from '../../swarm/records/lease.ts';
 import { compressNames } from '../../range/compress.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
 import { readClusterRestore, readUnfinishedRestores } from '../../workspace/unfinished-restore.ts';
+import { STRANDED_CHECK } from './stranded-writes.ts';
 
 /** Null if Docker does not answer. During a cluster restore, data without a recorded backup waits for that restore. */
 export async function readUnavailableData(context: CheckContext): Promise<ServiceDataProblem[] | null> {
@@ -112,4 +113,4 @@ const restoreCheck: ProblemCheck = {
   },
 };
 
-export const VOLUME_CHECKS: readonly ProblemCheck[] = [restoreCheck, dataCheck, holdCheck];
+export const VOLUME_CHECKS: readonly ProblemCheck[] = [restoreCheck, dataCheck, holdCheck, STRANDED_CHECK];

@@ -4,7 +4,8 @@ import { type BackupName, backupsOfHome, newestBackup, timeOfStamp } from '../vo
 import { type BackupRef, describeData, homeOf, isBindPath } from '../volumes/copies.ts';
 import { currentHome, hasOneHome, type VolumeView } from '../volumes/locate.ts';
 import { isEmptyDirectory, stampedIn, versionOfCopy } from './coverage.ts';
-import { currentLine, type DataHistory, mergeHistories } from './history.ts';
+import { currentLine, type DataHistory, isOnLine, marksOf, mergeHistories, wasBornUndone } from './history.ts';
+import { lastSwitches } from './switches.ts';
 import { type CatalogEntry, type DataVersion, dataVersions } from './manifest.ts';
 import { replacementsOn } from '../volumes/replacements.ts';
 
@@ -126,6 +127,23 @@ function replacedVersion(
   );
 }
 
+/**
+ * The last backup of the cluster's own copy, if the other side of a split has abandoned it in the destination. `latest`
+ * would otherwise replace the lost data with that side's.
+ */
+function versionOfOwnBranch(
+  request: DataRequest,
+  versions: readonly DataVersion[],
+  history: DataHistory,
+  view: HistoryView,
+): DataVersion | undefined {
+  const recorded = recordedBackup(request, view);
+  const own = versions.find(({ id, node }) => id === recorded?.id && node === recorded.node);
+  if (own === undefined || isOnLine(own, history) || !isOnLine(own, view.history)) return undefined;
+
+  return wasBornUndone(own, history) || lastSwitches(marksOf(own, history)).length > 1 ? own : undefined;
+}
+
 /** The newest version according to the destination alone. */
 function versionInDestination(
   { volume, node }: DataRequest,
@@ -149,7 +167,9 @@ export function chooseVersion(
 ): DataVersion | undefined {
   const { id, volume } = request;
   const all = entries.flatMap((one) => versionsIn(one, volume, view));
-  const line = currentLine(all, mergeHistories(history, view?.history ?? []));
+  const merged = mergeHistories(history, view?.history ?? []);
+  const own = id === 'latest' && view !== null ? versionOfOwnBranch(request, all, merged, view) : undefined;
+  const line = own === undefined ? currentLine(all, merged) : [own];
   if (id === 'latest' && line.length === 0 && all[0] !== undefined)
     throw new BeltError(
       'failed',

@@ -132,6 +132,10 @@ export function isOnLine(moment: DataMoment, history: DataHistory): boolean {
   return next?.stamp?.parent === stamp ? id <= (next.stamp.backup ?? id) : isUntil(next);
 }
 
+/** Whether `latest` skips the backup although no switch has followed it. Only the other side of a split causes that. */
+export const wasBornUndone = (moment: DataMoment, history: DataHistory): boolean =>
+  !isOnLine(moment, history) && marksOf(moment, history).every(({ at }) => at < moment.savedAt);
+
 export const currentLine = <T extends DataMoment>(versions: readonly T[], history: DataHistory): T[] =>
   versions.filter((one) => isOnLine(one, history));
 

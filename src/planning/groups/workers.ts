@@ -11,6 +11,11 @@ import { isPlain } from './setup-state.ts';
 import { isEvicted, mayBeEvicted } from './evictions.ts';
 import { isAffordable } from './prices.ts';
 
+const BREAKER = '(heal.breaker)';
+
+/** Whether a group was paused because too many of its machines were unhealthy at once. */
+export const isBreakerPause = (why: string): boolean => why.endsWith(BREAKER);
+
 const namesOf = (members: readonly ObservedMember[]): string[] => members.map(({ name }) => name);
 
 /** Returns the group's members that are not managers, including machines that never joined. */
@@ -55,7 +60,7 @@ export function healWorkers(planner: RoundPlanner): void {
     if (!attended && newFailures > max) {
       planner.pause(
         group,
-        `${names} are unhealthy at the same time, which exceeds the limit of ${max} for automatic replacement (heal.breaker)`,
+        `${names} are unhealthy at the same time, which exceeds the limit of ${max} for automatic replacement ${BREAKER}`,
       );
       continue;
     }

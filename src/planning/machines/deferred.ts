@@ -49,6 +49,9 @@ export const describeMark = ({ driver }: Pick<GenerationMark, 'driver'>): string
 export const awaitsCloud = ({ state }: LostMachine): boolean => state !== 'removed';
 export const mayBeBilled = ({ state }: LostMachine): boolean => state !== 'unlisted' && state !== 'removed';
 
+/** Whether `belt recover` has replaced it in its own datacenter, because it hung. */
+export const wasAbandoned = ({ replacement }: LostMachine): boolean => replacement?.rules.length === 0;
+
 export const hasUnrestoredData = ({ replacement }: LostMachine): boolean => (replacement?.volumes.length ?? 0) > 0;
 
 export const hasPendingWork = (entries: readonly DeferredEntry[]): boolean =>

@@ -44,10 +44,12 @@ function ofDatacenter(problem: Problem, { id, subject, commands }: Problem): Pro
 /** The advice for an unreachable node is `belt recover`, which also starts it. Its consequences must not compete. */
 function ofNode(problem: Problem, { id, subject }: Problem): Problem {
   const start = formatCommand(cmd`belt start ${subject?.name ?? ''}`);
+  // The node may still serve its data. `belt recover` only uses a backup once the machine is gone or fenced.
+  const competes = (line: string): boolean => line === start || line.startsWith('belt backup restore --volume ');
   return {
     ...problem,
     message: problem.message.replace(`${start} `, `${formatCommand(RECOVER)} `),
-    commands: problem.commands.map((command) => (formatCommand(command) === start ? RECOVER : command)),
+    commands: problem.commands.map((command) => (competes(formatCommand(command)) ? RECOVER : command)),
     cause: id,
   };
 }

@@ -1,7 +1,7 @@
 /** The cluster record `backups`: the schedule, the last results, and the claim of the run in progress. */
 import * as v from 'valibot';
 
-import { MissingPart, backupCondition, type CatalogEntry } from '../../planning/backups/manifest.ts';
+import { MissingPart, backupCondition, type CatalogEntry, dataVersions } from '../../planning/backups/manifest.ts';
 import { OldSchedule } from '../../planning/backups/old-schedule.ts';
 import { BackupEntry } from '../../planning/backups/specification.ts';
 import { ClusterRecord, type RecordClient } from '../records/cluster-record.ts';
@@ -9,8 +9,11 @@ import { isBeltError } from '../../errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { lastKnownRecords } from '../volumes/data-record.ts';
 import { redact } from '../../input/secrets.ts';
+import { type DataHistory, wasBornUndone } from '../../planning/backups/history.ts';
 
 export const PARTS_MAX = 40;
+/** How long the schedule waits for a recovery that no longer renews its hold, ms. */
+export const HOLD_MS = 60_000;
 
 const Time = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15));
 const Taken = v.object({ id: v.string(), takenAt: Time, to: v.string() });
@@ -37,6 +40,8 @@ const BackupState = v.object({
   failures: v.number(),
   /** The time of the backup, if `problem` only says that the backup is incomplete. Earlier releases drop this key. */
   partialAt: v.optional(Time),
+  /** Until then, the schedule waits for a recovery. Earlier releases drop this key. */
+  heldUntil: v.optional(Time),
   /** When the schedule last freed the space of removed backups. */
   compactedAt: Time,
   /** A digest of the CA and the SSH key at the last scheduled run. */
@@ -48,6 +53,8 @@ const BackupState = v.object({
       warnings: v.array(v.string()),
       /** `missing` as data, up to `PARTS_MAX`. Earlier releases drop this key. */
       parts: v.optional(v.array(MissingPart)),
+      /** The data that `latest` skips in this backup, up to `PARTS_MAX`. Earlier releases drop this key. */
+      undone: v.optional(v.array(v.string())),
     }),
   ),
   lastComplete: v.nullable(Taken),
@@ -92,14 +99,21 @@ const summarized = (texts: readonly string[]): string[] => [
   ...(texts.length > 10 ? [`belt backup show lists ${texts.length - 10} more.`] : []),
 ];
 
-/** What status shows of a destination's backups, which are newest first. */
+function undoneIn(entry: CatalogEntry, history: DataHistory): string[] | undefined {
+  const names = dataVersions([entry]).flatMap((one) => (wasBornUndone(one, history) ? one.name : []));
+  return names.length === 0 ? undefined : names.slice(0, PARTS_MAX);
+}
+
+/** What status shows of a destination's backups, which are newest first. A new backup brings the `history` that it met. */
 export function resultsOf(
   to: string,
   entries: readonly CatalogEntry[],
   before: BackupState,
+  history?: DataHistory,
 ): Pick<BackupState, 'last' | 'lastComplete'> {
   const taken = ({ manifest: { id, takenAt } }: CatalogEntry) => ({ id, takenAt, to });
   const [newest, complete] = [entries[0], entries.find((one) => backupCondition(one) === 'complete')];
+  const undoneBefore = before.last?.id === newest?.manifest.id ? before.last?.undone : undefined;
   const last = newest && {
     ...taken(newest),
     missing: summarized([...newest.manifest.missing.map(({ why }) => why), ...newest.damage.values()]),
@@ -107,6 +121,7 @@ export function resultsOf(
       .slice(0, PARTS_MAX)
       .map((part) => ({ ...part, why: redact(part.why).slice(0, 500) })),
     warnings: summarized(newest.manifest.warnings),
+    undone: history === undefined ? undoneBefore : undoneIn(newest, history),
   };
   // Another destination may have a newer backup.
   const newer = <T extends v.InferOutput<typeof Taken>>(own: T | undefined, old: T | null): T | null =>

@@ -47,6 +47,11 @@ const RETRY = { connectMs: 3_500, timeoutMs: 30_000, pauseMs: 300 } as const;
 /** How many machines are asked for the managers if none is known or none answers, and how many concurrently. */
 const SEARCH = { machines: 200, successors: 20, concurrency: 50 } as const;
 
+export interface HealthOptions {
+  /** Whether the managers report the machine as down by the end of the first attempt. It then gets no second one. */
+  readonly isDown?: (name: string) => boolean;
+}
+
 export class Surveyor {
   readonly #options: SurveyorOptions;
   readonly #client: AgentClient;
@@ -169,11 +174,12 @@ export class Surveyor {
    * Queries the machines' health concurrently. `health` is null for an unreachable machine. Callers that decide whether
    * a machine is lost specify `timeoutMs`. A machine that accepts the connection then gets a second, longer attempt.
    */
-  async healths(names: readonly string[], timeoutMs?: number): Promise<Answer[]> {
+  async healths(names: readonly string[], timeoutMs?: number, { isDown }: HealthOptions = {}): Promise<Answer[]> {
     const { signal } = this.#options;
     const query = async (name: string): Promise<Answer> => {
       const answer = await this.askOnce(name, timeoutMs ?? HEALTH_MS);
-      return timeoutMs !== undefined && isSlowResponse(answer.failure) ? this.askAgain(answer) : answer;
+      const maybeBusy = timeoutMs !== undefined && isSlowResponse(answer.failure) && isDown?.(name) !== true;
+      return maybeBusy ? this.askAgain(answer) : answer;
     };
     const outcomes = await runAll(names, query, { limit: 50, signal, nameOf: (name) => name });
     return outcomes.map((outcome) => (outcome.ok ? outcome.value : failedAnswer(outcome.name, outcome.error)));

@@ -53,7 +53,7 @@ import {
 } from '../../planning/swarm/survey.ts';
 import { requireValidParams } from './call-compatibility.ts';
 import { responseTimes } from './response-times.ts';
-import { Surveyor, type SurveyorOptions } from './surveyor.ts';
+import { type HealthOptions, Surveyor, type SurveyorOptions } from './surveyor.ts';
 import type { TLSSocket } from 'node:tls';
 import { IMAGE_PROTOCOL } from '../../swarm-agent/protocol/images.ts';
 import type { AgentPort, EnginePort } from './ports.ts';
@@ -458,8 +458,8 @@ export class Swarm {
   }
 
   /** The health of machines, null for those that do not answer; many at once. */
-  async healths(names: readonly string[], timeoutMs?: number): Promise<Answer[]> {
-    const answers = await this.#surveyor.healths(names, timeoutMs);
+  async healths(names: readonly string[], timeoutMs?: number, options?: HealthOptions): Promise<Answer[]> {
+    const answers = await this.#surveyor.healths(names, timeoutMs, options);
     await this.#options.agentCheck?.checkAnswers(this.#unchecked(), answers);
     return answers;
   }

@@ -1,6 +1,6 @@
 /** Asks the clouds which machines exist. */
 import { within } from '../../concurrency/clock.ts';
-import { isBeltError } from '../../errors.ts';
+import { type BeltError, isBeltError } from '../../errors.ts';
 import { type MachineFleet, mergeFleet, nameOfDown, type Sweep } from '../../planning/machines/fleet.ts';
 import type { Driver } from '../../provision/driver.ts';
 import { driversInPlay, sweep } from '../../provision/fleet.ts';
@@ -48,11 +48,18 @@ export async function currentFleet(ws: WorkspaceView, cluster: ClusterView): Pro
   return mergeFleet(cluster.state, cluster.exists ? await listClouds(ws, cluster, ws.signal) : []);
 }
 
-/** Returns the lists, or null if credentials are missing or a cloud does not answer within `timeoutMs`. */
+interface CloudQuestion {
+  readonly timeoutMs: number;
+  readonly drivers?: readonly string[];
+  /** Receives the reason why belt could not ask, for a command that cannot continue without the lists. */
+  readonly onFailure?: (error: BeltError) => void;
+}
+
+/** Returns the lists, or null if a driver cannot be opened or a cloud does not answer within `timeoutMs`. */
 export async function askClouds(
   ws: WorkspaceView,
   cluster: ClusterView,
-  { timeoutMs, drivers }: { readonly timeoutMs: number; readonly drivers?: readonly string[] },
+  { timeoutMs, drivers, onFailure }: CloudQuestion,
 ): Promise<Sweep[] | null> {
   if (ws.ports.env['BELT_NO_CLOUD'] || ws.choice.grant !== undefined) return null;
 
@@ -63,6 +70,7 @@ export async function askClouds(
     if (ws.signal.aborted || !(isBeltError(error) || deadline.aborted)) throw error;
     if (deadline.aborted)
       ws.tell('driver_silent', 'A cloud is unreachable, so belt uses the last known list of its machines');
+    else if (isBeltError(error)) onFailure?.(error);
     return null;
   }
 }

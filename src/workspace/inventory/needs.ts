@@ -3,6 +3,7 @@ import type { MachineFleet, Sweep } from '../../planning/machines/fleet.ts';
 import type { Reconciliation } from '../../planning/machines/inventory.ts';
 import type { ClusterState } from '../../state/state.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import type { BeltError } from '../../errors.ts';
 
 /**
  * - `cached`: the folder alone.
@@ -29,6 +30,8 @@ export interface Inventory {
   readonly machines: Readonly<ClusterState['machines']>;
   /** The clouds' lists beside those records. Null if the clouds were not asked, or took too long. */
   readonly fleet: MachineFleet | null;
+  /** Why belt could not ask the clouds, such as a setting that requires trust. */
+  readonly cloudFailure?: BeltError;
   /** A source that was not asked has not answered. */
   readonly answered: Reconciliation['answered'];
 }

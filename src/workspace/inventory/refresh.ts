@@ -71,6 +71,7 @@ class Refresh {
   readonly #options: InventoryOptions;
   #managers: ManagersAnswer = 'no answer';
   #clouds: Answers['clouds'] = 'not asked';
+  #cloudFailure: BeltError | undefined;
   #result: Reconciliation | null = null;
 
   constructor(ws: Workspace, need: InventoryNeed, options: InventoryOptions) {
@@ -150,7 +151,10 @@ class Refresh {
     const timeoutMs = cloudWaitMs(this.#need, Object.keys(before.state.machines).length);
     const drivers = this.#result?.undecided.map(({ driver }) => driver) ?? [];
     const given = drivers.length === 0 ? this.#options.sweeps : undefined;
-    this.#clouds = given ?? (await askClouds(this.#ws, before, { timeoutMs, drivers })) ?? 'no answer';
+    const onFailure = (error: BeltError): void => {
+      this.#cloudFailure = error;
+    };
+    this.#clouds = given ?? (await askClouds(this.#ws, before, { timeoutMs, drivers, onFailure })) ?? 'no answer';
     await this.#merge(before, options);
   }
 
@@ -186,6 +190,7 @@ class Refresh {
     return {
       machines: state.machines,
       fleet: typeof this.#clouds === 'string' ? null : mergeFleet(state, this.#clouds),
+      ...(this.#cloudFailure && { cloudFailure: this.#cloudFailure }),
       answered: this.#result?.answered ?? { managers: this.#managers === 'unchanged', clouds: false },
     };
   }

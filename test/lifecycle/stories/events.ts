@@ -4,6 +4,7 @@ import { create } from '../world/driver.ts';
 import { removeContainer, usersOf, storageOf } from '../world/disks.ts';
 
 const objectsIn = ({ bucket }, pattern) => Object.keys(bucket).filter((key) => new RegExp(pattern).test(key));
+const isHistory = (name) => /^(switches|restore-history)/.test(name);
 const filesLike = (pattern) => [...files.keys()].filter((file) => new RegExp(pattern).test(file.slice(ROOT.length)));
 
 export const STORY_EVENTS = {
@@ -86,6 +87,19 @@ export const STORY_EVENTS = {
         ledger.fail('exit', `Expected ${Spec.Name} to use ${order}`);
     if (world.docker.tasks.some(({ ID }) => !world.state.knownTasks.includes(ID)))
       ledger.fail('exit', 'A change of the order has replaced a task');
+  },
+  /** The machine hangs. `fault` is `ignoresReboot` or `hangsAtBoot`, if a reboot does not end that. */
+  hang: ({ world }, { machine, fault }) => {
+    if (fault !== undefined) machine[fault] = true;
+    world.isolate(machine);
+  },
+  'remember-history': ({ world }) => {
+    world.state.knownHistory = structuredClone(Object.entries(world.belt.notes).filter(([name]) => isHistory(name)));
+  },
+  /** Only the destination keeps the switches since `remember-history`, as if the other side of a split had made them. */
+  'revert-history': ({ world }) => {
+    for (const name of Object.keys(world.belt.notes).filter(isHistory)) delete world.belt.notes[name];
+    Object.assign(world.belt.notes, Object.fromEntries(world.state.knownHistory));
   },
   'write-file': (_, { file }) => writeFile(`${ROOT}/${file}`, 'text'),
   'delete-files': (_, { matching }) => {

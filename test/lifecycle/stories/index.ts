@@ -20,6 +20,7 @@ import { REGION_STORIES, THREE_REGIONS } from '../lost-regions.ts';
 import { SILENCE_STORIES } from '../silent-machines.ts';
 import { RUNBOOK_CLUSTER, RUNBOOK_STORIES } from './runbook.ts';
 import { CONSENT_STORIES, MANAGER_CONSENT_STORIES } from './consent.ts';
+import { PROTECTION_STORIES } from './protection.ts';
 
 const FOLDER = path.join(import.meta.dirname, 'transcripts');
 
@@ -35,7 +36,7 @@ export const stories = () =>
     ...historiesOf(DATABASE_STORIES),
     ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),
     ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES }, { managers: 3 }),
-    ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
+    ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...PROTECTION_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),
     ...historiesOf({ ...SERVER_STORIES, ...SERVER_RECOVER_STORIES }, { driver: 'generic' }),
     ...drillStories(),

@@ -108,7 +108,7 @@ export const RECOVER_STORIES = {
     BACKED_UP,
     loseRegions('a'),
     setUp(RELOCATE, { do: 'return-regions' }),
-    ok('recover --dry-run', 'outside the swarm on node1-lost', '!is healthy'),
+    ok('recover --dry-run', 'outside the swarm: .*node1-lost', '!is healthy'),
     ok('recover', 'Powered off mg0-lost,node1-lost'),
     setUp({ do: 'expect-relocated' }, ok('recover', 'is healthy')),
   ],
@@ -162,7 +162,7 @@ export const SERVER_RECOVER_STORIES = {
   'recover does not try to start an own server': [
     BACKED_UP,
     destroy('node1'),
-    refused('recover', 5, 'node1 is unreachable.*generic.hosts', 'next: belt swarm remove node1', '!belt start'),
+    refused('recover', 5, 'node1 is unreachable.*generic.hosts', 'Keep node1', '!belt swarm remove', '!belt start'),
     setUp('swarm remove node1 --allow-data-loss'),
     refused('recover', 5, 'next: belt backup restore --volume shop_data --node node2'),
     refused('backup restore --volume shop_data --node node2', 5, 'Cannot power off node1', '--allow-data-loss'),

@@ -43,7 +43,7 @@ export const REPORT_STORIES = {
       'on node1, which is down',
       'belt recover keeps the newer writes',
       '!belt start',
-      'backup restore --volume shop_data --node node2$',
+      '!belt backup restore',
     ),
     refused('rm node1', 5, 'only copy', 'last report'),
     refused('backup restore --volume shop_data', 1, 'node1 is unreachable'),

@@ -146,9 +146,11 @@ export function simulatedDriver(world, io, name = 'docker') {
     power: (ids, action, signal) =>
       each(ids, signal, (machine) => {
         if (action === 'kill' && world.state.diskFault === 'stuck-power') return;
+        if (action === 'reboot' && machine.ignoresReboot) return;
         if (action !== 'start') world.setPower(machine, false);
         if (action === 'stop' && io.process.words[0] === 'stop') machine.wasStopped = true;
         if (action === 'start' || action === 'reboot') world.setPower(machine, true);
+        if (machine.hangsAtBoot) world.isolate(machine);
       }),
     resize: () => io.unsupported('resizing'),
     destroy: (ids, signal) =>

@@ -54,6 +54,8 @@ import { EarlySessions } from './early-sessions.ts';
 import { dropDataOfLateServices } from './late-services.ts';
 import { dropData, noteMissing } from './missing-parts.ts';
 import { addStamps, stampData } from './stamp-data.ts';
+import { problemLine } from '../../../planning/problems/problem.ts';
+import { undoneProblem } from '../../backup-schedules/schedule-problems.ts';
 
 export interface CreateOptions extends WriteChoice {
   /** Additional age public keys that can decrypt the destination's backups. */
@@ -229,7 +231,7 @@ export async function writeFullBackup(
 
 /** Notes the backup in the data record, and for the cluster's status. */
 async function recordBackup(
-  { nodes: { swarm }, destination: { to }, startedAt }: BackupRun,
+  { ws, nodes: { swarm }, destination: { to }, startedAt, catalog: { history } }: SaveRun,
   manifest: BackupManifest,
   entries: readonly CatalogEntry[],
 ): Promise<void> {
@@ -239,8 +241,9 @@ async function recordBackup(
       if (copy !== undefined) copy.backup = { at: startedAt, node, to, id: manifest.id };
     }
   });
-  const resultsNoted = updateBackupState(swarm, (state) => resultsOf(to, entries, state));
-  await together(copiesNoted, resultsNoted);
+  const resultsNoted = updateBackupState(swarm, (state) => resultsOf(to, entries, state, history));
+  const [, { last }] = await together(copiesNoted, resultsNoted);
+  for (const name of last?.undone ?? []) ws.tell('old_backup', problemLine(undoneProblem(name, manifest.id)));
 }
 
 /** Throws `refused` if a backup has the name. */

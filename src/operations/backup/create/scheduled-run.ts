@@ -5,7 +5,7 @@ import { failureIn, isBeltError } from '../../../errors.ts';
 import { expiredBackups } from '../../../planning/backups/retention.ts';
 import type { KeepPolicy } from '../../../planning/backups/specification.ts';
 import { clusterPublicKey } from '../../../state/cluster.ts';
-import { type BackupState, readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
+import { type BackupState, HOLD_MS, readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
 import { readRoots } from '../../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
@@ -37,6 +37,9 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
   const authority = hash('sha256', `${readRoots(files)[0]} ${clusterPublicKey(files)}`).slice(0, 16);
   const isDue = state.dueAt <= now || state.dueAt > now + everyMs || state.authority !== authority;
   if (!isDue || isRunning(state, now)) return null;
+  // A backup in the middle of a recovery would be partial. A hold from a wrong clock must not stop the schedule.
+  const heldMs = (state.heldUntil ?? 0) - now;
+  if (heldMs > 0 && heldMs <= HOLD_MS) return null;
   // Status reports the restore, and the backup stays due.
   if ((await withSwarm(ws, ws.cluster(), readRestores)).cluster?.hasEnded === false) return null;
 

@@ -13,7 +13,7 @@ import {
 import type { DataVersion } from '../../../planning/backups/manifest.ts';
 import { stampOf } from '../../../planning/volumes/backups.ts';
 import { describeData, isBindPath } from '../../../planning/volumes/copies.ts';
-import { isVolumeName } from '../../../planning/volumes/locate.ts';
+import { isVolumeName, type VolumeView } from '../../../planning/volumes/locate.ts';
 import { clusterExists } from '../../../state/cluster.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import type { OpenCatalog } from '../../backup-store/formats/full-backups.ts';
@@ -21,7 +21,13 @@ import type { FileEntry } from '../../backup-store/formats/separate-files.ts';
 import { listArchives } from '../../backup-store/formats/volume-archives.ts';
 import { type BackupChoice, findBackup } from '../../backup-store/list-backups.ts';
 import { knownDestinations, resolveLocation } from '../../backup-store/volume-storage.ts';
-import { changesLine } from '../../../planning/backups/history.ts';
+import { changesLine, mergeHistories } from '../../../planning/backups/history.ts';
+import { pendingMarks, withoutCancelled } from '../../../planning/recovery/unfinished.ts';
+import type { Restores } from '../../../schemas/restores.ts';
+import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { readDataHistory, readRestores } from '../../../swarm/records/restores.ts';
+import { archiveDestinations } from '../../volumes/publish-history.ts';
+import { foundSwitches } from '../../volumes/switch-data.ts';
 
 /** Which backup of which data. `node` selects among the copies of several nodes. */
 export interface DataChoice extends BackupChoice {
@@ -36,6 +42,19 @@ export interface ClusterData {
   readonly view: HistoryView;
   /** The destinations of its volume archives. */
   readonly archiveDestinations: () => Promise<readonly (string | null)[]>;
+}
+
+/** The history includes the current copies of `volumes`, and the backups that unfinished restores have chosen. */
+export async function readClusterData(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  view: VolumeView,
+  volumes: readonly string[],
+): Promise<ClusterData & { readonly restores: Restores }> {
+  const restores = withoutCancelled(await readRestores(swarm), view.workload);
+  const stored = await readDataHistory(swarm);
+  const history = mergeHistories(stored, foundSwitches(view, volumes, stored), pendingMarks(restores));
+  return { view: { ...view, history }, restores, archiveDestinations: () => archiveDestinations(ws, swarm) };
 }
 
 export type FoundVersion = OpenCatalog & { readonly version: DataVersion };

@@ -40,15 +40,21 @@ import { DataLock } from '../../../swarm/volumes/data-lock.ts';
 import { sourceInCluster } from './data-source.ts';
 import type { DataRestore } from '../../../schemas/restores.ts';
 import type { LaterMigrations } from '../../../planning/backups/migrations.ts';
-import { archiveDestinations } from '../../volumes/publish-history.ts';
-import { foundSwitches, type Switch, type Switched, switchData } from '../../volumes/switch-data.ts';
+import { type Switch, type Switched, switchData } from '../../volumes/switch-data.ts';
 import { warnOfMigrations } from '../../volumes/warn-migrations.ts';
-import { updateRestores, readRestores, readDataHistory, endDataRestores } from '../../../swarm/records/restores.ts';
-import { nodesFoundEmpty, pendingMarks, isRestoreOf, withoutCancelled } from '../../../planning/recovery/unfinished.ts';
+import { updateRestores, readRestores, endDataRestores } from '../../../swarm/records/restores.ts';
+import { nodesFoundEmpty, pendingMarks, isRestoreOf } from '../../../planning/recovery/unfinished.ts';
 import type { HistoryView } from '../../../planning/backups/choose-data.ts';
-import { marksOf, mergeHistories } from '../../../planning/backups/history.ts';
+import { marksOf } from '../../../planning/backups/history.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
-import { type ClusterData, type DataChoice, findData, type FoundData, noVersion } from './find-data.ts';
+import {
+  type ClusterData,
+  type DataChoice,
+  findData,
+  type FoundData,
+  noVersion,
+  readClusterData,
+} from './find-data.ts';
 import { omissionWarnings } from '../../../planning/volumes/omissions.ts';
 import { refuseUnrecordedDisk, stageForDisk } from './restore-disks.ts';
 import { createNestedDirectories } from './nested-directories.ts';
@@ -178,14 +184,8 @@ async function planVolumeRestore(
   const { volume } = request;
   const view = await syncData(ws, access, { names: [volume] });
   const { swarm } = access;
-  const restores = withoutCancelled(await readRestores(swarm), view.workload);
-  const stored = await readDataHistory(swarm);
-  const found = foundSwitches(view, [request.original ?? volume], stored);
-  const history = mergeHistories(stored, found, pendingMarks(restores));
-  const backup = await choose(ws, {
-    view: { ...view, history },
-    archiveDestinations: () => archiveDestinations(ws, swarm),
-  });
+  const { restores, ...cluster } = await readClusterData(ws, swarm, view, [request.original ?? volume]);
+  const backup = await choose(ws, cluster);
   const savedAt = new Date(backup.savedAt).toISOString();
   if (request.id === 'latest') warnIfContinued(ws, volume, backup, restores);
 
@@ -195,7 +195,7 @@ async function planVolumeRestore(
     view,
   );
   const { node, replaces } = plan;
-  if (!replaces) warnOfMovedCopy(ws, volume, backup, { ...view, history });
+  if (!replaces) warnOfMovedCopy(ws, volume, backup, cluster.view);
   await refuseUnrecordedDisk(ws, swarm, { ...request, node }, view);
   const services = plan.services.map(({ name }) => name);
   let kept = replaces ? ', and keep its current data in another volume' : '';

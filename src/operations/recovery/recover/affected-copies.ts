@@ -1,6 +1,6 @@
 /** Reads the data that a recovery affects. Without quorum, it uses the records that a manager last received. */
 import { failureIn, isBeltError } from '../../../errors.ts';
-import { lostMachines } from '../../../planning/machines/deferred.ts';
+import { lostMachines, wasAbandoned } from '../../../planning/machines/deferred.ts';
 import { affectedCopies } from '../../../planning/recovery/recover/copies.ts';
 import type { AffectedCopy, RecoveryFacts } from '../../../planning/recovery/recover/facts.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
@@ -29,7 +29,7 @@ export async function readAffectedCopies(
   return affectedCopies({
     nodes,
     machines: Object.values(ws.cluster().state.machines),
-    declaredLost: lostMachines(readDeferred(ws)).map(({ machine }) => machine),
+    declaredLost: lostMachines(readDeferred(ws)).flatMap((one) => (wasAbandoned(one) ? [] : one.machine)),
     record,
     disks,
     restores,

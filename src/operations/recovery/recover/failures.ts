@@ -3,6 +3,7 @@ import { BeltError, cmd } from '../../../errors.ts';
 import { describeFaults } from '../../../planning/recovery/recover/describe.ts';
 import type { RecoveryFacts } from '../../../planning/recovery/recover/facts.ts';
 import type { Step } from '../../../planning/steps/step.ts';
+import { type Problem, problemLine } from '../../../planning/problems/problem.ts';
 
 export function noTargetError(facts: RecoveryFacts, places: readonly string[], rejection?: string): BeltError {
   const hasAnswer = facts.nodes.some(({ condition }) => condition !== 'unreachable');
@@ -43,4 +44,19 @@ export function withFailures(
     cause: error,
     hint: error.hint?.text === undefined && advice !== undefined ? { ...error.hint, text: advice } : error.hint,
   });
+}
+
+/** The nodes and services work, but the next failure would find the cluster unprepared. */
+export function unprotectedError(cluster: string, left: readonly Problem[]): BeltError {
+  const lines = [`Cluster ${cluster} runs, but is not protected yet:`, ...left.map((one) => `  ${problemLine(one)}`)];
+  const commands = left.flatMap(({ commands: own }) => own.slice(0, 1));
+  return new BeltError('partly', lines.join('\n'), { hint: { commands: commands.slice(0, 1), verbatim: true } });
+}
+
+/** Adds what the recovery has lost to the error that ends it. */
+export function withLosses(error: BeltError, losses: readonly string[]): BeltError {
+  if (losses.length === 0) return error;
+
+  const { code, message, reason, hint } = error;
+  return new BeltError(code, [message, ...losses].join('\n'), { cause: error, reason, hint });
 }

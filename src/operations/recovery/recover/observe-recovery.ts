@@ -8,9 +8,10 @@ import { CONNECT_FAILURE, failureIn, isBeltError } from '../../../errors.ts';
 import type { Machine } from '../../../machines/machine.ts';
 import { isDown, type MachineFleet } from '../../../planning/machines/fleet.ts';
 import { stoppedTest } from '../../../planning/machines/stops.ts';
-import { isAgentReady, type NodeLiveness, showsLife } from '../../../planning/nodes/liveness.ts';
+import { isAgentDown, isAgentReady, type NodeLiveness, showsLife } from '../../../planning/nodes/liveness.ts';
 import {
   conditionOf,
+  nodesIn,
   reachesAnyMachine,
   type RecoveryFacts,
   type RecoveryNode,
@@ -20,10 +21,9 @@ import { type Answer, isElecting, type Survey } from '../../../planning/swarm/su
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { livenessIn, readFleet } from '../../../swarm/nodes/read-fleet.ts';
 import { readStops } from '../../../workspace/planned-stops.ts';
-import { refreshAndProbe } from '../../../workspace/silence-watch.ts';
+import { ANSWER_MS, refreshAndProbe } from '../../../workspace/silence-watch.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { probeMachines } from '../probe-machines.ts';
 import { findBlockedAddress } from '../operator-access.ts';
 import type { DestinationChoice } from '../../backup-store/destination.ts';
 import { findEngineFaults } from '../../doctor/fix-engines.ts';
@@ -32,6 +32,8 @@ import { readAffectedCopies } from './affected-copies.ts';
 import { type Members, readMembers } from './members.ts';
 import { readReturned, readUnfinished } from './unfinished-work.ts';
 import { judgingTime } from '../../../workspace/judging-time.ts';
+import { readProtection } from './protection.ts';
+import { readFailedRestarts } from './hung-machines.ts';
 
 /** The managers elect a leader, and notice that a node has failed or returned, within this time. */
 const SETTLE = { forMs: 30_000, everyMs: 2_000 } as const;
@@ -55,6 +57,25 @@ async function readSigns(swarm: Swarm): Promise<Signs> {
   return new Map(nodes.map(({ name, status }) => [name, { status }]));
 }
 
+/** The nodes that the leader reports as down. None without a leader. */
+async function readDownNodes(swarm: Swarm): Promise<string[]> {
+  if (!hasLeader(await swarm.survey())) return [];
+  return (await swarm.cluster('cluster.nodes', {})).nodes.flatMap((node) => (isAgentDown(node) ? node.name : []));
+}
+
+/** An overloaded agent gets 30 s for its answer. One that has also lost its session with the managers hangs. */
+async function probeNodes(swarm: Swarm, names: readonly string[]): Promise<{ answers: Answer[]; survey: Survey }> {
+  let down: readonly string[] = [];
+  const noteDown = async (): Promise<void> => {
+    down = await readDownNodes(swarm).catch(() => []);
+  };
+  // Without quorum, the survey waits for the same machines, so the second attempts must not wait for it.
+  const ask = (): Promise<Answer[]> => swarm.healths(names, ANSWER_MS, { isDown: (name) => down.includes(name) });
+
+  const [answers, survey] = await Promise.all([ask(), swarm.census(), noteDown()]);
+  return { answers, survey };
+}
+
 interface Sighting extends Members, Pick<RecoveryFacts, 'quorum' | 'nodes'> {
   /** False while the leader's view differs from the operator's, which time may resolve. */
   readonly isSettled: boolean;
@@ -69,7 +90,7 @@ async function sightNodes(
 ): Promise<Sighting> {
   const { machines } = ws.cluster().state;
   swarm.forgetSurvey();
-  const { answers, survey } = await probeMachines(swarm, machines);
+  const { answers, survey } = await probeNodes(swarm, Object.keys(machines));
   const quorum = quorumIn(survey);
   const { members, isMesh } = await readMembers(ws, swarm, { survey, backups });
   const signs = quorum === 'healthy' ? await readSigns(swarm) : null;
@@ -152,7 +173,7 @@ export function observeRecovery(
   { backups = {}, checksAddress = true }: ObserveOptions = {},
 ): Promise<ObservedRecovery> {
   const observe = async (): Promise<ObservedRecovery> => {
-    const { fleet } = await refreshAndProbe(origin);
+    const { fleet, cloudFailure } = await refreshAndProbe(origin);
     const ws = origin.with({});
 
     return withSwarm(ws, ws.cluster(), async (swarm) => {
@@ -165,6 +186,7 @@ export function observeRecovery(
       const unfinished = await readUnfinished(ws, seen.quorum === 'healthy' ? swarm : null);
       const engines = await readEngineFaults(ws, swarm, { quorum: seen.quorum, answers });
       const mayBeBlocked = checksAddress && !reachesAnyMachine(seen);
+      const mayHang = seen.quorum === 'healthy' && nodesIn(seen, 'unreachable').length > 0;
       const drivers = new Set(Object.values(ws.cluster().state.machines).map(({ driver }) => driver));
 
       return {
@@ -173,7 +195,10 @@ export function observeRecovery(
         cluster: ws.clusterName,
         outages: fleet?.down ?? [],
         hasCloudLists: fleet !== null,
+        cloudFailure,
+        failedRestarts: mayHang ? await readFailedRestarts(swarm, ws.ports.now()) : [],
         engines,
+        protection: await readProtection(ws, swarm, seen),
         returned: await readReturned(ws, fleet?.down ?? []),
         copies: await readAffectedCopies(ws, swarm, { ...seen, engines }),
         blockedAddress: mayBeBlocked ? await findBlockedAddress(ws, [...drivers]) : null,

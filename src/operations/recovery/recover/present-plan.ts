@@ -1,22 +1,37 @@
 /** Adds to a plan of `belt recover` what it costs and loses. */
 import { failureIn, isBeltError } from '../../../errors.ts';
 import { erasedBy } from '../../../planning/recovery/recover/acts.ts';
-import { describeFaults, rangeOf, stepsOfStage } from '../../../planning/recovery/recover/describe.ts';
-import { nodesIn, type RecoveryFacts } from '../../../planning/recovery/recover/facts.ts';
-import { placesIn, type Stage } from '../../../planning/recovery/recover/plan.ts';
+import {
+  describeFaults,
+  rangeOf,
+  relocationAdvice,
+  stepsOfStage,
+} from '../../../planning/recovery/recover/describe.ts';
+import { type AffectedCopy, nodesIn, type RecoveryFacts } from '../../../planning/recovery/recover/facts.ts';
+import { placesIn, type Stage, type StageOf } from '../../../planning/recovery/recover/plan.ts';
 import type { Step } from '../../../planning/steps/step.ts';
 import { spanOf } from '../../../range/counted.ts';
 import { completeListener, type WorkspaceEvent } from '../../../workspace/listener.ts';
 import { DryRun } from '../../../workspace/propose.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { findBackup } from '../../backup-store/list-backups.ts';
-import { describeBackupAge } from '../lost-data.ts';
+import { planBackups } from '../planned-backups.ts';
 import { describeRecreation } from '../recreate-machines.ts';
 import { withFaults } from './failures.ts';
 import { planLostNodes } from './lost-workers.ts';
 import { runStage, type StageContext } from './run-stage.ts';
+import { copyKey } from '../../../planning/recovery/decide-data.ts';
+import {
+  describePlannedBackup,
+  type PlannedBackups,
+  plannedIdOf,
+  WHOLE_CLUSTER,
+} from '../../../planning/recovery/planned-backup.ts';
+import { describeData } from '../../../planning/volumes/copies.ts';
+import { listSome } from '../../../planning/volumes/messages.ts';
+import { cmd, formatCommand } from '../../../hint.ts';
 
-export interface PresentedPlan {
+export interface PlanText {
   /** What is wrong. */
   readonly summary: string;
   readonly steps: readonly Step[];
@@ -25,26 +40,64 @@ export interface PresentedPlan {
   readonly warnings: readonly string[];
 }
 
-type Details = Omit<PresentedPlan, 'summary'>;
+export interface PresentedPlan extends PlanText {
+  /** The steps of the first stage. */
+  readonly firstSteps: readonly Step[];
+  readonly backups: PlannedBackups;
+}
+
+type Details = Omit<PlanText, 'summary'>;
 
 /** Throws if there is no backup, or its key or credentials are missing. */
 async function describeRestore(ws: Workspace, { request }: StageContext): Promise<string> {
-  const { takenAt } = await findBackup(ws, { ...request.backups, id: 'latest', purpose: 'open' });
-  return `The latest backup is ${spanOf(Math.max(0, ws.ports.now() - takenAt))} old. All changes since then are lost, except on volumes that a node still has.`;
+  const { id, takenAt } = await findBackup(ws, { ...request.backups, id: 'latest', purpose: 'open' });
+  ws.choice.plannedBackups?.set(WHOLE_CLUSTER, { id, savedAt: takenAt });
+  return `The latest backup, ${id}, is ${spanOf(Math.max(0, ws.ports.now() - takenAt))} old. All changes since then are lost, except on volumes that a node still has.`;
+}
+
+async function describeBackups(ws: Workspace, copies: readonly AffectedCopy[]): Promise<string[]> {
+  const planned = await planBackups(ws, copies);
+  return copies.map((copy) => describePlannedBackup(copy, planned.get(copyKey(copy)), ws.ports.now()));
+}
+
+function describeRestart({ nodes, copies }: StageOf<'restart'>, facts: RecoveryFacts): string[] {
+  const data = listSome(copies.map(({ volume }) => describeData(volume)));
+  const consent =
+    copies.length === 0 ? '' : ` That gives up the current copy of ${data}, and requires --allow-data-loss.`;
+  return [
+    `If the restart fails, belt powers off and replaces ${rangeOf(nodes)}, and keeps the disks.${consent}`,
+    ...relocationAdvice(facts, nodes),
+  ];
+}
+
+function describeFenced({ nodes }: StageOf<'abandon'>, { superseded }: RecoveryFacts): string[] {
+  const range = rangeOf(nodes.filter(({ name }) => superseded.includes(name)));
+  if (range === '') return [];
+  return [
+    `A restore has superseded data on ${range}. To take it back instead, run ${formatCommand(cmd`belt start ${range}`)}.`,
+  ];
 }
 
 async function notesOf(ws: Workspace, stage: Stage, context: StageContext): Promise<string[]> {
   if (stage.kind === 'restore') return stage.resume === null ? [await describeRestore(ws, context)] : [];
-  if ('copies' in stage) return stage.copies.map((copy) => describeBackupAge(copy, ws.ports.now()));
+  if (stage.kind === 'restart') return describeRestart(stage, context.facts);
+  if (stage.kind === 'abandon')
+    return [...describeFenced(stage, context.facts), ...(await describeBackups(ws, stage.copies))];
+  if ('copies' in stage) return describeBackups(ws, stage.copies);
   if (stage.kind !== 'rebuild' && stage.kind !== 'workers') return [];
 
   const notes: string[] = [];
   if (stage.kind === 'rebuild' && stage.lacksQuorum)
     notes.push('The last changes to services and settings are lost if no surviving manager has received them.');
+  if (stage.kind === 'rebuild') notes.push(...relocationAdvice(context.facts, nodesIn(context.facts, 'unreachable')));
   if (nodesIn(stage, 'gone').length === 0) return notes;
 
   // The stage reports what keeps it from creating them.
   const recreation = await planLostNodes(ws, context.facts, stage.nodes).catch(failureIn);
+  // A machine that hangs still has the name.
+  if (!isBeltError(recreation) && recreation.batches.length === 0)
+    return [...notes, `Machines will be ordered to replace ${rangeOf(nodesIn(stage, 'gone'))}.`];
+
   const order = isBeltError(recreation) ? recreation : await describeRecreation(ws, recreation).catch(failureIn);
   return isBeltError(order) ? notes : [...notes, `Machines will be ordered to ${order}.`];
 }
@@ -68,6 +121,7 @@ async function previewStage(ws: Workspace, stage: Stage, context: StageContext):
 
 function describeErasure(stages: readonly Stage[], facts: RecoveryFacts): string[] {
   const erased = new Set(stages.flatMap((stage) => erasedBy(stage, facts)));
+  for (const stage of stages) if (stage.kind === 'abandon') for (const { name } of stage.nodes) erased.delete(name);
   const existing = facts.nodes.filter(({ name, condition }) => erased.has(name) && condition !== 'gone');
   // A single surviving manager is the one that keeps its state.
   const isSurvivor =
@@ -77,38 +131,33 @@ function describeErasure(stages: readonly Stage[], facts: RecoveryFacts): string
 
 const HAS_PREVIEW: readonly Stage['kind'][] = ['rebuild', 'relocate', 'restore'];
 
-interface PlaceInPlan {
-  readonly isFirst: boolean;
-  readonly checksFirst: boolean;
-}
-
-async function detailsOf(ws: Workspace, stage: Stage, context: StageContext, place: PlaceInPlan): Promise<Details> {
-  const isChecked = place.isFirst && place.checksFirst && HAS_PREVIEW.includes(stage.kind);
-  const preview = isChecked ? await previewStage(ws, stage, context) : null;
-  // A relocation reports its own notes, in its preview or before its first change.
-  const own = place.isFirst && stage.kind === 'relocate' ? [] : await notesOf(ws, stage, context);
+async function detailsOf(ws: Workspace, stage: Stage, context: StageContext, isFirst: boolean): Promise<Details> {
+  // A relocation's preview has its own notes.
+  const own = isFirst && stage.kind === 'relocate' ? [] : await notesOf(ws, stage, context);
+  const preview = isFirst && HAS_PREVIEW.includes(stage.kind) ? await previewStage(ws, stage, context) : null;
 
   return {
-    steps: preview?.steps.length ? preview.steps : stepsOfStage(stage, ws.clusterName),
+    steps: preview?.steps.length ? preview.steps : plannedSteps(ws, stage),
     notes: [...(preview?.notes ?? []), ...own],
     warnings: preview?.warnings ?? [],
   };
 }
 
-/**
- * Only the first stage has a preview, because the others depend on it. `checksFirst` is false if no prompt precedes that
- * stage, which then checks and reports the same itself.
- */
+export const plannedSteps = (ws: Workspace, stage: Stage): Step[] =>
+  stepsOfStage(stage, ws.clusterName, (copy) => plannedIdOf(ws.choice.plannedBackups, copy));
+
+/** A prompt, `--yes` and `--dry-run` show this plan. Only the first stage has a preview, because the others depend on it. */
 export async function presentPlan(
-  ws: Workspace,
+  origin: Workspace,
   stages: readonly Stage[],
   context: StageContext,
-  { checksFirst }: { readonly checksFirst: boolean },
 ): Promise<PresentedPlan> {
+  const backups: PlannedBackups = new Map();
+  const ws = origin.with({ plannedBackups: backups });
   const summary = describeFaults(context.facts, placesIn(context.facts));
   const details: Details[] = [];
   for (const stage of stages) {
-    const own = await detailsOf(ws, stage, context, { isFirst: stage === stages[0], checksFirst }).catch(failureIn);
+    const own = await detailsOf(ws, stage, context, stage === stages[0]).catch(failureIn);
     if (isBeltError(own)) throw withFaults(own, summary);
     details.push(own);
   }
@@ -118,5 +167,7 @@ export async function presentPlan(
     steps: details.flatMap(({ steps }) => steps),
     notes: [...new Set(details.flatMap(({ notes }) => notes)), ...describeErasure(stages, context.facts)],
     warnings: [...new Set(details.flatMap(({ warnings }) => warnings))],
+    firstSteps: details[0]?.steps ?? [],
+    backups,
   };
 }

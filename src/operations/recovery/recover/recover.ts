@@ -1,5 +1,6 @@
 /**
- * `belt recover`: observes, plans, asks, and runs the first stage, until no stage is left. It adds no repair of its own.
+ * `belt recover`: observes, plans, asks, and runs the first stage, until no stage is left. It then waits for the services,
+ * protects the cluster again, and reports what was lost.
  *
  * One answer covers the whole plan. belt only asks again if a later observation requires a stage that the plan lacked.
  */
@@ -7,10 +8,10 @@ import { monotonicMs } from '../../../concurrency/clock.ts';
 import { BeltError, failureIn, isBeltError, TARGET_FULL } from '../../../errors.ts';
 import { type Command, formatCommand } from '../../../hint.ts';
 import type { EngineFinding } from '../../../planning/engines/findings.ts';
-import { stepsOfStage } from '../../../planning/recovery/recover/describe.ts';
 import { obstacleIn } from '../../../planning/recovery/recover/obstacle.ts';
 import {
   isHarmless,
+  isProtective,
   placesIn,
   planRecovery,
   type Stage,
@@ -21,15 +22,15 @@ import type { Step } from '../../../planning/steps/step.ts';
 import type { ServiceHealth } from '../../../planning/tasks/service-health.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { confirmPlan, type Confirmation } from '../../../workspace/confirm-plan.ts';
-import { completeListener, type Listener, type Question } from '../../../workspace/listener.ts';
+import { completeListener, type Listener, type Question, type WorkspaceEvent } from '../../../workspace/listener.ts';
 import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { VolumeOutcome } from '../volume-outcome.ts';
 import { cancelUnneeded } from '../order-replacements.ts';
-import { noTargetError, withFailures } from './failures.ts';
+import { noTargetError, unprotectedError, withFailures, withLosses } from './failures.ts';
 import { type ObservedRecovery, observeRecovery } from './observe-recovery.ts';
 import { previewFolder, requireFolder } from './own-folder.ts';
-import { type PresentedPlan, presentPlan } from './present-plan.ts';
+import { type PlanText, plannedSteps, type PresentedPlan, presentPlan } from './present-plan.ts';
 import { proposeRelocation } from './propose-targets.ts';
 import { type RecoverRequest, recoverCommand } from './request.ts';
 import { runStage } from './run-stage.ts';
@@ -37,8 +38,13 @@ import { verifyApplication } from './verify-application.ts';
 import { checkRequest, checkRules } from './check-request.ts';
 import { actsOfStages, QUESTIONS_OF_STAGE } from '../../../planning/recovery/recover/acts.ts';
 import { finishAdmissions } from '../../lifecycle/finish-admissions.ts';
+import { readBackupState } from '../../../swarm/backups/record.ts';
+import { withSwarm } from '../../../workspace/swarm-session.ts';
+import { ScheduleHold } from './hold-schedule.ts';
+import { describeLosses, type Losses, readLosses } from './losses.ts';
+import { awaitProtection } from './protection.ts';
 
-export interface Recovered {
+export interface Recovered extends Losses {
   /** What was wrong. Empty if the cluster was healthy. */
   readonly summary: string;
   readonly steps: readonly Step[];
@@ -47,7 +53,7 @@ export interface Recovered {
   readonly services: ServiceHealth | null;
 }
 
-export interface RecoveryPreview extends PresentedPlan {
+export interface RecoveryPreview extends PlanText {
   /** The rules that the steps follow. belt proposes those that the request lacks. */
   readonly relocate: readonly string[];
   readonly losesData: boolean;
@@ -63,10 +69,19 @@ class Progress {
   readonly volumes: VolumeOutcome[] = [];
   readonly failures: BeltError[] = [];
   summary = '';
+  /** The last plan that was shown. Its backups are the ones that the stages restore. */
+  plan: PresentedPlan | null = null;
+  /** The first stage of that plan. */
+  previewed: readonly string[] = [];
+  backupFailure: BeltError | null = null;
   /** When the last stage ended, in monotonic ms. */
   changedAt = Number.NEGATIVE_INFINITY;
   /** What the last stage has left, if it was the repair loop. A new diagnosis would begin with the same repairs. */
   remaining: readonly EngineFinding[] = [];
+
+  hasPreviewed(stage: Stage): boolean {
+    return subjectsOf(stage).join() === this.previewed.join();
+  }
 
   /** Whether an earlier answer is enough for the stage. */
   covers(stage: Stage): boolean {
@@ -103,7 +118,8 @@ async function planRound(ws: Workspace, request: RecoverRequest, { tried, remain
 
 /** Whether the stage requires a decision that neither `--yes` nor a flag has made. */
 function isOpen(ws: Workspace, { undecided }: Round, stage: Stage): boolean {
-  const dependsOnPlace = undecided.length > 0 && !['access', 'stop', 'start', 'agents', 'engines'].includes(stage.kind);
+  const dependsOnPlace =
+    undecided.length > 0 && !['access', 'stop', 'start', 'agents', 'restart', 'engines'].includes(stage.kind);
   return dependsOnPlace || (usesBackup(stage) && ws.choice.allowDataLoss !== true);
 }
 
@@ -127,14 +143,16 @@ function refuseOpenDecision(round: Round): never {
   const { undecided, facts } = round;
   const waits = undecided.length > 0 && facts.quorum === 'lost';
   const text = waits ? 'While you wait, belt swarm rebuild regains quorum without it.' : undefined;
+  const isAbandoning = round.stages[0]?.kind === 'abandon';
+  const loss = isAbandoning ? 'gives up a machine with current data' : 'replaces data with a backup';
   const message =
     undecided.length > 0
       ? `Only you can decide to give up ${undecided.join(', ')}. Wait for it to return, or run this command.`
-      : 'The next step replaces data with a backup, which requires --allow-data-loss.';
+      : `The next step ${loss}, which requires --allow-data-loss.`;
   throw new BeltError('protected', message, { hint: { commands: [commandFor(round)], text, verbatim: true } });
 }
 
-function report(ws: Workspace, { summary, steps, notes, warnings }: PresentedPlan): void {
+function report(ws: Workspace, { summary, steps, notes, warnings }: PlanText): void {
   const lines = steps.map(({ do: action, on, why }, at) => `  ${at + 1}. ${action} ${compressNames(on)}: ${why}`);
   ws.tell('recovery_plan', [summary, 'Plan:', ...lines, ...notes].join('\n'));
   for (const warning of warnings) ws.tell('recovery_unverified', warning);
@@ -142,7 +160,6 @@ function report(ws: Workspace, { summary, steps, notes, warnings }: PresentedPla
 
 /** Returns a round whose first stage may run. Throws `protected`. */
 async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Progress): Promise<Round> {
-  const isPrompted = ws.listener.confirmsInAdvance !== true;
   let reported: string | undefined;
 
   const observe = async (): Promise<Confirmation & { readonly round: Round }> => {
@@ -157,11 +174,14 @@ async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Pr
     const isCovered = progress.covers(first) && !hasProposal;
     if (isCovered && !isBlocked) return { round, question: null, acts: [] };
 
-    const terms = stages.flatMap(subjectsOf).join();
-    const plan = await presentPlan(ws, stages, round, { checksFirst: isPrompted || isBlocked });
+    const plan = await presentPlan(ws, stages, round);
+    const ids = [...plan.backups.values()].flatMap((one) => (isBeltError(one) ? [] : one.id));
+    const terms = [...stages.flatMap(subjectsOf), ...ids.sort()].join();
     if (terms !== reported && !isCovered) report(ws, plan);
     reported = terms;
     progress.summary ||= plan.summary;
+    progress.plan = plan;
+    progress.previewed = subjectsOf(first);
     if (isBlocked) refuseOpenDecision(round);
 
     const acts = actsOfStages(stages, round.facts, ws.cluster().state.machines);
@@ -174,13 +194,17 @@ async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Pr
 }
 
 /** The stage's operation only asks if it requires an act that the plan did not name. */
-function workspaceFor(ws: Workspace, stage: Stage): Workspace {
+function workspaceFor(ws: Workspace, stage: Stage, progress: Progress): Workspace {
   ws.grants.addOperations(QUESTIONS_OF_STAGE[stage.kind] ?? []);
   const own = completeListener(ws.listener);
-  const tell: Listener['tell'] = (event) => (event.code === 'survivor' ? undefined : own.tell(event));
+  const { notes = [], warnings = [], backups } = progress.plan ?? {};
+  // The steps of a preview name the survivor.
+  const isKnown = ({ code, message }: WorkspaceEvent): boolean =>
+    (code === 'survivor' && progress.hasPreviewed(stage)) || notes.includes(message) || warnings.includes(message);
+  const tell: Listener['tell'] = (event) => (isKnown(event) ? undefined : own.tell(event));
   // For those operations, the flag would override the data guard.
   return ws.with(
-    { allowDataLoss: false },
+    { allowDataLoss: false, plannedBackups: backups },
     { listener: { ...own, tell, confirmsInAdvance: ws.listener.confirmsInAdvance } },
   );
 }
@@ -203,40 +227,62 @@ async function adviseOtherTarget(ws: Workspace, stage: Stage, round: Round, erro
 async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Progress): Promise<void> {
   // These two wait for slow machines themselves, while their new machines boot.
   if (stage.kind !== 'relocate' && stage.kind !== 'restore') await ws.choice.silence?.settle();
-  const result = await runStage(workspaceFor(ws, stage), stage, round).catch((error: unknown) =>
+  const own = workspaceFor(ws, stage, progress);
+  const result = await runStage(own, stage, round).catch((error: unknown) =>
     adviseOtherTarget(ws.with({}), stage, round, error),
   );
   const { failure, volumes = [], remaining = [] } = result;
 
   for (const subject of subjectsOf(stage)) progress.tried.add(subject);
-  progress.steps.push(...stepsOfStage(stage, ws.clusterName));
+  progress.steps.push(...(progress.hasPreviewed(stage) ? (progress.plan?.firstSteps ?? []) : plannedSteps(own, stage)));
   progress.volumes.push(...volumes);
   progress.remaining = remaining;
-  progress.changedAt = monotonicMs();
+  progress.backupFailure ??= result.backupFailure ?? null;
+  // The controller may check the repaired cluster while the backup runs.
+  if (!isProtective(stage) || !Number.isFinite(progress.changedAt)) progress.changedAt = monotonicMs();
   if (failure) progress.failures.push(failure);
 }
 
 const obstacleOf = ({ facts, undecided, rejection }: Round): BeltError | null =>
   undecided.length > 0 ? noTargetError(facts, undecided, rejection) : obstacleIn(facts);
 
-/** Throws `protected` without consent, and `refused` if nothing can be done. After the first step, every error is `partly`. */
+/**
+ * Throws `protected` without consent, `refused` if nothing can be done, and `partly` if the cluster is not protected.
+ * After the first step, every error is `partly`.
+ */
 export async function recoverCluster(origin: Workspace, given: RecoverRequest): Promise<Recovered> {
   checkRequest(origin, given);
   await requireFolder(origin, given);
 
+  const beganAt = origin.ports.now();
   const progress = new Progress();
-  return runRounds(origin, given, progress).catch((error: unknown) => {
+  const recover = async (): Promise<ServiceHealth | null> => {
+    const { round, services } = await repairCluster(origin, given, progress);
+    await protectCluster(origin, round, progress);
+    return services;
+  };
+  const services = await recover().catch((error: unknown) => {
     origin.signal.throwIfAborted();
-    throw withFailures(failureIn(error), progress);
+    return withFailures(failureIn(error), progress);
   });
+
+  const { summary, steps, volumes } = progress;
+  if (isBeltError(services) && services.code !== 'partly') throw services;
+  const losses = await readLosses(origin.with({}), volumes, beganAt);
+  if (isBeltError(services)) throw withLosses(services, describeLosses(losses));
+  return { summary, steps, volumes, services, ...losses };
 }
 
-/** Observes, asks, and runs the first stage if there is one. The stage's operation shares the round's wait for machines. */
-function runRound(origin: Workspace, request: RecoverRequest, progress: Progress): Promise<Round> {
+const repairIn = ({ stages }: Round): Stage | undefined => stages.find((stage) => !isProtective(stage));
+
+/** Observes, asks, and runs the first repair if there is one. Its operation shares the round's wait for machines. */
+function runRound(origin: Workspace, request: RecoverRequest, progress: Progress, hold: ScheduleHold): Promise<Round> {
   return withSilenceWatch(origin, request.relocate, async (ws) => {
     const round = await confirmRound(ws.with({}), request, progress);
-    const [stage] = round.stages;
+    const { protection, quorum } = round.facts;
+    const stage = repairIn(round);
     if (stage !== undefined) {
+      if (protection.hasSchedule) await hold.start({ hasQuorum: quorum === 'healthy' });
       await runFirst(ws.with({}), stage, round, progress);
       return round;
     }
@@ -247,10 +293,16 @@ function runRound(origin: Workspace, request: RecoverRequest, progress: Progress
   });
 }
 
-async function runRounds(origin: Workspace, given: RecoverRequest, progress: Progress): Promise<Recovered> {
+/** Returns once the nodes and services are healthy. The last round has only protective stages. */
+async function repairCluster(
+  origin: Workspace,
+  given: RecoverRequest,
+  progress: Progress,
+): Promise<{ readonly round: Round; readonly services: ServiceHealth | null }> {
+  await using hold = new ScheduleHold(origin);
   for (let request = given; ; origin.recent.clear()) {
-    const round = await runRound(origin, request, progress);
-    if (round.stages.length > 0) {
+    const round = await runRound(origin, request, progress, hold);
+    if (repairIn(round) !== undefined) {
       // An answer at the prompt has also decided for the later rounds.
       if (mayDecide(origin, request)) request = round.request;
       continue;
@@ -261,14 +313,25 @@ async function runRounds(origin: Workspace, given: RecoverRequest, progress: Pro
 
     await finishAdmissions(origin.with({}));
 
-    const { summary, steps, volumes, failures, changedAt } = progress;
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));
-    if (failure === null) return { summary, steps, volumes, services };
+    if (failure === null) return { round, services };
 
     // The next round also finds a node or an engine that has failed meanwhile.
-    const waits = mayPass && failures.length === 0 && monotonicMs() - changedAt < request.timeoutMs;
+    const waits = mayPass && progress.failures.length === 0 && monotonicMs() - progress.changedAt < request.timeoutMs;
     if (!waits) throw failure;
   }
+}
+
+/** Throws `partly` with what is left. */
+async function protectCluster(origin: Workspace, round: Round, progress: Progress): Promise<void> {
+  for (const stage of round.stages) await runFirst(origin.with({}), stage, round, progress);
+
+  const ws = origin.with({});
+  const { backupFailure, changedAt, steps } = progress;
+  const leaderTime = steps.length === 0 ? null : (await withSwarm(ws, ws.cluster(), readBackupState)).now;
+  const since = leaderTime && leaderTime - (monotonicMs() - changedAt);
+  const left = await awaitProtection(ws, { since, backupFailure, timeoutMs: round.request.timeoutMs });
+  if (left.length > 0) throw unprotectedError(ws.clusterName, left);
 }
 
 /** The plan of {@link recoverCluster}. Throws its refusal if there is no step. */
@@ -281,10 +344,12 @@ export function previewRecovery(origin: Workspace, request: RecoverRequest): Pro
     if (stages.length === 0) {
       const failure = obstacleOf(round) ?? (await verifyApplication(ws)).failure;
       if (failure !== null) throw failure;
+      await protectCluster(ws, round, new Progress());
     }
 
-    const plan = await presentPlan(ws, stages, round, { checksFirst: true });
+    const { summary, steps, notes, warnings } = await presentPlan(ws, stages, round);
     const next = stages.length === 0 ? null : formatCommand(commandFor(round));
-    return { ...plan, relocate: round.request.relocate ?? [], losesData: stages.some(usesBackup), next };
+    const relocate = round.request.relocate ?? [];
+    return { summary, steps, notes, warnings, relocate, losesData: stages.some(usesBackup), next };
   });
 }

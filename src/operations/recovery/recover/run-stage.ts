@@ -20,10 +20,16 @@ import { powerMachines } from '../../machines/power-machines.ts';
 import { recreateWorkers } from './lost-workers.ts';
 import type { ObservedRecovery } from './observe-recovery.ts';
 import type { RecoverRequest } from './request.ts';
+import { abandonMachines, restartHung } from './hung-machines.ts';
+import { backUp } from './protection.ts';
+import { resumeGroups } from '../../groups/manage-groups.ts';
+import { plannedIdOf } from '../../../planning/recovery/planned-backup.ts';
 
 export interface StageResult {
   /** What did not succeed. The next observation shows whether it matters. */
   readonly failure?: BeltError | null;
+  /** Why this computer could not take the backup. The schedule may still succeed. */
+  readonly backupFailure?: BeltError | null;
   readonly volumes?: readonly VolumeOutcome[];
   /** The findings that the repair loop has left, with the repairs that it had not tried. */
   readonly remaining?: readonly EngineFinding[];
@@ -102,6 +108,16 @@ export async function runStage(ws: Workspace, stage: Stage, context: StageContex
     }
     case 'agents':
       return repairAgents(ws, stage);
+    case 'restart':
+      return { failure: await restartHung(ws, namesOf(stage.nodes)) };
+    case 'abandon':
+      await abandonMachines(ws, namesOf(stage.nodes));
+      return {};
+    case 'resume':
+      await resumeGroups(ws, stage.groups, 'the cluster has recovered');
+      return {};
+    case 'backup':
+      return { backupFailure: await backUp(ws, context.facts.protection) };
     case 'engines':
       return { remaining: await fixEngines(ws, [], stage.findings) };
     case 'rebuild':
@@ -114,6 +130,9 @@ export async function runStage(ws: Workspace, stage: Stage, context: StageContex
     case 'relocate':
       return rebuild(ws, stage.rules, context);
     case 'restore':
-      return restoreFromBackup(ws, restoreRequest(stage, context));
+      return restoreFromBackup(ws, {
+        ...restoreRequest(stage, context),
+        plannedId: plannedIdOf(ws.choice.plannedBackups),
+      });
   }
 }

@@ -1,6 +1,6 @@
 /** The recoveries that have begun and not ended. The managers' records count, and the folder's until they answer. */
 import type { Outage } from '../../../machines/outage.ts';
-import { deferredKey, lostMachines, lostNaming } from '../../../planning/machines/deferred.ts';
+import { deferredKey, fencedNodes, lostMachines, lostNaming } from '../../../planning/machines/deferred.ts';
 import { isDown } from '../../../planning/machines/fleet.ts';
 import type { RecoveryFacts } from '../../../planning/recovery/recover/facts.ts';
 import { readRestoreFile } from '../../../state/restore-file.ts';
@@ -10,9 +10,14 @@ import { unfinishedIn } from '../../../swarm/records/unfinished.ts';
 import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts';
 import { knownRestores } from '../../../workspace/unfinished-restore.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { findRunningServices } from '../../deferred/kind.ts';
+import { readLostActivity } from '../../deferred/kind.ts';
+import type { LostMachine } from '../../../state/deferred-entry.ts';
+import { isSameMachine } from '../../../machines/identity.ts';
 
-type Unfinished = Pick<RecoveryFacts, 'unfinishedRestore' | 'unfinishedRelocation' | 'unfinishedRejoins'>;
+type Unfinished = Pick<
+  RecoveryFacts,
+  'unfinishedRestore' | 'unfinishedRelocation' | 'unfinishedRejoins' | 'superseded'
+>;
 
 async function readRestore(ws: Workspace, swarm: Swarm | null): Promise<readonly string[] | null> {
   if (swarm === null) return readRestoreFile(ws.cluster().files)?.resume ?? null;
@@ -42,8 +47,11 @@ export async function readReturned(ws: Workspace, outages: readonly Outage[]): P
   const suspects = lost.filter(
     ({ machine, replacement }) => replacement?.isDone !== false && !isDown(outages, machine),
   );
-  const services = await findRunningServices(ws, suspects);
-  return suspects.filter((one) => services.get(deferredKey(one))?.length).map(lostNaming(lost));
+  const { services, restarted } = await readLostActivity(ws, suspects);
+  // `--from-machine` starts a machine without its services.
+  const isRestarted = (one: LostMachine): boolean =>
+    restarted.has(deferredKey(one)) && (one.reading?.until ?? 0) < ws.ports.now();
+  return suspects.filter((one) => services.get(deferredKey(one))?.length || isRestarted(one)).map(lostNaming(lost));
 }
 
 /** `swarm` is null without quorum. */
@@ -56,6 +64,9 @@ export async function readUnfinished(ws: Workspace, swarm: Swarm | null): Promis
   return {
     unfinishedRestore: await readRestore(ws, swarm),
     unfinishedRelocation: [...new Set(rules)],
+    superseded: fencedNodes(readDeferred(ws)).flatMap(({ machine, superseded }) =>
+      superseded.length > 0 && isSameMachine(ws.cluster().state.machines[machine.name], machine) ? machine.name : [],
+    ),
     unfinishedRejoins: swarm === null ? [] : Object.values(await readRejoins(ws, swarm)).flat(),
   };
 }

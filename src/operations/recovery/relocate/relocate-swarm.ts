@@ -34,7 +34,7 @@ export async function rebuildAndRelocate(origin: Workspace, request: RelocatingR
     await addOperatorAccess(origin, allowFrom);
     await admitOperator(origin.with({}));
   }
-  const ws = allowFrom === undefined ? origin : origin.with({});
+  const ws = origin.with({ plannedBackups: origin.choice.plannedBackups ?? new Map() });
   return withSilenceWatch(ws, rules, (watched) => (rules.length === 0 ? rebuild : relocate)(watched, request));
 }
 

@@ -8,7 +8,8 @@ import { compressNames } from '../../../range/compress.ts';
 import { type Confirmation, confirmPlan } from '../../../workspace/confirm-plan.ts';
 import type { Question } from '../../../workspace/listener.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
-import { describeBackupAge, OLD_MACHINES_FIRST } from '../lost-data.ts';
+import { describePlannedBackup, plannedFrom } from '../../../planning/recovery/planned-backup.ts';
+import { OLD_MACHINES_FIRST } from '../lost-data.ts';
 import type { Restore } from './context.ts';
 
 /** Prints where the machines go, whom they admit, and how old the data of those that move is. */
@@ -16,7 +17,7 @@ export function reportMove({ ws, plan, observed }: Restore): void {
   const moved = new Set(observed.recreation?.relocation?.moves.map(({ name }) => name));
   const ages = plan.copies
     .filter(({ node, backup, isRequired }) => moved.has(node) && (backup !== null || isRequired))
-    .map((copy) => describeBackupAge({ ...copy, savedAt: copy.backup?.savedAt ?? null }, ws.ports.now()));
+    .map((copy) => describePlannedBackup({ ...copy, savedAt: null }, plannedFrom(copy.backup), ws.ports.now()));
   if (ages.length > 0) ages.push(OLD_MACHINES_FIRST);
   for (const note of [...observed.notes, ...ages]) ws.tell('relocation', note);
 }

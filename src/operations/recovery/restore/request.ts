@@ -21,6 +21,8 @@ export interface RestoreRequest extends BackupChoice, RecreateOptions {
   readonly withoutServices: boolean;
   /** Continue even if a node reports that the swarm is still running. */
   readonly allowSplitBrain?: boolean;
+  /** The backup that a confirmed plan has named. The restore refuses if `id` stands for another one by now. */
+  readonly plannedId?: string | undefined;
   /** How long the services and balancers may take to become healthy, ms. Null only waits for the restored tasks. */
   readonly timeoutMs: number | null;
 }

@@ -60,6 +60,15 @@ export function restoreFromBackup(origin: Workspace, request: RestoreRequest): P
 
 async function findAndRestore(ws: Workspace, request: RestoreRequest): Promise<RestoredCluster> {
   const found = await findBackup(ws, { ...request, purpose: 'restore', machines: machineOptions(request) });
+  if ((request.plannedId ?? found.id) !== found.id)
+    throw new BeltError(
+      'refused',
+      `The plan named backup ${request.plannedId}, but the latest one is ${found.id} now`,
+      {
+        hint: { rerun: true, text: 'If the former cluster still takes backups, it is running.' },
+      },
+    );
+
   const chosen = found.format === 'backup' ? found : await stateFileOf(ws, found, request);
   const restore = await restoreCluster(ws, chosen, request);
 

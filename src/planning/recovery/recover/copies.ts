@@ -70,9 +70,10 @@ export function affectedCopies(facts: DataFacts): AffectedCopy[] {
       const target = targetOf(entry, copy, facts);
       const savedAt = copy.backup?.at ?? null;
       const isLost = target !== undefined && (savedAt !== null || absent.has(copy.node));
-      return isLost || absent.has(copy.node)
-        ? [{ volume: entry.name, node: target ?? copy.node, savedAt, isLost }]
-        : [];
+      if (!isLost && !absent.has(copy.node)) return [];
+
+      const isOnDisk = currentDisk(entry.name, facts) !== undefined;
+      return [{ volume: entry.name, node: target ?? copy.node, savedAt, isLost, isOnDisk }];
     }),
   );
 

@@ -5,8 +5,17 @@ import { isWithinPlace } from '../relocate-regions.ts';
 import { type Step, stepOn } from '../../steps/step.ts';
 import { describeData } from '../../volumes/copies.ts';
 import { listSome } from '../../volumes/messages.ts';
-import { type NodeCondition, namesOf, nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
+import {
+  isOwnServer,
+  type NodeCondition,
+  namesOf,
+  nodesIn,
+  type Protection,
+  type RecoveryFacts,
+  type RecoveryNode,
+} from './facts.ts';
 import type { Stage } from './plan.ts';
+import type { VolumeCopy } from '../../volumes/restore.ts';
 
 export const rangeOf = (nodes: readonly RecoveryNode[]): string => compressNames(namesOf(nodes));
 
@@ -46,6 +55,24 @@ const QUORUM: Readonly<Record<RecoveryFacts['quorum'], string | null>> = {
   none: 'No manager answers',
 };
 
+const BACKUP_FAULTS: Readonly<Record<NonNullable<Protection['backupFault']>, string>> = {
+  none: 'The schedule has no complete backup',
+  partial: 'The last backup is partial',
+  failing: 'Scheduled backups are failing or overdue',
+  undone: 'A restore of the cluster would skip data in the last backup',
+};
+
+/** How to give up the places in which only these nodes are. One node does not prove an outage, so belt proposes none. */
+export function relocationAdvice({ nodes: all }: RecoveryFacts, nodes: readonly RecoveryNode[]): string[] {
+  const isSilent = (place: string): boolean =>
+    all.every((node) => node.datacenter !== place || node.condition === 'gone' || nodes.includes(node));
+  const places = [...new Set(nodes.flatMap((node) => (isOwnServer(node) ? [] : node.datacenter)))].filter(isSilent);
+  if (places.length === 0) return [];
+
+  const verb = places.length === 1 ? 'has' : 'have';
+  return [`If ${places.join(' and ')} ${verb} failed, run belt recover with --relocate ${places.join()}=REGION.`];
+}
+
 /** What is wrong. `places` are the regions and zones that are unreachable as a whole. Empty if nothing is. */
 export function describeFaults(facts: RecoveryFacts, places: readonly string[]): string {
   const { quorum, blockedAddress, engines, unfinishedRestore, unfinishedRelocation, unfinishedRejoins } = facts;
@@ -63,10 +90,14 @@ export function describeFaults(facts: RecoveryFacts, places: readonly string[]):
     sentences.push(`The replacement of ${compressNames(unfinishedRejoins)} has not finished`);
 
   if (facts.returned.length > 0)
-    sentences.push(`Tasks run outside the swarm on ${compressNames(facts.returned)}, which a relocation has replaced`);
+    sentences.push(`Replaced machines run outside the swarm: ${compressNames(facts.returned)}`);
 
   const lost = facts.copies.filter(({ isLost }) => isLost).map(({ volume }) => describeData(volume));
   if (lost.length > 0) sentences.push(`The data of ${listSome([...new Set(lost)])} is missing`);
+
+  const { resumable, backupFault } = facts.protection;
+  if (resumable.length > 0) sentences.push(`Healing is paused for ${listSome([...resumable])}`);
+  if (backupFault !== null) sentences.push(BACKUP_FAULTS[backupFault]);
   return sentences.flatMap((sentence) => (sentence === '' ? [] : `${sentence}.`)).join(' ');
 }
 
@@ -77,7 +108,17 @@ function nodeSteps(nodes: readonly RecoveryNode[], role: string): Step[] {
   ];
 }
 
-export function stepsOfStage(stage: Stage, cluster: string): Step[] {
+/** `backupOf` returns the ID of the planned backup of a copy, or of the cluster. */
+export function stepsOfStage(
+  stage: Stage,
+  cluster: string,
+  backupOf: (copy?: VolumeCopy) => string | undefined = () => undefined,
+): Step[] {
+  const source = (copy?: VolumeCopy): string => {
+    const id = backupOf(copy);
+    return id === undefined ? 'its backup' : `backup ${id}`;
+  };
+
   switch (stage.kind) {
     case 'access':
       return stepOn('open', [cluster], `admit ${stage.sources} in allow_from and the firewalls`);
@@ -93,6 +134,14 @@ export function stepsOfStage(stage: Stage, cluster: string): Step[] {
     }
     case 'agents':
       return stepOn('bootstrap', namesOf(stage.nodes), 'repair and start the agents');
+    case 'restart':
+      return stepOn('reboot', namesOf(stage.nodes), 'restart the machines, which their cloud lists as running');
+    case 'abandon':
+      return stepOn('stop', namesOf(stage.nodes), 'power off and give up the machines, and keep their disks');
+    case 'resume':
+      return stepOn('resume', stage.groups, 'resume healing');
+    case 'backup':
+      return stepOn('copy', [cluster], 'back up the cluster');
     case 'engines':
       return [...Map.groupBy(stage.findings, ({ repair }) => repair).values()].flatMap((same) =>
         stepOn('update', [...new Set(same.map(({ node }) => node ?? cluster))], describeRepairs(same)),
@@ -105,8 +154,8 @@ export function stepsOfStage(stage: Stage, cluster: string): Step[] {
     case 'workers':
       return nodeSteps(stage.nodes, 'workers');
     case 'volumes':
-      return stage.copies.flatMap(({ volume, node }) =>
-        stepOn('copy', [node], `restore ${describeData(volume)} from its latest backup`),
+      return stage.copies.flatMap((copy) =>
+        stepOn('copy', [copy.node], `restore ${describeData(copy.volume)} from ${source(copy)}`),
       );
     case 'relocate': {
       const on = stage.nodes.length === 0 ? [cluster] : namesOf(stage.nodes);
@@ -114,7 +163,7 @@ export function stepsOfStage(stage: Stage, cluster: string): Step[] {
     }
     case 'restore': {
       const moves = stage.rules.length === 0 ? '' : `, and relocate ${stage.rules.join(' ')}`;
-      const what = stage.resume === null ? 'restore the cluster from its latest backup' : 'continue the restore';
+      const what = stage.resume === null ? `restore the cluster from ${source()}` : 'continue the restore';
       return stepOn('restore', [cluster], what + moves);
     }
   }

@@ -3,7 +3,7 @@ import { type BeltError, CONNECT_FAILURE } from '../../../errors.ts';
 import type { Machine } from '../../../machines/machine.ts';
 import type { Outage } from '../../../machines/outage.ts';
 import type { EngineFinding } from '../../engines/findings.ts';
-import { HOSTS_DRIVER } from '../../groups/providers.ts';
+import { driverIn, HOSTS_DRIVER } from '../../groups/providers.ts';
 import type { PlacedNode } from '../relocate-regions.ts';
 import type { Answer } from '../../swarm/survey.ts';
 
@@ -46,7 +46,20 @@ export interface AffectedCopy {
   readonly savedAt: number | null;
   /** Its machine no longer exists, or a restore of it has begun. */
   readonly isLost: boolean;
+  /** Whether it is on a cloud disk, which outlives its machine. */
+  readonly isOnDisk?: boolean;
 }
+
+/** What keeps the cluster safe from the next failure. */
+export interface Protection {
+  /** The groups that an outage or a restore has paused, and that would change no machine if they were resumed. */
+  readonly resumable: readonly string[];
+  readonly hasSchedule: boolean;
+  /** Why the last backup does not protect the cluster. Null if it does, or if no backups are expected. */
+  readonly backupFault: 'none' | 'partial' | 'failing' | 'undone' | null;
+}
+
+export const NO_PROTECTION: Protection = { resumable: [], hasSchedule: false, backupFault: null };
 
 export interface RecoveryFacts {
   readonly cluster: string;
@@ -58,6 +71,8 @@ export interface RecoveryFacts {
   readonly outages: readonly Outage[];
   /** False if belt could not ask the clouds at all. */
   readonly hasCloudLists: boolean;
+  /** Why it could not, unless the clouds took too long. */
+  readonly cloudFailure?: BeltError | undefined;
   /** Empty without quorum. */
   readonly engines: readonly EngineFinding[];
   readonly copies: readonly AffectedCopy[];
@@ -71,6 +86,11 @@ export interface RecoveryFacts {
   readonly unfinishedRejoins: readonly string[];
   /** The replaced machines that have returned and run tasks, such as `node1-lost`. */
   readonly returned: readonly string[];
+  /** The fenced nodes whose data another node serves now. Only an operator takes them back. */
+  readonly superseded: readonly string[];
+  /** The nodes that an earlier run has restarted in vain. */
+  readonly failedRestarts: readonly string[];
+  readonly protection: Protection;
 }
 
 export interface NodeSigns {
@@ -110,3 +130,12 @@ export const nodesIn = ({ nodes }: Pick<RecoveryFacts, 'nodes'>, ...conditions: 
 /** Whether the operator reaches any machine. A cloud's firewall drops packets, so a refused connection counts. */
 export const reachesAnyMachine = (facts: Pick<RecoveryFacts, 'nodes'>): boolean =>
   nodesIn(facts, 'ready', 'cut-off', 'blank', 'no-agent', 'expired').length > 0;
+
+export const isOwnServer = ({ datacenter }: RecoveryNode): boolean => driverIn(datacenter) === HOSTS_DRIVER;
+
+/** Whether the nodes and their engines are healthy, no recovery is unfinished, and nothing old is known to run. */
+export const isWhole = (facts: RecoveryFacts): boolean =>
+  facts.quorum === 'healthy' &&
+  facts.nodes.every(({ condition }) => condition === 'ready') &&
+  facts.unfinishedRestore === null &&
+  [facts.engines, facts.returned, facts.unfinishedRelocation].every(({ length }) => length === 0);

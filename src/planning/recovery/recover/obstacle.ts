@@ -2,11 +2,20 @@
 import { BeltError } from '../../../errors.ts';
 import { cmd, type Hint } from '../../../hint.ts';
 import { manualCommandsFor } from '../../engines/describe.ts';
-import { driverIn, HOSTS_DRIVER } from '../../groups/providers.ts';
-import { describeFaults, rangeOf } from './describe.ts';
-import { nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
+import { describeData } from '../../volumes/copies.ts';
+import { describeFaults, rangeOf, relocationAdvice } from './describe.ts';
+import { isOwnServer, isWhole, nodesIn, type RecoveryFacts, type RecoveryNode } from './facts.ts';
+import { copiesLeftOn } from './plan.ts';
 
-const isOwnServer = ({ datacenter }: RecoveryNode): boolean => driverIn(datacenter) === HOSTS_DRIVER;
+/** How to give up the nodes. A removal is never the advice for a machine with the only current copy of some data. */
+function removalAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[], otherwise: string): string {
+  const [copy] = copiesLeftOn(facts, nodes);
+  if (copy === undefined) return otherwise;
+
+  const fact = `Keep ${copy.node}, which has the only current copy of ${describeData(copy.volume)}.`;
+  if (copy.savedAt === null) return `${fact} That data has no backup.`;
+  return `${fact} To continue from its backup meanwhile, run belt backup restore with --volume ${copy.volume} and --node.`;
+}
 
 /** `--onto` refuses while a former node answers. */
 function ontoAdvice(facts: RecoveryFacts): string {
@@ -20,22 +29,34 @@ function ownServerAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[]): 
   const range = rangeOf(nodes);
   const check = `Check the power, the network and the firewall of ${range} in your provider's console. If an address has changed, correct it in generic.hosts.`;
   if (facts.quorum === 'none') return { commands: [cmd`belt network --check`], text: `${check} ${ontoAdvice(facts)}` };
+
+  const remove = 'Remove a server that is permanently lost, and add a new one with belt swarm add.';
+  const hasData = copiesLeftOn(facts, nodes).length > 0;
   return {
-    commands: [cmd`belt swarm remove ${range} --dry-run`],
-    text: `${check} Remove a server that is permanently lost, and add a new one with belt swarm add.`,
+    commands: [hasData ? cmd`belt network --check` : cmd`belt swarm remove ${range} --dry-run`],
+    text: `${check} ${removalAdvice(facts, nodes, remove)}`,
   };
 }
 
-/** Unreachable is not gone, so belt replaces none of these machines by itself. */
+/** The cause has its own repair, such as a setting that requires trust. */
+function cloudAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[]): Hint {
+  const failure = facts.cloudFailure ?? facts.outages[0]?.error;
+  const cause = failure === undefined ? '' : `: ${failure.message.replace(/\.$/, '')}`;
+  const repair = facts.cloudFailure?.hint;
+  const advice =
+    repair?.commands === undefined ? (repair?.text ?? 'Check your connection and credentials.') : repair.text;
+  const others = facts.cloudFailure === undefined ? relocationAdvice(facts, nodes) : [];
+  return {
+    commands: repair?.commands ?? [cmd`belt doctor`],
+    text: [`Failed to ask the cloud which machines still exist${cause}.`, advice ?? [], others].flat().join(' '),
+  };
+}
+
+/** The machines that belt could neither restart nor replace. */
 function unreachableAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[]): Hint {
   if (nodes.every(isOwnServer)) return ownServerAdvice(facts, nodes);
 
-  const failure = facts.outages[0]?.error;
-  if (!facts.hasCloudLists || nodes.some(({ isInOutage }) => isInOutage))
-    return {
-      commands: [cmd`belt doctor`],
-      text: `Failed to ask the cloud which machines still exist${failure ? `: ${failure.message}` : ''}. Check your connection and credentials.`,
-    };
+  if (!facts.hasCloudLists || nodes.some(({ isInOutage }) => isInOutage)) return cloudAdvice(facts, nodes);
 
   if (facts.quorum === 'none')
     return {
@@ -44,10 +65,12 @@ function unreachableAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[])
     };
 
   const range = rangeOf(nodes.filter((node) => !isOwnServer(node)));
-  return {
-    commands: [cmd`belt restart ${range}`],
-    text: `The cloud lists ${range} as running, so try a restart. Remove a machine that is permanently lost with belt rm, and rerun this command.`,
-  };
+  const advice = [
+    `The cloud lists ${range} as running.`,
+    removalAdvice(facts, nodes, ''),
+    ...relocationAdvice(facts, nodes),
+  ];
+  return { commands: [cmd`belt network --check`], text: advice.filter(Boolean).join(' ') };
 }
 
 function adviceFor(facts: RecoveryFacts): Hint | null {
@@ -67,7 +90,10 @@ function adviceFor(facts: RecoveryFacts): Hint | null {
   if (off.length > 0)
     return {
       commands: [cmd`belt start ${rangeOf(off)}`],
-      text: 'Remove a machine that can never start with belt rm, and rerun this command.',
+      text: [
+        removalAdvice(facts, off, 'Remove a machine that can never start with belt rm, and rerun this command.'),
+        ...relocationAdvice(facts, off),
+      ].join(' '),
     };
 
   const withoutAgent = nodesIn(facts, 'no-agent', 'expired');
@@ -79,9 +105,7 @@ function adviceFor(facts: RecoveryFacts): Hint | null {
 
   if (facts.returned.length > 0) return { commands: [cmd`belt network apply`] };
 
-  const isWhole = facts.quorum === 'healthy' && facts.nodes.every(({ condition }) => condition === 'ready');
-  const isFinished = facts.unfinishedRestore === null && facts.unfinishedRelocation.length === 0;
-  return isWhole && isFinished ? null : { commands: [cmd`belt doctor`] };
+  return isWhole(facts) ? null : { commands: [cmd`belt doctor`] };
 }
 
 /** The refusal that names what is missing. Null if the nodes and their engines are healthy. */

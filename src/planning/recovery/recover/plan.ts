@@ -4,11 +4,14 @@
  * A plan lists its stages in the order of what they lose, and assumes that each one succeeds. The caller runs the first,
  * observes again, and passes the stages that have run. No stage runs twice on the same subject, so a recovery ends.
  */
+import { CONNECT_FAILURE } from '../../../errors.ts';
 import { type EngineFinding, isRunnable } from '../../engines/findings.ts';
 import { unreachablePlaces } from '../outages.ts';
 import { isWithinPlace, onDriver, parseRelocations, ruleFor, targetsFor } from '../relocate-regions.ts';
 import {
   type AffectedCopy,
+  isOwnServer,
+  isWhole,
   namesOf,
   nodesIn,
   reachesAnyMachine,
@@ -21,6 +24,10 @@ export type Stage =
   | { readonly kind: 'stop'; readonly machines: readonly string[] }
   | { readonly kind: 'start'; readonly nodes: readonly RecoveryNode[] }
   | { readonly kind: 'agents'; readonly nodes: readonly RecoveryNode[] }
+  /** Machines that hang. `copies` are those that their replacement would give up. */
+  | { readonly kind: 'restart'; readonly nodes: readonly RecoveryNode[]; readonly copies: readonly AffectedCopy[] }
+  /** Fences machines that no restart has brought back, and keeps their disks. Later stages replace them. */
+  | { readonly kind: 'abandon'; readonly nodes: readonly RecoveryNode[]; readonly copies: readonly AffectedCopy[] }
   | { readonly kind: 'engines'; readonly findings: readonly EngineFinding[] }
   /** Regains quorum if `lacksQuorum`, and recreates or rejoins the nodes. */
   | { readonly kind: 'rebuild'; readonly lacksQuorum: boolean; readonly nodes: readonly RecoveryNode[] }
@@ -32,7 +39,9 @@ export type Stage =
       readonly nodes: readonly RecoveryNode[];
       readonly copies: readonly AffectedCopy[];
     }
-  | { readonly kind: 'restore'; readonly rules: readonly string[]; readonly resume: readonly string[] | null };
+  | { readonly kind: 'restore'; readonly rules: readonly string[]; readonly resume: readonly string[] | null }
+  | { readonly kind: 'resume'; readonly groups: readonly string[] }
+  | { readonly kind: 'backup' };
 
 export type StageOf<Kind extends Stage['kind']> = Extract<Stage, { readonly kind: Kind }>;
 
@@ -55,7 +64,10 @@ export function subjectsOf(stage: Stage): string[] {
   switch (stage.kind) {
     case 'access':
     case 'restore':
+    case 'backup':
       return [stage.kind];
+    case 'resume':
+      return of(stage.groups);
     case 'stop':
       return of(stage.machines);
     case 'engines':
@@ -74,15 +86,20 @@ export function subjectsOf(stage: Stage): string[] {
 /** Whether the stage replaces data with a backup. */
 export function usesBackup(stage: Stage): boolean {
   if (stage.kind === 'relocate') return stage.copies.some(({ savedAt }) => savedAt !== null);
+  // The data on an abandoned machine is given up even if it has no backup.
+  if (stage.kind === 'abandon') return stage.copies.length > 0;
   return stage.kind === 'volumes' || stage.kind === 'restore';
 }
+
+/** Whether the stage protects a cluster that already works. Such stages come last, and wait for the services. */
+export const isProtective = ({ kind }: Stage): boolean => kind === 'resume' || kind === 'backup';
 
 /** Whether the stage loses nothing, stops no task, and undoes no operator's decision. */
 export function isHarmless(stage: Stage): boolean {
   if (stage.kind === 'engines') return stage.findings.every(({ isSafe }) => isSafe);
   if (stage.kind === 'start') return stage.nodes.every(({ isStopped }) => !isStopped);
   // The confirmed relocation is the consent to stop its former machines.
-  return stage.kind === 'agents' || stage.kind === 'stop';
+  return stage.kind === 'agents' || stage.kind === 'stop' || isProtective(stage);
 }
 
 /** The subjects of the stages that have run. */
@@ -91,26 +108,91 @@ export type Tried = ReadonlySet<string>;
 const isUntried = (stage: Stage, tried: Tried): boolean => subjectsOf(stage).some((subject) => !tried.has(subject));
 const isManager = ({ role }: RecoveryNode): boolean => role === 'manager';
 
+/**
+ * The machines that the managers report as down, and that belt can control through a cloud that answers. Without quorum,
+ * nobody reports anything, and the silent side may be the one that works.
+ */
+function downInCloud(facts: RecoveryFacts, { relocate = [] }: RecoveryChoice): RecoveryNode[] {
+  if (facts.quorum !== 'healthy' || !facts.hasCloudLists || facts.unfinishedRestore !== null) return [];
+
+  const isDeclared = declaredBy([...relocate, ...facts.unfinishedRelocation]);
+  const places = placesIn(facts);
+  return nodesIn(facts, 'unreachable', 'no-agent', 'off').filter(
+    (node) =>
+      !isOwnServer(node) &&
+      !node.isInOutage &&
+      !isDeclared(node) &&
+      !places.some((place) => isWithinPlace(node.datacenter, place)),
+  );
+}
+
+/** The current copies that would stay behind on the machines' own disks. */
+export const copiesLeftOn = ({ copies }: RecoveryFacts, nodes: readonly RecoveryNode[]): AffectedCopy[] =>
+  copies.filter(({ node, isLost, isOnDisk }) => !isLost && !isOnDisk && namesOf(nodes).includes(node));
+
+/** A machine that hangs is restarted. It is abandoned if that or its start has failed, or if it must stay fenced. */
+function hangStages(
+  facts: RecoveryFacts,
+  choice: RecoveryChoice,
+  tried: Tried,
+): [StageOf<'restart'>, StageOf<'abandon'>] {
+  const down = downInCloud(facts, choice);
+  const hasTried = (kind: Stage['kind'], { name }: RecoveryNode): boolean => tried.has(`${kind} ${name}`);
+  const wasRestarted = (node: RecoveryNode): boolean =>
+    hasTried('restart', node) || facts.failedRestarts.includes(node.name);
+  // Docker may still hear from a machine whose agent and SSH server hang. A refused connection is no hang.
+  const hangs = (node: RecoveryNode): boolean =>
+    node.condition === 'unreachable' ||
+    (node.condition === 'no-agent' && hasTried('agents', node) && node.failure?.reason !== CONNECT_FAILURE.refused);
+  const hasFailed = (node: RecoveryNode): boolean =>
+    facts.superseded.includes(node.name) ||
+    (node.condition === 'unreachable' && wasRestarted(node)) ||
+    (node.condition === 'off' && (hasTried('restart', node) || hasTried('start', node)));
+
+  const hung = down.filter((node) => hangs(node) && !wasRestarted(node) && !hasFailed(node));
+  const failed = down.filter((node) => hasFailed(node) && !hasTried('abandon', node));
+  return [
+    { kind: 'restart', nodes: hung, copies: copiesLeftOn(facts, hung) },
+    { kind: 'abandon', nodes: failed, copies: copiesLeftOn(facts, failed) },
+  ];
+}
+
 /** The stages that put each machine into the state that it should have. */
-function revivalStages(facts: RecoveryFacts, { allowFrom }: RecoveryChoice, tried: Tried): Stage[] {
+function revivalStages(facts: RecoveryFacts, choice: RecoveryChoice, tried: Tried): Stage[] {
   const stages: Stage[] = [];
   const mayBeBlocked = facts.quorum === 'none' || nodesIn(facts, 'unreachable').length > 0;
-  const sources = allowFrom ?? facts.blockedAddress;
+  const sources = choice.allowFrom ?? facts.blockedAddress;
   if (mayBeBlocked && sources !== null) stages.push({ kind: 'access', sources });
 
   stages.push({ kind: 'stop', machines: facts.returned });
-  stages.push({ kind: 'start', nodes: nodesIn(facts, 'off').filter(({ name }) => !tried.has(`start ${name}`)) });
+  const [restart, abandon] = hangStages(facts, choice, tried);
+  const isUnstarted = (node: RecoveryNode): boolean =>
+    !abandon.nodes.includes(node) && !tried.has(`start ${node.name}`) && !tried.has(`restart ${node.name}`);
+  stages.push({ kind: 'start', nodes: nodesIn(facts, 'off').filter(isUnstarted) });
   stages.push({
     kind: 'agents',
-    nodes: nodesIn(facts, 'no-agent', 'expired').filter(({ name }) => !tried.has(`agents ${name}`)),
+    nodes: nodesIn(facts, 'no-agent', 'expired').filter(
+      (node) => !abandon.nodes.includes(node) && !tried.has(`agents ${node.name}`),
+    ),
   });
+  stages.push(restart, abandon);
   stages.push({ kind: 'engines', findings: facts.engines.filter(({ repair }) => isRunnable(repair)) });
   return stages.filter((stage) => isUntried(stage, tried));
 }
 
+function afterAbandoning(facts: RecoveryFacts, { nodes, copies }: StageOf<'abandon'>): RecoveryFacts {
+  return {
+    ...facts,
+    nodes: facts.nodes.map((node) => (nodes.includes(node) ? { ...node, condition: 'gone' } : node)),
+    copies: facts.copies.map((copy) => (copies.includes(copy) ? { ...copy, isLost: true } : copy)),
+  };
+}
+
 /** The facts that are expected after the stages of {@link revivalStages}. */
-function afterRevival(facts: RecoveryFacts, stages: readonly Stage[]): RecoveryFacts {
-  const revived = new Set(stages.flatMap((stage) => ('nodes' in stage ? stage.nodes : [])));
+function afterRevival(observed: RecoveryFacts, stages: readonly Stage[]): RecoveryFacts {
+  const abandon = stages.find((stage) => stage.kind === 'abandon');
+  const facts = abandon === undefined ? observed : afterAbandoning(observed, abandon);
+  const revived = new Set(stages.flatMap((stage) => ('nodes' in stage && stage !== abandon ? stage.nodes : [])));
   if (stages.some(({ kind }) => kind === 'access') && nodesIn(facts, 'ready').length === 0)
     for (const node of nodesIn(facts, 'unreachable')) if (!node.isInOutage) revived.add(node);
   if (revived.size === 0) return facts;
@@ -217,6 +299,19 @@ function failedTargets({ unfinishedRelocation, outages, nodes }: RecoveryFacts):
   });
 }
 
+/** The stages after which the last backup no longer describes the cluster. */
+const OUTDATES_BACKUP: readonly Stage['kind'][] = ['rebuild', 'workers', 'volumes', 'relocate', 'restore'];
+
+function protectiveStages({ protection }: RecoveryFacts, earlier: readonly Stage[], tried: Tried): Stage[] {
+  const { resumable, hasSchedule, backupFault } = protection;
+  const subjects = [...tried, ...earlier.flatMap(subjectsOf)];
+  const isOutdated = subjects.some((subject) => OUTDATES_BACKUP.some((kind) => subject.split(' ')[0] === kind));
+
+  const stages: Stage[] = [{ kind: 'resume', groups: resumable }];
+  if (backupFault !== null || (hasSchedule && isOutdated)) stages.push({ kind: 'backup' });
+  return stages.filter((stage) => isUntried(stage, tried));
+}
+
 export function planRecovery(observed: RecoveryFacts, choice: RecoveryChoice, tried: Tried = new Set()): RecoveryPlan {
   const revival = revivalStages(observed, choice, tried);
   const facts = afterRevival(observed, revival);
@@ -229,5 +324,7 @@ export function planRecovery(observed: RecoveryFacts, choice: RecoveryChoice, tr
   const lacksState = facts.quorum === 'none' || facts.engines.some(({ repair }) => repair === 'restore');
   const requiresRestore = lacksState || facts.unfinishedRestore !== null;
   const later = requiresRestore ? restoreStages(facts, { ...choice, relocate: rules }) : repairStages(facts, rules);
-  return { stages: [...revival, ...later.filter((stage) => isUntried(stage, tried))], undecided };
+  const repairs = [...revival, ...later.filter((stage) => isUntried(stage, tried))];
+  const isStuck = repairs.length === 0 && !isWhole(facts);
+  return { stages: isStuck ? [] : [...repairs, ...protectiveStages(facts, repairs, tried)], undecided };
 }
