@@ -111,7 +111,6 @@ async function runParsed(command: Command, { flags, args }: ParsedLine, line: Li
     acceptUnpaused: Boolean(args['accept-unpaused']),
     allowQuorumLoss: Boolean(args['allow-quorum-loss']),
     dryRun: Boolean(args['dry-run']),
-    proposed: [],
     typed: argv,
     onSelect: (selected: Selection) => void Object.assign(selection, selected),
   });

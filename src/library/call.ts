@@ -82,7 +82,7 @@ export async function on<T>(
     const ws = new Workspace(
       withKinds(ports),
       checkedListener(listener),
-      { cluster, driver, allowDataLoss, acceptUnpaused, dryRun, proposed: [] },
+      { cluster, driver, allowDataLoss, acceptUnpaused, dryRun },
       name,
     );
     return await runOperation(ws, act);

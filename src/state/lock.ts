@@ -20,6 +20,7 @@ const Holder = v.object({
   since: v.string(),
 });
 export type Holder = v.InferOutput<typeof Holder>;
+export type ProcessId = Pick<Holder, 'pid' | 'startTime' | 'hostname'>;
 
 /** How deep locks for taking over a lock may nest. */
 const TAKEOVERS_MAX = 3;
@@ -53,7 +54,7 @@ function isAlive(pid: number): boolean {
 }
 
 /** Whether the holder of a lock is known to be gone. Pure; `startTimeOf` as {@link processStartTime}. */
-export function isStale(holder: Holder, thisHost: string, startTimeOf: (pid: number) => string | null): boolean {
+export function isStale(holder: ProcessId, thisHost: string, startTimeOf: (pid: number) => string | null): boolean {
   return holder.hostname === thisHost && startTimeOf(holder.pid) !== holder.startTime;
 }
 

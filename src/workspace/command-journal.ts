@@ -1,45 +1,101 @@
-/** Journals a command after it has run, because it may create the swarm or restore the quorum that the journal needs. */
+/**
+ * The journal entry of a command whose steps have none of their own.
+ *
+ * Such a command may create the swarm, restore its quorum or end it. So the entry is written to the cluster's folder
+ * before the first change, and stays there until the managers have stored its result. A later command sends what is left.
+ */
+import { untilAborted, within } from '../concurrency/clock.ts';
 import { asBeltError, isBeltError } from '../errors.ts';
-import type { Workspace } from './workspace.ts';
 import { redact, secretsIn } from '../input/secrets.ts';
+import type { Step } from '../planning/steps/step.ts';
+import { INTERRUPTED } from '../schemas/journal-actions.ts';
+import { clusterExists, clusterFiles } from '../state/cluster.ts';
+import type { PendingRun } from '../state/pending-journal.ts';
+import type { ProposalJournal, ProposalOptions } from './propose.ts';
+import type { Workspace } from './workspace.ts';
 
-/** The command may have stopped the managers, so the attempt is short, ms. */
-const JOURNAL_MS = 3_000;
+/** The managers may be down, so the command only waits this long for them, ms. */
+const WAIT_MS = { begin: 1_500, end: 3_000, interrupted: 1_000 } as const;
 
-/** Runs `act`, and journals what it has proposed. Without a swarm or a quorum there is no entry. */
-export async function withCommandJournal<T>(ws: Workspace, act: () => Promise<T>): Promise<T> {
-  try {
-    const result = await act();
-    await record(ws, null);
-    return result;
-  } catch (error) {
-    if (!isBeltError(error, 'protected')) await record(ws, redact(asBeltError(error).message, secretsIn(ws.ports.env)));
-    throw error;
+/** Most commands change nothing, and do not load this. */
+const loadRuns = () => import('./command-runs.ts');
+
+export class CommandJournal implements ProposalJournal {
+  readonly #ws: Workspace;
+  #hasProposal = false;
+  #run: PendingRun | null = null;
+  /** Whether the cluster had managers before the first change. The command may destroy them all. */
+  #hadSwarm = false;
+  /** Cancels the first attempt to reach the managers. */
+  readonly #ending = new AbortController();
+
+  constructor(ws: Workspace) {
+    this.#ws = ws;
   }
-}
 
-async function record(origin: Workspace, failure: string | null): Promise<void> {
-  const { ports, listener, choice, command } = origin;
-  const { proposed: steps = [] } = choice;
-  if (steps[0] === undefined || ports.signal.aborted) return;
-  const { agentCache, withSwarm } = await import('./swarm-session.ts');
-  const { journalDecision } = await import('../swarm/records/journal.ts');
-  const signal = AbortSignal.any([ports.signal, AbortSignal.timeout(JOURNAL_MS)]);
-  const ws = origin.with({}, { signal, listener: { ...listener, tell: () => undefined } });
-  const entry = {
-    // The prefix keeps these entries apart from the steps that an interrupted operation resumes from.
-    action: `belt ${command}`,
-    on: [...new Set(steps.flatMap(({ on }) => on))],
-    why: [...new Set(steps.map(({ why }) => why))].join('; '),
-  };
-  try {
-    const cluster = ws.cluster();
-    if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return;
-    await withSwarm(ws, cluster, async (swarm) => {
-      const survey = await swarm.survey();
-      if (survey.reachable.length * 2 > survey.voters.length) await journalDecision(swarm, entry, failure);
+  /** Writes the entry. Only the command's first proposal counts. */
+  async begin(steps: readonly Step[], { summary, hasQuorum = true }: ProposalOptions): Promise<void> {
+    if (this.#hasProposal || steps.length === 0) return;
+    this.#hasProposal = true;
+
+    const runs = await loadRuns();
+    const ws = this.#ws;
+    const run = runs.newRun(ws, steps, summary);
+    this.#run = run;
+    this.#hadSwarm = runs.hasManagers(ws);
+    runs.saveRun(ws, run);
+    if (!this.#hadSwarm || !hasQuorum) return;
+
+    // On a slow link, the attempt continues beside the command.
+    const sent = runs.sendRuns(ws, [run], AbortSignal.any([ws.signal, this.#ending.signal]));
+    await untilAborted(sent, within(WAIT_MS.begin, ws.signal)).catch((error: unknown) => {
+      if (!isBeltError(error)) throw error;
     });
-  } catch (error) {
-    if (!isBeltError(error) && !signal.aborted) throw error;
+    ws.signal.throwIfAborted();
+  }
+
+  /** Runs the command and ends its entry. With `sendsBacklog`, a success also sends the entries of earlier commands. */
+  async around<T>(act: () => Promise<T>, { sendsBacklog }: { readonly sendsBacklog: boolean }): Promise<T> {
+    const result = await act().catch(async (error: unknown) => {
+      await this.#end(this.#describeFailure(error));
+      throw error;
+    });
+
+    if (this.#run !== null) await this.#end(null);
+    else if (sendsBacklog) await this.#sendBacklog();
+    return result;
+  }
+
+  #describeFailure(error: unknown): string {
+    const { signal, ports } = this.#ws;
+    if (signal.aborted || isBeltError(error, 'interrupted')) return INTERRUPTED;
+    return redact(asBeltError(error).message, secretsIn(ports.env));
+  }
+
+  async #end(failure: string | null): Promise<void> {
+    const ws = this.#ws;
+    if (this.#run === null) return;
+    this.#ending.abort();
+
+    const runs = await loadRuns();
+    const run = runs.endedRun(ws, this.#run, failure);
+    // Machines without a swarm have no journal.
+    if (!this.#hadSwarm && !runs.hasManagers(ws)) return runs.forgetRun(ws, run);
+
+    runs.saveRun(ws, run);
+    const limit = ws.signal.aborted
+      ? within(WAIT_MS.interrupted, new AbortController().signal)
+      : within(WAIT_MS.end, ws.signal);
+    const earlier = runs.endedRuns(ws).filter(({ id }) => id !== run.id);
+    await runs.sendRuns(ws, [...earlier, run], limit);
+  }
+
+  async #sendBacklog(): Promise<void> {
+    const ws = this.#ws;
+    if (ws.choice.dryRun || !clusterExists(ws.home, ws.clusterName)) return;
+
+    const { readPendingRuns, hasEnded } = await import('../state/pending-journal.ts');
+    const ended = readPendingRuns(clusterFiles(ws.home, ws.clusterName).folder).filter(hasEnded);
+    if (ended.length > 0) await (await loadRuns()).sendRuns(ws, ended, within(WAIT_MS.end, ws.signal));
   }
 }

@@ -42,6 +42,7 @@ export const EVENTS = {
   swarm_unverified: 'warning',
   cluster_unreadable: 'warning',
   context_stale: 'warning',
+  journal_incomplete: 'warning',
   context_taken: 'warning',
   one_host_key: 'warning',
   nodes_left: 'warning',

@@ -3,8 +3,20 @@ import type { Step } from '../planning/steps/step.ts';
 
 export { stepOn } from '../planning/steps/step.ts';
 
+export interface ProposalOptions {
+  /** The reason in the journal. By default, it comes from the steps. */
+  readonly summary?: string | undefined;
+  /** False spares the wait for managers that are known to have no quorum. */
+  readonly hasQuorum?: boolean | undefined;
+}
+
+/** Journals a command's first proposal (command-journal.ts). */
+export interface ProposalJournal {
+  begin(steps: readonly Step[], options: ProposalOptions): Promise<void>;
+}
+
 interface Proposer {
-  readonly choice: { readonly dryRun?: boolean | undefined; readonly proposed?: Step[] | undefined };
+  readonly choice: { readonly dryRun?: boolean | undefined; readonly journal?: ProposalJournal | undefined };
 }
 
 /** The result of a dry run. */
@@ -30,9 +42,8 @@ export function endDryRun({ choice }: Proposer, steps: readonly Step[]): void {
   if (choice.dryRun === true) throw new DryRun({ steps });
 }
 
-/** Like {@link endDryRun}. Otherwise the command's first proposal is journaled with its result (command-journal.ts). */
-export function propose(ws: Proposer, steps: readonly Step[]): void {
+/** Like {@link endDryRun}. Otherwise it journals the command, so call it after the prompts and before the first change. */
+export function propose(ws: Proposer, steps: readonly Step[], options: ProposalOptions = {}): Promise<void> {
   endDryRun(ws, steps);
-  const { proposed } = ws.choice;
-  if (proposed?.length === 0) proposed.push(...steps);
+  return ws.choice.journal?.begin(steps, options) ?? Promise.resolve();
 }

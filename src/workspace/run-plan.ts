@@ -9,7 +9,7 @@ import { journaled, type StepJournal } from '../swarm/records/journal.ts';
 import type { Listener } from './listener.ts';
 import { withLease } from './with-lease.ts';
 import type { Workspace } from './workspace.ts';
-import { endDryRun, propose } from './propose.ts';
+import { endDryRun, type ProposalOptions, propose } from './propose.ts';
 
 /** One part of an operation. It starts when the phases in `after` have ended, or else after all earlier ones. */
 export interface Phase<Context> extends Scheduled {
@@ -21,7 +21,7 @@ export interface Phase<Context> extends Scheduled {
   readonly run: (context: Context, signal: AbortSignal) => Promise<unknown>;
 }
 
-interface PlanOptions {
+interface PlanOptions extends ProposalOptions {
   /**
    * The current managers, which the steps are checked against. Null for a plan that works without quorum or may give it
    * up: such a plan is not checked, and runs without the lease if the managers cannot grant one.
@@ -29,7 +29,7 @@ interface PlanOptions {
   readonly managers: ManagersBefore | null;
   /** Accept steps that cost the managers their quorum. */
   readonly force?: boolean;
-  /** Journals each step. By default the plan gets one entry, when the command ends. `caller`: the caller journals it. */
+  /** Journals each step. By default the plan gets one entry for the whole command. `caller`: the caller journals it. */
   readonly journal?: StepJournal | 'caller';
   /** Do not take the lease, because the plan waits for something that another command may have to do. */
   readonly withoutLease?: true;
@@ -87,7 +87,7 @@ export async function runPlan<Context>(ws: Workspace, plan: Plan | PhasePlan<Con
   const steps = 'phases' in plan ? stepsOf(plan.phases) : plan.steps;
   const tasks = 'phases' in plan ? phaseTasks(plan) : stepTasks(plan);
   checkPlan({ ...plan, steps });
-  if (plan.journal === undefined) propose(ws, steps);
+  if (plan.journal === undefined) await propose(ws, steps, plan);
   else endDryRun(ws, steps);
 
   const run = (): Promise<void> => execute(ws, tasks, { ...plan, reportsEnds: steps.length > 1 });

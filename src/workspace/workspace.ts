@@ -46,7 +46,7 @@ import { openWithWait } from './open-with-wait.ts';
 import { settingsReader } from './read-settings.ts';
 import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } from './listener.ts';
 import { Grants, type IrreversibleAct } from '../planning/steps/grants.ts';
-import type { Step } from '../planning/steps/step.ts';
+import type { ProposalJournal } from './propose.ts';
 import { DryRun } from './propose.ts';
 import type { Grant } from '../planning/tokens/grant.ts';
 import { UnsavedChanges } from './inventory/unsaved.ts';
@@ -150,8 +150,8 @@ export interface Choice {
   readonly grant?: Grant | undefined;
   /** Operations end before their first change (propose.ts). They take no lock or lease, and run no hook. */
   readonly dryRun?: boolean | undefined;
-  /** Receives the steps that are journaled when the command ends. */
-  readonly proposed?: Step[] | undefined;
+  /** Journals the command before its first change. */
+  readonly journal?: ProposalJournal | undefined;
   /** The operator's consent to break the data rules (planning/volumes/rules.ts). */
   readonly allowDataLoss?: boolean | undefined;
   /** Consent to restore files that were saved without a pause (planning/volumes/consistency.ts). */

@@ -26,7 +26,7 @@ export const command = defineCommand({
     };
     const outcomes = await bootstrapMachines(ctx, ctx.names(args.ranges), choice);
     if (!dryRun)
-      propose(
+      await propose(
         ctx,
         stepOn(
           'bootstrap',

@@ -34,7 +34,7 @@ export const command = defineCommand({
   ],
   async run(ctx, { name: named, out, role }) {
     const other = readOtherOperator(ctx, { named, out, role });
-    propose(ctx, stepOn('update', [named ?? ctx.clusterName], `issue a certificate with the role ${role}`));
+    await propose(ctx, stepOn('update', [named ?? ctx.clusterName], `issue a certificate with the role ${role}`));
     const issued = await issueCertificate(ctx, other);
     const { name, folder, notAfter } = issued;
     ctx.ui.report(issued, (ui) =>

@@ -30,15 +30,8 @@ export const command = defineCommand({
     const asked = await resolveCreateRequest(ctx, args);
     if (args['dry-run']) return showPlan(ctx, await previewCreate(ctx, asked));
     await confirmCreate(ctx, asked);
+    await propose(ctx, stepOn('create', asked.names, 'create the machines'));
     const { machines, failure } = await createMachines(ctx, asked, { ...args, isStandalone: true });
-    propose(
-      ctx,
-      stepOn(
-        'create',
-        machines.map(({ name }) => name),
-        'create the machines',
-      ),
-    );
     // Where nothing is there, what failed says it all.
     if (failure === null || ctx.ui.json || machines.length > 0) await showMachines(ctx, machines);
     ctx.signal.throwIfAborted();

@@ -44,7 +44,7 @@ export const apply = defineCommand({
     const { state } = ctx.cluster();
     const steps = stepOn('open', [ctx.clusterName], "update the firewall rules and the nodes' addresses");
     if (ctx.choice.dryRun) return showPreview(ctx, { steps, network: await planCluster(ctx, state) });
-    propose(ctx, steps);
+    await propose(ctx, steps);
     const { rules, moved, untold } = await applyNetwork(ctx);
     const changes = rules.flatMap(({ region, added, removed }) => [
       ...added.map((rule) => `${region}: opened ${rule}`),

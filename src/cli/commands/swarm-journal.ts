@@ -1,6 +1,6 @@
 /** `belt swarm journal` lists the operations on the swarm, oldest first. */
 import { cmd } from '../../errors.ts';
-import { type JournalEntry, readJournal } from '../../operations/nodes/journal.ts';
+import { type ShownEntry, readJournal } from '../../operations/nodes/journal.ts';
 import { defineCommand } from '../command.ts';
 import { refuseJsonWith } from '../until-interrupted.ts';
 import { flag, numberOr } from '../options.ts';
@@ -14,7 +14,7 @@ export const command = defineCommand({
   examples: ['belt swarm journal', 'belt swarm journal -f'],
   async run(ctx, { follow, lines }) {
     if (follow) refuseJsonWith(ctx, '--follow', cmd`belt swarm journal --json`);
-    const onEntry = follow ? (entry: JournalEntry) => ctx.ui.line(entryLine(entry)) : null;
+    const onEntry = follow ? (entry: ShownEntry) => ctx.ui.line(entryLine(entry)) : null;
     await readJournal(ctx, lines, (entries) => showJournal(ctx, entries), onEntry);
   },
 });

@@ -14,7 +14,7 @@ export const command = defineCommand({
     const timeoutMs = parseDuration(args.timeout, 'timeout');
     const results = await rebalance(ctx, args.services, { timeoutMs });
     if (!dryRun)
-      propose(
+      await propose(
         ctx,
         stepOn(
           'update',

@@ -215,9 +215,9 @@ export async function addHosts(
     refuseOtherChanges(plan, names);
     return { ...plan, steps: [...plan.steps, ...migration] };
   };
-  const prepare = (): Promise<void> => {
+  const prepare = async (): Promise<void> => {
     // The first proposal names the command in the journal. Later ones concern the existing nodes.
-    propose(base, stepOn('join', names, 'add the servers'));
+    await propose(base, stepOn('join', names, 'add the servers'));
     return authorizeHosts(ws, fresh);
   };
   const plan = await applyGroups(base, { ...APPLY, edit, extend, prepare }, show);

@@ -115,7 +115,7 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   const before = await withSwarm(ws, cluster, readBackupState);
   await requireOwner(destination.store, before.generation || before.now);
   await testStore(destination.store);
-  propose(ws, steps);
+  await propose(ws, steps);
   await prepareRestic(ws, durationMs(given.every));
   await ensureController(ws, { purpose: 'run scheduled backups', secrets: [secret] });
   await shareKey(destination, recipients);
@@ -172,7 +172,7 @@ function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string
 /** Removes the schedule and the managers' key of the store. The backups and the controller stay. */
 export async function endBackupSchedule(ws: Workspace): Promise<void> {
   const cluster = requireCluster(ws);
-  propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
+  await propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
   // Until now, the schedule may be the only record of the key and the destination.
   await readClusterKey(ws);
   await withSwarm(ws, cluster, async (swarm) => {

@@ -107,7 +107,7 @@ async function removeSelected(ws: Workspace, choice: DestinationChoice, select: 
       },
       planned.map(deleteBackup),
     );
-  propose(ws, steps);
+  await propose(ws, steps);
   await refreshInventory(ws, 'shared');
   return withBackupRun(ws, destination, 'Removing backups', (run) =>
     pruneIn(run, (...seen) => select(...seen).filter((id) => planned.includes(id)), true),

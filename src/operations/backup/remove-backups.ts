@@ -58,7 +58,7 @@ async function removeFiles(ws: Workspace, choice: DestinationChoice, ids: readon
   for (const file of files) located.push(await fileAt(ws, resolveLocation(ws, file)));
   const acts = located.map(([store, name]) => deleteFileAct(store, name));
   await ws.ask({ code: 'destroy', message: `Remove ${listSome(files)}?`, default: false }, acts);
-  propose(ws, steps);
+  await propose(ws, steps);
 
   for (const [store, name] of located) await deleteBackupFile(ws, store, name);
   return { removed: ids, kept: all.map(({ id }) => id).filter((id) => !ids.includes(id)), warnings: [] };

@@ -139,7 +139,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
         hint: cmd`belt certs ls`,
       });
     await confirmFacts(ws, { readOnly: true });
-    propose(ws, stepOn('update', [holder ?? which], 'revoke the certificate'));
+    await propose(ws, stepOn('update', [holder ?? which], 'revoke the certificate'));
     const { serials } = await swarm.cluster('certs.revoke', { which: isName ? `operator:${holder}` : which });
     if (isName) swarm.cache.shutOutOperator(holder, ws.ports.now());
     const unnotified = await swarm.tellRevoked();

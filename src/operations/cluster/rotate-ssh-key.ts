@@ -52,7 +52,7 @@ export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
   clusterPublicKey(files);
   return withLease(here, async (ws) => {
     const machines = Object.keys(ws.cluster().state.machines);
-    propose(ws, stepOn('update', machines, 'add a new SSH key, test it, and remove the previous one'));
+    await propose(ws, stepOn('update', machines, 'add a new SSH key, test it, and remove the previous one'));
     if (!existsSync(old.sshKey)) {
       await authorizeNext(ws, files, next);
       copyPair(files, old);

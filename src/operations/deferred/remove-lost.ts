@@ -10,7 +10,7 @@ import { destroyMachines } from '../../provision/bulk.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { StateStore } from '../../state/store.ts';
 import { noteDeferred, readDeferred, setMachinesAside } from '../../workspace/deferred-work.ts';
-import { propose, stepOn } from '../../workspace/propose.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -108,10 +108,12 @@ export async function removeLostMachines(
       hint: { commands: [cmd`belt rm ${range} --allow-data-loss`], verbatim: true },
     });
 
-  propose(ws, stepOn('destroy', [...selected.keys()], 'destroy the lost machines and their disks'));
+  const steps = stepOn('destroy', [...selected.keys()], 'destroy the lost machines and their disks');
+  endDryRun(ws, steps);
   const machines = lost.map(({ machine }) => machine);
   const message = `Destroy ${range} (${listSome(machines.map(machineKey))}) with all data?`;
   await ws.ask({ code: 'destroy', message, default: false }, machines.map(destroyMachine));
+  await propose(ws, steps);
 
   noteDeferred(
     ws,

@@ -5,7 +5,7 @@ import { copiesIn } from '../../planning/volumes/copies.ts';
 import { editDataRecord } from '../../swarm/volumes/data-record.ts';
 import { editDisks } from '../../swarm/volumes/disk-record.ts';
 import { pinVolumes } from '../../swarm/volumes/volume-services.ts';
-import { propose, stepOn } from '../../workspace/propose.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -15,6 +15,7 @@ import { type DiskRow, type FoundDisk, findDisks } from './list-disks.ts';
 import { destroyDisk } from '../../planning/steps/grants.ts';
 import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
+import type { Step } from '../../planning/steps/step.ts';
 
 /** `wanted` is a disk's name, its cloud ID, or a volume that has only one disk. */
 export async function selectDisk(ws: WorkspaceView, wanted: string): Promise<FoundDisk> {
@@ -34,6 +35,8 @@ const describeDisk = ({ name, volume }: DiskRow): string =>
 const refusal = (row: DiskRow, why: string): BeltError =>
   new BeltError('refused', `Cannot delete ${describeDisk(row)}. ${why}`, { hint: cmd`belt disk ls` });
 
+const removalSteps = (row: DiskRow): Step[] => stepOn('prune', [row.name], `delete ${describeDisk(row)} and its data`);
+
 async function planRemoval(ws: Workspace, wanted: string): Promise<FoundDisk & Confirmation> {
   const found = await selectDisk(ws, wanted);
   const { row, entry } = found;
@@ -45,7 +48,7 @@ async function planRemoval(ws: Workspace, wanted: string): Promise<FoundDisk & C
   if (!ws.choice.allowDataLoss) throw refusal(row, 'It may hold data. Pass --allow-data-loss to delete it.');
   await refuseProtected(ws, `${what} is`);
 
-  propose(ws, stepOn('prune', [row.name], `delete ${what} and its data`));
+  endDryRun(ws, removalSteps(row));
   const question = { code: 'destroy', message: `Delete ${what} and its data?`, default: false } as const;
   return { ...found, question, acts: [destroyDisk(row)] };
 }
@@ -55,6 +58,7 @@ export function removeDisk(unleased: Workspace, wanted: string): Promise<DiskRow
   return withLease(unleased, async (ws) => {
     const { row, entry } = await confirmPlan(ws, () => planRemoval(ws, wanted));
     const what = describeDisk(row);
+    await propose(ws, removalSteps(row));
 
     await ws.during('remove', `Deleting ${what}`, null, async (report) => {
       const remove = async (): Promise<void> =>

@@ -20,7 +20,7 @@ import { readDataHistory } from '../../swarm/records/restores.ts';
 import { readReleaseFacts } from '../../swarm/stacks/release-facts.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
 import { awaitPins, awaitStarted, startService, stopService } from '../../swarm/volumes/volume-services.ts';
-import { propose, stepOn } from '../../workspace/propose.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { CloudDisks } from '../volumes/cloud-disks.ts';
@@ -36,6 +36,7 @@ import { editDataRecord } from '../../swarm/volumes/data-record.ts';
 import { saveDisk } from '../../swarm/volumes/disk-record.ts';
 import { mayAnswer } from '../../planning/nodes/liveness.ts';
 import { type Confirmation, confirmPlan } from '../../workspace/confirm-plan.ts';
+import type { Step } from '../../planning/steps/step.ts';
 
 export interface UseDiskRequest {
   readonly disk: string;
@@ -52,6 +53,7 @@ interface PlannedSwitch extends Confirmation {
   readonly disk: DiskEntry;
   readonly services: ReturnType<typeof servicesUsing>;
   readonly view: Awaited<ReturnType<typeof syncData>>;
+  readonly steps: readonly Step[];
 }
 
 async function planSwitch(ws: Workspace, access: VolumeAccess, request: UseDiskRequest): Promise<PlannedSwitch> {
@@ -64,15 +66,16 @@ async function planSwitch(ws: Workspace, access: VolumeAccess, request: UseDiskR
 
   await warnOfRelease(ws, access, disk, view);
   const kept = request.as === undefined ? ', and keep its current data' : '';
-  propose(ws, [
+  const steps = [
     ...stepOn('suspend', names, 'stop the services'),
     ...stepOn('update', [request.node], `attach disk ${found.row.name} as volume ${volume}${kept}`),
     ...stepOn('resume', names, `start the services on ${request.node}`),
-  ]);
+  ];
+  endDryRun(ws, steps);
 
   const message = `Switch volume ${volume} to disk ${found.row.name}? Its current data is kept, but no longer used.`;
   const question = request.as === undefined ? ({ code: 'restore', message, default: false } as const) : null;
-  return { found, disk, services, view, question, acts: [], terms: [found.row.id, ...names].join() };
+  return { found, disk, services, view, steps, question, acts: [], terms: [found.row.id, ...names].join() };
 }
 
 /** Makes a retired or unknown disk the current one of its volume. The data that it replaces is kept. */
@@ -82,8 +85,9 @@ export function useDisk(unleased: Workspace, request: UseDiskRequest): Promise<D
     throw new BeltError('usage', '--as cannot be used with --volume');
 
   const run = async (ws: Workspace, access: VolumeAccess): Promise<DiskRow> => {
-    const { found, disk, services, view } = await confirmPlan(ws, () => planSwitch(ws, access, request));
+    const { found, disk, services, view, steps } = await confirmPlan(ws, () => planSwitch(ws, access, request));
     const { volume } = disk;
+    await propose(ws, steps, { summary: `switch volume ${volume} to disk ${found.row.name}` });
 
     await ws.during('change', `Switching volume ${volume}`, null, (report) =>
       switchDisk(ws, access, { disk, services, view }, { ...request, report: (note) => report({ note }) }),

@@ -155,7 +155,7 @@ export async function takeDnsNames(ws: Workspace, given: readonly string[]): Pro
         default: false,
       });
 
-    propose(leased, steps);
+    await propose(leased, steps);
     // Otherwise the later generation would take the names back.
     const after = Math.max(0, ...markedNames(listed, request.clusterId).values());
     if (after > (request.generation ?? 0)) await startGeneration(leased, swarm, { isHeld: true, after });
@@ -172,7 +172,7 @@ export async function takeDnsNames(ws: Workspace, given: readonly string[]): Pro
 /** The records stay, so that the sites keep answering. */
 export function disableDns(whole: Workspace): Promise<void> {
   return withLeasedSwarm(whole, async (ws, swarm) => {
-    propose(ws, stepOn('update', [ws.clusterName], 'stop updating DNS records, and delete the credentials'));
+    await propose(ws, stepOn('update', [ws.clusterName], 'stop updating DNS records, and delete the credentials'));
     await storeEntry(ws, swarm, null);
 
     const secrets = dnsSecretChanges(await readControllerSetup(ws), null);

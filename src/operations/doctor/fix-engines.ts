@@ -48,7 +48,7 @@ export async function fixEngines(
   const steps = stepsOfRepairs(ws, found);
   if (steps.length === 0) return found;
 
-  propose(ws, steps);
+  await propose(ws, steps);
   const suspects = found.flatMap(({ node }) => node ?? []);
   const { findings } = await withLease(ws, (leased) =>
     withSwarmAccess(leased, (access) =>

@@ -9,7 +9,7 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { act, amend, examine, remedy, stillSo } from './doctor.ts';
 import type { Finding } from './findings.ts';
-import { propose, stepOn } from '../../workspace/propose.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
@@ -53,12 +53,14 @@ export async function fixFindings(
       `${counted(destroyed.length, 'unknown machine')} ${destroyed.length === 1 ? 'is' : 'are'}`,
     );
 
-  propose(ws, [...[...fixable, ...nodes].flatMap(stepOf), ...laterSteps]);
+  const steps = [...[...fixable, ...nodes].flatMap(stepOf), ...laterSteps];
+  endDryRun(ws, steps);
   if (remove && fixable.some((finding) => remedy(finding, true) !== 'forget'))
     await ws.ask(
       { code: 'destroy', message: confirmationPrompt(fixable, destroyed), default: false },
       destroyed.map(destroyMachine),
     );
+  await propose(ws, steps);
   if (fixable.length > 0)
     await withLease(ws, (leased) => repair(leased, fixable, remove), { allowWithoutQuorum: true });
   const left = findings.filter(

@@ -64,7 +64,7 @@ export function renewDomain(whole: Workspace, name: string): Promise<{ host: str
     const lookups = await lookUpNames([host], proxy, state, { checked });
     const order = { entry, certainty: certaintyOf(lookups.get(host)?.reach) };
     requireAdmitted(order, entries, ws.ports.now());
-    propose(
+    await propose(
       ws,
       stepOn('update', [ws.clusterName], `order a certificate for ${host} from ${new URL(entry.server).host}`),
     );

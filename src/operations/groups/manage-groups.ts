@@ -9,12 +9,12 @@ import { type GroupEntry, namesOf } from '../../planning/groups/specification.ts
 import { rolledBack } from '../../config/cluster-file.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
-import { journalDecision, journalOf } from '../../swarm/records/journal.ts';
+import { journalDecision, JOURNAL_MAX } from '../../swarm/records/journal.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { integerFlag } from '../../workspace/parse-number.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import type { JournalEntry } from '../nodes/journal.ts';
+import { readShownJournal, type ShownEntry } from '../../workspace/read-journal.ts';
 import { GroupState, everDeclared, type StoredGroups } from '../declaration/group-state.ts';
 import { type Edit, onDeclared } from '../declaration/declared.ts';
 import { observe } from './observe.ts';
@@ -173,14 +173,17 @@ async function updateGroups(
 }
 
 /** The journal entries about the group's machines, oldest first. */
-export function groupHistory(workspace: Workspace, name: string, lines: number): Promise<JournalEntry[]> {
+export function groupHistory(workspace: Workspace, name: string, lines: number): Promise<ShownEntry[]> {
   const limit = integerFlag(lines, 'lines', 1000, 50);
   const ws = onDeclared(workspace);
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const entry = (await GroupState.read(swarm)).current.groups[name];
     if (entry === undefined) throw groupNotFound([name]);
     const names = new Set(machineNames(name, entry));
-    const entries = (await journalOf(swarm)).flatMap((one) => {
+    const journal = await readShownJournal(ws, swarm, JOURNAL_MAX);
+    if (journal.failure !== null) throw journal.failure;
+
+    const entries = journal.entries.flatMap((one) => {
       const subjects = namesIn(one.subject).filter((subject) => names.has(subject));
       return subjects.length === 0 ? [] : [{ ...one, subject: compressNames(subjects) }];
     });

@@ -130,7 +130,7 @@ export function pruneImages(whole: Workspace, { all }: { readonly all: boolean }
       message: `Remove ${counted(count, 'unused image')} from the nodes and ${stored.length} from the cluster's store?`,
       default: false,
     });
-    propose(ws, stepOn('prune', names, `remove ${counted(count + stored.length, 'unused image')}`));
+    await propose(ws, stepOn('prune', names, `remove ${counted(count + stored.length, 'unused image')}`));
     const byNode = new Map<string, Outcome<NodeImage[]>>(found.map((one) => [one.name, one]));
     const removed = await onNodes('removing images', async (name) => {
       const listed = byNode.get(name);

@@ -46,7 +46,7 @@ export async function pushImages(ws: Workspace, names: readonly string[]): Promi
         'stack_warning',
         `Image ${name} is for ${image.platform}, so no current node (${platforms.join(', ')}) can run it`,
       );
-  propose(ws, stepOn('copy', names, 'upload the images to the managers'));
+  await propose(ws, stepOn('copy', names, 'upload the images to the managers'));
   protectProject(ws);
   return withLeasedSwarm(ws, (leased, swarm) =>
     uploadImages(leased, swarm, images, { renew: true, folders: [ws.ports.cwd] }),

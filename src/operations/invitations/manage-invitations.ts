@@ -126,7 +126,7 @@ export async function createInvitation(ws: Workspace, request: InviteRequest): P
   const { pin } = invitationKey(readAuthority(cluster.files, ws.ports.env[CA_PASSPHRASE] || undefined), ws.ports.now());
   const addresses = await managerAddresses(ws, request);
   const isCurrent = installation?.version === buildVersion();
-  propose(ws, [
+  await propose(ws, [
     ...stepOn('update', isCurrent ? [] : [cluster.name], 'install this version of the controller'),
     ...stepOn('open', [cluster.name], 'create an invitation for workers'),
   ]);
@@ -178,7 +178,7 @@ export async function revokeInvitation(ws: Workspace, idOrToken: string): Promis
     throw new BeltError('failed', `Invitation${shown} not found`, { hint: cmd`belt swarm invitations` });
   }
 
-  propose(ws, stepOn('close', [ws.clusterName], `revoke invitation ${id}`));
+  await propose(ws, stepOn('close', [ws.clusterName], `revoke invitation ${id}`));
   await update(ws, (all) => all.map((one) => (one.id === id ? revoked(one) : one)));
   await shareSources(ws);
   return id;
@@ -217,7 +217,7 @@ export async function approveMachines(ws: Workspace, names: readonly string[]): 
       hint: cmd`belt swarm invitations`,
     });
 
-  propose(ws, stepOn('join', names, 'approve the invited machines'));
+  await propose(ws, stepOn('join', names, 'approve the invited machines'));
   const approve = (one: Applicant): Applicant =>
     names.includes(one.name) && one.status !== 'joined' ? { ...one, status: 'joining', error: null } : one;
   await update(ws, (all) => all.map((one) => ({ ...one, machines: one.machines.map(approve) })));

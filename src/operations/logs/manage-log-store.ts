@@ -64,7 +64,7 @@ export async function setLogStore(whole: Workspace, entry: LogStoreEntry): Promi
   await withLeasedSwarm(whole, async (ws, swarm) => {
     const before = await logStoreRecord.value(swarm);
     const access = await accessForCollector(ws, entry, before?.resolved);
-    propose(ws, stepOn('update', [ws.clusterName], `have the controller store logs in ${to} for ${keep}`));
+    await propose(ws, stepOn('update', [ws.clusterName], `have the controller store logs in ${to} for ${keep}`));
 
     const key = before?.key ?? (await generateX25519Identity());
     const recipient = await identityToRecipient(key);
@@ -111,7 +111,7 @@ export async function enableLogStore(
 
 export function disableLogStore(whole: Workspace): Promise<void> {
   return withLeasedSwarm(whole, async (ws, swarm) => {
-    propose(ws, stepOn('update', [ws.clusterName], "stop collecting logs, and delete the store's access key"));
+    await propose(ws, stepOn('update', [ws.clusterName], "stop collecting logs, and delete the store's access key"));
     await collectBeforeRemoval(ws, swarm);
     if ((await logStoreRecord.update(swarm, (store) => store && { ...store, isEnabled: false })) === null) return;
 

@@ -92,7 +92,7 @@ export async function renewMachines(
   names: readonly string[],
 ): Promise<Outcome<{ readonly certificateExpires: string | null }>[]> {
   await requireMachines(ws, ws.cluster(), names);
-  propose(ws, stepOn('rotate', names, 'renew the certificates'));
+  await propose(ws, stepOn('rotate', names, 'renew the certificates'));
   return withSwarmAccess(ws, async (access, { store }) => {
     const machines = await requireMachines(ws, ws.cluster(store), names);
     return ws.during('renew', 'renewing certificates', machines.length, (report) =>

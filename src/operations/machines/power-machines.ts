@@ -63,7 +63,7 @@ export async function powerMachines(
   if (action === 'stop' || action === 'reboot') await guardQuorum(ws, cluster, names, 'stop', force);
   if (action === 'kill' || action === 'pause') await guardQuorum(ws, cluster, names, action, force);
   if (ws.choice.dryRun === true && action === 'stop') warnAboutMovedData(ws, await inspectMachines(ws, names));
-  propose(ws, [
+  await propose(ws, [
     ...stepOn('drain', drain ? names : [], 'move the tasks to other nodes'),
     ...stepOn(STEPS[action], names, `${action} the machines`),
   ]);
@@ -180,7 +180,7 @@ export async function resizeMachines(
   // Some clouds assign a new public address to a machine that was stopped for the resize.
   const before = new Map(machines.map(({ name, publicIpv4 }) => [name, publicIpv4]));
   await guardQuorum(ws, cluster, names, 'resize', force);
-  propose(ws, stepOn('resize', names, `change the size to ${[...types.values()].join(', ')}`));
+  await propose(ws, stepOn('resize', names, `change the size to ${[...types.values()].join(', ')}`));
   return withHolds(ws, await inspectMachines(ws, names), 'resize', async () => {
     const outcomes = await withLease(ws, (leased) => leased.change(operation), { allowWithoutQuorum: true });
     await syncAddresses(ws, before);

@@ -7,7 +7,7 @@ import { requireMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { checkLabel, listSnapshots, noSnapshots, snapshotNames } from '../orders/snapshots.ts';
-import { propose, stepOn } from '../../workspace/propose.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { deleteSnapshot } from '../../planning/steps/grants.ts';
 import { noteRemoval, refuseMistyped } from '../../workspace/mistyped-removal.ts';
 
@@ -26,7 +26,7 @@ export async function snapshotMachines(
     if (snapshots === null) throw noSnapshots(driver);
     groups.push({ group, snapshots });
   }
-  propose(ws, stepOn('copy', names, `take snapshots labeled ${label}`));
+  await propose(ws, stepOn('copy', names, `take snapshots labeled ${label}`));
   const byName = new Map<string, Outcome<Snapshot>>();
   await ws.during('snapshot', 'taking snapshots', names.length, async (report) => {
     for (const { group, snapshots } of groups) {
@@ -81,17 +81,16 @@ export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[
   const outcomes: Outcome[] = [];
   if (found.length > 0) {
     await refuseProtected(ws, found.length === 1 ? 'its snapshot is' : 'its snapshots are');
-    propose(
-      ws,
-      stepOn(
-        'prune',
-        found.map(({ name }) => name),
-        'remove the snapshots',
-      ),
+    const steps = stepOn(
+      'prune',
+      found.map(({ name }) => name),
+      'remove the snapshots',
     );
+    endDryRun(ws, steps);
     const subject = found.length === 1 ? `snapshot ${found[0]?.name}` : `${found.length} snapshots`;
     const message = `Remove ${subject} of cluster ${cluster.name}?`;
     await ws.ask({ code: 'destroy', message, default: false }, found.map(deleteSnapshot));
+    await propose(ws, steps);
     noteRemoval(ws, 'snapshot', names);
     await ws.during('remove', 'removing snapshots', found.length, async () => {
       for (const [driver, group] of Map.groupBy(found, (snapshot) => snapshot.driver)) {

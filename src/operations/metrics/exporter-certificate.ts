@@ -61,7 +61,7 @@ export async function renewExporterCertificate(whole: Workspace, force = false):
     return nodes.some(({ dockerId }) => dockerId !== null) && (await credentialsIn(swarm)) !== undefined;
   });
   if (!isDeployed) return null;
-  if (force) propose(whole, stepOn('rotate', ['exporter'], 'renew its certificate'));
+  if (force) await propose(whole, stepOn('rotate', ['exporter'], 'renew its certificate'));
   return withLeasedSwarm(whole, async (ws, swarm) => {
     const credentials = await validCredentials(ws, swarm, await credentialsIn(swarm), force);
     const hasExporter = await useCredentials(swarm, credentials);

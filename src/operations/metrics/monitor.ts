@@ -88,7 +88,7 @@ export function removeMonitor(whole: Workspace): ReturnType<typeof removeStack> 
     const secrets = await listMonitorSecrets(swarm);
     await refuseForeignStack(swarm, secrets);
     const removed = await removeStack(ws, MONITOR_STACK);
-    propose(
+    await propose(
       ws,
       stepOn(
         'prune',

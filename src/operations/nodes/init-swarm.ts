@@ -35,7 +35,7 @@ export async function initializeSwarm(
   await ruleOutSwarm(ws, 'form');
   await guardFirstManagers(ws, [name]);
   if (discardLost) await confirmReset(ws, [name], () => requireMachines(ws, ws.cluster(), [name]));
-  propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
+  await propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
   const action = () =>
     withLease(ws, (leased) => initFirstManager(leased, name, discardLost), { allowWithoutQuorum: true });
   return withHooks(ws, joinHookTargets(ws, [name]), action);

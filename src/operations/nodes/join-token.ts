@@ -13,7 +13,7 @@ export async function joinToken(ws: WorkspaceView, roleName: string, rotate: boo
       hint: cmd`belt swarm token worker`,
       slip: { typed: roleName, meant: closest(roleName, ['worker', 'manager']) ?? 'worker' },
     });
-  if (rotate) propose(ws, stepOn('rotate', [ws.clusterName], `replace the ${role} join token`));
+  if (rotate) await propose(ws, stepOn('rotate', [ws.clusterName], `replace the ${role} join token`));
   const call = rotate ? 'token.rotate' : 'token.show';
   const { token } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster(call, { role }));
   return { role, token };

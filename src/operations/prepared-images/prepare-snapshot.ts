@@ -43,7 +43,7 @@ export async function prepareSnapshots(ws: Workspace, { size, region, image }: P
   // `belt apply` may remove its own images at any time.
   const images = (await listPreparedImages(ws, driver)).filter(({ isManaged }) => !isManaged);
   const { builds, current } = planBuilds(ws, driver, needs, images);
-  propose(
+  await propose(
     ws,
     builds.flatMap((build) =>
       stepOn('create', [IMAGE_OWNERS.operator], `image in ${build.region}: ${describeBuild(build)}`),

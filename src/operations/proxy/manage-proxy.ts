@@ -31,10 +31,10 @@ export async function applyProxySettings(
 ): Promise<void> {
   if ((await proxyRecord.value(swarm)).isEnabled) {
     const installation = await planInstallation(ws, swarm, settings);
-    propose(ws, installation.steps);
+    await propose(ws, installation.steps);
     await installProxy(ws, swarm, installation);
   } else if (settings !== null) {
-    propose(ws, stepOn('update', [ws.clusterName], "store the proxy's settings"));
+    await propose(ws, stepOn('update', [ws.clusterName], "store the proxy's settings"));
     await storeProxySettings(ws, swarm, settings);
   }
 }
@@ -74,7 +74,7 @@ export function enableProxy(whole: Workspace): Promise<{ nodes: readonly string[
   requireEngines(whole);
   return withLeasedSwarm(whole, async (ws, swarm) => {
     const installation = await planInstallation(ws, swarm, null);
-    propose(ws, installation.steps);
+    await propose(ws, installation.steps);
     await installProxy(ws, swarm, installation);
     return {
       nodes: installation.nodes,
@@ -103,7 +103,7 @@ export function updateProxy(whole: Workspace): Promise<ProxyUpdate> {
     const previous = await runningImage();
     const installation = await planInstallation(ws, swarm, null, { isUpdate: true });
     const why = `update the proxy to the newest ${installation.variables['PROXY_IMAGE']}, one node at a time`;
-    propose(ws, stepOn('update', installation.nodes, why));
+    await propose(ws, stepOn('update', installation.nodes, why));
 
     const { changes } = await installProxy(ws, swarm, installation);
     return { previous, image: await runningImage(), restarted: changes.some(({ restarts }) => restarts) };
@@ -122,7 +122,7 @@ export function disableProxy(whole: Workspace): Promise<void> {
 
     await removeStack(ws, PROXY);
     const nodes = await labelledNodes(swarm);
-    propose(
+    await propose(
       ws,
       stepOn(
         'clear',

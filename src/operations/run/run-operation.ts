@@ -6,7 +6,7 @@ import { hasPendingWork } from '../../planning/machines/deferred.ts';
 import { holdLogins } from '../../ssh/logins.ts';
 import { readDeferredFile } from '../../state/deferred-file.ts';
 import { forgetTunnelFailure, tunnelFailure } from '../../workspace/access/tunnel-failure.ts';
-import { withCommandJournal } from '../../workspace/command-journal.ts';
+import { CommandJournal } from '../../workspace/command-journal.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { definitionOf } from './definitions.ts';
 import { FIRST_READS } from './first-reads.ts';
@@ -106,7 +106,9 @@ async function withAgentCheck<T>(ws: Workspace, act: (ws: Workspace) => Promise<
   return oldAgents === 'upgrade' ? upgradeOldAgents(ws, act) : refuseOldAgents(ws, act);
 }
 
-async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
+async function runOnCluster<T>(origin: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
+  const journal = new CommandJournal(origin);
+  const ws = origin.with({ journal });
   const { inventory, precedesSwarm, movesContext, readsFirst, catchesUp, explainsOutage } = definitionOf(ws.command);
   // An operation that refreshes the inventory itself may select another cluster first.
   if (readsFirst !== undefined && inventory !== 'cached')
@@ -115,7 +117,8 @@ async function runOnCluster<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>
     await (await import('../../workspace/inventory/refresh.ts')).refreshBeforeCommand(ws, inventory);
   const restore = inventory === 'cached' ? undefined : await noticeRestore(ws);
 
-  const result = await withCommandJournal(ws, () => withAgentCheck(ws, act)).catch(async (error: unknown) => {
+  const journaled = journal.around(() => withAgentCheck(ws, act), { sendsBacklog: inventory === 'current' });
+  const result = await journaled.catch(async (error: unknown) => {
     if (!ws.signal.aborted) await saveAccessChange(ws);
     if (error instanceof DryRun || isBeltError(error, 'no_quorum')) await warnIfReplaced(ws);
     const hasNoSwarm = isBeltError(error) && error.reason === NO_SWARM;

@@ -49,7 +49,7 @@ export function restartService(
       if (warning !== null) ws.tell('stack_warning', warning);
       const rollouts = await loadRollouts(ws);
       const rollout = (await rollouts.plan(ws, swarm, [[service, Spec]], before)).get(name);
-      propose(
+      await propose(
         ws,
         stepOn('deploy', [Spec.Name], `replace every task${rollout === undefined ? '' : ` (${rollout.note})`}`),
       );

@@ -85,7 +85,7 @@ export function runTask(ws: Workspace, request: ExecRequest, streams: TerminalSt
     let isCreated = false;
     const create = async (): Promise<string> => {
       const spec = await besideData(ws, swarm, request.target);
-      propose(ws, stepOn('deploy', [Name], 'run a one-off task'));
+      await propose(ws, stepOn('deploy', [Name], 'run a one-off task'));
       const login = await optionalLogin(ws, ContainerSpec.Image);
       isCreated = true;
       return createService(swarm, oneOffSpec(spec, name, request), login);

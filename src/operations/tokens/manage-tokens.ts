@@ -130,7 +130,7 @@ export async function issueToken(ws: Workspace, request: TokenRequest): Promise<
         'stack_warning',
         `An earlier token ${name} stays valid. To end it, run: belt stack token --revoke ${earlier.serial}`,
       );
-    propose(ws, stepOn('update', [name], `issue a deploy token for ${[...stacks, ...allow].join(', ')}`));
+    await propose(ws, stepOn('update', [name], `issue a deploy token for ${[...stacks, ...allow].join(', ')}`));
     await publishFacts(ws, swarm);
     // A token may read this key, but not choose it.
     await secretNamingKey(swarm, true);

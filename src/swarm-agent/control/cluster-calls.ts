@@ -99,13 +99,13 @@ export class ClusterCalls {
   }
 
   async beginOperation(
-    { id, action, subject, again, ...told }: CheckedParams<'journal.begin'>,
+    { id, action, subject, again, at, ...told }: CheckedParams<'journal.begin'>,
     write: Write,
   ): Promise<Done> {
     const { group } = this.#options;
     await group.read();
     if (group.state.tables.operations.has(id)) return { changed: false };
-    const detail = detailText({ actor: write.actor, ...told });
+    const detail = detailText({ actor: write.actor, ...told, times: at === undefined ? undefined : [at, null] });
     const changes: Change[] = [
       ...(again ? closeInterruptedEntries(group.state, action, subject) : []),
       { type: 'operation.intend', operation: id, kind: action, subject, detail },
@@ -114,12 +114,15 @@ export class ClusterCalls {
     return { changed: true };
   }
 
-  async endOperation({ id, state, says }: CheckedParams<'journal.end'>, write: Write): Promise<Done> {
+  async endOperation({ id, state, says, at }: CheckedParams<'journal.end'>, write: Write): Promise<Done> {
     const { group } = this.#options;
     await group.read();
     const operation = group.state.tables.operations.get(id);
     if (operation?.state !== 'intended') return { changed: false };
-    const detail = detailText({ ...readDetail(operation.detail), says });
+    const begun = readDetail(operation.detail);
+    const intendedAt = begun.times?.[0] ?? operation.intendedAt;
+    const times: typeof begun.times = at === undefined ? begun.times : [intendedAt, Math.max(at, intendedAt)];
+    const detail = detailText({ ...begun, says, times });
     await group.write(write.request, { type: 'operation.end', operation: id, state, detail }, write.first);
     return { changed: true };
   }

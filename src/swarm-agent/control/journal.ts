@@ -14,7 +14,7 @@ const Detail = v.object({
   keeps: text,
   /** The node's name if the subject is a node ID, because the node may have left since. */
   name: text,
-  /** The original start and end of a restored entry, in ms since 1970. The log only has the time of the restore. */
+  /** The original start and end of a restored or late entry, in ms since 1970. The log only has the time of its write. */
   times: v.optional(v.tuple([v.number(), v.nullable(v.number())])),
 });
 type Detail = v.InferOutput<typeof Detail>;

@@ -57,6 +57,10 @@ export class DataService {
       const isFiltered = name === FACTS_RECORD && caller.role !== 'operator';
       return { text: isFiltered ? visibleFacts(text) : text, revision: note?.revision ?? 0 };
     },
+    'node.journal': async ({ limit }) => {
+      const { state } = this.#store().manager.group;
+      return { entries: (await import('../control/journal.ts')).journalEntries(state, limit) };
+    },
     'member.data': async (scan, { caller }) => {
       const { manager, store } = this.#store();
       const node = manager.group.state.tables.nodes.get(caller.name);

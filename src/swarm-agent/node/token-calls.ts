@@ -299,9 +299,11 @@ const GUARDS: Guards<TokenCall> = {
     const subject =
       grant.stacks.includes(params.subject) && /^[a-z0-9-]*[a-z0-9]$/.test(params.subject) ? params.subject : '';
     // Ending the earlier entry bounds the number of open ones.
-    return call('journal.begin', { ...params, id: entryId(name, params.id), subject, keeps: '', again: true });
+    const own = { id: entryId(name, params.id), subject, keeps: '', again: true, at: undefined };
+    return call('journal.begin', { ...params, ...own });
   },
-  'journal.end': (params, { name, call }) => call('journal.end', { ...params, id: entryId(name, params.id) }),
+  'journal.end': (params, { name, call }) =>
+    call('journal.end', { ...params, id: entryId(name, params.id), at: undefined }),
   'volumes.pin': async (params, { agent, grant, volumes, call }) => {
     const view = { services: await listServices(engineOf(agent)), volumes: volumes() };
     const denials = params.volumes.flatMap((volume) =>

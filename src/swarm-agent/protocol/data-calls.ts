@@ -3,6 +3,7 @@ import * as v from 'valibot';
 
 import { type CallSpec, emptyObject } from './call-spec.ts';
 import { Count, Id, MachineName } from '../../schemas/shapes.ts';
+import { JOURNAL_CALLS } from './journal-calls.ts';
 
 export const DATA_LIMITS = {
   /** Items in the answer to `node.data`. */
@@ -90,6 +91,11 @@ export const DATA_CALLS = {
     }),
     result: v.object({ text: v.nullable(v.string()), revision: Count }),
     does: "read this manager's copy of the records of data, backups, facts, machines and groups",
+  },
+  'node.journal': {
+    ...JOURNAL_CALLS['cluster.journal'],
+    plane: 'node',
+    does: "read this manager's copy of the journal",
   },
   'member.data': {
     plane: 'node',

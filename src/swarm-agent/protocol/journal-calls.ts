@@ -13,6 +13,9 @@ const NoteName = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9-]{0,40}$/, 'must be a
 export const NOTE_MAX = 60_000;
 const NoteText = v.pipe(v.string(), v.maxLength(NOTE_MAX));
 
+/** The time of an event that could not be journaled at once, in ms since 1970. By default, the leader's time. */
+const LateTime = v.optional(v.pipe(Count, v.maxValue(8.64e15)));
+
 export const JOURNAL_CALLS = {
   'cluster.journal': {
     plane: 'cluster',
@@ -34,6 +37,7 @@ export const JOURNAL_CALLS = {
       why: v.optional(JournalText, ''),
       keeps: v.optional(JournalText, ''),
       again: v.optional(v.boolean(), true),
+      at: LateTime,
     }),
     result: changedReply,
     does: 'record the start of an operation',
@@ -43,7 +47,12 @@ export const JOURNAL_CALLS = {
     plane: 'cluster',
     roles: ['operator', 'deployer'],
     write: true,
-    params: v.object({ id: Id, state: v.picklist(['done', 'failed']), says: v.optional(JournalText, '') }),
+    params: v.object({
+      id: Id,
+      state: v.picklist(['done', 'failed']),
+      says: v.optional(JournalText, ''),
+      at: LateTime,
+    }),
     result: changedReply,
     does: 'record the result of an operation',
   },

@@ -73,23 +73,39 @@ interface Entry {
   readonly why: string;
 }
 
-/** Runs `act` inside a journal entry, which ends as failed if `act` throws or reports a partial failure to `reportFailure`. */
-async function runInEntry<T>(
-  swarm: Pick<Swarm, 'cluster'>,
+export const newEntryId = (): string => randomBytes(16).toString('hex');
+
+/** What the managers store when an entry begins. Many names take several entries. */
+export function beginningsOf(
   { action, on: subjects, why: reason }: Entry,
-  act: (reportFailure: (message: string) => void) => Promise<T>,
   resumeDataOf?: ResumeDataOf,
-): Promise<T> {
+): Pick<JournalEntry, 'id' | 'action' | 'subject' | 'why' | 'keeps'>[] {
   // A subject is read as a range, so other names go into the reason.
   const on = subjects.filter((name) => nameProblem(name) === null);
   const others = subjects.filter((name) => nameProblem(name) !== null);
-  const why = others.length === 0 ? reason : `${others.join(', ')}: ${reason}`;
-  const ids: string[] = [];
-  for (const part of partsOf(on, resumeDataOf)) {
-    const id = randomBytes(16).toString('hex');
-    await swarm.cluster('journal.begin', { id, action, why: redact(why).slice(0, LENGTH.text), ...part });
-    ids.push(id);
-  }
+  const why = redact(others.length === 0 ? reason : `${others.join(', ')}: ${reason}`).slice(0, LENGTH.text);
+  return partsOf(on, resumeDataOf).map((part) => ({ id: newEntryId(), action, why, ...part }));
+}
+
+/** What the managers store when an entry ends. The message becomes one line. */
+export const resultOf = (failure: string | null): { readonly state: 'done' | 'failed'; readonly says: string } => ({
+  state: failure === null ? 'done' : 'failed',
+  says: redact(failure ?? '')
+    .replaceAll(/(?<=[^\s.:;])\s*\n\s*/g, '; ')
+    .replaceAll(/\s*\n\s*/g, ' ')
+    .slice(0, LENGTH.text),
+});
+
+/** Runs `act` inside a journal entry, which ends as failed if `act` throws or reports a partial failure to `reportFailure`. */
+async function runInEntry<T>(
+  swarm: Pick<Swarm, 'cluster'>,
+  entry: Entry,
+  act: (reportFailure: (message: string) => void) => Promise<T>,
+  resumeDataOf?: ResumeDataOf,
+): Promise<T> {
+  const beginnings = beginningsOf(entry, resumeDataOf);
+  for (const beginning of beginnings) await swarm.cluster('journal.begin', beginning);
+
   let failure: string | null = null;
   try {
     return await act((message) => {
@@ -99,15 +115,9 @@ async function runInEntry<T>(
     failure = asBeltError(error).message;
     throw error;
   } finally {
-    const end = {
-      state: failure === null ? 'done' : 'failed',
-      says: redact(failure ?? '')
-        .replaceAll(/(?<=[^\s.:;])\s*\n\s*/g, '; ')
-        .replaceAll(/\s*\n\s*/g, ' ')
-        .slice(0, LENGTH.text),
-    } as const;
+    const end = resultOf(failure);
     // If this fails, the entry shows as begun. That must not change the result of the step.
-    for (const id of ids) await swarm.cluster('journal.end', { id, ...end }).catch(() => undefined);
+    for (const { id } of beginnings) await swarm.cluster('journal.end', { id, ...end }).catch(() => undefined);
   }
 }
 

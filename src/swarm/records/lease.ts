@@ -204,6 +204,15 @@ export async function isLeaseHeld(swarm: RecordClient): Promise<boolean> {
   return held !== null && !held.free && !isGone(held);
 }
 
+/** The operator whose command holds the lease. Null if it is free or its holder has died, and undefined if nobody ever took it. */
+export async function readLeaseHolder(swarm: RecordClient): Promise<string | null | undefined> {
+  const { value: held, now } = await record.read(swarm);
+  if (held === null) return undefined;
+
+  const hasExpired = now !== undefined && now - (held.renewedAt ?? now) > LEASE.takeMs;
+  return held.free || isGone(held) || hasExpired ? null : held.who;
+}
+
 const requestId = (): string => randomBytes(16).toString('hex');
 
 /** Identifies this boot and PID namespace. Empty if the system does not provide them. */
@@ -217,9 +226,7 @@ export function thisComputer(): string {
 
 /** Whether the holder is known to be dead, which can only be checked on the same computer. */
 export function isGone(held: Omit<Holder, 'command'> & Pick<LeaseRecord, 'computer'>): boolean {
-  return (
-    held.computer !== '' && isStale({ ...held, command: '', hostname: held.computer }, thisComputer(), processStartTime)
-  );
+  return held.computer !== '' && isStale({ ...held, hostname: held.computer }, thisComputer(), processStartTime);
 }
 
 function ownLeaseRecord({ who, folder, command, now }: LeaseOptions): LeaseRecord {

@@ -21,6 +21,7 @@ import { SILENCE_STORIES } from '../silent-machines.ts';
 import { RUNBOOK_CLUSTER, RUNBOOK_STORIES } from './runbook.ts';
 import { CONSENT_STORIES, MANAGER_CONSENT_STORIES } from './consent.ts';
 import { PROTECTION_STORIES } from './protection.ts';
+import { JOURNAL_STORIES } from './journal.ts';
 
 const FOLDER = path.join(import.meta.dirname, 'transcripts');
 
@@ -35,8 +36,8 @@ export const stories = () =>
     ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES, ...SWITCH_STORIES, ...UPDATE_STORIES }),
     ...historiesOf(DATABASE_STORIES),
     ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),
-    ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES }, { managers: 3 }),
     ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...PROTECTION_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
+    ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES, ...JOURNAL_STORIES }, { managers: 3 }),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),
     ...historiesOf({ ...SERVER_STORIES, ...SERVER_RECOVER_STORIES }, { driver: 'generic' }),
     ...drillStories(),

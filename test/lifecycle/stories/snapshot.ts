@@ -98,6 +98,13 @@ export function snapshotOf(world) {
     ...recordsOf(belt),
     ...observer.backups.catalog().flatMap(describeBackup),
     ['bucket', filesIn(bucket)],
-    ['journal', { last: belt.journal[0] && `"${belt.journal[0].action}: ${belt.journal[0].state}"` }],
+    ['journal', { last: lastEntry(belt) }],
   ];
+}
+
+/** The journal's entry that was written last. That of a whole command ends after those of its steps. */
+function lastEntry({ journal }) {
+  const writtenAt = ({ intendedAt, endedAt }) => Date.parse(endedAt ?? intendedAt);
+  const [last] = journal.toSorted((a, b) => writtenAt(b) - writtenAt(a));
+  return last && `"${last.action}: ${last.state}"`;
 }

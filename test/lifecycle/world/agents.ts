@@ -142,6 +142,8 @@ function changeNode(world, ref, change) {
   return { changed };
 }
 
+const readJournal = ({ belt }, { limit }) => ({ entries: belt.journal.slice(0, limit).map((entry) => ({ ...entry })) });
+
 const readNote = (world, { name }) => ({
   text: null,
   revision: 0,
@@ -381,20 +383,21 @@ export const AGENT_CALLS = {
     world.belt.notes[name] = { text, revision: world.next() };
     return { revision: world.belt.notes[name].revision };
   },
-  'cluster.journal': ({ belt }, { limit }) => ({
-    entries: belt.journal.slice(0, limit).map((entry) => ({ ...entry })),
-  }),
-  'journal.begin': ({ belt }, { again, ...entry }) => {
-    const now = new Date().toISOString();
+  'cluster.journal': readJournal,
+  'node.journal': readJournal,
+  'journal.begin': ({ belt }, { again, at = Date.now(), ...entry }) => {
+    if (belt.journal.some(({ id }) => id === entry.id)) return { changed: false };
+    const now = new Date(at).toISOString();
     for (const open of belt.journal)
       if (again && open.state === 'intended' && open.action === entry.action && open.subject === entry.subject)
         Object.assign(open, { state: 'failed', endedAt: now });
     belt.journal.unshift({ ...entry, state: 'intended', by: 'operator', says: '', intendedAt: now, endedAt: null });
+    belt.journal.sort((a, b) => Date.parse(b.intendedAt) - Date.parse(a.intendedAt));
     return CHANGED;
   },
-  'journal.end': ({ belt }, end) => {
+  'journal.end': ({ belt }, { at = Date.now(), ...end }) => {
     const entry = belt.journal.find(({ id, state }) => id === end.id && state === 'intended');
-    if (entry) Object.assign(entry, end, { endedAt: new Date().toISOString() });
+    if (entry) Object.assign(entry, end, { endedAt: new Date(at).toISOString() });
     return { changed: entry !== undefined };
   },
 };

@@ -46,6 +46,11 @@ const READ_ONLY_SHELL = new Set([
   'read_disk_stamp',
 ]);
 
+/** Nothing reads a command's own journal entry to resume, so a fault before it equals one before the next change. */
+const isChange = (call, params) =>
+  (CALLS[call].write && !(call === 'journal.begin' && params.action.startsWith('belt '))) ||
+  /^node\.(join|leave)$/.test(call);
+
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
 
 const agentError = ({ code = 'failed', message }) => new BeltError(code, message);
@@ -188,36 +193,32 @@ export class ProcessIo {
     const { clusterId } = credentials;
     const { world } = this;
     const call = (agent, name, params, { signal, timeoutMs } = {}) =>
-      this.#on(
-        agent,
-        { signal, timeoutMs, changes: CALLS[name].write || /^node\.(join|leave)$/.test(name) },
-        (machine) => {
-          if (machine.clusterId !== undefined && machine.clusterId !== clusterId)
-            throw new BeltError('certificate', `The certificate of ${machine.name} is from another CA`, {
-              machine: machine.name,
-              reason: UNVERIFIED_PEER,
-            });
-          if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked && !machine.isStranger)
-            throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
-              machine: machine.name,
-            });
-          if (CALLS[name].plane === 'cluster' && !world.leader)
-            throw new BeltError('no_quorum', 'The swarm has no leader');
-          world.failIfBroken(`${machine.name} agent ${name}`, agentError);
-          if (IRREVERSIBLE_CALLS.has(name)) world.state.firstIrreversibleAt ??= clock.now;
-          if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
-          if (name === 'node.leave' && machine.nodeId !== null)
-            checkMachineLoss(world, this.process, machine, 'erased the Swarm state of');
-          if (name === 'nodes.label') checkPinChange(world, this.process, params);
-          const isToken = this.process.operator === PIPELINE;
-          if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
-            throw new BeltError('forbidden', `${name} is not allowed`);
-          const handlerOf = (inner) => async (given) =>
-            (AGENT_CALLS[inner] ?? this.unsupported(`the agent call ${inner}`))(world, given, machine);
-          const checked = v.parse(CALLS[name].params, params);
-          return isToken ? this.#asToken(handlerOf, name, checked) : handlerOf(name)(checked);
-        },
-      );
+      this.#on(agent, { signal, timeoutMs, changes: isChange(name, params) }, (machine) => {
+        if (machine.clusterId !== undefined && machine.clusterId !== clusterId)
+          throw new BeltError('certificate', `The certificate of ${machine.name} is from another CA`, {
+            machine: machine.name,
+            reason: UNVERIFIED_PEER,
+          });
+        if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked && !machine.isStranger)
+          throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
+            machine: machine.name,
+          });
+        if (CALLS[name].plane === 'cluster' && !world.leader)
+          throw new BeltError('no_quorum', 'The swarm has no leader');
+        world.failIfBroken(`${machine.name} agent ${name}`, agentError);
+        if (IRREVERSIBLE_CALLS.has(name)) world.state.firstIrreversibleAt ??= clock.now;
+        if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
+        if (name === 'node.leave' && machine.nodeId !== null)
+          checkMachineLoss(world, this.process, machine, 'erased the Swarm state of');
+        if (name === 'nodes.label') checkPinChange(world, this.process, params);
+        const isToken = this.process.operator === PIPELINE;
+        if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
+          throw new BeltError('forbidden', `${name} is not allowed`);
+        const handlerOf = (inner) => async (given) =>
+          (AGENT_CALLS[inner] ?? this.unsupported(`the agent call ${inner}`))(world, given, machine);
+        const checked = v.parse(CALLS[name].params, params);
+        return isToken ? this.#asToken(handlerOf, name, checked) : handlerOf(name)(checked);
+      });
     const identityOf = ({ address }) => {
       const machine = world.machines.find(({ listed }) => address.startsWith(`${listed.privateIpv4}:`));
       const node = machine && !machine.isDetached && nodeOn(world, machine);

@@ -11,7 +11,7 @@ import { takeFullBackup } from './create-backup.ts';
  * failures only warn.
  */
 export async function backUpBeforeDeploy(ws: Workspace, stack: string, file: StackFile): Promise<void> {
-  const { entry, to, view } = await takeFullBackup(ws.with({ proposed: undefined }), {
+  const { entry, to, view } = await takeFullBackup(ws.with({ journal: undefined }), {
     recipients: [],
     full: false,
     cold: false,

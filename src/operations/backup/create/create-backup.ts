@@ -106,7 +106,7 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
     ),
   );
   const destination = await openForWriting(ws, options);
-  propose(ws, stepOn('copy', [ws.clusterName], `back up to ${destination.to}`));
+  await propose(ws, stepOn('copy', [ws.clusterName], `back up to ${destination.to}`));
 
   await refreshInventory(ws, 'shared');
   // No call goes to the managers while the data is saved, and an idle connection would be closed.

@@ -259,7 +259,10 @@ async function runSteps<T>(
       },
       ...job.actions(context),
     };
-    await recovery.warnOnFailure(() => runPlan(ws, { steps, actions: recovery.around(actions), managers: null }));
+    const entry = { summary: `rebuild the swarm from ${plan.survivor.machine}`, hasQuorum: !plan.reform };
+    await recovery.warnOnFailure(() =>
+      runPlan(ws, { ...entry, steps, actions: recovery.around(actions), managers: null }),
+    );
     job.addFailures(await recovery.finish(actions));
     return await end(job, context);
   });

@@ -43,6 +43,7 @@ import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { ScheduleHold } from './hold-schedule.ts';
 import { describeLosses, type Losses, readLosses } from './losses.ts';
 import { awaitProtection } from './protection.ts';
+import { propose } from '../../../workspace/propose.ts';
 
 export interface Recovered extends Losses {
   /** What was wrong. Empty if the cluster was healthy. */
@@ -225,6 +226,9 @@ async function adviseOtherTarget(ws: Workspace, stage: Stage, round: Round, erro
 }
 
 async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Progress): Promise<void> {
+  const steps = round.stages.flatMap((one) => stepsOfStage(one, ws.clusterName));
+  await propose(ws, steps, { summary: progress.summary, hasQuorum: round.facts.quorum === 'healthy' });
+
   // These two wait for slow machines themselves, while their new machines boot.
   if (stage.kind !== 'relocate' && stage.kind !== 'restore') await ws.choice.silence?.settle();
   const own = workspaceFor(ws, stage, progress);

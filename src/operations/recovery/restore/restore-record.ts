@@ -44,7 +44,7 @@ async function confirmEnd(ws: Workspace, subject: string, message: string): Prom
   const steps = stepOn('update', [subject], 'end the unfinished restore');
   endDryRun(ws, steps);
   await ws.ask({ code: 'restore', message, default: false });
-  propose(ws, steps);
+  await propose(ws, steps);
 }
 
 async function abandonData(ws: Workspace, swarm: Swarm, volume: string): Promise<boolean> {

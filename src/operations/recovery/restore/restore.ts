@@ -209,8 +209,9 @@ async function restoreSwarm(ws: Workspace, opened: Opened, lease: RestoreLease):
 
     const restore = { ...confirmed, source: { ...confirmed.source, record: await currentRecord(confirmed) } };
     const stages = restoreStages(restore);
+    const summary = 'restore the cluster from a backup';
+    await propose(leased, stepsOf([...stages.begin, ...stages.swarm]), { summary, hasQuorum: false });
     await runStage(restore, stages.begin);
-    propose(leased, stepsOf([...stages.begin, ...stages.swarm]));
     await runSwarmStage(restore, stages.swarm);
     return restore;
   };
