@@ -30,7 +30,10 @@ const requiresBackup = ({ source, isReadOnly, isOnNetwork, skipsBackup }: DataMo
 const missingBackupCheck: ProblemCheck = {
   scopes: ['backup/none'],
   async run({ swarm, read }) {
-    if ((await read(readBackups)) !== null) return { problems: [] };
+    const state = await read(readBackups);
+    // A schedule or a running backup has not saved anything yet.
+    if (state !== null) return { problems: [], unknown: state.last === null ? ['backup/none'] : [] };
+
     const services = await read(readServices);
     if (isBeltError(services)) return { problems: [], unknown: ['backup/none'] };
 

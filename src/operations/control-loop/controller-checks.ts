@@ -10,7 +10,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { lastBackupAt, staleBackup } from '../backup-schedules/stale-backup.ts';
 import { issueCertificate } from '../certs/operators.ts';
 import { tryRenewingExporter } from '../metrics/exporter-certificate.ts';
-import { visibleBackups } from '../../swarm/backups/record.ts';
+import { requestVisibleBackups } from '../../swarm/backups/record.ts';
 import { problemLine } from '../../planning/problems/problem.ts';
 
 /** A problem that is sent to the hook, because an operator would not notice it otherwise. */
@@ -58,7 +58,7 @@ async function renew(ws: Workspace, name: string): Promise<string | null> {
 async function lastBackup(ws: Workspace): Promise<number | null> {
   const known = await withSwarm(ws, ws.cluster(), async (swarm) => ({
     journal: await journalOf(swarm),
-    complete: (await visibleBackups(swarm))?.lastComplete?.takenAt,
+    complete: (await requestVisibleBackups(swarm))?.lastComplete?.takenAt,
     scheduled: (await swarm.cluster('cluster.status', {})).backup?.last?.at,
   }));
 

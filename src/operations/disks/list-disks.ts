@@ -48,6 +48,8 @@ export interface FoundDisk {
 interface KnownDisks {
   readonly disks: readonly DiskEntry[];
   readonly workload: Workload | null;
+  /** No manager has answered. */
+  readonly isUnread?: boolean;
 }
 
 const NOTHING: KnownDisks = { disks: [], workload: null };
@@ -56,6 +58,7 @@ async function readKnown(ws: WorkspaceView, cluster: ClusterView): Promise<Known
   if (agentCache(cluster.files).managers.length === 0) return NOTHING;
   return withSwarm(ws, cluster, async (swarm) => {
     const disks = await readDisks(lastKnownRecords(swarm));
+    if ((await swarm.survey()).reachable.length === 0) return { ...NOTHING, isUnread: true };
     return disks.length === 0 ? NOTHING : { disks, workload: (await readClusterWorkload(swarm)).workload };
   });
 }
@@ -102,6 +105,9 @@ export async function findDisks(ws: WorkspaceView): Promise<FoundDisk[]> {
   const found: FoundDisk[] = [];
   for (const driver of new Set([...driversInPlay(cluster.state), ...recorded, (await ws.settings()).driver]))
     found.push(...match(cluster, driver, await listCloudDisks(ws, cluster, driver), known));
+
+  if (known.isUnread && found.length > 0)
+    ws.tell('agent_problem', 'No manager answers, so belt cannot report which disks are in use. Do not delete any.');
   return found;
 }
 

@@ -22,7 +22,7 @@ export const DNS_CHECKS: readonly ProblemCheck[] = [
       const { error, conflicts } = await dnsStateRecord.value(swarm);
       const problems = conflicts.map(dnsConflict);
       if (error !== null) problems.push(warning('dns/zone', error, cmd`belt dns enable`));
-      return { problems };
+      return { problems, unknown: error === null ? [] : ['dns'] };
     },
   },
 ];

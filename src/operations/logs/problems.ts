@@ -14,6 +14,7 @@ export const LOG_STORE_CHECK: ProblemCheck = {
     if (failure !== null)
       return {
         problems: [warning('log-store/failed', `Failed to store logs: ${failure}`, cmd`belt log-store enable`)],
+        unknown: ['log-store'],
       };
 
     const { behind, expiryError } = stored.value;

@@ -39,6 +39,8 @@ const exposedPortsCheck: ProblemCheck = {
     const exposures = await (await import('../hosts/exposed-ports.ts')).findExposures(ws, peers);
     return {
       problems: exposures.map(({ range, message, command }) => warning(`exposed-ports/${range}`, message, command)),
+      // An ID changes when a server is added to its range.
+      unknown: exposures.length > 0 ? ['exposed-ports'] : [],
     };
   },
 };

@@ -7,7 +7,7 @@ import { placeProblem, unreachablePlaces } from '../../planning/recovery/outages
 import { readAbsentWorkers } from './absent-workers.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';
 import { quoteMachine } from '../../swarm/client/agent-errors.ts';
-import { JOURNAL_MAX } from '../../swarm/records/journal.ts';
+import { journalOf, RESUME_MS } from '../../swarm/records/journal.ts';
 import { isLeaseHeld } from '../../swarm/records/lease.ts';
 import { describeUnfinished, unfinishedIn } from '../../swarm/records/unfinished.ts';
 import {
@@ -25,6 +25,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { stoppedTest } from '../../planning/machines/stops.ts';
 import { describeOwnSkew } from '../../swarm/client/clock-skew.ts';
+import type { JournalEntry } from '../../schemas/journal-entry.ts';
 
 /** The maximum number of problems to report per agent. */
 const PROBLEMS_MAX = 5;
@@ -109,10 +110,13 @@ const agentCheck: ProblemCheck = {
   },
 };
 
-/** The unreachable nodes that an operator has stopped. Healing leaves them alone, so nothing else will change them. */
-async function stoppedProblems({ ws, swarm, status }: CheckContext, names: readonly string[]): Promise<Problem[]> {
+/** The unreachable nodes that an operator has stopped, which healing leaves alone. Null if the record is unreadable. */
+async function stoppedProblems(
+  { ws, swarm, status }: CheckContext,
+  names: readonly string[],
+): Promise<Problem[] | null> {
   const stops = await readStops(ws, swarm).catch(failureIn);
-  if (isBeltError(stops)) return [];
+  if (isBeltError(stops)) return null;
 
   const unreachable = stops.filter(({ name }) => names.includes(name));
   const machines = unreachable.flatMap(({ name }) => swarm.machine(name) ?? []).filter(stoppedTest(stops));
@@ -152,6 +156,13 @@ async function unreachableProblems({ swarm, read }: CheckContext, names: readonl
   return [...ofNodes, ...ofPlaces];
 }
 
+/** The IDs of the zones in an unreachable region. The region's problem replaces theirs, and they have not recovered. */
+async function zonesWithin({ read }: CheckContext, problems: readonly Problem[]): Promise<string[]> {
+  const inPlaces = new Set(problems.flatMap(({ cause, subject }) => (cause === undefined ? [] : subject?.name)));
+  const rows = inPlaces.size === 0 ? [] : (await read(readNodeRows)).filter(({ name }) => inPlaces.has(name));
+  return [...new Set(rows.map(({ datacenter }) => `datacenter/${datacenter}`))];
+}
+
 const nodeCheck: ProblemCheck = {
   scopes: ['node', 'datacenter', 'stopped'],
   async run(context) {
@@ -159,12 +170,14 @@ const nodeCheck: ProblemCheck = {
     const { down, unknown } = await read(readAbsentWorkers);
     const names = [...unreachableManagers(status), ...down];
     const problems = await unreachableProblems(context, names);
-    if (names.length > 0) problems.push(...(await stoppedProblems(context, names)));
+    const stopped = names.length > 0 ? await stoppedProblems(context, names) : [];
 
     const unseen = unknown.map((name) => `node/${name}`);
+    if (unseen.length > 0) unseen.push('datacenter', 'stopped');
+    if (stopped === null) unseen.push('stopped');
     return {
-      problems,
-      unknown: unseen.length === 0 ? [] : [...unseen, 'datacenter'],
+      problems: [...problems, ...(stopped ?? [])],
+      unknown: [...unseen, ...(await zonesWithin(context, problems))],
       unchecked: uncheckedOn('state', isThorough ? unknown : []),
     };
   },
@@ -210,19 +223,38 @@ const clockCheck: ProblemCheck = {
   },
 };
 
+/** The entries of the last day, as far as the journal has them. */
+async function readRecentEntries({ ws, swarm, isThorough }: CheckContext): Promise<JournalEntry[]> {
+  if (isThorough) return journalOf(swarm);
+
+  const { entries } = await swarm.cluster('cluster.journal', { limit: JOURNAL_READ });
+  const oldest = entries[JOURNAL_READ - 1];
+  const isCut = oldest !== undefined && ws.ports.now() - Date.parse(oldest.intendedAt) <= RESUME_MS;
+  return isCut ? journalOf(swarm) : entries;
+}
+
+/** The ID has no range, because a rerun for other nodes does not end the problem. */
+const operationId = ({ action }: { readonly action: string }): string => `operation/${action.replaceAll(' ', '-')}`;
+
 const operationCheck: ProblemCheck = {
   scopes: ['operation'],
-  async run({ ws, swarm, isThorough }) {
-    const { entries } = await swarm.cluster('cluster.journal', { limit: isThorough ? JOURNAL_MAX : JOURNAL_READ });
-    const unfinished = unfinishedIn(entries, ws.ports.now());
+  async run(context) {
+    const entries = await readRecentEntries(context);
+    const unfinished = unfinishedIn(entries, context.ws.ports.now());
     // The holder of the lease may be running the operation.
-    if (unfinished.length > 0 && (await isLeaseHeld(swarm))) return { problems: [], unknown: ['operation'] };
+    if (unfinished.length > 0 && (await isLeaseHeld(context.swarm))) return { problems: [], unknown: ['operation'] };
 
-    const problems = unfinished.map((one) => {
-      const id = `operation/${one.action.replaceAll(' ', '-')}/${one.subject}`;
-      return warning(id, describeUnfinished(one), shellLine(one.next), { kind: 'operation', name: one.action });
-    });
-    return { problems };
+    const problems = [...Map.groupBy(unfinished, operationId)].map(
+      ([id, runs]): Problem => ({
+        id,
+        severity: 'warning',
+        subject: { kind: 'operation', name: runs[0]?.action ?? '' },
+        message: runs.map(describeUnfinished).join('; '),
+        commands: runs.map(({ next }) => shellLine(next)),
+      }),
+    );
+    // An operation that is too old to resume is no longer reported, but it has not finished either.
+    return { problems, unknown: unfinishedIn(entries, 0).map(operationId) };
   },
 };
 

@@ -90,15 +90,25 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
     const storage = (await read(readManagerHealths)).flatMap(({ machine, health }) =>
       health?.storage == null ? [] : [[machine, health.storage] as const],
     );
+    const failures: string[] = [];
+    const orUnchecked = <T>(what: string, value: Promise<T>): Promise<T | null> =>
+      value.catch((error: unknown) => {
+        const { code, message } = failureIn(error);
+        if (code !== 'forbidden') failures.push(`Failed to read ${what}: ${message}`);
+        return null;
+      });
+    const backups = await orUnchecked('the backups', read(readBackups));
+    const controller = await orUnchecked("the controller's status", read(readController));
+
     return {
       ...(await readSummary(context)),
       status: { ...status, tolerates: limitTolerance(status.tolerates, await read(readDockerTolerance)) },
-      unchecked,
+      unchecked: [...unchecked, ...failures],
       problems,
       awaitedWorkers: (await read(readAbsentWorkers).catch(() => null))?.unknown ?? [],
       warnings: [...status.warnings, ...problems.filter(({ id }) => !isInScope(id, NOT_WARNINGS)).map(problemLine)],
-      backups: await read(readBackups).catch(() => null),
-      controller: await read(readController).catch(() => null),
+      backups,
+      controller,
       storage: Object.fromEntries(storage),
     };
   });

@@ -12,7 +12,7 @@ import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { readReportedData } from '../../swarm/volumes/read-data.ts';
 import { type ObservedView, viewOf } from '../../swarm/volumes/read-view.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
+import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { dataProblemsIn } from './data-problems.ts';
 import { diskName } from '../../planning/disks/keys.ts';
 import { readDisks } from '../../swarm/volumes/disk-record.ts';
@@ -82,13 +82,17 @@ export async function listVolumes(ws: WorkspaceView, names: readonly string[] | 
     [...record.values()].flatMap(({ name, copies: all }) => all.map((copy) => [`${copy.nodeId} ${name}`, copy])),
   );
   const nodeIds = new Map(inspection.rows.map(({ name, id }) => [name, id]));
+  const lacksRecord = view === null && agentCache(cluster.files).managers.length > 0;
+  if (lacksRecord) ws.tell('agent_problem', 'No manager answers, so the current copies and their backups are unknown');
+  const assumed = lacksRecord ? null : 'current';
+
   const volumes = hosts.flatMap((host) =>
     itemsOf(host, workload).map(({ kind, name, bytes, users, ignored, disk }): VolumeRow => {
       const copy = copies.get(`${nodeIds.get(host.name)} ${name}`);
       const isUnused = kind === 'bind' && record.has(name) && nodeIds.has(host.name);
       // A set-aside volume gets a record of its own when it is restored.
       const recorded = isSetAside(name) && users.length === 0 ? undefined : copy?.state;
-      const untracked = isSetAside(name) || host.superseded?.includes(name) ? 'superseded' : 'current';
+      const untracked = isSetAside(name) || host.superseded?.includes(name) ? 'superseded' : assumed;
       return {
         node: host.name,
         name,

@@ -1,7 +1,15 @@
 /** Decides when a problem is notified: once when it begins, and once when it ends. Pure. */
 import * as v from 'valibot';
 
-import { isInScope, firstCommand, type Observation, type Problem, SEVERITIES, warning, wasChecked } from './problem.ts';
+import {
+  isInScope,
+  isKnownGone,
+  firstCommand,
+  type Observation,
+  type Problem,
+  SEVERITIES,
+  warning,
+} from './problem.ts';
 import { cmd } from '../../hint.ts';
 
 /** The record must hold all tracked problems. Further ones are counted in a problem of their own. */
@@ -58,7 +66,7 @@ export function trackProblems(before: readonly Tracked[], observed: Observation,
   const kept = before.flatMap((one): Tracked | [] => {
     const problem = current.get(one.id);
     if (problem === undefined) {
-      if (!isInScope(one.id, UNOWNED) && !wasChecked(observed, one.id, one.since)) return one;
+      if (!isInScope(one.id, UNOWNED) && !isKnownGone(observed, one)) return one;
       // A service in a restart loop is healthy at some of the checks.
       return one.state === 'new' && hasEnded(one, { now, settleMs }) ? [] : { ...one, endedAt: one.endedAt ?? now };
     }

@@ -51,6 +51,19 @@ export function wasChecked({ checked, unknown = [], succeededAt = {} }: Observat
   return isInScope(id, checked) && !isInScope(id, unknown) && !isUnproven;
 }
 
+/** Whether a problem that is missing from `observed` has ended. Nothing about an unreachable node can be checked. */
+export function isKnownGone(
+  observed: Observation,
+  {
+    id,
+    subject,
+    since,
+  }: { readonly id: string; readonly subject?: Subject | null | undefined; readonly since?: number },
+): boolean {
+  const isHidden = subject?.kind === 'node' && observed.problems.some((one) => one.id === `node/${subject.name}`);
+  return !isHidden && wasChecked(observed, id, since);
+}
+
 export function warning(id: string, message: string, command: Command, subject: Subject | null = null): Problem {
   return { id, severity: 'warning', subject, message, commands: [command] };
 }

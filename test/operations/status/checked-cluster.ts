@@ -14,9 +14,18 @@ const STATUS = {
 };
 
 /** A record that is an error cannot be read. */
-export function observe({ status = {}, records = {}, services = [], data = [], healths = [], nodes = [], now = 0 }) {
-  const cluster = async (call, { name }) => {
-    if (call === 'cluster.journal') return { entries: [] };
+export function observe({
+  status = {},
+  records = {},
+  services = [],
+  data = [],
+  healths = [],
+  nodes = [],
+  journal = [],
+  now = 0,
+}) {
+  const cluster = async (call, { name, limit }) => {
+    if (call === 'cluster.journal') return { entries: journal.slice(0, limit) };
     if (call === 'cluster.nodes') return { nodes };
     if (records[name] instanceof Error) throw records[name];
     return { text: name in records ? JSON.stringify(records[name]) : null, revision: 1, now };

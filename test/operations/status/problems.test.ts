@@ -155,3 +155,36 @@ test('the hook gets each problem once, and again if it returns', async () => {
     await hook.report({ ports: { now: () => NOW } }, await observe({ now: NOW, ...state }));
   expect(events).toEqual(['backup backup/failing', 'problem agent/mg1/low-disk-space', 'backup backup/failing']);
 });
+
+const entry = (action, subject, state, at) => ({
+  action,
+  subject,
+  state,
+  why: '',
+  intendedAt: new Date(at).toISOString(),
+});
+
+test('an unfinished operation is not resolved by a failed rerun, by other entries or by its age', async () => {
+  const first = entry('swarm remove', 'node1', 'failed', NOW);
+  const rerun = entry('swarm remove', 'node[1:2]', 'failed', NOW);
+  const others = Array(300).fill(entry('label', 'node3', 'done', NOW));
+  const later = NOW + 30 * HOUR;
+  const states = [
+    { journal: [first] },
+    { journal: [rerun, first] },
+    { journal: [...others, rerun, first] },
+    { journal: [rerun, first], now: later },
+    { journal: [entry('swarm remove', 'node[1:2]', 'done', later), rerun, first], now: later },
+  ];
+  expect(await noticesOf(states)).toEqual(['+operation/swarm-remove', '', '', '', '-operation/swarm-remove']);
+});
+
+test("a node's problem is not resolved when the node becomes unreachable", async () => {
+  const locked = { status: { reported: [{ kind: 'locked', name: 'mg1', message: 'mg1 is locked' }] } };
+  const unreachable = { status: { managers: [{ name: 'mg1', status: 'unreachable' }] } };
+  expect(await noticesOf([locked, unreachable, {}])).toEqual([
+    '+swarm/locked/mg1',
+    '+node/mg1',
+    '-swarm/locked/mg1 -node/mg1',
+  ]);
+});
