@@ -41,12 +41,20 @@ export function dateTime(at: number): string {
 /** An image reference without its digest, or the address of belt's image store. */
 export const shortImage = (image: string): string => image.replace(/@sha256:.*$|^127\.0\.0\.1:\d+\//g, '');
 
-/** Returns a test for whether a row's texts contain every word of `query`, in any case. */
-export function matcher(query: string): (texts: readonly (string | null)[]) => boolean {
-  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
-  return (texts) => {
-    if (words.length === 0) return true;
-    const all = texts.join(' ').toLowerCase();
-    return words.every((word) => all.includes(word));
-  };
+/**
+ * Returns a test for whether a row matches every word of `query`, in any case. A word may be a part of one of `texts`, or
+ * the whole of one of `values`. A quoted word, or one like `key=value`, must always match as a whole.
+ */
+export function matcher(query: string): (texts: readonly (string | null)[], values?: readonly string[]) => boolean {
+  const words = [...query.toLowerCase().matchAll(/"(.+?)"(?=\s|$)|\S+/g)].map(([typed, quoted]) => ({
+    word: quoted ?? typed,
+    isWhole: quoted !== undefined || /.=./.test(typed),
+  }));
+
+  return (texts, values = []) =>
+    words.every(({ word, isWhole }) => {
+      const equals = (text: string | null): boolean => text?.toLowerCase() === word;
+      const contains = (text: string | null): boolean => text?.toLowerCase().includes(word) === true;
+      return texts.some(isWhole ? equals : contains) || values.some(equals);
+    });
 }

@@ -19,6 +19,7 @@ import { OverviewPage } from './views/overview.tsx';
 import { ServicePage, ServicesPage } from './views/services.tsx';
 import { DataPage } from './views/data.tsx';
 import { StacksPage } from './views/stacks.tsx';
+import { useScrollPosition } from './view-state.ts';
 
 const OFFLINE: Readonly<Record<Connection, string | null>> = {
   live: null,
@@ -64,8 +65,7 @@ function App(): VNode {
   const { cluster, connection } = useLiveCluster();
   const route = useRoute();
   useTab(cluster);
-  // Each view starts at its top.
-  useEffect(() => scrollTo(0, 0), [route.view, route.name]);
+  useScrollPosition(route.entry, cluster !== null);
   if (cluster === null)
     return (
       <main class="splash">
@@ -78,13 +78,14 @@ function App(): VNode {
       <Header view={route.view} />
       <Banner cluster={cluster} view={route.view} />
       <main>
-        <View {...route} />
+        <View key={route.entry} {...route} />
       </main>
     </ClusterContext.Provider>
   );
 }
 
 applyTheme();
+history.scrollRestoration = 'manual';
 // A URL with a new token can be pasted into an open tab.
 addEventListener('hashchange', () => void signIn());
 await signIn();

@@ -27,7 +27,7 @@ export const SERVICE_STATES: Readonly<Record<ServiceView['state'], Tone>> = {
   unknown: 'unknown',
 };
 
-export const JOURNAL_STATES = { begun: 'running', done: 'done', failed: 'failed' } as const;
+export const JOURNAL_STATES = { begun: 'running', done: 'done', failed: 'failed', interrupted: 'interrupted' } as const;
 
 /** The journal's entry `backup` covers only the first step of a backup, which can still fail afterwards. */
 export const actionTitle = (action: string): string =>
@@ -43,6 +43,12 @@ export const roleOf = ({ role, isLeader }: NodeView): string => (isLeader ? 'lea
 export const nodeTexts = (node: NodeView): (string | null)[] => [
   ...[node.name, node.role, roleOf(node), node.state, node.datacenter, node.group, node.address],
   ...node.labels,
+];
+
+/** What the links to a group or datacenter match. */
+export const nodeValues = ({ group, datacenter }: NodeView): string[] => [
+  `group=${group ?? ''}`,
+  `datacenter=${datacenter}`,
 ];
 
 export const serviceTexts = ({ name, stack, state, image, mode }: ServiceView): (string | null)[] => [

@@ -7,7 +7,7 @@ import { duration, NONE } from '../format.ts';
 import type { ServiceView } from '../model.ts';
 import { stackLink } from '../route.ts';
 import { isUnhealthy, liveRelease, releaseTone, SERVICE_STATES, sortedGroups } from '../states.ts';
-import { Badge, Card } from './basics.tsx';
+import { Badge, Card, Unread } from './basics.tsx';
 import { DomainLink, DomainStatus } from './domains.tsx';
 import { type Column, Table } from './table.tsx';
 
@@ -71,7 +71,9 @@ export function LastBackup({ services }: Application): VNode {
     .filter((copy) => copy.state !== 'superseded' && services.some(({ name }) => copy.services.includes(name)))
     .map(({ backupAt }) => backupAt ?? 0);
 
-  if (times.length === 0) return <span class="muted">{sources.volumes.at === null ? NONE : 'No volumes'}</span>;
+  const isUnknown =
+    sources.volumes.at === null || volumes.some((copy) => copy.state !== 'superseded' && !copy.isReported);
+  if (times.length === 0) return <span class="muted">{isUnknown ? 'Unknown' : 'No volumes'}</span>;
   if (times.includes(0)) return <Badge tone="warning">{times.some(Boolean) ? 'incomplete' : 'none'}</Badge>;
   return <a href="#/data">{duration(now - Math.min(...times))} ago</a>;
 }
@@ -94,7 +96,7 @@ export function Applications(): VNode | null {
       .toSorted((a, b) => Number(b.services.some(isUnhealthy)) - Number(a.services.some(isUnhealthy)));
   }, [services]);
 
-  if (rows.length === 0) return null;
+  if (rows.length === 0) return <Unread title="Applications" source="services" />;
   return (
     <Card title="Applications" source="services" class="flush">
       <Table rows={rows} columns={COLUMNS} keyOf={({ name }) => name} pageSize={8} />

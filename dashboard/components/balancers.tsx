@@ -4,7 +4,7 @@ import type { VNode } from 'preact';
 import { useCluster } from '../data/cluster.ts';
 import { NONE } from '../format.ts';
 import type { BalancerView } from '../model.ts';
-import { Badge, Card, Link } from './basics.tsx';
+import { Badge, Card, Link, Unread } from './basics.tsx';
 import { type Column, Table } from './table.tsx';
 
 const NAMED_MAX = 10;
@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<BalancerView>[] = [
 
 export function Balancers(): VNode | null {
   const { balancers } = useCluster();
-  if (balancers.length === 0) return null;
+  if (balancers.length === 0) return <Unread title="Load balancers" source="balancers" />;
   return (
     <Card title="Load balancers" source="balancers" class="flush">
       <Table rows={balancers} columns={COLUMNS} keyOf={({ name }) => name} pageSize={10} />

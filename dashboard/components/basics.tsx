@@ -1,5 +1,5 @@
 /** The small parts that every view uses. */
-import type { ComponentChildren, VNode } from 'preact';
+import { type ComponentChildren, createContext, type VNode } from 'preact';
 import { useState } from 'preact/hooks';
 
 import { freshness, useCluster } from '../data/cluster.ts';
@@ -10,6 +10,8 @@ import type { Tone } from '../states.ts';
 
 interface CardProps {
   readonly title: ComponentChildren;
+  /** Identifies the card within its view, if the title is not a string. */
+  readonly name?: string;
   /** The card is marked when this source is stale. */
   readonly source?: SourceName;
   readonly aside?: ComponentChildren;
@@ -20,24 +22,28 @@ interface CardProps {
 /** Shows the age of a source's data if it is not current. */
 export function Stale({ source }: { source: SourceName }): VNode | null {
   const cluster = useCluster();
-  const { at, stale } = freshness(cluster, source);
+  const { at, stale, isLastKnown } = freshness(cluster, source);
   if (stale === null) return null;
+
+  const age = at === null ? 'Unavailable' : `Stale, ${duration(cluster.now - at)} old`;
   return (
     <span class="stale" title={stale}>
-      {at === null ? 'Unavailable' : `Stale, ${duration(cluster.now - at)} old`}
+      {isLastKnown ? 'May be outdated' : age}
     </span>
   );
 }
 
-export function Card({ title, source, aside, class: name = '', children }: CardProps): VNode {
+export const CardName = createContext('');
+
+export function Card({ title, name, source, aside, class: style = '', children }: CardProps): VNode {
   return (
-    <section class={`card ${name}`}>
+    <section class={`card ${style}`}>
       <header>
         <h2>{title}</h2>
         {source && <Stale source={source} />}
         {aside && <div class="aside">{aside}</div>}
       </header>
-      {children}
+      <CardName.Provider value={name ?? String(title)}>{children}</CardName.Provider>
     </section>
   );
 }
@@ -51,7 +57,19 @@ export const Empty = ({ children }: { children: ComponentChildren }): VNode => <
 /** Explains an empty list: its source is loading, has failed, or has nothing. */
 export function NoRows({ source, children }: { source: SourceName; children: ComponentChildren }): VNode {
   const { at, stale } = freshness(useCluster(), source);
-  return <Empty>{at === null ? (stale ?? 'Loading…') : children}</Empty>;
+  if (at === null) return <Empty>{stale === null ? 'Loading…' : `Unavailable. ${stale}`}</Empty>;
+  return <Empty>{stale === null ? children : <>Last known state: {children}</>}</Empty>;
+}
+
+/** Takes the place of a card that is hidden while it is empty, if its source could never be read. */
+export function Unread({ title, source }: { title: string; source: SourceName }): VNode | null {
+  const { at, stale } = useCluster().sources[source];
+  if (at !== null || stale === null) return null;
+  return (
+    <Card title={title} source={source} class="flush">
+      <Empty>{stale}</Empty>
+    </Card>
+  );
 }
 
 export const Link = (subject: Subject): VNode => <a href={linkTo(subject)}>{subject.name}</a>;

@@ -4,7 +4,7 @@ import type { VNode } from 'preact';
 import { useCluster } from '../data/cluster.ts';
 import { NONE } from '../format.ts';
 import type { DomainView } from '../model.ts';
-import { Badge, Card, Link } from './basics.tsx';
+import { Badge, Card, Link, Unread } from './basics.tsx';
 import { type Column, Table } from './table.tsx';
 
 export function DomainStatus({ status }: DomainView): VNode {
@@ -28,7 +28,7 @@ const COLUMNS: readonly Column<DomainView>[] = [
 
 export function Domains({ isOwn = () => true }: { isOwn?: (domain: DomainView) => boolean }): VNode | null {
   const domains = useCluster().domains.filter(isOwn);
-  if (domains.length === 0) return null;
+  if (domains.length === 0) return <Unread title="Domains" source="domains" />;
   return (
     <Card title="Domains" source="domains" class="flush">
       <Table rows={domains} columns={COLUMNS} keyOf={({ name }) => name} pageSize={10} />

@@ -1,11 +1,11 @@
-/** Jumps to a node, service, stack, group or datacenter. */
+/** Jumps to a node, service, stack, group, datacenter, volume or domain. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 
 import { type Cluster, useCluster } from '../data/cluster.ts';
-import { matcher } from '../format.ts';
-import { filterLink, linkTo, stackLink } from '../route.ts';
-import { NODE_STATES, nodeTexts, roleOf, SERVICE_STATES, serviceTexts, type Tone } from '../states.ts';
+import { matcher, number } from '../format.ts';
+import { filterLink, linkTo, nodesLink, stackLink } from '../route.ts';
+import { NODE_STATES, nodeTexts, nodeValues, roleOf, SERVICE_STATES, serviceTexts, type Tone } from '../states.ts';
 
 interface Result {
   readonly name: string;
@@ -16,13 +16,12 @@ interface Result {
 
 const RESULTS_MAX = 10;
 
-function search({ nodes, services }: Cluster, query: string): Result[] {
+function search({ nodes, services, volumes, domains }: Cluster, query: string): Result[] {
   const matches = matcher(query);
   const sets = (about: string, linkOf: (name: string) => string, names: readonly (string | null)[]): Result[] =>
     [...new Set(names)].flatMap((name) =>
       name && matches([name]) ? { name, about, tone: 'idle' as const, href: linkOf(name) } : [],
     );
-  const nodesLink = (name: string): string => filterLink('nodes', name);
   const all = [
     ...services
       .filter((service) => matches(serviceTexts(service)))
@@ -39,16 +38,29 @@ function search({ nodes, services }: Cluster, query: string): Result[] {
     ),
     ...sets(
       'group',
-      nodesLink,
+      (name) => nodesLink(`group=${name}`),
       nodes.map(({ group }) => group),
     ),
     ...sets(
       'datacenter',
-      nodesLink,
+      (name) => nodesLink(`datacenter=${name}`),
       nodes.map(({ datacenter }) => datacenter),
     ),
+    ...sets(
+      'volume',
+      (name) => filterLink('data', `"${name}"`),
+      volumes.map(({ volume }) => volume),
+    ),
+    ...domains
+      .filter(({ name }) => matches([name]))
+      .map(({ name, service, status }) => ({
+        name,
+        about: `domain, ${status}`,
+        tone: 'idle' as const,
+        href: linkTo({ kind: 'service', name: service }),
+      })),
     ...nodes
-      .filter((node) => matches(nodeTexts(node)))
+      .filter((node) => matches(nodeTexts(node), nodeValues(node)))
       .map((node) => ({
         name: node.name,
         about: `${roleOf(node)}, ${node.state}, ${node.datacenter}`,
@@ -58,13 +70,14 @@ function search({ nodes, services }: Cluster, query: string): Result[] {
   ];
   const typed = query.trim().toLowerCase();
   const rank = ({ name }: Result): number => Number(name !== typed) + Number(!name.toLowerCase().includes(typed));
-  return all.toSorted((a, b) => rank(a) - rank(b)).slice(0, RESULTS_MAX);
+  return all.toSorted((a, b) => rank(a) - rank(b));
 }
 
 export function Search({ close }: { close: () => void }): VNode {
   const [query, setQuery] = useState('');
   const [index, setIndex] = useState(0);
-  const results = search(useCluster(), query);
+  const found = search(useCluster(), query);
+  const results = found.slice(0, RESULTS_MAX);
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     const chosen = results[index];
@@ -83,7 +96,7 @@ export function Search({ close }: { close: () => void }): VNode {
         aria-expanded="true"
         aria-controls="results"
         aria-activedescendant={`result${index}`}
-        placeholder="Node, service, stack, label or address"
+        placeholder="Node, service, stack, volume, domain, label or address"
         value={query}
         onKeyDown={onKeyDown}
         onInput={({ currentTarget }) => {
@@ -107,6 +120,11 @@ export function Search({ close }: { close: () => void }): VNode {
         ))}
         {results.length === 0 && <p class="empty">No results</p>}
       </div>
+      {found.length > results.length && (
+        <p class="empty" role="status">
+          Showing {results.length} of {number(found.length)} results. Type more to narrow the search.
+        </p>
+      )}
     </div>
   );
 }

@@ -116,6 +116,11 @@ const COLUMNS: Readonly<Record<Subject['kind'], readonly Column<TaskView>[]>> = 
   ],
 };
 
+function emptyText(list: TaskList | null): string {
+  if (list === null) return 'Loading…';
+  return list.stale === null ? 'No tasks' : 'No reachable agent reports a task';
+}
+
 /** Replaced tasks are shown on request, except those that ended with an error. */
 export function Tasks({ kind, list }: { kind: Subject['kind']; list: TaskList | null }): VNode {
   const [showsAll, setShowsAll] = useState(false);
@@ -134,7 +139,7 @@ export function Tasks({ kind, list }: { kind: Subject['kind']; list: TaskList | 
         </p>
       )}
       {tasks.length === 0 ? (
-        <Empty>{list === null ? 'Loading…' : 'No tasks'}</Empty>
+        <Empty>{emptyText(list)}</Empty>
       ) : (
         <Table rows={tasks} columns={COLUMNS[kind]} keyOf={({ id }) => id} pageSize={10} />
       )}

@@ -1,15 +1,17 @@
 /** A table that sorts by a column and renders one page of its rows. */
 import type { ComponentChildren, VNode } from 'preact';
-import { useMemo, useState } from 'preact/hooks';
+import { useContext, useMemo } from 'preact/hooks';
 
 import { number } from '../format.ts';
+import { useViewState } from '../view-state.ts';
+import { CardName } from './basics.tsx';
 
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
   /** Makes the column sortable. Numbers sort from the largest, and texts alphabetically. */
   readonly sort?: (row: Row) => number | string;
-  /** `wide` hides the column on a phone, `figure` aligns it right, and `text` lets it wrap. */
+  /** `wide` hides the column on a phone, `widest` also in a small window, `figure` aligns it right, and `text` lets it wrap. */
   readonly class?: string;
 }
 
@@ -25,21 +27,18 @@ const compare = (a: number | string, b: number | string): number =>
   typeof a === 'number' ? Number(b) - a : collator.compare(a, String(b));
 
 export function Table<Row>({ rows, columns, keyOf, pageSize = 50 }: TableProps<Row>): VNode {
-  const [order, setOrder] = useState({ title: '', sign: 1 });
-  const [wantedPage, setPage] = useState(0);
+  const [order, setOrder] = useViewState(`table ${useContext(CardName)}`, { title: '', sign: 1, page: 0 });
+  const setPage = (page: number): void => setOrder({ ...order, page });
   const sort = columns.find(({ title }) => title === order.title)?.sort;
   const sorted = useMemo(
     () => (sort === undefined ? rows : rows.toSorted((a, b) => order.sign * compare(sort(a), sort(b)))),
     [rows, sort, order.sign],
   );
   const lastPage = Math.max(0, Math.ceil(rows.length / pageSize) - 1);
-  const page = Math.min(wantedPage, lastPage);
+  const page = Math.min(order.page, lastPage);
   const shown = sorted.slice(page * pageSize, (page + 1) * pageSize);
   const isAscending = sort !== undefined && rows.some((row) => typeof sort(row) === 'string') === order.sign > 0;
-  const sortBy = (title: string): void => {
-    setOrder({ title, sign: title === order.title ? -order.sign : 1 });
-    setPage(0);
-  };
+  const sortBy = (title: string): void => setOrder({ title, sign: title === order.title ? -order.sign : 1, page: 0 });
   const head = ({ title, sort, class: name }: Column<Row>): VNode => (
     <th class={name} aria-sort={title !== order.title ? undefined : isAscending ? 'ascending' : 'descending'}>
       {sort === undefined ? (

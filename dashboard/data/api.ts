@@ -19,10 +19,13 @@ const TIMEOUT_MS = 12_000;
 export async function signIn(): Promise<void> {
   const [, kind, secret = ''] = /^#(token|code)=([\w-]+)$/.exec(location.hash) ?? [];
   if (kind === undefined) return;
-  history.replaceState(null, '', '#/');
-  if (kind === 'token') return localStorage.setItem('token', secret);
-  const response = await fetch('/api/token', { headers: { authorization: `Bearer ${secret}` } }).catch(() => null);
-  if (response?.ok) localStorage.setItem('token', ((await response.json()) as { token: string }).token);
+  history.replaceState(history.state, '', '#/');
+
+  // All tabs share the stored token, so the one from an earlier run must not replace it.
+  const path = kind === 'token' ? '/api/details' : '/api/token';
+  const response = await fetch(path, { headers: { authorization: `Bearer ${secret}` } }).catch(() => null);
+  if (!response?.ok) return;
+  localStorage.setItem('token', kind === 'token' ? secret : ((await response.json()) as { token: string }).token);
 }
 
 /** Rejects with `ApiError` if the server refuses. */

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 
 import { Health, LastBackup } from '../components/applications.tsx';
-import { Card, Command, NoRows, Stale } from '../components/basics.tsx';
+import { Card, Command, NoRows, Stale, Unread } from '../components/basics.tsx';
 import { Domains } from '../components/domains.tsx';
 import { Problems } from '../components/problems.tsx';
 import { Fact } from '../components/subject.tsx';
@@ -76,6 +76,7 @@ export function ApplicationPage({ name }: { name: string }): VNode {
           <Releases stack={stack} />
         </Card>
       )}
+      {!stack && <Unread title="Releases" source="releases" />}
       <OwnVolumes isOwn={isOwn} />
       {mounted.length > 0 && (
         <Backups title="Backups of the cluster" pageSize={3}>

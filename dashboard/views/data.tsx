@@ -1,7 +1,7 @@
 /** The copies of each volume, and the backups. */
 import type { ComponentChildren, VNode } from 'preact';
 
-import { Badge, Card, Filter, Link, NoRows } from '../components/basics.tsx';
+import { Badge, Card, Filter, Link, NoRows, Stale, Unread } from '../components/basics.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { useCluster } from '../data/cluster.ts';
 import { bytes, counted, dateTime, duration, matcher, NONE } from '../format.ts';
@@ -28,9 +28,11 @@ const VOLUMES: readonly Column<VolumeView>[] = [
   {
     title: 'Used by',
     class: 'wide',
-    cell: ({ services }) =>
+    cell: ({ services, isReported }) =>
       services.length === 0
-        ? NONE
+        ? isReported
+          ? NONE
+          : 'Unknown'
         : services.map((name) => (
             <div key={name}>
               <Link kind="service" name={name} />
@@ -83,7 +85,7 @@ function Volumes({ rows }: { rows: readonly VolumeView[] }): VNode {
 /** For the page of a node or service. */
 export function OwnVolumes({ isOwn }: { isOwn: (volume: VolumeView) => boolean }): VNode | null {
   const rows = useCluster().volumes.filter(isOwn);
-  return rows.length === 0 ? null : <Volumes rows={rows} />;
+  return rows.length === 0 ? <Unread title="Volumes" source="volumes" /> : <Volumes rows={rows} />;
 }
 
 interface BackupsProps {
@@ -94,16 +96,28 @@ interface BackupsProps {
 }
 
 export function Backups({ title, pageSize, children }: BackupsProps): VNode {
-  const { backups, overview, now } = useCluster();
+  const { backups, overview, sources, now } = useCluster();
   const { everyMs, runningSince, problem } = overview.backup;
   const isIdle = runningSince === null && problem === null;
+  const schedule = everyMs === null ? 'Not scheduled' : `Every ${duration(everyMs)}`;
 
   return (
     <Card
       title={title}
       source="backups"
       class="flush"
-      aside={[children, everyMs === null ? 'Not scheduled' : `Every ${duration(everyMs)}`]}
+      aside={
+        <>
+          {children}
+          {sources.schedule.at === null ? (
+            'Schedule unknown'
+          ) : (
+            <>
+              {schedule} <Stale source="schedule" />
+            </>
+          )}
+        </>
+      }
     >
       {runningSince !== null && <p class="note">A backup has been running for {duration(now - runningSince)}.</p>}
       {problem !== null && <p class="note error">Last scheduled backup: {problem}</p>}

@@ -1,6 +1,8 @@
 /** The operations journal, the newest first. */
 import type { VNode } from 'preact';
+import { useMemo } from 'preact/hooks';
 
+import { expandRanges } from '../../src/range/expand.ts';
 import { Badge, Card, Filter, NoRows } from '../components/basics.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { useCluster } from '../data/cluster.ts';
@@ -8,7 +10,7 @@ import { dateTime, duration, matcher, NONE } from '../format.ts';
 import type { JournalView } from '../model.ts';
 import { actionTitle, JOURNAL_STATES } from '../states.ts';
 
-const TONES = { begun: 'notice', done: 'ok', failed: 'critical' } as const;
+const TONES = { begun: 'notice', done: 'ok', failed: 'critical', interrupted: 'warning' } as const;
 
 const COLUMNS: readonly Column<JournalView>[] = [
   { title: 'Started', class: 'time', sort: ({ startedAt }) => startedAt, cell: ({ startedAt }) => dateTime(startedAt) },
@@ -33,18 +35,30 @@ const COLUMNS: readonly Column<JournalView>[] = [
     title: 'Duration',
     class: 'figure wide',
     sort: ({ startedAt, endedAt }) => (endedAt ?? startedAt) - startedAt,
-    // Some commands write their whole entry when they end, so their duration is unknown.
+    // A decision has no duration, and that of a killed command is unknown.
     cell: ({ startedAt, endedAt }) =>
       endedAt === null || endedAt - startedAt < 1_000 ? NONE : duration(endedAt - startedAt),
   },
 ];
 
+/** The nodes of a range. Another subject, such as a volume, has none. */
+function namesIn(subject: string): string[] {
+  try {
+    return expandRanges([subject]);
+  } catch {
+    return [];
+  }
+}
+
 export function JournalPage({ params }: { params: URLSearchParams }): VNode {
   const query = params.get('q') ?? '';
-  const matches = matcher(query);
-  const rows = useCluster().journal.filter(({ action, subject, state, by, detail }) =>
-    matches([action, subject, JOURNAL_STATES[state], by, detail]),
-  );
+  const { journal } = useCluster();
+  const rows = useMemo(() => {
+    const matches = matcher(query);
+    const isShown = ({ action, subject, state, by, detail }: JournalView): boolean =>
+      matches([action, actionTitle(action), subject, JOURNAL_STATES[state], by, detail], namesIn(subject));
+    return query === '' ? journal : journal.filter(isShown);
+  }, [journal, query]);
   return (
     <>
       <div class="heading">

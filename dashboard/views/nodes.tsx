@@ -12,8 +12,8 @@ import { usePoll } from '../data/api.ts';
 import { useCluster } from '../data/cluster.ts';
 import { matcher, NONE } from '../format.ts';
 import type { Details, NodeView, TaskList } from '../model.ts';
-import { filterLink, setParam } from '../route.ts';
-import { datacenterTitle, NODE_STATES, nodeTexts, roleOf } from '../states.ts';
+import { nodesLink, setParam } from '../route.ts';
+import { datacenterTitle, NODE_STATES, nodeTexts, nodeValues, roleOf } from '../states.ts';
 import { OwnVolumes } from './data.tsx';
 
 const State = ({ state }: NodeView): VNode => <Badge tone={NODE_STATES[state]}>{state}</Badge>;
@@ -55,7 +55,7 @@ export function NodesPage({ params }: { params: URLSearchParams }): VNode {
   const coloring = (Object.keys(COLORINGS).find((key) => key === params.get('color')) ?? 'health') as Coloring;
   const nodes = useMemo(() => {
     const matches = matcher(query);
-    return query === '' ? all : all.filter((node) => matches(nodeTexts(node)));
+    return query === '' ? all : all.filter((node) => matches(nodeTexts(node), nodeValues(node)));
   }, [all, query]);
   const rows = useMemo(() => nodes.toSorted((a, b) => rank(a) - rank(b)), [nodes]);
   return (
@@ -107,26 +107,24 @@ export function NodePage({ name }: { name: string }): VNode {
         <Badge tone="unknown">{roleOf(node)}</Badge>
         {node.reason && <span class="error">{node.reason}</span>}
       </Heading>
-      <Problems
-        problems={overview.problems.filter((one) => one.subject?.kind === 'node' && one.subject.name === name)}
-      />
+      <Problems problems={overview.problems.filter((one) => one.nodes.includes(name))} />
       <Charts details={details} cpuUnit="of all cores" />
       {overview.hasEngines && <NodeTasks name={name} />}
       <OwnVolumes isOwn={(volume) => volume.node === name} />
       <FactsAndCommands details={details}>
         <Fact label="Datacenter">
-          <a href={filterLink('nodes', node.datacenter)}>{datacenterTitle(node.datacenter)}</a>
+          <a href={nodesLink(`datacenter=${node.datacenter}`)}>{datacenterTitle(node.datacenter)}</a>
         </Fact>
         {node.group && (
           <Fact label="Group">
-            <a href={filterLink('nodes', node.group)}>{node.group}</a>
+            <a href={nodesLink(`group=${node.group}`)}>{node.group}</a>
           </Fact>
         )}
         {node.labels.length > 0 && (
           <Fact label="Labels">
             <span class="chips">
               {node.labels.map((label) => (
-                <a key={label} class="label" href={filterLink('nodes', label)}>
+                <a key={label} class="label" href={nodesLink(label)}>
                   {label}
                 </a>
               ))}

@@ -2,7 +2,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 
-import { Badge, Bar, Card, Empty, Link, Meter } from '../components/basics.tsx';
+import { Badge, Bar, Card, Link, Meter, NoRows } from '../components/basics.tsx';
 import { Charts } from '../components/charts.tsx';
 import { Problems } from '../components/problems.tsx';
 import { type Column, Table } from '../components/table.tsx';
@@ -10,7 +10,7 @@ import { usePoll } from '../data/api.ts';
 import { useCluster } from '../data/cluster.ts';
 import { clock, counted, duration, NONE, number, price } from '../format.ts';
 import type { Change, Details, GroupView, JournalView, NodeView, Overview, QuorumView, SourceName } from '../model.ts';
-import { filterLink, linkTo } from '../route.ts';
+import { linkTo, nodesLink } from '../route.ts';
 import {
   actionTitle,
   JOURNAL_STATES,
@@ -49,6 +49,34 @@ function marginOf({ reachable, needed }: QuorumView): string {
   return reachable === needed ? 'One failure loses quorum' : `${counted(reachable - needed, 'manager')} can fail`;
 }
 
+function toleranceOf({ survives }: QuorumView): string {
+  if (survives.length === 0) return 'No datacenter can fail';
+  return `One datacenter can fail: ${survives.map(datacenterTitle).join(', ')}`;
+}
+
+function QuorumFacts(quorum: QuorumView): VNode {
+  const { leader, reachable, needed } = quorum;
+  return (
+    <>
+      {marginOf(quorum)}
+      <br />
+      {leader === null ? (
+        'No leader'
+      ) : (
+        <>
+          Leader: <Link kind="node" name={leader} />
+        </>
+      )}
+      {leader !== null && reachable > needed && (
+        <>
+          <br />
+          {toleranceOf(quorum)}
+        </>
+      )}
+    </>
+  );
+}
+
 /** One server has no quorum to lose, and no datacenters to compare. */
 const isOneServer = (nodes: readonly NodeView[]): boolean =>
   nodes.filter(({ state }) => state !== 'unjoined').length === 1;
@@ -71,15 +99,32 @@ function FullestDisk(): VNode | null {
   if (fullest === undefined) return null;
 
   return (
-    <Figure title={disks.length === 1 ? 'Disk' : 'Fullest disk'} source="nodes" value={`${fullest.used}%`} unit="used">
+    <Figure title={disks.length === 1 ? 'Disk' : 'Fullest disk'} source="usage" value={`${fullest.used}%`} unit="used">
       <Link kind="node" name={fullest.name} />
     </Figure>
   );
 }
 
+function LastBackup(): VNode {
+  const { overview, sources, now } = useCluster();
+  const { at } = overview.backup;
+  const isRead = sources.schedule.at !== null;
+  const none = isRead ? 'None' : 'Unknown';
+  return (
+    <Figure
+      title="Last backup"
+      source="schedule"
+      value={at === null ? none : duration(now - at)}
+      unit={at === null ? '' : 'ago'}
+    >
+      {isRead && scheduleText(overview.backup)}
+    </Figure>
+  );
+}
+
 function Figures(): VNode {
-  const { overview, nodes, services, sources, now } = useCluster();
-  const { quorum, backup, hasEngines } = overview;
+  const { overview, nodes, services, sources } = useCluster();
+  const { quorum, hasEngines } = overview;
   const members = nodes.filter(({ state }) => state !== 'unjoined');
   const datacenters = new Set(members.map(({ datacenter }) => datacenter)).size;
   const unhealthy = services.filter(isUnhealthy).length;
@@ -98,7 +143,7 @@ function Figures(): VNode {
             quorum && quorum.reachable < quorum.voters && (quorum.reachable < quorum.needed ? 'critical' : 'warning')
           }
         >
-          {quorum && marginOf(quorum)}
+          {quorum && <QuorumFacts {...quorum} />}
         </Figure>
       )}
       <Figure
@@ -124,14 +169,7 @@ function Figures(): VNode {
         </Figure>
       )}
       <FullestDisk />
-      <Figure
-        title="Last backup"
-        source="machines"
-        value={backup.at === null ? 'None' : duration(now - backup.at)}
-        unit={backup.at === null ? '' : 'ago'}
-      >
-        {scheduleText(backup)}
-      </Figure>
+      <LastBackup />
       {overview.price && (
         <Figure
           title="Price"
@@ -192,7 +230,7 @@ function Datacenters(): VNode {
   }, [nodes]);
   const prices = new Map(overview.price?.datacenters);
   const columns: Column<Datacenter>[] = [
-    { title: 'Datacenter', cell: ({ name }) => <a href={filterLink('nodes', name)}>{datacenterTitle(name)}</a> },
+    { title: 'Datacenter', cell: ({ name }) => <a href={nodesLink(`datacenter=${name}`)}>{datacenterTitle(name)}</a> },
     { title: 'Managers', class: 'text', cell: (row) => <Managers {...row} /> },
     { title: 'Nodes up', cell: ({ nodes }) => <Count have={nodes.filter(isUp).length} want={nodes.length} /> },
     { title: 'CPU', class: 'wide', cell: ({ nodes }) => <Meter value={mean(nodes, 'cpu')} /> },
@@ -206,7 +244,11 @@ function Datacenters(): VNode {
     });
   return (
     <Card title="Datacenters" source="nodes" class="flush">
-      {rows.length === 0 ? <Empty>No nodes</Empty> : <Table rows={rows} columns={columns} keyOf={({ name }) => name} />}
+      {rows.length === 0 ? (
+        <NoRows source="nodes">No nodes</NoRows>
+      ) : (
+        <Table rows={rows} columns={columns} keyOf={({ name }) => name} />
+      )}
     </Card>
   );
 }
@@ -216,7 +258,7 @@ const GROUP_COLUMNS: readonly Column<GroupView>[] = [
     title: 'Group',
     cell: ({ name, paused }) => (
       <>
-        <a href={filterLink('nodes', name)}>{name}</a> {paused !== null && <Badge tone="warning">paused</Badge>}
+        <a href={nodesLink(`group=${name}`)}>{name}</a> {paused !== null && <Badge tone="warning">paused</Badge>}
       </>
     ),
   },
@@ -231,7 +273,7 @@ function changeOf({ action, subject, state, startedAt }: JournalView): Change {
   const text = `${actionTitle(action)} ${subject}`.trim();
   return {
     at: startedAt,
-    severity: state === 'failed' ? 'warning' : 'notice',
+    severity: state === 'failed' || state === 'interrupted' ? 'warning' : 'notice',
     text: `${text}: ${JOURNAL_STATES[state]}`,
   };
 }
@@ -241,8 +283,10 @@ function Changes(): VNode {
   const operations = journal.filter(({ startedAt }) => now - startedAt < DAY_MS).slice(0, OPERATIONS_MAX);
   const changes = [...overview.changes, ...operations.map(changeOf)].toSorted((a, b) => b.at - a.at);
   return (
-    <Card title="Recent changes" class="flush">
-      {changes.length === 0 && <Empty>No operation for a day, and no problem since the dashboard started</Empty>}
+    <Card title="Recent changes" source="journal" class="flush">
+      {changes.length === 0 && (
+        <NoRows source="journal">No operation for a day, and no problem since the dashboard started</NoRows>
+      )}
       <ol class="changes">
         {changes.map(({ at, severity, text }) => (
           <li key={`${at} ${text}`}>

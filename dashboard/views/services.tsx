@@ -13,7 +13,7 @@ import { useCluster } from '../data/cluster.ts';
 import { bytes, counted, duration, matcher, NONE, number, percent, shortImage } from '../format.ts';
 import type { Details, ServiceView, TaskList } from '../model.ts';
 import { stackLink } from '../route.ts';
-import { isUnhealthy, releaseTone, SERVICE_STATES, serviceTexts, sortedGroups } from '../states.ts';
+import { isUnhealthy, liveRelease, releaseTone, SERVICE_STATES, serviceTexts, sortedGroups } from '../states.ts';
 import { Balancers } from '../components/balancers.tsx';
 import { Domains } from '../components/domains.tsx';
 import { OwnVolumes } from './data.tsx';
@@ -60,8 +60,8 @@ const COLUMNS: readonly Column<ServiceView>[] = [
         </span>
       ),
   },
-  { title: 'Image', class: 'wide clipped', sort: ({ image }) => image, cell: ({ image }) => shortImage(image) },
-  { title: 'Ports', class: 'wide ports', cell: ({ ports }) => ports.join(', ') || NONE },
+  { title: 'Image', class: 'widest clipped', sort: ({ image }) => image, cell: ({ image }) => shortImage(image) },
+  { title: 'Ports', class: 'widest ports', cell: ({ ports }) => ports.join(', ') || NONE },
   { title: 'CPU', class: 'figure wide fixed', sort: ({ cpu }) => cpu ?? -1, cell: ({ cpu }) => percent(cpu) },
   {
     title: 'Memory',
@@ -75,13 +75,15 @@ function Release({ stack }: { stack: string }): VNode | null {
   const { releases, now } = useCluster();
   const release = releases.find(({ name }) => name === stack);
   if (release === undefined) return null;
-  const { number, status, at } = release;
+
+  const live = liveRelease(release);
   return (
     <>
       <a href={stackLink(stack)}>
-        Release {number}, {duration(now - at)} ago
+        {live ? `Release ${live.number}, ${duration(now - live.at)} ago` : 'No live release'}
       </a>
-      <Badge tone={releaseTone(status)}>{status}</Badge>
+      {live && <Badge tone="ok">live</Badge>}
+      {live !== release && <Badge tone={releaseTone(release.status)}>{`#${release.number} ${release.status}`}</Badge>}
     </>
   );
 }
@@ -117,6 +119,7 @@ export function ServicesPage({ params }: { params: URLSearchParams }): VNode {
       {stacks.slice(0, STACKS_MAX).map(([stack, own]) => (
         <Card
           key={stack}
+          name={stack}
           title={stack ? <a href={stackLink(stack)}>{stack}</a> : 'Without a stack'}
           source="services"
           aside={<Release stack={stack} />}

@@ -57,7 +57,10 @@ export const Releases = ({ stack }: { stack: ReleaseView }): VNode => (
 );
 
 function Health({ stack }: { stack: string }): VNode {
-  const own = useCluster().services.filter((service) => service.stack === stack);
+  const { services, sources } = useCluster();
+  if (sources.services.at === null) return <a href={stackLink(stack)}>Services unknown</a>;
+
+  const own = services.filter((service) => service.stack === stack);
   const unhealthy = own.filter(isUnhealthy).length;
   return (
     <>
@@ -83,6 +86,7 @@ export function StacksPage({ params }: { params: URLSearchParams }): VNode {
       {stacks.slice(0, STACKS_MAX).map((stack) => (
         <Card
           key={stack.name}
+          name={stack.name}
           title={<a href={stackLink(stack.name)}>{stack.name}</a>}
           source="releases"
           aside={<Health stack={stack.name} />}

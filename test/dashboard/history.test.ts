@@ -23,7 +23,7 @@ test('a long pause between two readings is a gap in the chart', async () => {
 
 test('a backup counts as running until its claim expires', () => {
   const backups = { lastComplete: null, schedule: null, problem: null, run: { since: 1_000, until: 9_000 } };
-  const observed = { checks: { backups } };
+  const observed = { schedule: { state: backups } };
 
   expect(backupOf(observed, 5_000)).toMatchObject({ at: null, runningSince: 1_000 });
   expect(backupOf(observed, 9_001).runningSince).toBeNull();

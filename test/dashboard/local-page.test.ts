@@ -33,6 +33,8 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     await site.done('swarm form 3/3 mg[0:2]');
     await site.done('swarm join mg0 node1');
     await site.done(`swarm label node1 note=${MARKUP}`);
+    await site.done('create 512mb spare --region a');
+    await site.done('backup create');
     const [program, opened] = ['browser', 'opened'].map((name) => path.join(site.folder, name));
     writeFileSync(program, '#!/bin/sh\necho "$1" > opening && mv opening opened\n', { mode: 0o755 });
     dashboard = spawn(process.execPath, [SOURCE_MAIN, 'dashboard'], {
@@ -53,7 +55,10 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
   });
 
   test('opens in the browser, and shows the quorum, the datacenters and the load', async () => {
-    await textOf(card(page, 'Quorum')).toMatch(/3 of 3 managers\s+1 manager can fail/);
+    await textOf(card(page, 'Quorum')).toMatch(
+      /3 of 3 managers\s+1 manager can fail\s+Leader: mg\d\s+One datacenter can fail: local:a, local:b, local:c/,
+    );
+    await textOf(card(page, 'Last backup')).toMatch(/\d+[sm] ago/);
     await textOf(card(page, 'Nodes')).toContain('4 of 4 up');
     await textOf(card(page, 'Datacenters')).toMatch(/local:a[\s\S]*local:b[\s\S]*local:c/);
     await textOf(card(page, 'CPU')).toMatch(/\d% of all cores/);
@@ -91,17 +96,28 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
 
   test('survives lost quorum, marks stale data, and recovers', async () => {
     await site.done(`kill --force ${leader === 'mg0' ? 'mg1' : 'mg0'}`);
-    await textOf(card(page, 'Problems')).toContain('No quorum: 1 of 3');
-    await textOf(page.locator('h1')).toMatch(/^The cluster has \d+ problems?$/);
-    await textOf(card(page, 'Problems')).toContain('belt recover');
+    await textOf(card(page, 'Problems')).toMatch(/lost quorum: mg\S+ are powered off\.\s+1 of 3 managers/);
+    await textOf(page.locator('h1')).toBe('The cluster has 1 problem');
+    expect(await card(page, 'Problems').locator('code').allTextContents()).toEqual(['belt recover']);
+    await textOf(card(page, 'Last backup')).toMatch(/May be outdated\s+\d+[sm] ago/);
+    await textOf(card(page, 'Nodes')).toContain('2 of 4 up');
+
+    await open('data');
+    await textOf(card(page, 'Backups')).toContain('complete');
+    await open('journal?q=kill');
+    await textOf(card(page, 'Recent operations')).toMatch(/May be outdated([\s\S]*belt kill mg\d[\s\S]*?done){2}/);
+    const journal = await site.belt(['swarm', 'journal']);
+    expect(journal.stdout).toMatch(/belt backup create([\s\S]*belt kill +mg\d +done){2}/);
+    expect(journal.stderr).toContain('may be incomplete');
+
     await open('nodes');
     await page.reload();
-    await textOf(card(page, 'All nodes')).toMatch(/Stale[\s\S]*node1\s+responding/);
+    await textOf(card(page, 'All nodes')).toMatch(/Stale[\s\S]*node1\s+responding[\s\S]*spare\s+unjoined\s+machine/);
 
     await site.done('start mg[0:2]');
     await open('');
     await textOf(card(page, 'Quorum')).toContain('3 of 3 managers');
-    await textOf(card(page, 'Recent changes')).toContain('Resolved: No quorum');
+    await textOf(card(page, 'Recent changes')).toContain('Resolved: The swarm has lost quorum');
     await expect.poll(() => card(page, 'Nodes').locator('.stale').count(), WAIT).toBe(0);
   });
 

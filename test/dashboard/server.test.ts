@@ -221,7 +221,7 @@ describe.concurrent('state', () => {
     await server.until('/api/state', ({ overview }) => expect(overview.health.severity).toBe('ok'));
     for (const name of ['mg0', 'mg1', 'web2']) cluster.down.add(name);
     await server.until('/api/state', ({ overview, sources, tables }) => {
-      expect(overview.problems[0]).toMatchObject({ id: 'no_quorum', severity: 'critical' });
+      expect(overview.problems[0]).toMatchObject({ id: 'quorum', severity: 'critical' });
       expect(sources.services).toEqual({ at: expect.any(Number), stale: expect.stringContaining('No quorum') });
       expect(tables.services.rows).toHaveLength(5);
       const states = Object.fromEntries(tables.nodes.rows.map(({ name, state }) => [name, state]));

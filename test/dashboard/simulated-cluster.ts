@@ -31,6 +31,11 @@ export class SimulatedCluster {
   /** The free space of a disk of 160 GB, by the name of its node. */
   freeGb = new Map();
   isCurrent = true;
+  /** The cluster's record of its backups, which the managers also have without quorum. */
+  backupRecord = null;
+  /** The diagnosis of a lost quorum. */
+  faults = null;
+  findings = [];
   /** The paths of all requests to Docker's API. */
   requests = [];
   openLogs = 0;
@@ -94,21 +99,28 @@ export class SimulatedCluster {
   prices = async () =>
     new Map(Object.values(this.machines).map((one) => [priceKey(one), one.size === 's-2vcpu-4gb' ? 0.036 : 0.071]));
 
-  doctor = async () => [];
+  doctor = async () => ({ problems: this.findings, unknown: [] });
 
-  volumes = async () => {
+  outage = async () => this.faults && { faults: this.faults };
+
+  volumes = async (_swarm, previous) => {
+    if (this.#survey().reachable.length === 0) throw quorumError(this.#survey());
     const copy = (node, state, backup) => ({ node, state, backup, created: true });
     const copies = [copy('db4', 'current', { at: START - 7_800_000 }), copy('web1', 'superseded', null)];
     const items = [{ name: 'shop_data', bytes: 3 * GB, ignored: null, users: [{ kind: 'service', name: 'shop_db' }] }];
-    return volumeViews(new Map([['shop_data', { name: 'shop_data', copies }]]), new Map([['db4', { items }]]));
+    const reports = new Map([['db4', this.down.has('db4') ? {} : { items }]]);
+    return volumeViews(new Map([['shop_data', { name: 'shop_data', copies }]]), reports, previous ?? []);
   };
 
-  backups = async () =>
-    [[], ['Volume shop_data was not backed up: db4 is unreachable']].map((problems, index) => ({
+  /** Like a computer without access to the destination, it requires the cluster's record. */
+  backups = async (state) => {
+    if (state instanceof Error) throw state;
+    return [[], ['Volume shop_data was not backed up: db4 is unreachable']].map((problems, index) => ({
       ...{ name: `backup${index}`, at: Date.parse(ago(130 + 360 * index)), problems },
       status: index === 0 ? 'complete' : 'partial',
       contents: { volumes: 1 - index, images: 2, bytes: 3 * GB * (1 - index), addedBytes: 4e7 },
     }));
+  };
 
   balancers = async () => {
     const members = ['web1', 'web2'].map((node) => ({ node, health: this.down.has(node) ? 'unhealthy' : 'healthy' }));
@@ -154,6 +166,8 @@ export class SimulatedCluster {
       node: async (name, call, params) => {
         if (call === 'node.worker-metrics')
           return { packed: deflateRawSync(this.#metrics(params.name)).toString('base64') };
+        if (call === 'node.data-record' && params.name === 'backups') return this.#note(params.name);
+        if (call === 'node.journal') return { entries: this.#journal() };
         if (call === 'node.data-record') throw new BeltError('forbidden', 'The data record is not simulated');
         await sleep(5);
         if (this.down.has(name)) throw new BeltError('unreachable', `${name} is unreachable`, { machine: name });
@@ -187,10 +201,7 @@ export class SimulatedCluster {
     if (call === 'cluster.nodes')
       return { nodes: this.nodes.map((node) => ({ ...node, status: isUp(node) ? 'ready' : 'down' })) };
     if (call === 'cluster.journal') return { entries: this.#journal() };
-    if (call === 'notes.read' && params.name === 'domains')
-      return { text: JSON.stringify(this.#domains()), revision: 1 };
-    if (call === 'notes.read')
-      return { text: params.name === 'groups' ? JSON.stringify(this.#groups()) : null, revision: 1 };
+    if (call === 'notes.read') return this.#note(params.name);
     const workers = this.nodes.slice(3);
     return {
       leader,
@@ -207,6 +218,13 @@ export class SimulatedCluster {
         down: [...this.down].map((name) => `docker-${name}`),
       },
     };
+  }
+
+  #note(name) {
+    const value = { domains: () => this.#domains(), groups: () => this.#groups(), backups: () => this.backupRecord }[
+      name
+    ]?.();
+    return { text: value ? JSON.stringify(value) : null, revision: 1 };
   }
 
   #groups() {
@@ -232,6 +250,7 @@ export class SimulatedCluster {
       ],
       ['drain', 'web2', 'failed', 'Timed out waiting for job batch'],
       ['create', 'web[5:6]', 'done', 'group web has 2 machines too few'],
+      ['belt rm', 'db8', 'failed', 'destroy the machines', 'interrupted'],
       ['swarm upgrade', 'mg[0:2]', 'done', 'belt swarm upgrade --agent mg[0:2]'],
     ].map(([action, subject, state, why, says = ''], index) => ({
       ...{ id: `entry${index}`, action, subject, state, why, says, keeps: SECRET, by: 'operator alice' },

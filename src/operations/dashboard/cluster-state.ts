@@ -27,7 +27,7 @@ import { ChangeLog } from './view/changes.ts';
 import { detailsOf } from './view/details.ts';
 import { nodeViews } from './view/nodes.ts';
 import { backupOf, groupViews, healthOf, priceOf, quorumView } from './view/overview.ts';
-import { problemViews } from './view/problems.ts';
+import { observableIn, ownProblems, problemRows } from './view/problems.ts';
 import { serviceViews } from './view/services.ts';
 import { VersionedTable } from './view/table.ts';
 
@@ -104,6 +104,9 @@ export class ClusterState {
   async tasks(subject: Subject): Promise<TaskList> {
     const [{ observed }, stale] = [this.#watcher, this.#whyUnmanaged()];
     if (stale !== null) return reportedTasks(observed, subject, stale);
+    if (observed.services === null || observed.nodes === null)
+      return reportedTasks(observed, subject, 'The managers have not answered yet.');
+
     return this.#session((swarm) => {
       swarm.forgetSurvey();
       return readTasks(boundedEngine(swarm, this.#signal), observed, subject);
@@ -143,20 +146,22 @@ export class ClusterState {
     this.#domains.set(observed.domains ?? [], this.#version);
     this.#journal.set(observed.journal?.entries ?? [], this.#version);
 
-    const { machines, managers, services: engines, doctor } = sources;
+    const { machines, managers, services: engines } = sources;
     const errors = {
       machines: machines.error,
       managers: managers.error,
       services: hasEngines ? engines.error : null,
-      doctor: doctor.error,
     };
     const isReader = sources.journal.error?.code === 'forbidden';
-    const problems = problemViews({ observed, nodes, quorum, errors, isReader });
+    const facts = { observed, nodes, quorum, errors, isReader };
+    const own = ownProblems(facts);
+    const problems = problemRows(own);
     const isComplete =
       observed.managers?.error === null &&
       isCurrent('managers') &&
       isCurrent('nodes') &&
       (isReader || isCurrent('services'));
+    const isGone = isComplete ? observableIn(facts) : (): boolean => false;
     return {
       cluster: this.#access.name,
       health: healthOf(problems, nodes, isReader && hasEngines ? null : services.length, isComplete),
@@ -166,7 +171,7 @@ export class ClusterState {
       backup: backupOf(observed, Date.now()),
       groups: groupViews(observed, nodes),
       problems: problems.map((one) => ({ ...one, commands: one.commands.map((line) => this.#forCluster(line)) })),
-      changes: this.#changes.record(problems, quorum?.leader ?? null, isComplete, now),
+      changes: this.#changes.record({ problems: own, isGone, leader: quorum?.leader ?? null }, now),
     };
   }
 

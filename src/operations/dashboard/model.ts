@@ -21,6 +21,8 @@ export interface Problem {
   /** Alternative commands, the most useful first. */
   readonly commands: readonly string[];
   readonly subject: Subject | null;
+  /** The nodes whose pages show the problem. */
+  readonly nodes: readonly string[];
 }
 
 /** Without quorum a node is `responding` if its agent answers directly, and `unknown` until it has been asked. */
@@ -36,6 +38,7 @@ export interface Load {
 
 export interface NodeView {
   readonly name: string;
+  /** A `machine` has not joined, or no manager can report its role. */
   readonly role: 'manager' | 'worker' | 'machine';
   readonly isLeader: boolean;
   readonly state: NodeState;
@@ -101,6 +104,8 @@ export interface VolumeView {
   readonly bytes: number | null;
   readonly services: readonly string[];
   readonly backupAt: number | null;
+  /** False if the node has never reported to the dashboard, so that the copy's services are unknown. */
+  readonly isReported: boolean;
 }
 
 export interface BackupView {
@@ -141,7 +146,7 @@ export interface JournalView {
   readonly name: string;
   readonly action: string;
   readonly subject: string;
-  readonly state: 'begun' | 'done' | 'failed';
+  readonly state: 'begun' | 'done' | 'failed' | 'interrupted';
   readonly by: string | null;
   readonly detail: string;
   /** The release that a deployment wrote. */
@@ -213,11 +218,13 @@ export type SourceName =
   | 'groups'
   | 'releases'
   | 'volumes'
+  | 'schedule'
   | 'backups'
   | 'balancers'
   | 'domains'
   | 'hostnames'
   | 'checks'
+  | 'outage'
   | 'doctor'
   | 'prices';
 
@@ -226,6 +233,8 @@ export interface Freshness {
   readonly at: number | null;
   /** Why the data is not current. Null if it is. */
   readonly stale: string | null;
+  /** The data is a manager's own copy, whose age is unknown. */
+  readonly isLastKnown?: boolean;
 }
 
 /** The lists of the page. Every row has a unique name. */

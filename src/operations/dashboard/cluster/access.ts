@@ -9,13 +9,15 @@ import { requireCluster } from '../../../workspace/require-cluster.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { type WorkspaceView, type ClusterView, Workspace } from '../../../workspace/workspace.ts';
 import { localBackups } from '../../backup-store/backup-age.ts';
-import type { BackupView, BalancerView, Problem, VolumeView } from '../model.ts';
-import { readDoctor } from './doctor.ts';
+import type { BackupView, BalancerView, VolumeView } from '../model.ts';
+import { type Examination, readDoctor } from './doctor.ts';
 import { followLogs, type LogRequest, logMessage } from './logs.ts';
 import { type Prices, readPrices } from './prices.ts';
 import type { BackupState } from '../../../swarm/backups/record.ts';
 import { readBackups, readBalancers, readVolumes } from './resources.ts';
 import { refreshInventory } from '../../../workspace/inventory/refresh.ts';
+import type { BeltError } from '../../../errors.ts';
+import { diagnoseOutage, type Outage } from '../../recovery/recover/explain-outage.ts';
 
 /** What the cluster's files on this computer record. */
 export interface Inventory {
@@ -37,10 +39,13 @@ export interface ClusterAccess {
   /** Each session has its own connections and its own view of the managers. */
   session(): Session;
   prices(): Promise<Prices>;
-  volumes(swarm: Swarm): Promise<VolumeView[]>;
-  backups(state: BackupState | null): Promise<readonly BackupView[]>;
+  volumes(swarm: Swarm, previous: readonly VolumeView[] | null): Promise<VolumeView[]>;
+  /** `state` is the cluster's record, or the failure to read it. */
+  backups(state: BackupState | BeltError | null): Promise<readonly BackupView[]>;
   balancers(): Promise<readonly BalancerView[]>;
-  doctor(): Promise<readonly Problem[]>;
+  doctor(): Promise<Examination>;
+  /** The diagnosis of `belt recover` for a lost quorum. Null if it has found no cause in time. */
+  outage(): Promise<Outage | null>;
   followLogs(request: LogRequest): Promise<void>;
 }
 
@@ -82,10 +87,12 @@ export function accessCluster(origin: Workspace): ClusterAccess {
     },
     session: () => openSession(ws, cluster),
     prices: () => readPrices(ws, Object.values(cluster().state.machines)),
-    volumes: (swarm) => readVolumes(swarm, ws.signal),
+    volumes: (swarm, previous) => readVolumes(swarm, ws.signal, previous),
     backups: (state) => readBackups(ws, state),
     balancers: () => readBalancers(ws),
     doctor: () => refreshInventory(ws, 'shared').then(() => readDoctor(ws, cluster())),
+    // A dry run takes no lock, which could delay a recovery.
+    outage: () => diagnoseOutage(workspace(origin.signal).with({ dryRun: true })),
     followLogs(request) {
       const report: Listener['tell'] = ({ code, message }) => {
         // That notice suggests a flag, and the page always shows only the last lines.

@@ -36,31 +36,43 @@ const TITLES: Partial<Record<FindingDocument['finding'], string | null>> = {
   'silent swarm': null,
 };
 
+export interface Examination {
+  readonly problems: readonly Problem[];
+  /** The scopes that could not be checked. */
+  readonly unknown: readonly string[];
+}
+
+const FINDINGS = 'doctor';
+
 /** Rejects with `refused` if the cluster is too large. */
-export async function readDoctor(ws: WorkspaceView, cluster: ClusterView): Promise<Problem[]> {
+export async function readDoctor(ws: WorkspaceView, cluster: ClusterView): Promise<Examination> {
   if (Object.keys(cluster.state.machines).length > MACHINES_MAX)
     throw new BeltError('refused', `Skipped for more than ${MACHINES_MAX} machines. Run belt doctor.`);
   const { findings } = await examine(ws, cluster);
   const kinds = Map.groupBy(findings, ({ document }) => document.finding);
-  const slow = kinds.has('silent swarm') ? [] : await withSwarm(ws, cluster, (swarm) => readSlowChecks(ws, swarm));
-  return [
-    ...[...kinds].flatMap(([finding, own]): Problem[] => {
-      const { [finding]: title = `belt doctor found: ${finding}` } = TITLES;
-      if (title === null) return [];
-      const detail = compressNames(own.map(({ document }) => document.name ?? document.driver));
-      const severity = finding === 'unused part' || finding === 'cloud is down' ? 'notice' : 'warning';
-      return [{ id: finding, severity, title, detail, commands: ['belt doctor'], subject: null }];
-    }),
-    ...slow,
-  ];
+  const problems = [...kinds].flatMap(([finding, own]): Problem[] => {
+    const { [finding]: title = `belt doctor found: ${finding}` } = TITLES;
+    if (title === null) return [];
+    const nodes = own.flatMap(({ document }) => document.name ?? []);
+    const detail = compressNames(own.map(({ document }) => document.name ?? document.driver));
+    const severity = finding === 'unused part' || finding === 'cloud is down' ? 'notice' : 'warning';
+    return [{ id: `${FINDINGS}/${finding}`, severity, title, detail, commands: ['belt doctor'], subject: null, nodes }];
+  });
+  if (kinds.has('silent swarm')) return { problems, unknown: [FINDINGS, ...CHECKS.flatMap(({ scopes }) => scopes)] };
+
+  const slow = await withSwarm(ws, cluster, (swarm) => readSlowChecks(ws, swarm));
+  return {
+    problems: [...problems, ...slow.problems],
+    unknown: kinds.has('cloud is down') ? [FINDINGS, ...slow.unknown] : slow.unknown,
+  };
 }
 
 /** What only a thorough check finds. The other problems are read more often, and must not outlast their end here. */
-async function readSlowChecks(ws: WorkspaceView, swarm: Swarm): Promise<Problem[]> {
+async function readSlowChecks(ws: WorkspaceView, swarm: Swarm): Promise<Examination> {
   const status = await swarm.cluster('cluster.status', {});
   const quick = CHECKS.flatMap(({ isThorough, scopes }) => (isThorough ? [] : scopes));
   const skipped = [KEYS_IN_IMAGES, ...quick];
 
-  const { problems } = await findProblems(checkContext({ ws, swarm, status, isThorough: true }), skipped);
-  return problems.map(problemView);
+  const { problems, unknown = [] } = await findProblems(checkContext({ ws, swarm, status, isThorough: true }), skipped);
+  return { problems: problems.map(problemView), unknown };
 }

@@ -1,9 +1,9 @@
 /** Reads the managers, services, groups and journal, and reduces each to what the dashboard needs. */
 import { within } from '../../../concurrency/clock.ts';
-import { BeltError, failureIn } from '../../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../../errors.ts';
 import { countOf, namesOf } from '../../../planning/groups/specification.ts';
 import { hasContainer, type LiveService } from '../../../planning/stacks/live.ts';
-import type { Survey } from '../../../planning/swarm/survey.ts';
+import type { Answer, Survey } from '../../../planning/swarm/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { readServiceStates, type ServiceState } from '../../../swarm/services/read-health.ts';
 import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
@@ -12,16 +12,18 @@ import { GroupState } from '../../declaration/group-state.ts';
 import type { GroupView, JournalView, ServiceView } from '../model.ts';
 import { ApiNode, isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
 import { hasCompleted, isOneTime, isUpdating } from '../../../planning/docker/health.ts';
-import type { BackupState } from '../../../swarm/backups/record.ts';
+import { type BackupState, readBackupState, requestVisibleBackups } from '../../../swarm/backups/record.ts';
 import { NamedNetwork, type ServiceSettings, serviceSettings } from '../view/service-settings.ts';
 import { readScaling } from '../../../swarm/autoscaling/record.ts';
-import { type Problem, wasChecked } from '../../../planning/problems/problem.ts';
+import { isKnownGone, type Observation, type Problem } from '../../../planning/problems/problem.ts';
 import { checkContext } from '../../../workspace/problem-check.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { findProblems } from '../../status/find-problems.ts';
 import { problemsOfAgents } from '../../status/problems.ts';
-import { readBackups } from '../../backup-schedules/problems.ts';
 import { isOutage } from '../../../planning/tasks/service-health.ts';
+import { reasonOf, shownState } from '../../../schemas/journal-actions.ts';
+import { lastKnownRecords } from '../../../swarm/volumes/data-record.ts';
+import { readShownJournal, type ShownEntry } from '../../../workspace/read-journal.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;
@@ -156,23 +158,53 @@ export async function readGroups(swarm: Swarm): Promise<Groups> {
 export interface Journal {
   /** The newest first. */
   readonly entries: readonly JournalView[];
+  /** Why the entries may be incomplete. */
+  readonly failure: BeltError | null;
 }
 
-export async function readJournal(swarm: Swarm): Promise<Journal> {
-  const { entries } = await swarm.cluster('cluster.journal', { limit: JOURNAL_ENTRIES });
+function journalView(entry: ShownEntry): JournalView {
+  const { id, action, subject, by, why, intendedAt, endedAt } = entry;
   return {
-    entries: entries.map(({ id, action, subject, state, by, why, says, intendedAt, endedAt }) => ({
-      name: id,
-      action,
-      subject,
-      state: state === 'intended' ? 'begun' : state,
-      by: by?.replace(/^operator /, '') ?? null,
-      detail: says || why,
-      release: (action === 'stack deploy' && Number(/^release (\d+)/.exec(why)?.[1])) || null,
-      startedAt: Date.parse(intendedAt),
-      endedAt: endedAt === null ? null : Date.parse(endedAt),
-    })),
+    name: id,
+    action,
+    subject,
+    state: shownState(entry),
+    by: by?.replace(/^operator /, '') ?? null,
+    detail: reasonOf(entry),
+    release: (action === 'stack deploy' && Number(/^release (\d+)/.exec(why)?.[1])) || null,
+    startedAt: Date.parse(intendedAt),
+    endedAt: endedAt === null ? null : Date.parse(endedAt),
   };
+}
+
+/** In an outage, the entries of `previous` stay. */
+export async function readJournal(ws: WorkspaceView, swarm: Swarm, previous: Journal | null): Promise<Journal> {
+  const { entries, failure } = await readShownJournal(ws, swarm, JOURNAL_ENTRIES);
+  const views = entries.map(journalView);
+  if (failure === null) return { entries: views, failure };
+
+  const known = new Map([...(previous?.entries ?? []), ...views].map((one) => [one.name, one]));
+  if (known.size === 0) throw failure;
+  return { entries: [...known.values()].toSorted((a, b) => b.startedAt - a.startedAt), failure };
+}
+
+/** The cluster's record of its schedule and its last backups. */
+export interface Schedule {
+  /** Null if there is neither. */
+  readonly state: BackupState | null;
+  /** Why the record may be outdated. */
+  readonly failure: BeltError | null;
+}
+
+/** Without a leader, it reads one manager's copy. Rejects if no manager answers. */
+export async function readSchedule(swarm: Swarm): Promise<Schedule> {
+  const current = await requestVisibleBackups(swarm).catch(failureIn);
+  if (!isBeltError(current)) return { state: current, failure: null };
+
+  const state = await readBackupState(lastKnownRecords(swarm));
+  // An empty copy may only mean that no manager has answered.
+  if (state.schedule === null && state.last === null) throw current;
+  return { state, failure: current };
 }
 
 /** The scopes that the dashboard's faster sources follow. */
@@ -181,7 +213,11 @@ const LIVE_SCOPES = ['swarm', 'node', 'service', 'docker', 'backup/none'];
 /** The remaining problems of `belt swarm status`. */
 export interface Checks {
   readonly problems: readonly Problem[];
-  readonly backups: BackupState | null;
+}
+
+function observeAgents(answers: readonly Answer[]): Observation {
+  const checked = answers.flatMap(({ machine, health }) => (health === null ? [] : `agent/${machine}`));
+  return { problems: problemsOfAgents(answers), checked };
 }
 
 /** A problem of `previous` stays until its check has seen it gone. */
@@ -191,13 +227,10 @@ export async function readChecks(ws: WorkspaceView, swarm: Swarm, previous: Chec
   // Without a leader, only the managers' own agents can be asked.
   const observed =
     context === null
-      ? { problems: problemsOfAgents(await swarm.healths(survey.voters.map(({ name }) => name))), checked: ['agent'] }
+      ? observeAgents(await swarm.healths(survey.voters.map(({ name }) => name)))
       : await findProblems(context, LIVE_SCOPES);
 
   const current = new Set(observed.problems.map(({ id }) => id));
-  const unseen = previous?.problems.filter(({ id }) => !current.has(id) && !wasChecked(observed, id)) ?? [];
-  return {
-    problems: [...observed.problems, ...unseen],
-    backups: (await context?.read(readBackups).catch(() => null)) ?? null,
-  };
+  const unseen = previous?.problems.filter((one) => !current.has(one.id) && !isKnownGone(observed, one)) ?? [];
+  return { problems: [...observed.problems, ...unseen] };
 }

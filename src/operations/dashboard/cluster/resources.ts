@@ -1,5 +1,5 @@
 /** Reads the volumes, backups, domains and load balancers. */
-import { failureIn } from '../../../errors.ts';
+import { type BeltError, failureIn, isBeltError } from '../../../errors.ts';
 import type { BackupState } from '../../../swarm/backups/record.ts';
 import { listNodes } from '../../../swarm/client/nodes.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
@@ -15,19 +15,23 @@ import { readDomainReport } from '../../domains/problems.ts';
 const REPORTS_MAX = 500;
 const BACKUPS_MAX = 200;
 
-/** Works without quorum, and with a read-only certificate. */
-export async function readVolumes(swarm: Swarm, signal: AbortSignal): Promise<VolumeView[]> {
+/** Works without quorum, and with a read-only certificate. Rejects if no manager answers. */
+export async function readVolumes(
+  swarm: Swarm,
+  signal: AbortSignal,
+  previous: readonly VolumeView[] | null,
+): Promise<VolumeView[]> {
   const { nodes } = await listNodes(swarm);
   const record = await readDataRecord(lastKnownRecords(swarm));
   const holders = [...record.values()].flatMap(({ copies }) => copies.map(({ node }) => node));
   const names = [...new Set([...holders, ...nodes.map(({ name }) => name)])].slice(0, REPORTS_MAX);
-  return volumeViews(record, await readReportedData(swarm, names, signal));
+  return volumeViews(record, await readReportedData(swarm, names, signal), previous ?? []);
 }
 
-/** Lists the destination, or else the backups that the cluster's record names. */
-export async function readBackups(ws: Workspace, state: BackupState | null): Promise<BackupView[]> {
-  if (state?.last == null) return [];
-  const { last, lastComplete } = state;
+/** Lists the destination, or else the backups that the cluster's record names. `state` may be the failure to read it. */
+export async function readBackups(ws: Workspace, state: BackupState | BeltError | null): Promise<BackupView[]> {
+  if (!isBeltError(state) && state?.last == null) return [];
+
   const { describeFullBackups } = await import('../../backup/inspect-backups.ts');
   const listed = await describeFullBackups(ws).catch(failureIn);
   if (Array.isArray(listed) && listed.length > 0)
@@ -43,6 +47,11 @@ export async function readBackups(ws: Workspace, state: BackupState | null): Pro
         addedBytes,
       },
     }));
+
+  if (isBeltError(state)) throw state;
+  const { last, lastComplete } = state;
+  if (last === null) return [];
+
   const earlier = lastComplete === null || lastComplete.id === last.id ? [] : [{ ...lastComplete, missing: [] }];
   return [last, ...earlier].map(({ id, takenAt, missing }) => ({
     name: id,

@@ -11,6 +11,8 @@ export interface SourceOptions<T> {
   /** Keeps its interval even if reads are slow. */
   readonly isUrgent?: boolean;
   readonly read: (previous: T | null) => Promise<T> | T;
+  /** For a read that also resolves in an outage: why its result may be outdated, or null if it is current. */
+  readonly failureOf?: (value: T) => BeltError | null;
 }
 
 const SLOW_MS = 6_000;
@@ -36,6 +38,9 @@ export class Source<T> {
   }
 
   freshness(now: number): Freshness {
+    const failure = this.value === null || this.error !== null ? null : this.#options.failureOf?.(this.value);
+    if (failure != null) return { at: this.#at, stale: failure.message, isLastKnown: true };
+
     return { at: this.#at, stale: this.error?.message ?? (now > this.#deadline ? 'Waiting for a response' : null) };
   }
 

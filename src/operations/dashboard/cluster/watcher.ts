@@ -9,16 +9,7 @@ import { systemClock } from '../../../concurrency/clock.ts';
 import { Waiters } from '../../../concurrency/waiters.ts';
 import { listNodes, type NodeList } from '../../../swarm/client/nodes.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import type {
-  BackupView,
-  BalancerView,
-  DomainView,
-  Freshness,
-  Problem,
-  ReleaseView,
-  SourceName,
-  VolumeView,
-} from '../model.ts';
+import type { BackupView, BalancerView, DomainView, Freshness, ReleaseView, SourceName, VolumeView } from '../model.ts';
 import type { ClusterAccess, Inventory } from './access.ts';
 import type { Prices } from './prices.ts';
 import {
@@ -31,7 +22,9 @@ import {
   readJournal,
   readHostnames,
   readManagers,
+  readSchedule,
   readServices,
+  type Schedule,
   type Service,
 } from './read-swarm.ts';
 import { Source } from './source.ts';
@@ -39,6 +32,10 @@ import { Usage } from './usage.ts';
 import { readStacks } from './releases.ts';
 import { readDomains } from './resources.ts';
 import { isAgentDown } from '../../../planning/nodes/liveness.ts';
+import { failureIn, isBeltError } from '../../../errors.ts';
+import { hasQuorum } from '../../../planning/swarm/survey.ts';
+import type { Outage } from '../../recovery/recover/explain-outage.ts';
+import type { Examination } from './doctor.ts';
 
 interface Values {
   readonly machines: Inventory;
@@ -50,13 +47,16 @@ interface Values {
   readonly groups: Groups;
   readonly releases: readonly ReleaseView[];
   readonly volumes: readonly VolumeView[];
+  readonly schedule: Schedule;
   readonly backups: readonly BackupView[];
   readonly balancers: readonly BalancerView[];
   readonly domains: readonly DomainView[];
   /** By Docker's node ID. */
   readonly hostnames: ReadonlyMap<string, string>;
   readonly checks: Checks;
-  readonly doctor: readonly Problem[];
+  /** Null while the managers have quorum. */
+  readonly outage: Outage | null;
+  readonly doctor: Examination;
   readonly prices: Prices;
 }
 
@@ -113,12 +113,20 @@ export class Watcher {
     return managers.value?.status?.engines != null || !!nodes.value?.nodes.some(({ engine }) => engine === 'docker');
   }
 
+  get #hasLostQuorum(): boolean {
+    const managers = this.sources.managers.value;
+    return managers?.error != null && managers.survey.voters.length > 0 && !hasQuorum(managers.survey);
+  }
+
   freshness(now: number): Record<SourceName, Freshness> {
     const entries = Object.entries(this.sources).map(([name, source]) => [name, source.freshness(now)]);
     const all = Object.fromEntries(entries) as Record<SourceName, Freshness>;
     const old = this.sources.nodes.value?.stale;
     if (old == null) return all;
-    return { ...all, nodes: { at: old.asOf === null ? null : Date.parse(old.asOf), stale: old.error.message } };
+
+    const stale = old.error.message;
+    const volumes = all.volumes.stale === null ? { ...all.volumes, stale, isLastKnown: true } : all.volumes;
+    return { ...all, volumes, nodes: { at: old.asOf === null ? null : Date.parse(old.asOf), stale } };
   }
 
   #createSources(access: ClusterAccess, signal: AbortSignal): Sources {
@@ -137,7 +145,7 @@ export class Watcher {
       );
     const managers = (): Managers | null => this.sources.managers.value;
     // Without quorum, `belt doctor` locks the cluster's files to look for the managers, which could delay a recovery.
-    const examine = viaManagers<readonly Problem[]>(async (swarm) => {
+    const examine = viaManagers<Examination>(async (swarm) => {
       await swarm.cluster('cluster.status', {});
       await swarm.learnRevoked();
       return access.doctor();
@@ -164,14 +172,26 @@ export class Watcher {
         }),
       }),
       usage: new Source({ everyMs: 5_000, isUrgent: true, slowMs: 30_000, read: readUsage }),
-      journal: new Source({ everyMs: 3_000, read: viaManagers(readJournal) }),
+      journal: new Source({
+        everyMs: 3_000,
+        read: viaManagers<Journal>((swarm, last) => readJournal(access.workspace, swarm, last)),
+        failureOf: ({ failure }) => failure,
+      }),
       groups: new Source({ everyMs: 5_000, read: viaManagers(readGroups) }),
       releases: new Source({ everyMs: 10_000, read: viaEngines((swarm) => readStacks(swarm, signal)) }),
-      volumes: new Source({ everyMs: 15_000, slowMs: 30_000, read: viaEngines((swarm) => access.volumes(swarm)) }),
+      volumes: new Source({
+        everyMs: 15_000,
+        slowMs: 30_000,
+        read: viaEngines<VolumeView>((swarm, last) => access.volumes(swarm, last)),
+      }),
+      schedule: new Source({ everyMs: 10_000, read: viaManagers(readSchedule), failureOf: ({ failure }) => failure }),
       backups: new Source({
         everyMs: 10 * MINUTE_MS,
         slowMs: 2 * MINUTE_MS,
-        read: () => access.backups(this.sources.checks.value?.backups ?? null),
+        read: viaManagers(async (swarm) => {
+          const schedule = this.sources.schedule.value ?? (await readSchedule(swarm).catch(failureIn));
+          return access.backups(isBeltError(schedule) ? schedule : schedule.state);
+        }),
       }),
       balancers: new Source({ everyMs: MINUTE_MS, slowMs: MINUTE_MS, read: () => access.balancers() }),
       domains: new Source({ everyMs: 10_000, read: viaEngines(readDomains) }),
@@ -186,6 +206,12 @@ export class Watcher {
       checks: new Source({
         everyMs: 10_000,
         read: viaManagers<Checks>((swarm, last) => readChecks(access.workspace, swarm, last)),
+      }),
+      outage: new Source({
+        everyMs: 15_000,
+        slowMs: 15_000,
+        isUrgent: true,
+        read: async (last) => (this.#hasLostQuorum ? ((await access.outage()) ?? last) : null),
       }),
       doctor: new Source({ everyMs: 5 * MINUTE_MS, slowMs: 2 * MINUTE_MS, read: examine }),
       prices: new Source({ everyMs: 30 * MINUTE_MS, slowMs: 2 * MINUTE_MS, read: () => access.prices() }),
@@ -214,10 +240,12 @@ export class Watcher {
       this.#seen.set(trigger, value);
     };
     const { status, error } = managers.value ?? {};
-    onChange('quorum', error === null, [nodes, services, journal, groups, releases, checks]);
+    const { schedule, backups, volumes, outage } = this.sources;
+    onChange('quorum', error === null, [nodes, services, journal, groups, releases, checks, schedule]);
+    onChange('outage', this.#hasLostQuorum && managers.value?.survey.reachable.join(), [outage]);
     onChange('workers', JSON.stringify([status?.workers, status?.engines?.down]), [nodes, services]);
     onChange('paused', groups.value?.groups.map(({ paused }) => paused).join(), [checks]);
-    onChange('backup', checks.value?.backups?.last?.id, [this.sources.backups, this.sources.volumes]);
+    onChange('backup', schedule.value && (schedule.value.state?.last?.id ?? ''), [backups, volumes]);
     onChange('engines', this.hasEngines, [services, releases]);
     onChange('sampled', nodes.value !== null || nodes.error !== null, [usage]);
     // The first two sweeps run without pauses, because CPU usage requires two readings of each node.

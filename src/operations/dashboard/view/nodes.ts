@@ -38,7 +38,7 @@ export function nodeViews(observed: Observed, isListCurrent: boolean): NodeView[
   const stateOf = (name: string, row: NodeRow | undefined, machine: Machine | undefined): [NodeState, string?] => {
     const down: [NodeState, string] = ['down', machine?.status === 'off' ? DOWN.off : DOWN.agent];
     if (reachable.get(name) === false) return down;
-    if (row === undefined && !reachable.has(name) && (isListCurrent || hasNoSwarm)) return ['unjoined'];
+    if (row === undefined && !reachable.has(name) && (observed.nodes !== null || hasNoSwarm)) return ['unjoined'];
     if (row === undefined || !isListCurrent) {
       if (reachable.has(name) || usage?.nodes.has(name)) return ['responding'];
       const code = usage?.failures.get(name)?.code;
@@ -54,7 +54,7 @@ export function nodeViews(observed: Observed, isListCurrent: boolean): NodeView[
     const [state, reason = null] = stateOf(name, row, machine);
     return {
       name,
-      role: row?.role ?? (reachable.has(name) ? 'manager' : state === 'unjoined' ? 'machine' : 'worker'),
+      role: row?.role ?? (reachable.has(name) ? 'manager' : 'machine'),
       isLeader: name === leader,
       state,
       reason,

@@ -67,16 +67,19 @@ export function priceOf(inventory: Inventory | null, prices: Prices | null): Ove
 }
 
 /** The last complete backup. Without `belt backup`: the last state file of an earlier release. */
-export function backupOf({ managers, machines, checks }: Observed, now: number): Overview['backup'] {
-  if (checks?.backups != null) {
-    const { lastComplete, schedule, run, problem } = checks.backups;
+export function backupOf(observed: Observed, now: number): Overview['backup'] {
+  const { managers, machines, backups } = observed;
+  if (observed.schedule?.state != null) {
+    const { lastComplete, schedule, run, problem } = observed.schedule.state;
     // The claim of an interrupted backup stays in the record after it expires.
     const runningSince = run !== null && run.until > now ? run.since : null;
     return { at: lastComplete?.takenAt ?? null, everyMs: schedule?.everyMs ?? null, runningSince, problem };
   }
 
   const scheduled = managers?.status?.backup;
-  const at = Math.max(machines?.backupAt ?? 0, Date.parse(scheduled?.last?.at ?? '') || 0);
+  // The destination can be listed without the managers.
+  const listed = backups?.find(({ status }) => status === 'complete');
+  const at = Math.max(listed?.at ?? 0, machines?.backupAt ?? 0, Date.parse(scheduled?.last?.at ?? '') || 0);
   return { at: at || null, everyMs: null, runningSince: null, problem: null };
 }
 

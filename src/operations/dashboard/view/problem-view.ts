@@ -12,5 +12,6 @@ export function problemView(problem: Problem): ProblemView {
     detail: problem.cause === undefined ? null : `Caused by ${problem.cause}`,
     commands,
     subject: kind === 'node' || kind === 'service' ? { kind, name } : null,
+    nodes: kind === 'node' ? [name] : [],
   };
 }

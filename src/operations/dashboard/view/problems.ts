@@ -2,7 +2,6 @@
 import { type BeltError, cmd } from '../../../errors.ts';
 import { type Command, formatCommand, withoutDestructive, withoutPlaceholders } from '../../../hint.ts';
 import { RECOVER } from '../../../hint.ts';
-import { compressNames } from '../../../range/compress.ts';
 import { counted } from '../../../range/counted.ts';
 import { hasQuorum } from '../../../planning/swarm/survey.ts';
 import type { Managers, Service } from '../cluster/read-swarm.ts';
@@ -14,27 +13,28 @@ import { isInScope, SEVERITIES } from '../../../planning/problems/problem.ts';
 import { isAlmostFull } from '../../../planning/images/disk-space.ts';
 import { fullDisk } from '../../images/problems.ts';
 import { leaderCheck } from '../../status/problems.ts';
+import { MEMORY_FULL, mergeNodes, nodeProblem, type OwnProblem } from './node-problems.ts';
 
-/** Only the dashboard follows the nodes' memory. It reports a node from this percentage. */
-const MEMORY_FULL = 95;
-const DISKS_MAX = 20;
-const SERVICES_MAX = 20;
-const CHECKED_MAX = 100;
+/** The most rows for one scope, such as `service`. */
+const SCOPE_MAX = 20;
+/** While quorum is lost, the problems in these scopes follow from that, or cannot be checked. */
+const AFTER_QUORUM = ['node', 'datacenter', 'stopped', 'engine', 'docker', 'swarm', 'controller', 'check', 'doctor'];
 
 export interface Facts {
   readonly observed: Observed;
   readonly nodes: readonly NodeView[];
   readonly quorum: QuorumView | null;
   /** Why the last read of a source failed. */
-  readonly errors: { readonly [Name in 'machines' | 'managers' | 'services' | 'doctor']: BeltError | null };
+  readonly errors: { readonly [Name in 'machines' | 'managers' | 'services']: BeltError | null };
   /** A read-only certificate has no access to Docker's API. */
   readonly isReader: boolean;
 }
 
-export function problemViews(facts: Facts): Problem[] {
+/** All problems, with one for each node. */
+export function ownProblems(facts: Facts): OwnProblem[] {
   const { observed, errors } = facts;
   const isManaged = errors.managers === null && observed.managers?.error === null;
-  const all = [
+  const all: OwnProblem[] = [
     ...managerProblems(facts),
     ...nodeProblems(facts),
     ...diskProblems(facts),
@@ -50,12 +50,52 @@ export function problemViews(facts: Facts): Problem[] {
           ),
         ]
       : []),
-    ...(observed.checks?.problems ?? []).slice(0, CHECKED_MAX).map(problemView),
+    ...(observed.checks?.problems ?? []).map(problemView),
     ...setupNotices(facts),
-    ...(errors.doctor === null ? (observed.doctor ?? []) : []),
+    ...(observed.doctor?.problems ?? []),
   ];
   const unique = [...new Map(all.map((one) => [one.id, one])).values()];
-  return SEVERITIES.flatMap((severity) => unique.filter((one) => one.severity === severity));
+  const isOutage = unique.some(({ id }) => id === 'quorum');
+  const causes = isOutage ? unique.filter((one) => !followsFromQuorum(one)) : unique;
+  return SEVERITIES.flatMap((severity) => causes.filter((one) => one.severity === severity));
+}
+
+const followsFromQuorum = ({ id }: Problem): boolean =>
+  isInScope(id, AFTER_QUORUM) || /^agent\/[^/]+\/(no-leader|session)$/.test(id);
+
+/** The page's rows. Nodes with the same problem share one, and a long scope ends with a count. */
+export function problemRows(problems: readonly OwnProblem[]): Problem[] {
+  const rows = mergeNodes(problems);
+  const scopes = Map.groupBy(rows, ({ id }) => id.split('/', 1)[0] ?? '');
+  const omitted = [...scopes].flatMap(([scope, own]) =>
+    own.length > SCOPE_MAX ? { scope, rest: own.slice(SCOPE_MAX) } : [],
+  );
+
+  const hidden = new Set(omitted.flatMap(({ rest }) => rest));
+  const counts = omitted.map(({ scope, rest }) => ({
+    ...problem(`more/${scope}`, 'warning', counted(rest.length, `other ${scope} problem`), [cmd`belt swarm status`]),
+    nodes: rest.flatMap(({ nodes }) => nodes),
+  }));
+  const shown = [...rows.filter((one) => !hidden.has(one)), ...counts];
+  return SEVERITIES.flatMap((severity) => shown.filter((one) => one.severity === severity));
+}
+
+/** Returns a test for whether the source of a missing problem can currently see its subject. */
+export function observableIn({ observed, nodes }: Facts): (problem: Problem) => boolean {
+  const byName = new Map(nodes.map((node) => [node.name, node]));
+  const updating = new Set(observed.services?.flatMap(({ name, state }) => (state === 'updating' ? name : [])));
+  const isBlind = observed.managers?.status?.reported.some(({ kind }) => kind === 'docker-state') === true;
+
+  return ({ id, subject }) => {
+    if (isInScope(id, observed.doctor?.unknown ?? []) || (isBlind && isInScope(id, ['swarm']))) return false;
+    if (subject?.kind === 'service') return !updating.has(subject.name);
+
+    const node = subject === null ? undefined : byName.get(subject.name);
+    if (node === undefined || node.state === 'unjoined') return true;
+    if (node.state === 'unknown' || (node.state === 'down' && node.reason !== DOWN.engine)) return false;
+    if (isInScope(id, ['engine'])) return node.reason !== DOWN.engine;
+    return node.load !== null || !isInScope(id, ['memory', 'disk']);
+  };
 }
 
 /** `id` is one of the documented problem IDs, and never comes from a message. */
@@ -67,23 +107,48 @@ function problem(
   detail: string | null = null,
   subject: Problem['subject'] = null,
 ): Problem {
-  return { id, severity, title, detail, commands: commands.map(formatCommand), subject };
+  return { id, severity, title, detail, commands: commands.map(formatCommand), subject, nodes: [] };
 }
 
-function fromError(severity: Severity, { code, message, hint }: BeltError): Problem {
+function fromError(severity: Severity, { code, message, hint }: Pick<BeltError, 'code' | 'message' | 'hint'>): Problem {
   const commands = (hint?.commands ?? []).map((command) => withoutPlaceholders(withoutDestructive(command)));
   const fallback = commands.length === 0 ? [cmd`belt swarm status`] : commands;
   return problem(code, severity, message, fallback, hint?.text ?? null);
 }
 
-function managerProblems({ observed: { managers }, errors }: Facts): Problem[] {
+/** One problem for the whole outage, with the cause that `belt swarm status` names. */
+function lostQuorum({ observed: { outage }, nodes, quorum }: Facts, error: BeltError): Problem {
+  const { commands, detail } = fromError('critical', {
+    code: error.code,
+    message: error.message,
+    hint: outage?.hint ?? error.hint,
+  });
+  const counts =
+    quorum && `${quorum.reachable} of ${quorum.voters} managers are reachable, and ${quorum.needed} are required.`;
+  // Other advice than `belt recover` depends on the cause in the message, such as a tunnel or a certificate.
+  const isPlain = error.hint?.commands?.[0] === RECOVER;
+  return {
+    id: 'quorum',
+    severity: 'critical',
+    title: isPlain ? (outage?.faults ?? 'The swarm has lost quorum') : error.message,
+    detail: [isPlain && counts, detail].filter(Boolean).join(' ') || null,
+    commands,
+    subject: null,
+    nodes: nodes.flatMap(({ name, state }) => (state === 'down' ? name : [])),
+  };
+}
+
+function managerProblems(facts: Facts): Problem[] {
+  const { managers } = facts.observed;
+  const { errors } = facts;
   const failure = errors.machines ?? errors.managers;
   if (failure !== null) return [fromError('critical', failure)];
   if (managers === null) return [];
 
   const { survey, error } = managers;
   if (error === null) return leaderProblems(managers);
-  if (!hasQuorum(survey)) return [fromError('critical', error)];
+  if (survey.voters.length === 0) return [fromError('critical', error)];
+  if (!hasQuorum(survey)) return [lostQuorum(facts, error)];
   return [
     problem('swarm/leader', 'warning', 'The managers have no working leader', [cmd`belt swarm status`], error.message),
   ];
@@ -100,53 +165,24 @@ function leaderProblems({ status }: Managers): Problem[] {
     .map(problemView);
 }
 
-const nodeOf = ([name, ...more]: readonly string[]): Problem['subject'] =>
-  name === undefined || more.length > 0 ? null : { kind: 'node', name };
-
-function nodeProblems({ observed, nodes, quorum, errors, isReader }: Facts): Problem[] {
-  /** One problem for all nodes that match, with their range in its ID. */
-  const about = (
-    scope: string,
-    matches: (node: NodeView) => boolean,
-    describe: (label: string, range: string, names: string[]) => [title: string, Command[], detail?: string | null],
-  ): Problem[] => {
-    const names = nodes.filter(matches).map(({ name }) => name);
-    if (names.length === 0) return [];
-    const range = compressNames(names);
-    const [title, commands, detail] = describe(range.length > 40 ? counted(names.length, 'node') : range, range, names);
-    return [problem(`${scope}/${range}`, 'warning', title, commands, detail, nodeOf(names))];
-  };
-  const unreachable = (role: NodeView['role'], detail: string | null): Problem[] =>
-    about(
-      'node',
-      (node) => node.role === role && node.state === 'down' && node.reason !== DOWN.engine,
-      (label, range, names) => {
-        const noun = role === 'manager' ? 'Manager' : 'Worker';
-        const who = label === range ? `${noun}${names.length > 1 ? 's' : ''} ${range}` : counted(names.length, role);
-        return [
-          `${who} ${names.length > 1 ? 'are' : 'is'} unreachable`,
-          [RECOVER, cmd`belt doctor`],
-          detail ?? (label === range ? null : range.slice(0, 300)),
-        ];
-      },
-    );
+function nodeProblems({ observed, nodes, quorum, errors, isReader }: Facts): OwnProblem[] {
   const checked = new Set(observed.checks?.problems.map(({ id }) => id));
   const isDockerDown = errors.services !== null && !isReader;
   const isAtLimit = quorum !== null && quorum.reachable === quorum.needed;
+  const risk = isAtLimit ? 'Losing one more manager would lose quorum.' : null;
+
+  const unreachable = nodes
+    .filter(({ state, reason }) => state === 'down' && reason !== DOWN.engine)
+    .toSorted((a, b) => Number(b.role === 'manager') - Number(a.role === 'manager'));
+  // The slower check names the repair.
+  const engines = nodes.filter(
+    ({ name, reason }) => reason === DOWN.engine && !isDockerDown && !checked.has(`engine/${name}`),
+  );
+  const full = nodes.filter(({ load }) => load !== null && load.memory >= MEMORY_FULL);
   return [
-    ...unreachable('manager', isAtLimit ? 'Losing one more manager would lose quorum.' : null),
-    ...unreachable('worker', null),
-    ...about(
-      'engine',
-      // The slower check names the repair.
-      ({ name, reason }) => reason === DOWN.engine && !isDockerDown && !checked.has(`engine/${name}`),
-      (label, range) => [`Docker Engine is down on ${label}`, [cmd`belt logs --unit engine ${range}`]],
-    ),
-    ...about(
-      'memory',
-      ({ load }) => load !== null && load.memory >= MEMORY_FULL,
-      (label, range) => [`Memory is over ${MEMORY_FULL}% full on ${label}`, [cmd`belt top tasks ${range}`]],
-    ),
+    ...unreachable.map(({ name, role }) => nodeProblem(role, name, role === 'manager' ? risk : null)),
+    ...engines.map(({ name }) => nodeProblem('engine', name)),
+    ...full.map(({ name }) => nodeProblem('memory', name)),
   ];
 }
 
@@ -158,14 +194,11 @@ function diskProblems({ observed: { usage }, nodes }: Facts): Problem[] {
       used !== undefined && isAlmostFull({ size: used.diskTotalBytes, free: used.diskTotalBytes - used.diskBytes })
     );
   };
-  return nodes
-    .filter(isFull)
-    .slice(0, DISKS_MAX)
-    .map(({ name }) => problemView(fullDisk(name)));
+  return nodes.filter(isFull).map(({ name }) => problemView(fullDisk(name)));
 }
 
 function serviceProblems(services: readonly Service[]): Problem[] {
-  const all = services.flatMap(({ name, state, running, desired, update, error, lastError }): Problem[] => {
+  return services.flatMap(({ name, state, running, desired, update, error, lastError }): Problem[] => {
     const id = `service/${name}`;
     const subject = { kind: 'service', name } as const;
     const commands = [cmd`belt docker service ps --no-trunc ${name}`];
@@ -184,18 +217,14 @@ function serviceProblems(services: readonly Service[]): Problem[] {
     const title = `The ${update === 'paused' ? 'update' : 'rollback'} of service ${name} is paused`;
     return [problem(id, 'warning', title, commands, null, subject)];
   });
-  if (all.length <= SERVICES_MAX) return all;
-  const sorted = all.toSorted((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
-  const title = `${counted(all.length - SERVICES_MAX, 'other service')} with problems`;
-  return [...sorted.slice(0, SERVICES_MAX), problem('service', 'warning', title, [cmd`belt service ls`])];
 }
 
 /** Why a card of the page is empty. */
-function setupNotices({ observed: { machines, managers, checks } }: Facts): Problem[] {
+function setupNotices({ observed: { machines, managers, schedule } }: Facts): Problem[] {
   const status = managers?.error === null ? managers.status : null;
   const backup = [cmd`belt backup create`];
   const hasNoBackup =
-    status !== null && status.backup === null && machines?.backupAt === null && checks?.backups == null;
+    status !== null && status.backup === null && machines?.backupAt === null && schedule?.state === null;
   return hasNoBackup
     ? [problem('backup/none', 'notice', 'No backup is scheduled or stored on this computer', backup)]
     : [];
