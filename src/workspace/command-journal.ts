@@ -10,7 +10,7 @@ import { redact, secretsIn } from '../input/secrets.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { INTERRUPTED } from '../schemas/journal-actions.ts';
 import { clusterExists, clusterFiles } from '../state/cluster.ts';
-import type { PendingRun } from '../state/pending-journal.ts';
+import type { PendingRun } from './pending-journal.ts';
 import type { ProposalJournal, ProposalOptions } from './propose.ts';
 import type { Workspace } from './workspace.ts';
 
@@ -94,7 +94,7 @@ export class CommandJournal implements ProposalJournal {
     const ws = this.#ws;
     if (ws.choice.dryRun || !clusterExists(ws.home, ws.clusterName)) return;
 
-    const { readPendingRuns, hasEnded } = await import('../state/pending-journal.ts');
+    const { readPendingRuns, hasEnded } = await import('./pending-journal.ts');
     const ended = readPendingRuns(clusterFiles(ws.home, ws.clusterName).folder).filter(hasEnded);
     if (ended.length > 0) await (await loadRuns()).sendRuns(ws, ended, within(WAIT_MS.end, ws.signal));
   }

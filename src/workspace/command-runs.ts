@@ -1,6 +1,4 @@
 /** Builds a command's journal entry, keeps it in the cluster's folder, and sends it to the managers. */
-import { existsSync } from 'node:fs';
-
 import { isBeltError } from '../errors.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { counted } from '../range/counted.ts';
@@ -15,7 +13,7 @@ import {
   readPendingRuns,
   thisProcess,
   writePendingRun,
-} from '../state/pending-journal.ts';
+} from './pending-journal.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import { beginningsOf, newEntryId, resultOf } from '../swarm/records/journal.ts';
 import { ownCertificate } from './cluster-credentials.ts';
@@ -39,9 +37,17 @@ function describeSteps(steps: readonly Step[]): string {
   return `${reasons[0]}, and ${counted(steps.length - 1, 'more step')}`;
 }
 
+/** Null without a valid certificate. The command may be about to create or repair it. */
+function operatorOf(ws: Workspace): string | null {
+  try {
+    return `operator ${ownCertificate(clusterFiles(ws.home, ws.clusterName)).name}`;
+  } catch {
+    return null;
+  }
+}
+
 export function newRun(ws: Workspace, steps: readonly Step[], summary: string | undefined): PendingRun {
-  const files = clusterFiles(ws.home, ws.clusterName);
-  const by = existsSync(files.operatorCertificate) ? `operator ${ownCertificate(files).name}` : null;
+  const by = operatorOf(ws);
   const intendedAt = new Date(ws.ports.now()).toISOString();
 
   const entries = beginningsOf({

@@ -3,7 +3,7 @@ import { type BeltError, failureIn, isBeltError } from '../errors.ts';
 import { COMMAND_PREFIX, INTERRUPTED } from '../schemas/journal-actions.ts';
 import type { JournalEntry } from '../schemas/journal-entry.ts';
 import { clusterFiles } from '../state/cluster.ts';
-import { readPendingRuns } from '../state/pending-journal.ts';
+import { readPendingRuns } from './pending-journal.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import { RESUME_MS } from '../swarm/records/journal.ts';
 import { readLeaseHolder } from '../swarm/records/lease.ts';

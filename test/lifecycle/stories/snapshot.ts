@@ -102,9 +102,10 @@ export function snapshotOf(world) {
   ];
 }
 
-/** The journal's entry that was written last. That of a whole command ends after those of its steps. */
+/** The journal's newest entry. That of a whole command counts from its end, because it encloses those of its steps. */
 function lastEntry({ journal }) {
-  const writtenAt = ({ intendedAt, endedAt }) => Date.parse(endedAt ?? intendedAt);
+  const writtenAt = ({ action, intendedAt, endedAt }) =>
+    Date.parse(action.startsWith('belt ') ? (endedAt ?? intendedAt) : intendedAt);
   const [last] = journal.toSorted((a, b) => writtenAt(b) - writtenAt(a));
   return last && `"${last.action}: ${last.state}"`;
 }

@@ -7,7 +7,7 @@ import * as v from 'valibot';
 import { isUnwritable, replaceFileSync } from '../files/atomic-file.ts';
 import { INTERRUPTED } from '../schemas/journal-actions.ts';
 import { JournalEntry } from '../schemas/journal-entry.ts';
-import { isStale, type ProcessId, processStartTime } from './lock.ts';
+import { isStale, type ProcessId, processStartTime } from '../state/lock.ts';
 
 const PendingRun = v.object({
   version: v.literal(1),
