@@ -1,6 +1,7 @@
 /** The bootstrap of many machines: a sliding window, one connection each, seeds shared within a datacenter. */
 import { join } from 'node:path';
 
+import { usesOwnServers } from '../machines/driver-traits.ts';
 import type { Outcome } from '../errors.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import type { Machine } from '../machines/machine.ts';
@@ -235,7 +236,7 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
     const local = linked(machine);
     return {
       machine: machine.name,
-      hostname: machine.driver === 'generic' && order.renameHosts !== true ? null : machine.name,
+      hostname: usesOwnServers(machine.driver) && order.renameHosts !== true ? null : machine.name,
       expectedAddress: machine.driver === 'hetzner' ? machine.privateIpv4 : null,
       asRoot: rootCommand(machine),
       login: loginText({

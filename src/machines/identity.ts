@@ -2,13 +2,14 @@
  * The one rule for whether two records describe the same machine. Names, addresses and some clouds' IDs are reused, so
  * host keys, agent keys and copies of data belong to this identity. Pure.
  */
+import { usesOwnServers } from './driver-traits.ts';
 import { type Machine, machineKey, SPEC_TAG } from './machine.ts';
 
 export type MachineIdentity = Pick<Machine, 'driver' | 'id' | 'createdAt' | 'tags'>;
 
 /** An Azure ID contains only the VM's name. A host's ID is its address, and a group can release and reclaim the host. */
 const reusesId = ({ driver, tags }: MachineIdentity): boolean =>
-  driver === 'azure' || (driver === 'generic' && SPEC_TAG in tags);
+  driver === 'azure' || (usesOwnServers(driver) && SPEC_TAG in tags);
 
 /**
  * Tells apart the machines that have had one ID: the creation time, ms since 1970. Null if the ID is unique, or if the

@@ -2,6 +2,7 @@
  * How machines are switched on, for the next step of an error: by belt where it made them, else by a switch that only
  * their owner has.
  */
+import { usesOwnServers } from './driver-traits.ts';
 import { cmd, type Hint } from '../hint.ts';
 import { compressNames } from '../range/compress.ts';
 
@@ -10,7 +11,7 @@ import { compressNames } from '../range/compress.ts';
  * created by belt.
  */
 export function startHint(names: readonly string[], driverOf: (name: string) => string | undefined): Hint {
-  const hosts = names.filter((name) => driverOf(name) === 'generic');
+  const hosts = names.filter((name) => usesOwnServers(driverOf(name)));
   const ours = names.filter((name) => !hosts.includes(name));
   return {
     commands: ours.length > 0 ? [cmd`belt start ${compressNames(ours)}`] : [],

@@ -1,4 +1,5 @@
 /** Determines which regions a driver searches for machines, and validates requested regions. Pure. */
+import { usesOwnServers } from '../machines/driver-traits.ts';
 import { cmd } from '../errors.ts';
 import { closest } from '../input/closest.ts';
 import type { LostMachine } from '../state/deferred-entry.ts';
@@ -19,7 +20,7 @@ export function withRecordedRegions(
   const { regions } = options;
   const machines = Object.values(state.machines).filter((machine) => machine.driver === driver);
   // No cloud lists existing hosts, so the recorded machines serve as the list.
-  if (driver === 'generic') return { ...options, recorded: machines };
+  if (usesOwnServers(driver)) return { ...options, recorded: machines };
   const recorded = recordedRegions(driver, state, lost);
   if (!Array.isArray(regions)) return { ...options, recorded };
   return { ...options, regions: [...new Set([...(regions as string[]), ...recorded])] };

@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 
+import { usesOwnServers } from '../machines/driver-traits.ts';
 import { eachOf } from '../concurrency/fan-out.ts';
 import { failureIn, isBeltError } from '../errors.ts';
 import { type ClusterFiles, clusterPublicKey } from '../state/cluster.ts';
@@ -37,7 +38,7 @@ export function diskExists(
   { machines }: ClusterState,
 ): boolean {
   const own = machines[former.name];
-  return former.driver === 'generic' || (own !== undefined && identityOf(own) === former.machine);
+  return usesOwnServers(former.driver) || (own !== undefined && identityOf(own) === former.machine);
 }
 
 /** `before` and `machines` are the managers and machines at the start of an operation. */

@@ -1,4 +1,5 @@
 /** Resolves names to machines, from the local state and the clouds' current lists. */
+import { usesOwnServers } from '../machines/driver-traits.ts';
 import { BeltError, type BeltErrorDetails, cmd } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { machineKey } from '../machines/machine.ts';
@@ -55,7 +56,7 @@ async function findNamed(
 ): Promise<Record<'listed' | 'unlisted', readonly MachineRecord[]>> {
   const known = names.flatMap((name) => cluster.state.machines[name] ?? []);
   // Hosts that the user lists have no duplicates, and checking them would wait for the slowest one.
-  if (known.length === names.length && known.every(({ driver }) => driver === 'generic'))
+  if (known.length === names.length && known.every(({ driver }) => usesOwnServers(driver)))
     return { listed: known, unlisted: [] };
 
   const { machines, doubles } = await currentFleet(ws, cluster);
@@ -104,10 +105,10 @@ async function afterBoot(
 
 /** Refreshes `generic` hosts from the user's current list. Other machines stay as recorded. */
 async function asListed(ctx: WorkspaceView, machines: readonly MachineRecord[]): Promise<readonly MachineRecord[]> {
-  if (!machines.some(({ driver }) => driver === 'generic')) return machines;
+  if (!machines.some(({ driver }) => usesOwnServers(driver))) return machines;
   const [generic] = await ctx.drivers(['generic']);
   return machines.map((machine) => {
-    const current = machine.driver === 'generic' ? (generic?.asListed?.(machine) ?? machine) : machine;
+    const current = usesOwnServers(machine.driver) ? (generic?.asListed?.(machine) ?? machine) : machine;
     return { ...current, tags: { ...current.tags } };
   });
 }

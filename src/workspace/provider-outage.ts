@@ -1,4 +1,5 @@
 /** Keeps a provider or region that fails or hangs from stopping work on the rest of a cluster. */
+import { usesOwnServers } from '../machines/driver-traits.ts';
 import { untilAborted, within } from '../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../errors.ts';
 import type { Machine } from '../machines/machine.ts';
@@ -55,7 +56,7 @@ export async function queryProvider<T>(
   { signal = ws.signal, leastMs = QUERY_MS.least, region = null }: QueryOptions = {},
 ): Promise<T> {
   // Existing hosts have no API, and generic.timeout limits the probe of each.
-  if (driver === 'generic') return query(signal);
+  if (usesOwnServers(driver)) return query(signal);
   const began = performance.now();
   const recent = ws.outages(driver).of(null);
   if (recent !== undefined) throw recent;

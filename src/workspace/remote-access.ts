@@ -2,6 +2,7 @@
  * SSH to the cluster's machines from the command line: addresses and pinned keys of the inventory in, keys met for the
  * first time out.
  */
+import { usesOwnServers } from '../machines/driver-traits.ts';
 import { DRIVERS } from '../../drivers/registry.ts';
 import { BeltError, isBeltError, cmd } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
@@ -48,7 +49,7 @@ export class RemoteAccess {
   /** Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
   async connect(selected: MachineRecord, signal: AbortSignal, bootMs: number = BOOT_MS): Promise<SshConnection> {
     // Without a pinned key, only the cloud can show that the address now belongs to another machine.
-    if (this.#state.hostKeys[selected.name] === undefined && selected.driver !== 'generic') await this.#refresh();
+    if (this.#state.hostKeys[selected.name] === undefined && !usesOwnServers(selected.driver)) await this.#refresh();
     const machine = this.#successorOf(selected) ?? selected;
 
     try {

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { isBeltError, type Outcome } from '../../src/errors.ts';
 import type { ClusterTag, Machine, MachineStatus } from '../../src/machines/machine.ts';
 import type { Created, CreateOrder, Driver } from '../../src/provision/driver.ts';
-import { addressReuseScope } from '../../src/planning/network/kind.ts';
+import { traitsOf } from '../../src/machines/driver-traits.ts';
 import type { CallKind, DriverHarness } from './driver-harness.ts';
 
 export interface Stage {
@@ -320,7 +320,7 @@ export const DRIVER_CASES = {
   'a private address is given to the machine that takes the place of another': async (stage) => {
     const driver = await stage.harness.driver();
     expect(driver.abilities.givesAddress).not.toBeNull();
-    expect(addressReuseScope(driver.name)).toBe(driver.abilities.givesAddress);
+    expect(traitsOf(driver.name).addressScope).toBe(driver.abilities.givesAddress);
     const [before] = await createAll(stage, driver, orderOf(stage, 1));
     allOk(await driver.destroy([before?.id ?? ''], stage.signal), [before?.id ?? '']);
     await settled(stage, driver, 'active', 0);

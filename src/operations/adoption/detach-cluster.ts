@@ -1,6 +1,7 @@
 /** `belt cluster detach`: removes belt from every machine, and leaves Docker's swarm and its tasks running. */
 import * as v from 'valibot';
 import { existsSync } from 'node:fs';
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { cmd, failureIn, BeltError, type Outcome } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -197,7 +198,7 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
   const cluster = ws.cluster();
   const machines = await requireMachines(ws, cluster, Object.keys(cluster.state.machines));
   const { needs, managers, workers, skipped } = await examine(ws, machines, choice);
-  const created = machines.filter(({ driver }) => driver !== 'generic').map(({ name }) => name);
+  const created = machines.filter(({ driver }) => !usesOwnServers(driver)).map(({ name }) => name);
   for (const warning of needs.warnings) ws.tell('left_behind', warning);
   if (created.length > 0)
     ws.tell(
@@ -314,7 +315,7 @@ export async function detachCluster(ws: Workspace, choice: DetachChoice): Promis
   const cluster = ws.cluster();
   const machines = Object.values(cluster.state.machines);
   if (await withdrawKey(ws, machines)) keepSshKey(ws, cluster);
-  const hosts = machines.filter(({ driver }) => driver === 'generic').map(({ id }) => id);
+  const hosts = machines.filter(({ driver }) => usesOwnServers(driver)).map(({ id }) => id);
   if (hosts.length > 0) await (await ws.driver('generic')).destroy(hosts, ws.signal);
   const { close } = openCluster(ws.home, name, ws.command, ws.ports.now());
   try {

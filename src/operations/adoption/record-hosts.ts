@@ -12,7 +12,7 @@ import { clusterExists, clusterPublicKey } from '../../state/cluster.ts';
 import { clusterFileIn, CLUSTER_FILE } from '../../state/find-home.ts';
 import { authorizeKey } from '../../swarm/adoption/inspect-host.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { createCluster } from '../declaration/configure-cluster.ts';
 import { describeCluster } from '../cluster-file/describe-cluster.ts';
 import type { FoundHost, Discovery } from './discover.ts';
@@ -25,8 +25,7 @@ import { claimHosts } from '../machines/claim-hosts.ts';
 type LockedHost = FoundHost & { readonly login: OwnLogin };
 
 /** A workspace that reads the configuration again. */
-export const reloaded = (ws: Workspace, driver = ws.choice.driver): Workspace =>
-  new Workspace(ws.ports, ws.listener, { ...ws.choice, driver }, ws.command, ws.consents);
+export const reloaded = (ws: Workspace, driver = ws.choice.driver): Workspace => ws.with({ driver });
 
 /** An entry of `generic.hosts`. A host that only another one reaches is dialed at the address that it has in the swarm. */
 async function entryOf({ name, facts, login }: LockedHost, isBehindOther: boolean): Promise<NamedHost> {

@@ -1,4 +1,5 @@
 /** Applies a cluster file: plans, confirms, stores the declaration and converges. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
@@ -16,7 +17,7 @@ import { newCluster } from '../../workspace/new-cluster.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { agentCache, hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { EarlyBootstraps } from '../groups/early-bootstraps.ts';
 import { warnOfBilledMachines } from './billed-machines.ts';
 import { converge } from '../groups/converge.ts';
@@ -196,7 +197,7 @@ export async function applyGroups(
 function withOwnLogins(ctx: GroupContext, { steps }: GroupsPlan): GroupContext {
   const hosts = hostsToAuthorize(steps);
   const authorize = async (machine: Machine): Promise<boolean> => {
-    if (machine.driver !== 'generic' || !hosts.has(machine.name)) return false;
+    if (!usesOwnServers(machine.driver) || !hosts.has(machine.name)) return false;
     await authorizeHost(ctx.ws, machine, ctx.recreated ?? []);
     return true;
   };
@@ -212,11 +213,10 @@ async function reconcile(
   storeDeclaration: () => void,
 ): Promise<void> {
   const deadline = performance.now() + request.timeoutMs;
-  const { ports, listener, choice, command, consents, home } = context.ws;
+  const { choice, home } = context.ws;
   using own = new CommandLink();
   const link = choice.link ?? own;
-  const shared = { sharedLock: new SharedLock(), prepared: new Map<string, boolean>(), link };
-  const ws = new Workspace(ports, listener, { ...choice, ...shared }, command, consents);
+  const ws = context.ws.with({ sharedLock: new SharedLock(), prepared: new Map(), link });
   const ctx = { ...context, ws };
   // Hooks run before each bootstrap and may run belt, which requires the lock that the pipeline holds.
   await using pipeline = hasHooks(home) ? undefined : new EarlyBootstraps(ctx);

@@ -1,4 +1,5 @@
 /** Reports the machines that keep running after `belt apply` has failed to form the swarm. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { compressNames } from '../../range/compress.ts';
 import { ownersOf } from '../../planning/groups/group.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
@@ -10,7 +11,7 @@ export function warnOfBilledMachines({ ws, desired }: GroupContext): void {
   const owners = ownersOf(desired.groups);
   // Hosts of the generic driver existed before.
   const names = Object.values(state.machines)
-    .filter(({ name, driver }) => owners.has(name) && driver !== 'generic')
+    .filter(({ name, driver }) => owners.has(name) && !usesOwnServers(driver))
     .map(({ name }) => name);
   if (!exists || names.length === 0) return;
   const costs = names.flatMap((name) => {

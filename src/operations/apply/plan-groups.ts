@@ -1,6 +1,7 @@
 /** Plans the changes of a cluster file: its steps, and the machines and price before and after. */
 import { existsSync } from 'node:fs';
 
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { readUserText } from '../../files/user-text.ts';
 import { forecast } from '../../planning/groups/forecast.ts';
 import { ownersOf } from '../../planning/groups/group.ts';
@@ -83,7 +84,7 @@ export async function planObserved(
   const duplicates = surplus.map(({ name }) => name);
   const finalNames = [...after.members.keys()];
   const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
-  if (observed.voters.length === 0 && usesOwnServers(ctx)) await refuseRunningCluster(ws);
+  if (observed.voters.length === 0 && declaresOwnServers(ctx)) await refuseRunningCluster(ws);
   const leastMs = await checkOrders(
     ctx,
     created.flatMap((name) => after.members.get(name) ?? []),
@@ -127,8 +128,8 @@ export async function planObserved(
   };
 }
 
-const usesOwnServers = ({ offers }: GroupContext): boolean =>
-  [...offers.values()].flat().some(({ driver }) => driver === 'generic');
+const declaresOwnServers = ({ offers }: GroupContext): boolean =>
+  [...offers.values()].flat().some(({ driver }) => usesOwnServers(driver));
 
 /** The warnings of `belt swarm form`, for a plan that changes the managers. */
 function warnAboutPlacement({ ws, desired }: GroupContext, steps: readonly Step[]): void {
@@ -162,7 +163,7 @@ async function warnAboutRisks({ ws, declared, groupState }: GroupContext): Promi
   const { driver } = await ws.settings();
   const { groups: applied } = groupState.current;
   const added = declaredDrivers(declared.groups, driver).filter(
-    (one) => one !== 'generic' && !declaredDrivers(applied, driver).includes(one),
+    (one) => !usesOwnServers(one) && !declaredDrivers(applied, driver).includes(one),
   );
   if (added.length > 0)
     ws.tell(

@@ -1,6 +1,7 @@
 /** Describes a running cluster as a cluster file that changes nothing when it is applied. */
 import * as v from 'valibot';
 
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { GroupEntry, Groups } from '../../planning/groups/specification.ts';
 import { formatDeclaration } from '../../config/cluster-file.ts';
@@ -37,7 +38,7 @@ const userLabels = (labels: NodeRow['labels']): Record<string, string> =>
 /** The settings without which a file for existing hosts would not find them. */
 async function hostSettings(ws: Workspace): Promise<ConfigValue[]> {
   const settings = await ws.settings();
-  if (settings.driver !== 'generic') return [];
+  if (!usesOwnServers(settings.driver)) return [];
   const keys = ['network', 'data_path_port', 'ssh_proxy'] as const;
   const values = [
     { block: null, key: 'driver', value: 'generic' },

@@ -1,4 +1,5 @@
 /** The images that a described group must name, so that healing creates its machines from the same system. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { DRIVERS } from '../../../drivers/registry.ts';
 import { topInForce } from '../../config/settings.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -10,7 +11,7 @@ export async function ownImages(ws: WorkspaceView, machines: readonly Machine[])
   const settings = await ws.settings();
   const images = new Map<string, string>();
   const chosen = machines.filter(
-    (one) => one.driver !== 'generic' && DRIVERS[one.driver]?.hasOwnImage?.(one) !== false,
+    (one) => !usesOwnServers(one.driver) && DRIVERS[one.driver]?.hasOwnImage?.(one) !== false,
   );
 
   for (const same of Map.groupBy(chosen, ({ driver, image }) => `${driver} ${image}`).values()) {

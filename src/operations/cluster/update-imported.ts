@@ -11,7 +11,7 @@ import type { ClusterFiles } from '../../state/cluster.ts';
 import { configData } from '../../config/config-file.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { replaceOperator } from '../../workspace/cluster-credentials.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { hasFactsCache } from '../../workspace/facts/place.ts';
 import { updateFactsCache } from '../../workspace/facts/cache.ts';
 
@@ -42,7 +42,7 @@ function mergedConfig(own: string, exported: string): string {
 /** Throws `usage` for an export that is older than the last one, and `protected` when a new CA is not confirmed. */
 export async function updateImported(from: Workspace, exported: ClusterState, members: Members): Promise<void> {
   const { name } = exported.cluster;
-  const ws = new Workspace(from.ports, from.listener, { ...from.choice, cluster: name }, from.command, from.consents);
+  const ws = from.with({ cluster: name });
   await ws.change(async ({ files, store }) => {
     const [certificate = '', key = ''] = [members.get('operator.crt'), members.get('operator.key')];
     const exportedAt = readPem(certificate).validFromDate;

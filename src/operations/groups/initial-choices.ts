@@ -3,7 +3,7 @@ import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { FILL_IN } from '../../config/fill-in.ts';
 import { type InitialFileOptions, renderInitialFile } from '../../config/initial-cluster-file.ts';
-import { proposedRegions } from '../../planning/topology/default-regions.ts';
+import { traitsOf } from '../../machines/driver-traits.ts';
 import { memoryOfSize } from '../../provision/sizes.ts';
 import { CLUSTER_FILE } from '../../state/home.ts';
 import { type Settings, topInForce } from '../../config/settings.ts';
@@ -124,7 +124,7 @@ async function availableRegions(ws: WorkspaceView, settings: Settings, driver: s
 
   // An existing Azure cluster keeps the default region that it was created with.
   const region = driver === 'azure' ? String((await ws.driverOptions(driver, settings))['region']) : '';
-  const all = proposedRegions(driver, region);
+  const all = traitsOf(driver).proposedRegions(region);
   return { all, defaultCount: Math.min(all.length, DEFAULT_REGION_COUNT) };
 }
 

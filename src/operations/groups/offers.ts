@@ -23,7 +23,7 @@ import {
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
 import { isTolerated, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { pricesOf } from '../orders/create-cost.ts';
 import { type ResolvedRequest, resolveCreateRequests } from '../orders/create-request.ts';
 import { lastKnownPrice } from './provider-state.ts';
@@ -89,9 +89,7 @@ export async function readSupply(
     if (!spansProviders(ws)) return await read(ws);
     // A prompt for consent must not count against the time limit.
     await ws.driver(driver);
-    return await queryProvider(ws, driver, (signal) =>
-      read(new Workspace({ ...ws.ports, signal }, ws.listener, ws.choice, ws.command, ws.consents)),
-    );
+    return await queryProvider(ws, driver, (signal) => read(ws.with({}, { signal })));
   } catch (error) {
     if (!isTolerated(ws, error)) throw error;
     return { driver, offers: offersOf([]), perHour: await lastKnownPrice(ws, name, driver), outage: error.message };

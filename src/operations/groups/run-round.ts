@@ -1,4 +1,5 @@
 /** Executes the steps of one round, exactly as they were planned. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { type BeltError, isBeltError, type Outcome } from '../../errors.ts';
 import { engineKey } from '../../planning/groups/engines.ts';
 import type { Results } from '../../planning/groups/history.ts';
@@ -308,7 +309,7 @@ async function change(
     const actions: Actions = {
       label: ({ on }) => label(ctx, swarm, on, store),
       destroy: async ({ on }) => {
-        const hosts = on.filter((name) => store.state.machines[name]?.driver === 'generic');
+        const hosts = on.filter((name) => usesOwnServers(store.state.machines[name]?.driver));
         if (hosts.length > 0) await clearHosts(ws, access, open, hosts);
         await releaseKeys(ws, hosts, { keepListed: true });
         await destroy(ws, store, on);

@@ -1,4 +1,5 @@
 /** How `belt apply` gets into the hosts that a cluster file lists, and into those that were recreated since. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -27,7 +28,7 @@ export interface RecreatedHost {
 
 /** Compares the host keys of `machines` with the pinned ones. A key that the configuration contradicts is reported. */
 export async function findRecreatedHosts(ws: WorkspaceView, machines: readonly Machine[]): Promise<RecreatedHost[]> {
-  const pinned = machines.filter(({ name, driver }) => driver === 'generic' && name in ws.cluster().state.hostKeys);
+  const pinned = machines.filter(({ name, driver }) => usesOwnServers(driver) && name in ws.cluster().state.hostKeys);
   if (pinned.length === 0) return [];
 
   const listed = await listedHosts(ws);

@@ -1,4 +1,5 @@
 /** Reads servers' own firewalls, to report ports that are open to strangers or closed to new nodes. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { type Command, cmd, formatCommand } from '../../hint.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { asUser, openPortsCommand, restrictCommands } from '../../net/host-firewall.ts';
@@ -21,7 +22,7 @@ const PEERS_MAX = 20;
 
 /** belt manages the firewall of other machines. A server that does not answer is left out. */
 async function readFirewalls(ws: WorkspaceView, machines: readonly Machine[]): Promise<Server[]> {
-  const hosts = machines.filter(({ driver }) => driver === 'generic');
+  const hosts = machines.filter(({ driver }) => usesOwnServers(driver));
   const outcomes = await inspectAll(ws, hosts, undefined, { rules: true });
   return outcomes.flatMap((one, at) => (one.ok ? { machine: hosts[at] as Machine, facts: one.value } : []));
 }

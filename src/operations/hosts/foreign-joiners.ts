@@ -1,4 +1,5 @@
 /** Keeps the manager of another swarm from becoming a node, because removing that node would erase its swarm. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { ApiNode } from '../../planning/docker/objects.ts';
@@ -12,7 +13,7 @@ import { inspectAll } from './host-shells.ts';
 export async function guardJoiners(ws: WorkspaceView, swarm: Swarm, machines: readonly Machine[]): Promise<void> {
   const outcomes = await inspectAll(
     ws,
-    machines.filter(({ driver }) => driver === 'generic'),
+    machines.filter(({ driver }) => usesOwnServers(driver)),
   );
   const managers = outcomes.flatMap((one) =>
     one.ok && !one.value.isBeltNode && one.value.swarm?.ControlAvailable

@@ -1,4 +1,5 @@
 /** Notices that the cluster's hosts run a swarm which belt does not manage, so that commands can point to adoption. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { cmd, BeltError } from '../../errors.ts';
 import { type Command, formatCommand } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -21,7 +22,7 @@ async function findUnmanagedSwarm(ws: WorkspaceView, names?: readonly string[]):
   if (!clusterExists(ws.home, ws.clusterName)) return null;
   const { files, state } = ws.cluster();
   const hosts = Object.values(state.machines).filter(
-    ({ driver, name }) => driver === 'generic' && (names?.includes(name) ?? true),
+    ({ driver, name }) => usesOwnServers(driver) && (names?.includes(name) ?? true),
   );
   if (hosts.length === 0 || agentCacheIn(files.folder).managers.length > 0) return null;
   const { inspectAll } = await import('./host-shells.ts');

@@ -1,4 +1,5 @@
 /** Removes the cluster's SSH key from hosts that leave the cluster. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { within } from '../../concurrency/clock.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -25,7 +26,7 @@ export async function releaseKeys(
   const { files, state } = ws.cluster();
   const hosts = names
     .flatMap((name) => state.machines[name] ?? [])
-    .filter((one) => one.driver === 'generic' && !isRecreated(ws, one));
+    .filter((one) => usesOwnServers(one.driver) && !isRecreated(ws, one));
   if (hosts.length === 0) return;
 
   const listed = keepListed ? await listedHosts(ws) : [];

@@ -2,6 +2,7 @@
  * Notices that the hosts of a cluster file already run that cluster, as in a fresh clone of its project. Otherwise
  * `apply` would create a second CA, and could only continue by erasing the hosts' state.
  */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
@@ -98,6 +99,6 @@ async function inspectWithAnyLogin(base: WorkspaceView, target: string, id: stri
   const facts = await inspectHost(ownLogin(ws, await ownRoute(ws, target)).shell).catch(() => null);
   if (facts !== null || !clusterExists(ws.home, ws.clusterName)) return facts;
 
-  const machine = Object.values(ws.cluster().state.machines).find((one) => one.driver === 'generic' && one.id === id);
+  const machine = Object.values(ws.cluster().state.machines).find((one) => usesOwnServers(one.driver) && one.id === id);
   return machine === undefined ? null : inspectHost(machineShell(ws, machine)).catch(() => null);
 }

@@ -1,4 +1,5 @@
 /** Returns hosts that belt did not create to their previous state. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { uninstallFromHosts as clearAll } from '../../swarm/nodes/uninstall-host.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.ts';
@@ -46,6 +47,6 @@ export async function clearHosts(
 export function describeRelease(ws: WorkspaceView, step: Step): Step {
   if (step.do !== 'destroy') return step;
   const { machines } = ws.cluster().state;
-  const areHosts = step.on.every((name) => machines[name]?.driver === 'generic');
+  const areHosts = step.on.every((name) => usesOwnServers(machines[name]?.driver));
   return areHosts ? { ...step, why: 'uninstall belt and release the hosts, which keep running' } : step;
 }

@@ -1,4 +1,5 @@
 /** Records invited machines as `generic` hosts, and joins them as workers over SSH. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { within } from '../../concurrency/clock.ts';
 import { asBeltError } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -138,7 +139,7 @@ async function joinRecorded(ws: Workspace, swarm: Swarm, all: readonly string[],
   const { machines } = ws.cluster().state;
   const hosts = (await outsiders())
     .flatMap((name) => machines[name] ?? [])
-    .filter(({ driver }) => driver === 'generic');
+    .filter(({ driver }) => usesOwnServers(driver));
   if (hosts.length === 0) return;
   await clearExistingHosts(
     ws,

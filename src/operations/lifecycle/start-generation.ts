@@ -1,4 +1,5 @@
 /** Starts a generation for a successor of the managers, so that the former side changes nothing (machines/generation.ts). */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { type Generation, nextGeneration } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { replaceDeferred } from '../../workspace/deferred-work.ts';
@@ -28,7 +29,7 @@ export async function startGeneration(ws: WorkspaceView, succession: Succession)
   const { managers, hasAliases = false, generation } = succession;
   if (generation === undefined) await requireNewestGeneration(ws, { signal: ws.signal });
 
-  const clouds = new Set(managers.map(({ driver }) => driver).filter((name) => name !== 'generic'));
+  const clouds = new Set(managers.map(({ driver }) => driver).filter((name) => !usesOwnServers(name)));
   noteGeneration(ws, generation ?? nextGeneration(establishedGeneration(ws), ws.ports.now(), { hasAliases }));
   replaceDeferred(
     ws,

@@ -17,7 +17,7 @@ import {
 } from '../../swarm/metrics/monitor-secrets.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { requireEngines } from '../engines/require-engines.ts';
 import type { DeployOptions } from '../stacks/deploy-options.ts';
 import { deployStack } from '../stacks/deploy-stack.ts';
@@ -58,7 +58,7 @@ export function deployMonitor(
       };
       const builtIn = path.join(templateFolder(), 'stacks', MONITOR_STACK, 'compose.yaml');
       const deployment = await deployStack(
-        new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents),
+        ws.with({}, { env }),
         { name: MONITOR_STACK, files: files.length > 0 ? files : [builtIn], envFiles: [], profiles: [] },
         { ...options, build: false, isBuiltIn: true, rollback: true },
       );

@@ -2,6 +2,7 @@
  * Updates firewall rules and agent endpoints from the clouds' lists. Rules come first, because agents may be
  * unreachable without them.
  */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
 import type { StateStore } from '../../state/store.ts';
@@ -79,7 +80,7 @@ function notifyAgents(ws: Workspace, bootMs?: number): Promise<Pick<AppliedNetwo
     const untold = outcomes.filter(({ ok }) => !ok).map(({ name }) => name);
     const moved = await recordNodeAddresses(access, machines);
     // An agent reads its own private address and network from a file that only a bootstrap writes.
-    const hosts = compressNames(moved.filter((name) => store.state.machines[name]?.driver === 'generic'));
+    const hosts = compressNames(moved.filter((name) => usesOwnServers(store.state.machines[name]?.driver)));
     if (hosts !== '')
       ws.tell(
         'host_moved',

@@ -1,4 +1,5 @@
 /** Forms a swarm with the managers of a topology, chosen by their machines' datacenters. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
 import { together } from '../../concurrency/together.ts';
 import { BeltError, type Outcome } from '../../errors.ts';
@@ -233,7 +234,7 @@ function networkAdvice({ plan: { kind, mtu }, why }: ClusterPlan, managers: read
   const option = `Create your overlay networks with --opt com.docker.network.driver.mtu=${mtu.overlay}, or large packets will be fragmented`;
   if (kind === 'mesh') return [`Engines will connect over a WireGuard mesh: ${why}`, option];
   if (needsOverlayMtu({ kind, mtu })) return [option];
-  return managers.some(({ driver }) => driver === 'generic')
+  return managers.some(({ driver }) => usesOwnServers(driver))
     ? ['Engines will connect by private addresses. To be able to restore onto other hosts, set network: mesh.']
     : [];
 }

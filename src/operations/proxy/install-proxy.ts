@@ -9,7 +9,7 @@ import { PROXY_SERVICE, PROXY } from '../../planning/domains/label.ts';
 import type { PortHolders, ProxyPlan } from '../domains/plan-proxy.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { deployBuiltIn } from '../stacks/deploy-stack.ts';
 import { pullBuiltIn } from '../stacks/pull-images.ts';
 import type { ComposeRequest } from '../stacks/run-compose.ts';
@@ -117,7 +117,7 @@ const proxyProject = (): ComposeRequest => ({
 function withVariables(ws: Workspace, variables: ProxyPlan['variables']): Workspace {
   const inherited = Object.entries(ws.ports.env).filter(([name]) => !/^(TRAEFIK|COMPOSE)_/.test(name));
   const env = { ...Object.fromEntries(inherited), ...variables };
-  return new Workspace({ ...ws.ports, env }, ws.listener, ws.choice, ws.command, ws.consents);
+  return ws.with({}, { env });
 }
 
 export const pullProxy = (ws: Workspace, swarm: Swarm, { variables, active }: ProxyPlan): Promise<void> =>

@@ -1,4 +1,5 @@
 /** The MTU of new overlay networks on the user's own servers. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { MESH_OVERLAY_MTU, MTU_OPTION } from '../../planning/stacks/convert.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 
@@ -15,7 +16,7 @@ interface NetworkRequest {
 export async function withRoomForMesh<T extends NetworkRequest>(swarm: Swarm, network: T): Promise<T> {
   if (network.Driver !== 'overlay') return network;
   const { voters } = await swarm.survey();
-  if (!voters.some(({ name }) => swarm.driverOf(name) === 'generic')) return network;
+  if (!voters.some(({ name }) => usesOwnServers(swarm.driverOf(name)))) return network;
 
   return { ...network, Options: { [MTU_OPTION]: String(MESH_OVERLAY_MTU), ...network.Options } };
 }

@@ -1,4 +1,5 @@
 /** belt 0.5.0 recorded a single server behind NAT without its own address. Servers in its network require that. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { configData } from '../../config/config-file.ts';
 import { readUserText, writeUserText } from '../../files/user-text.ts';
 import { editYaml, valueAt } from '../../input/yaml-edit.ts';
@@ -26,7 +27,7 @@ const AGENT_CONFIGURATION = ['configuration', 'certificate', 'start'];
  */
 export async function repairAddresses(ws: Workspace): Promise<void> {
   const [machine, ...others] = Object.values(ws.cluster().state.machines);
-  if (machine?.driver !== 'generic' || others.length > 0 || ws.choice.dryRun) return;
+  if (machine === undefined || !usesOwnServers(machine.driver) || others.length > 0 || ws.choice.dryRun) return;
   if (machine.privateIpv4 !== null || machine.publicIpv4 === null) return;
 
   const [inspected] = await inspectAll(ws, [machine]);

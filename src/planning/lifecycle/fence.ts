@@ -1,4 +1,5 @@
 /** Decides how belt keeps machines from running beside their successors. Pure. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -43,7 +44,7 @@ export function decideFence(machines: readonly Machine[], lists: FenceLists): Fe
   for (const machine of machines) {
     const current = byId.get(machine.id)?.find((one) => isSameMachine(one, machine));
     // The generic driver lists every unreachable host as off.
-    if (machine.driver === 'generic') unfenced.push({ machine, why: 'existing_server' });
+    if (usesOwnServers(machine.driver)) unfenced.push({ machine, why: 'existing_server' });
     else if (lists === null || isDown(lists.down, machine)) unfenced.push({ machine, why: 'no_list' });
     else if (current !== undefined) (current.status === 'off' ? off : powerOff).push(machine);
     else if (answering.has(machine.driver)) gone.push(machine);

@@ -1,4 +1,5 @@
 /** Decides which machine has each name, from the folder, the shared records, the node table and the clouds. Pure. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isCreatedAfter, isSameMachine, machineUid } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { nameProblem } from '../../range/names.ts';
@@ -119,7 +120,7 @@ export function reconcileInventory(sources: InventorySources): Reconciliation {
 function cloudsOf({ clouds, adopts }: InventorySources, sweeps: readonly Sweep[]): Clouds {
   const down = sweeps.flatMap((sweep) => sweep.down);
   // The generic driver lists only the hosts that this computer has claimed.
-  const complete = new Set(sweeps.map(({ driver }) => driver).filter((driver) => driver !== 'generic'));
+  const complete = new Set(sweeps.map(({ driver }) => driver).filter((driver) => !usesOwnServers(driver)));
   return {
     down,
     wereAsked: clouds !== 'not asked',
@@ -192,7 +193,7 @@ function chooseRecord(
   }
 
   const isSuccessor = own === undefined || isCreatedAfter(shared, own);
-  if (isSuccessor && (isNode || shared.driver === 'generic')) return shared;
+  if (isSuccessor && (isNode || usesOwnServers(shared.driver))) return shared;
 
   // The entry of a machine that was destroyed outside belt remains, so the cloud must confirm any other.
   if (!clouds.wereAsked) return 'undecided';

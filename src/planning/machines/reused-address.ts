@@ -1,4 +1,5 @@
 /** Decides whether a recorded address now belongs to another machine, because clouds reuse addresses. Pure. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { operatorAddress } from '../network/reach.ts';
 import { isCreatedAfter } from '../../machines/identity.ts';
@@ -15,7 +16,7 @@ export function hasVacatedAddress({ machines, missing, down }: Listing, name: st
   if (missing.some((one) => one.name === name)) return true;
   const machine = machines.find((one) => one.name === name);
   // The `generic` driver does not list the hosts that a colleague has added.
-  if (machine === undefined) return down.length === 0 && machines.every(({ driver }) => driver !== 'generic');
+  if (machine === undefined) return down.length === 0 && machines.every(({ driver }) => !usesOwnServers(driver));
   return machine.status !== 'unknown' && ![machine.publicIpv4, machine.privateIpv4, machine.hostName].includes(host);
 }
 

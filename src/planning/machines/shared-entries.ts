@@ -1,4 +1,5 @@
 /** The machine records and pinned keys that the cluster shares, and how an operation changes them. Pure. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isCreatedAfter, isSameMachine, machineUid } from '../../machines/identity.ts';
 import type { ClusterState, HostKeyRecord, MachineRecord } from '../../state/state.ts';
 
@@ -37,7 +38,7 @@ export function entriesOf(
     .sort()
     .flatMap((name) => {
       const machine = machines[name];
-      if (machine === undefined || (machine.driver === 'generic') !== (list === 'hosts')) return [];
+      if (machine === undefined || usesOwnServers(machine.driver) !== (list === 'hosts')) return [];
       return [{ machine, hostKey: hostKeys[name] ?? null, agentKey: agentKeyOf(name) ?? null, removedAt: null }];
     });
 }

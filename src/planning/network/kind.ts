@@ -1,4 +1,5 @@
 /** Chooses between a private network and a mesh. The choice is made once, when the swarm is created. */
+import { traitsOf } from '../../machines/driver-traits.ts';
 import { disconnectedPairs, type Peerings, type Place } from './place.ts';
 import type { NetworkKind } from './refusals.ts';
 
@@ -13,15 +14,6 @@ export type PlacedMachine = Pick<Place, 'name' | 'network' | 'hasEngine' | 'driv
   /** `ec2:eu-west-1/eu-west-1a`. */
   readonly datacenter: string;
 };
-
-/**
- * Returns the scope in which a new machine can reuse a private address, or null if it cannot. Docker identifies nodes
- * by address, so a restore depends on this. Existing hosts keep their addresses.
- */
-export function addressReuseScope(driver: string): 'region' | 'zone' | null {
-  if (driver === 'ec2') return 'zone';
-  return ['local', 'docker', 'generic', 'azure', 'openstack', 'hetzner'].includes(driver) ? 'region' : null;
-}
 
 /**
  * Resolves the configured network kind. `auto` is private if all engines can reach each other privately and a recreated
@@ -43,13 +35,14 @@ export function chooseKind(
       kind: 'mesh',
       why: `${disconnected.map(networkOf).join(' and ')} cannot reach each other by private address`,
     };
-  const unstable = engines.find(({ driver }) => addressReuseScope(driver) === null);
+  const unstable = engines.find(({ driver }) => traitsOf(driver).addressScope === null);
   if (unstable !== undefined)
     return { kind: 'mesh', why: `${unstable.driver} assigns a new private address to a recreated machine` };
   // The kind is chosen once, and the swarm may outgrow its first network later.
-  if (engines.some(({ driver }) => driver === 'hetzner'))
-    return { kind: 'mesh', why: 'a hetzner network holds at most 100 machines' };
-  const zoned = engines.filter(({ driver }) => addressReuseScope(driver) === 'zone');
+  const limited = engines.find(({ driver }) => traitsOf(driver).networkLimit !== null)?.driver;
+  if (limited !== undefined)
+    return { kind: 'mesh', why: `a ${limited} network holds at most ${traitsOf(limited).networkLimit} machines` };
+  const zoned = engines.filter(({ driver }) => traitsOf(driver).addressScope === 'zone');
   if (new Set(zoned.map(({ datacenter }) => datacenter)).size > 1)
     return {
       kind: 'mesh',

@@ -1,4 +1,5 @@
 /** Plans a cluster's network (flows, rules, refusals, addresses and MTU) from its machines and configuration. */
+import { traitsOf } from '../../machines/driver-traits.ts';
 import { cmd, type HintInput } from '../../errors.ts';
 import { formatHint } from '../../hint.ts';
 import { controllerFlows, flowsOf, type Flow } from './flows.ts';
@@ -60,8 +61,8 @@ export interface LimitRefusal {
   readonly hint: HintInput;
 }
 
-/** MTU inside a private network where it is not 1500. */
-const PRIVATE_MTU: Readonly<Record<string, number>> = { ec2: 9001, openstack: 1450, hetzner: 1450 };
+/** The largest MTU of a private network. */
+const JUMBO_MTU = 9001;
 export const DEFAULT_MTU = 1500;
 /** The overhead of VXLAN, and of WireGuard over IPv4. */
 export const VXLAN_BYTES = 50;
@@ -143,10 +144,7 @@ export function mtuOf(
 ): { readonly path: number; readonly overlay: number } {
   const isSingleNetwork =
     groupByNetwork(places, peerings).length <= 1 && new Set(places.map(({ network }) => network)).size <= 1;
-  const inside = Math.min(
-    ...places.map(({ driver }) => PRIVATE_MTU[driver] ?? DEFAULT_MTU),
-    PRIVATE_MTU['ec2'] ?? DEFAULT_MTU,
-  );
+  const inside = Math.min(...places.map(({ driver }) => traitsOf(driver).privateMtu), JUMBO_MTU);
   const between = Math.min(inside, DEFAULT_MTU);
   const path = places.length > 0 && isSingleNetwork ? inside : between;
   return { path, overlay: (kind === 'mesh' ? between - WIREGUARD_BYTES : path) - VXLAN_BYTES };

@@ -1,4 +1,5 @@
 /** The one rule for how a caller reaches a machine. Pure. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { joinHostPort } from '../../net/addresses.ts';
@@ -46,7 +47,7 @@ export function routeTo(caller: Caller, target: Machine, peerings: Peerings): Ro
 /** A cloud's firewall admits operators to a public address. belt does not know the firewall of an existing host. */
 function isBehind({ machine, isNamed }: FarEnd, target: Machine): boolean {
   if (isNamed && isSameMachine(machine ?? undefined, target)) return false;
-  return target.publicIpv4 === null || target.driver === 'generic';
+  return target.publicIpv4 === null || usesOwnServers(target.driver);
 }
 
 /** NAT routers often drop connections from a machine to its own public address. Simulated machines keep their own. */
@@ -58,7 +59,7 @@ function routeFrom(from: Machine, target: Machine, peerings: Peerings): Route {
   if (isSameMachine(from, target)) return { host: ownHost(listed), isTunneled: false, isItself: true };
 
   // belt's cloud firewalls admit the managers to SSH and Docker's API by their public addresses.
-  const host = target.driver === 'generic' ? memberAddress(from, target, peerings) : listed;
+  const host = usesOwnServers(target.driver) ? memberAddress(from, target, peerings) : listed;
   return { host: host ?? listed, isTunneled: false, isItself: false };
 }
 
@@ -72,7 +73,7 @@ function memberAddress(from: Machine, target: Machine, peerings: Peerings): stri
  * then the agent's certificate, prove that it is that machine.
  */
 export function machineAt(machines: readonly Machine[], host: string, port: number): Machine | undefined {
-  const hosts = machines.filter(({ driver }) => driver === 'generic');
+  const hosts = machines.filter(({ driver }) => usesOwnServers(driver));
   return (
     hosts.find(({ id }) => id === joinHostPort(host, port)) ??
     hosts.find((one) => operatorAddress(one) === host && one.sshPort === port)

@@ -1,4 +1,5 @@
 /** Plans the machines of a restore: which are recreated, which one gets the backup, and which nodes join it. Pure. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { BeltError } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -61,7 +62,7 @@ export interface MachinePlan<B extends SavedSwarm> extends NodePlan {
 export const placeOf = (machine: Machine): Place => ({
   name: machine.name,
   address: ownAddress(machine),
-  publicAddress: machine.driver === 'generic' ? machine.publicIpv4 : null,
+  publicAddress: usesOwnServers(machine.driver) ? machine.publicIpv4 : null,
 });
 
 /** Throws `refused` if a manager survives or the machines cannot take the backup, and `unreachable` if one is gone. */

@@ -13,6 +13,7 @@
  *
  * Pure.
  */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { BeltError, cmd, MANAGER_OF_OTHER_CA, STILL_RUNNING } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { spanOf } from '../../range/counted.ts';
@@ -118,13 +119,13 @@ function driversListingCluster(fleet: Witnesses['fleet'], spares: readonly strin
 
 /** The generic driver lists only the hosts that this computer has claimed, and any unreachable one as off. */
 const unlistedIn = (fleet: Witnesses['fleet']): MachineFleet['missing'] =>
-  fleet?.missing.filter(({ driver }) => driver !== 'generic') ?? [];
+  fleet?.missing.filter(({ driver }) => !usesOwnServers(driver)) ?? [];
 
 /** The names of the machines that do not run, according to a cloud that lists the cluster. */
 export function goneOrOff(fleet: Witnesses['fleet'], spares: readonly string[]): string[] {
   const confirmed = driversListingCluster(fleet, spares);
   const gone = unlistedIn(fleet).filter(({ driver }) => confirmed.has(driver));
-  const off = fleet?.machines.filter(({ status, driver }) => status === 'off' && driver !== 'generic') ?? [];
+  const off = fleet?.machines.filter(({ status, driver }) => status === 'off' && !usesOwnServers(driver)) ?? [];
   return [...gone, ...off].map(({ name }) => name);
 }
 

@@ -216,15 +216,6 @@ interface Machines {
   readonly isThere: (manager: Pick<SeenManager, 'id' | 'name'>) => boolean;
 }
 
-/** Drivers whose machines are let in by rules of belt's: silence of all may be about the operator's own address. */
-export const GUARDED: ReadonlySet<string | undefined> = new Set([
-  'azure',
-  'digitalocean',
-  'ec2',
-  'hetzner',
-  'openstack',
-]);
-
 /** How many managers' failures an error lists. */
 const CAUSES_MAX = 3;
 

@@ -1,5 +1,5 @@
 /** The arguments of a `belt create` that makes a topology fit. Pure. */
-import { proposedRegions } from './default-regions.ts';
+import { traitsOf } from '../../machines/driver-traits.ts';
 import type { Topology } from './parse.ts';
 import type { Candidate } from './placement.ts';
 import { withoutZone } from './zones.ts';
@@ -22,7 +22,7 @@ function namesAfter(last: string, count: number, taken: ReadonlySet<string>): st
 
 /** `used`, cut or extended to `count` regions. Null if belt knows too few regions of the driver. */
 function regionsFor(driver: string, used: readonly string[], count: number): string[] | null {
-  const proposed = proposedRegions(driver, withoutZone(used[0] ?? ''));
+  const proposed = traitsOf(driver).proposedRegions(withoutZone(used[0] ?? ''));
   // EC2's zone us-east-1a is also written us-east-1/us-east-1a.
   const unused = proposed.filter((place) => !used.some((one) => one === place || one.endsWith(`/${place}`)));
   const all = [...used, ...unused];

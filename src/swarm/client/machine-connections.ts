@@ -2,11 +2,11 @@
  * SSH connections to the cluster's machines: the cluster's key, host keys pinned as they are seen, a budget for
  * machines that are still booting.
  */
+import { traitsOf, usesOwnServers } from '../../machines/driver-traits.ts';
 import { takeOwnKey } from '../../bootstrap/first-contact.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { newerAtAddress } from '../../planning/machines/reused-address.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
-import { GUARDED } from '../../planning/swarm/survey.ts';
 import type { ClusterState, HostKeyRecord } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { startHint } from '../../machines/start-hint.ts';
@@ -57,7 +57,7 @@ function mayLackKey(
   known: Pick<HostKeyRecord, 'source'> | null,
   nowMs: number,
 ): boolean {
-  if (machine.driver === 'generic' || (known !== null && known.source !== 'injected')) return false;
+  if (usesOwnServers(machine.driver) || (known !== null && known.source !== 'injected')) return false;
   return machine.createdAt === null || nowMs - Date.parse(machine.createdAt) < YOUNG_MS;
 }
 
@@ -121,7 +121,7 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
     });
   } catch (error) {
     if (!isBeltError(error, 'unreachable')) throw error;
-    if (!isOff) throw GUARDED.has(machine.driver) ? behindFirewall(error) : error;
+    if (!isOff) throw traitsOf(machine.driver).hasFirewalls ? behindFirewall(error) : error;
     throw new BeltError('unreachable', `${name} is powered off`, {
       machine: name,
       cause: error,
@@ -189,7 +189,7 @@ export class MachineConnections {
         return openMachine(machine, login);
 
       const mayBeReplaced = isBeltError(error, 'host_key_changed') || isBeltError(error, 'unreachable');
-      if (!mayBeReplaced || machine.driver === 'generic') throw error;
+      if (!mayBeReplaced || usesOwnServers(machine.driver)) throw error;
 
       this.#successors ??= this.#options.findSuccessors?.();
       await this.#successors;

@@ -4,6 +4,7 @@
  */
 import { randomBytes, type X509Certificate } from 'node:crypto';
 
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { hostOf, joinHostPort } from '../../net/addresses.ts';
 import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress, ownAddress } from '../../planning/network/reach.ts';
@@ -139,7 +140,7 @@ export class Swarm {
     const { moved, followsManagers } = this.#surveyor;
     for (const { name, role, address } of followsManagers ? nodes : []) {
       const machine = this.machine(name);
-      if (role !== 'worker' || machine?.driver === 'generic') continue;
+      if (role !== 'worker' || usesOwnServers(machine?.driver)) continue;
       if (machine !== undefined && hostOf(address) === operatorAddress(machine)) moved.delete(name);
       else moved.set(name, address);
     }

@@ -10,6 +10,7 @@ import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import type { Duplex } from 'node:stream';
 
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -151,7 +152,7 @@ export class Routes {
     const { host, isTunneled } = this.to(machine);
     const isRerouted = isTunneled || host !== options.host;
     const dial = (): Promise<Duplex> => this.open(machine, options.port);
-    if (machine.driver !== 'generic' && !this.#ws.choice.sharesLogins) {
+    if (!usesOwnServers(machine.driver) && !this.#ws.choice.sharesLogins) {
       if (isTunneled) await this.#forwarder();
       return (await import('../../ssh/client.ts')).connectSsh({ ...options, via: isRerouted ? dial : undefined });
     }

@@ -1,4 +1,5 @@
 /** Writes the inventory's decisions to the cluster's folder. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isBeltError } from '../../errors.ts';
 import { isUnwritable } from '../../files/atomic-file.ts';
 import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
@@ -84,7 +85,7 @@ function applyChanges(state: ClusterState, changes: readonly InventoryChange[]):
 /** Drops this computer's claims on hosts that another operator has released. The hosts are not contacted. */
 async function releaseHosts(ws: Workspace, changes: readonly InventoryChange[]): Promise<void> {
   const ids = changes.flatMap(({ before, machine }) =>
-    before?.driver === 'generic' && before.createdAt !== machine?.createdAt ? before.id : [],
+    before !== undefined && usesOwnServers(before.driver) && before.createdAt !== machine?.createdAt ? before.id : [],
   );
   if (ids.length > 0 && !ws.ports.env['BELT_NO_CLOUD']) await (await ws.driver('generic')).destroy(ids, ws.signal);
 }

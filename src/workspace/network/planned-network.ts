@@ -1,4 +1,5 @@
 /** The network preview and warnings that `belt create` prints before it orders machines. */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { DRIVERS } from '../../../drivers/registry.ts';
 import { BeltError } from '../../errors.ts';
 import { plannedMachineRecords } from '../../planning/network/planned-machines.ts';
@@ -78,7 +79,7 @@ export async function plannedPlaces(ctx: WorkspaceView, ordered: readonly Ordere
     options.set(driver, await ctx.driverOptions(driver, settings));
   return ordered.map(({ name, driver, region, zone }) => {
     const { network, public_addresses: isPublic } = options.get(driver) ?? {};
-    const named = driver === 'generic' ? `generic:${String(network)}` : driver === 'local' ? 'local' : null;
+    const named = usesOwnServers(driver) ? `generic:${String(network)}` : driver === 'local' ? 'local' : null;
     const shared = DRIVERS[driver]?.networkOfRegion?.(region) ?? null;
     // Networks that belt creates on OpenStack have a NAT router.
     const hasEgress = driver === 'openstack' && network === undefined;

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
+import { usesOwnServers } from '../../../machines/driver-traits.ts';
 import { issuedAt } from '../../../certs/identity.ts';
 import { BeltError, cmd } from '../../../errors.ts';
 import type { Machine } from '../../../machines/machine.ts';
@@ -79,7 +80,7 @@ export async function chooseProxy(
   machine: Machine,
   { machines, nodes, isTunneled }: ClusterRecords & { readonly isTunneled: boolean },
 ): Promise<string | null> {
-  const canTunnel = ({ driver, publicIpv4 }: Machine): boolean => driver === 'generic' || publicIpv4 === null;
+  const canTunnel = ({ driver, publicIpv4 }: Machine): boolean => usesOwnServers(driver) || publicIpv4 === null;
   const isFiltered = async (one: Machine): Promise<boolean> =>
     (await probePort(ws, operatorAddress(one) ?? one.name, AGENT_PORT)) === 'filtered';
 

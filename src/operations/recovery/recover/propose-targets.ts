@@ -11,7 +11,7 @@ import {
   withTarget,
 } from '../../../planning/recovery/recover/targets.ts';
 import { isWithinPlace } from '../../../planning/recovery/relocate-regions.ts';
-import { proposedRegions } from '../../../planning/topology/default-regions.ts';
+import { traitsOf } from '../../../machines/driver-traits.ts';
 import { regionsOffering } from '../../../provision/searched-regions.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { requireQuotas } from '../../orders/create-quota.ts';
@@ -26,7 +26,7 @@ const SEARCH = { candidates: 8, ms: 60_000 } as const;
 async function regionsOf(ws: Workspace, driver: string): Promise<readonly string[]> {
   const listed = await (await ws.beside(driver, 'regions'))?.(ws.signal);
   const known = listed ?? regionsOffering(await (await ws.driver(driver)).types(ws.signal));
-  return known?.length ? known : proposedRegions(driver, '');
+  return known?.length ? known : traitsOf(driver).proposedRegions('');
 }
 
 /** Throws the reason why the relocation cannot follow `rules`, such as a missing size, quota or network. */

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:f
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
+import { usesOwnServers } from '../../../machines/driver-traits.ts';
 import { caDigest } from '../../../certs/join-token.ts';
 import { splitPem } from '../../../certs/identity.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../../errors.ts';
@@ -40,7 +41,7 @@ export function restoredConfig(
 
   const configured = valueAt(configData({ name: 'config.yml', content: config }), ['network']) ?? 'auto';
   const areConnectedServers = machines.every(
-    ({ driver, network }) => driver === 'generic' && network !== null && network === machines[0]?.network,
+    ({ driver, network }) => usesOwnServers(driver) && network !== null && network === machines[0]?.network,
   );
   const keepsAuto = configured === 'auto' && machines.length > 0 && areConnectedServers;
   return portableConfig(keepsAuto ? [config] : [config, 'network: private']);

@@ -1,6 +1,7 @@
 /** Plans `belt backup restore --onto`: checks the servers, and rewrites the backup as if it had been taken on them. */
 import { lookup } from 'node:dns/promises';
 
+import { usesOwnServers } from '../../../machines/driver-traits.ts';
 import { BeltError, cmd } from '../../../errors.ts';
 import type { Machine } from '../../../machines/machine.ts';
 import { isIpv4, joinHostPort } from '../../../net/addresses.ts';
@@ -72,7 +73,8 @@ async function requireLost(
     const answers = await ws.during('look', 'checking the former machines', null, () =>
       swarm.healths(names, ANSWER_MS),
     );
-    const listed = fleet?.machines.filter(({ driver, status }) => driver !== 'generic' && status !== 'unknown') ?? [];
+    const listed =
+      fleet?.machines.filter(({ driver, status }) => !usesOwnServers(driver) && status !== 'unknown') ?? [];
     const existing = new Set([
       ...answers.flatMap(({ machine, health }) => (health === null ? [] : machine)),
       ...listed.map(({ name }) => name),
@@ -153,7 +155,7 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
   const keepsGroups =
     relocation.heirs.size === 0 &&
     saved.backup.machines.length === hosts.length &&
-    agents.nodes.every(({ driver, size }) => driver === 'generic' && size === 'any');
+    agents.nodes.every(({ driver, size }) => usesOwnServers(driver) && size === 'any');
   const entries = relocation.nodes.map(({ name, region }, at) =>
     hostEntry({ ...(hosts[at] as NewHost).entry, name, region: keepsGroups ? (region ?? undefined) : undefined }),
   );

@@ -14,7 +14,7 @@ import { readReleases } from '../../../swarm/stacks/releases.ts';
 import { isRestorable } from '../../../swarm-agent/protocol/releases.ts';
 import { stopService } from '../../../swarm/volumes/volume-services.ts';
 import { SILENT } from '../../../workspace/listener.ts';
-import { Workspace } from '../../../workspace/workspace.ts';
+import type { Workspace } from '../../../workspace/workspace.ts';
 import { awaitStack } from '../../stacks/await-stack.ts';
 
 /** How long a service waits for dependencies that have been started, ms. */
@@ -96,7 +96,7 @@ async function awaitDependencies(
   });
   const wait = { deadline: performance.now() + NEEDS_MS, title: name, needs };
   // Several services wait at once, and share the restore's progress line.
-  const quiet = new Workspace(ws.ports, SILENT, ws.choice, ws.command, ws.consents);
+  const quiet = ws.with({}, { listener: SILENT });
   const { problems } = await awaitStack(quiet, swarm, stack, watch, wait);
   if (problems.length > 0)
     ws.tell('stack_warning', `Service ${name} no longer waits for its dependencies:\n  ${problems.join('\n  ')}`);

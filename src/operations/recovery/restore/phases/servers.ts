@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
+import { usesOwnServers } from '../../../../machines/driver-traits.ts';
 import { configData } from '../../../../config/config-file.ts';
 import { clusterNamedIn } from '../../../../config/cluster-file.ts';
 import { readUserText, writeUserText } from '../../../../files/user-text.ts';
@@ -67,7 +68,7 @@ export async function recordServers({ ws, onto: plan }: Restore): Promise<void> 
     throwFailure(
       await destroyMachines(
         store,
-        former.filter(({ driver }) => driver === 'generic'),
+        former.filter(({ driver }) => usesOwnServers(driver)),
         ws,
       ),
     );
