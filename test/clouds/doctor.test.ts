@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { startDigitalOcean, type DigitalOceanFake } from '../fakes/digitalocean/service.ts';
 import { startHosts } from '../fakes/hosts.ts';
+import { callsOf } from './at-limits.ts';
 import { digitalOceanLine } from './cloud-lines.ts';
 import { commandLine, rows, type CommandLine, type Ran } from './command-line.ts';
 
@@ -54,6 +55,22 @@ describe('belt doctor', () => {
       2,
     ]);
     expect((await belt('doctor')).stdout).toContain('no problems found');
+  }, 120_000);
+
+  test('removes many machines with at most twice the requests of rm', async () => {
+    const requestsOf = async (words) => {
+      const before = callsOf(fake.calls);
+      expect((await belt(words)).exit).toBe(0);
+      return callsOf(fake.calls) - before;
+    };
+    await belt('create 1gb spare[1:12]');
+    const removal = await requestsOf('rm spare[1:12] --yes');
+
+    const { droplets } = fake.account;
+    const [model] = droplets.values();
+    for (let id = 900; id < 912; id += 1) droplets.set(id, { ...model, id, name: `stray${id}` });
+    expect(await requestsOf('doctor --remove --yes')).toBeLessThanOrEqual(2 * removal);
+    expect(droplets.size).toBe(2);
   }, 120_000);
 
   test('takes the machines in again after the state was lost', async () => {

@@ -1,28 +1,30 @@
-/** Every command gives a replaced node the same things. It runs on Hetzner's fake, with real agents. */
+/**
+ * Every command gives a replaced node the same things. It runs on Hetzner's fake, with real agents.
+ * `site.belt` checks the firewalls and the balancers after each command. The simulator has the column for prepared images.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { destroyMachine } from '../../src/planning/steps/grants.ts';
+import { expandRanges } from '../../src/range/expand.ts';
 import { openCloud, REGIONS } from './regional-cloud.ts';
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 600_000 });
-const [a, b, c] = REGIONS.hetzner;
+const [a, b, c, d] = REGIONS.hetzner;
+const HOOKS = ['pre-create', 'post-create', 'pre-join', 'post-join'];
 let site;
 let firstSize;
 const json = async (command) => JSON.parse(await site.belt(`${command} --json`));
 const named = async (command, name) => (await json(command)).find((one) => one.name === name);
 const logOf = (kind) => readFileSync(`${site.folder}/${kind}.log`, 'utf8');
+const hookedBy = (hook) =>
+  expandRanges([...logOf('hooks').matchAll(new RegExp(`^${hook} (.+)`, 'gm'))].map(([, range]) => range));
 
 async function destroyInCloud(name) {
   const ws = site.workspace();
   const machine = ws.cluster().state.machines[name];
   ws.grants.add([destroyMachine(machine)], 'requested');
   await (await ws.driver()).destroy([machine.id], ws.signal);
-}
-
-async function expectNothingToDo() {
-  expect(await json('plan')).toMatchObject({ steps: [], loadBalancers: [] });
-  expect((await json('network apply')).rules.flatMap(({ added, removed }) => [...added, ...removed])).toEqual([]);
 }
 
 beforeAll(async () => {
@@ -41,7 +43,7 @@ load_balancers:
 `,
   );
   mkdirSync(`${folder}/.belt/hooks`, { recursive: true, mode: 0o700 });
-  for (const hook of ['pre-create', 'post-create', 'pre-join', 'post-join'])
+  for (const hook of HOOKS)
     writeFileSync(`${folder}/.belt/hooks/${hook}`, `#!/bin/sh\necho ${hook} $BELT_RANGE >>${folder}/hooks.log\n`, {
       mode: 0o700,
     });
@@ -49,9 +51,24 @@ load_balancers:
   await belt('cluster config --trust --yes');
   await belt('apply --yes');
   firstSize = (await named('ls', 'mg0')).size;
-  site.cloud.fake.project.settings.soldOut.push(...[a, b, c].map((region) => `${firstSize}@${region}`));
+  site.cloud.fake.project.settings.soldOut.push(...[a, b, c, d].map((region) => `${firstSize}@${region}`));
 });
 afterAll(() => site.close());
+
+async function customize(name) {
+  await site.belt(`swarm label ${name} rack=7`);
+  await site.belt(`swarm availability pause ${name}`);
+  for (const kind of ['setup', 'hooks']) writeFileSync(`${site.folder}/${kind}.log`, '');
+}
+
+async function expectWhole(name, replaced = [name]) {
+  const labels = name.startsWith('node') ? { rack: '7', tier: 'web' } : { rack: '7' };
+  expect(await named('swarm nodes', name)).toMatchObject({ status: 'ready', labels, availability: 'pause' });
+  expect((await named('ls', name)).size).not.toBe(firstSize);
+  expect(logOf('setup').trim().split('\n').sort()).toEqual(replaced);
+  for (const hook of HOOKS) expect(hookedBy(hook)).toContain(name);
+  expect((await json('lb ls')).flatMap(({ members }) => members.map((member) => member.name))).toContain(name);
+}
 
 test.each([
   ['recover --yes', 'mg0'],
@@ -59,23 +76,15 @@ test.each([
   ['swarm rebuild --create --yes', 'mg1'],
   ['swarm replace mg2 --yes', 'mg2'],
   ['apply --yes', 'node2'],
+  ['keep --once', 'node1'],
 ])('belt %s brings %s back whole', async (command, name) => {
-  await site.belt(`swarm label ${name} rack=7`);
-  await site.belt(`swarm availability pause ${name}`);
+  await customize(name);
   await destroyInCloud(name);
   await expect.poll(async () => (await named('swarm nodes', name)).status, { timeout: 90_000 }).toBe('down');
-  for (const kind of ['setup', 'hooks']) writeFileSync(`${site.folder}/${kind}.log`, '');
 
   await site.belt(command);
-
-  const labels = name.startsWith('node') ? { rack: '7', tier: 'web' } : { rack: '7' };
-  expect(await named('swarm nodes', name)).toMatchObject({ status: 'ready', labels, availability: 'pause' });
-  expect((await named('ls', name)).size).not.toBe(firstSize);
-  expect(logOf('setup')).toBe(`${name}\n`);
-  for (const hook of ['pre-create', 'post-create', 'pre-join', 'post-join'])
-    expect(logOf('hooks')).toContain(`${hook} ${name}\n`);
-  expect((await json('lb ls')).flatMap(({ members }) => members.map((member) => member.name))).toContain(name);
-  await expectNothingToDo();
+  await expectWhole(name);
+  expect((await json('plan')).steps).toEqual([]);
 });
 
 test('belt swarm join gives a machine what its group declares', async () => {
@@ -86,12 +95,39 @@ test('belt swarm join gives a machine what its group declares', async () => {
 
   expect((await named('swarm nodes', 'node2')).labels).toEqual({ tier: 'web' });
   expect(logOf('setup')).toBe('node2\n');
-  await expectNothingToDo();
+  expect((await json('plan')).steps).toEqual([]);
+});
+
+// The command refuses the machines of a group, so that columns of the group do not apply.
+test('belt swarm upgrade --image brings a node back whole', async () => {
+  await site.belt(`create 8gb spare --region ${d}`);
+  await site.belt('swarm join mg0 spare');
+  await customize('spare');
+  await site.belt('swarm upgrade spare --image debian-12 --yes');
+
+  expect(await named('swarm nodes', 'spare')).toMatchObject({ labels: { rack: '7' }, availability: 'pause' });
+  for (const hook of HOOKS) expect(hookedBy(hook)).toContain('spare');
 });
 
 test("belt rm closes the other regions' firewalls to the machine's address", async () => {
-  await site.belt(`create 8gb spare --region ${REGIONS.hetzner[3]}`);
-  await site.belt('swarm join mg0 spare');
   await site.belt('rm spare --yes');
-  await expectNothingToDo();
+  expect((await json('network apply')).rules.flatMap(({ removed }) => removed)).toEqual([]);
+});
+
+test('a restore brings every node back whole', async () => {
+  const names = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
+  await customize('node2');
+  await site.belt('backup create --to backups --yes');
+  for (const name of names) await destroyInCloud(name);
+
+  await site.belt('backup restore latest --from backups --create --yes');
+  for (const name of names) await expectWhole(name, names);
+  await site.belt('apply --yes');
+});
+
+test('a relocation brings a node back whole', async () => {
+  await customize('mg2');
+  await site.fail(c);
+  await site.belt(`swarm replace --relocate ${c}=${d} --yes`);
+  await expectWhole('mg2');
 });

@@ -69,6 +69,15 @@ export const IMAGE_STORIES = {
     belt(APPLY),
     expectImages(0, 'node1'),
   ],
+  'every command that replaces a node uses the image': [
+    ...ENABLE,
+    ...[
+      ['node1', 'recover'],
+      ['node2', APPLY],
+      ['node3', 'keep --once'],
+    ].flatMap(([node, command]) => [{ do: 'destroy', node }, { do: 'wait', seconds: 400 }, belt(command)]),
+    expectImages(1, 'node1', 'node2', 'node3'),
+  ],
   'a missing image delays no replacement': [...ENABLE, { do: 'lose-images' }, ...heal('node1'), expectImages(0)],
   'a size that the image does not fit uses the base image': [
     belt('snapshot prepare 2gb --region a'),

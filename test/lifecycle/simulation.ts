@@ -47,6 +47,7 @@ import { responseTimes } from '../../src/swarm/client/response-times.ts';
 import { REGION_EVENTS } from './lost-regions.ts';
 import { SILENCE_EVENTS } from './silent-machines.ts';
 import { NODE_EVENTS } from './node-kills.ts';
+import { checkAdmitted } from './whole-nodes.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -319,6 +320,7 @@ class Simulation {
     this.rowsAt.push({ at: startedAt, rows: rowsInUse(world) });
     const before = (isReadOnly || line.includes('--dry-run')) && world.fingerprint();
     const concurrent = [];
+    const nodesBefore = new Set(world.belt.nodes.map(({ id }) => id));
     if (interrupted && !isBackup(line)) interrupted.hasRival = true;
     const process = this.spawn({
       operator,
@@ -390,6 +392,7 @@ class Simulation {
     if (untrue) ledger.fail('untrue', `belt ${name} exited with 0, but ${untrue}`);
     checkTarget(world, process, exit);
     await Promise.all(concurrent);
+    if (exit === 0 && !interrupted && concurrent.length === 0) await checkAdmitted(this, process, nodesBefore);
   }
 }
 

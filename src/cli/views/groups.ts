@@ -6,6 +6,7 @@ import type { Context } from '../command-context.ts';
 import { formatAmounts } from '../../planning/groups/prices.ts';
 import type { GroupSpec } from '../../operations/apply/plan-specs.ts';
 import { HOSTS_DRIVER } from '../../planning/groups/providers.ts';
+import { formatWaitWithEnd } from '../../operations/groups/pending.ts';
 
 /** The hosts that are added to `generic.hosts`, changed or removed. */
 function hostChanges(was: unknown, becomes: unknown): string {
@@ -89,7 +90,7 @@ export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
         WHY: ({ why }) => why,
       });
     for (const { summary } of plan.resources) ui.text(summary);
-    for (const { group, why } of waits) ui.warn(group === null ? why : `${group}: ${why}`);
+    for (const wait of waits) ui.warn(formatWaitWithEnd(wait));
     if (others.length > 0) ui.note(`Ignoring machines that belong to no group: ${compressNames(others)}`);
     if (plan.providers.length > 0) ui.text(quorumLine(plan));
     for (const note of priceNotes(plan)) ui.text(note);

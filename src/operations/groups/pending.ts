@@ -42,7 +42,7 @@ export function formatWait({ group, why }: Wait): string {
 }
 
 /** Also says when a wait for a machine's recovery ends, and how to skip it. */
-function formatWaitWithEnd(wait: Wait): string {
+export function formatWaitWithEnd(wait: Wait): string {
   const { forMs, skipCommand } = wait;
   if (forMs === null || skipCommand === undefined) return formatWait(wait);
   return `${formatWait(wait)} (heal.after ends in ${Math.ceil(forMs / 60_000)}m; to skip the wait, run ${skipCommand})`;

@@ -13,6 +13,7 @@ import { REPORT_STORIES } from './reports.ts';
 import { QUORUM_STORIES, RESTORE_STORIES, SERVER_STORIES } from './restores.ts';
 import { HEALTHY } from './steps.ts';
 import { DATABASE_STORIES } from './databases.ts';
+import { NODE_STORIES } from './nodes.ts';
 import { UPDATE_STORIES } from './updates.ts';
 import { VOLUME_STORIES } from './volumes.ts';
 import { SWITCH_STORIES } from './switches.ts';
@@ -34,7 +35,7 @@ export const stories = () =>
     ...historiesOf(REPORT_STORIES, { ending: [HEALTHY] }),
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
     ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES, ...SWITCH_STORIES, ...UPDATE_STORIES }),
-    ...historiesOf(DATABASE_STORIES),
+    ...historiesOf({ ...DATABASE_STORIES, ...NODE_STORIES }),
     ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),
     ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...PROTECTION_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
     ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES, ...JOURNAL_STORIES }, { managers: 3 }),

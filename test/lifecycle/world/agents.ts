@@ -277,7 +277,11 @@ export const AGENT_CALLS = {
   'node.cluster-metrics': () => ({ text: '' }),
   'node.conflicts': (world, params, machine) =>
     conflictsOn(machine, async (path) => dockerApi(world, machine, { method: 'GET', path }), params),
-  'node.reach': () => ({ unreached: [] }),
+  'node.reach': ({ state }, { addresses }) => ({
+    unreached: addresses
+      .filter((address) => address.endsWith(`:${state.blockedPort}`))
+      .map((address) => ({ address, why: 'timed out' })),
+  }),
   'node.renew': () => ({ changed: false }),
   'nodes.place': () => ({ changed: false }),
   'node.endpoints': () => ({ changed: false }),

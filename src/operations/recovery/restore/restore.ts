@@ -38,6 +38,7 @@ import { endIfRefused } from './restore-record.ts';
 import { fileSource, fullSource, type StateFile } from './source.ts';
 import { admitWith } from '../../lifecycle/admit.ts';
 import { readIntentWithoutLabels } from '../restore-groups.ts';
+import { withHooks } from '../../../workspace/hooks.ts';
 
 type Backup = RestoreInputs | StateFile;
 
@@ -242,8 +243,11 @@ function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): 
       await using transfers = new EarlyTransfers((name, signal) => volumes(signal).open(name));
 
       const work = new RestoreWork(plan, backup, bare);
+      const own = work.actions(session);
       const actions: Actions = {
-        ...work.actions(session),
+        ...own,
+        restore: (step, reportFailure) =>
+          withHooks(ws, { join: step.on }, async () => own.restore?.(step, reportFailure)),
         open: ({ on }) =>
           openRecoveryPaths(ws, open.store, {
             managers: on.filter((name) => !bare.includes(name)),
