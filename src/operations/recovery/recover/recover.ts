@@ -226,7 +226,7 @@ async function adviseOtherTarget(ws: Workspace, stage: Stage, round: Round, erro
 }
 
 async function runFirst(ws: Workspace, stage: Stage, round: Round, progress: Progress): Promise<void> {
-  const steps = round.stages.flatMap((one) => stepsOfStage(one, ws.clusterName));
+  const steps = round.stages.flatMap((one) => plannedSteps(ws, one));
   await propose(ws, steps, { summary: progress.summary, hasQuorum: round.facts.quorum === 'healthy' });
 
   // These two wait for slow machines themselves, while their new machines boot.
