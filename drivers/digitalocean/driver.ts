@@ -186,13 +186,11 @@ class DigitalOceanDriver implements Driver {
     return droplets.map((droplet) => machineOf(droplet, this.#options, this.#pace.now()));
   }
 
-  async tag(
-    { id, tags: before }: Machine,
-    tags: Machine['tags'],
-    _cluster: ClusterTag,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async tag({ id }: Machine, tags: Machine['tags'], cluster: ClusterTag, signal: AbortSignal): Promise<void> {
     const api = (await this.#api()).look();
+    const droplets = await api.dropletsByTag(clusterTag(cluster.clusterId), signal);
+    const before = readTags(droplets.find((one) => String(one.id) === id)?.tags ?? []);
+
     // A tag is one word, so another value is another tag.
     for (const [key, value] of Object.entries(tags)) {
       const former = before[key];

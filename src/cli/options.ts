@@ -89,7 +89,7 @@ export const ACCEPT_UNPAUSED = {
 };
 
 export const ALLOW_SPLIT_BRAIN = {
-  'allow-split-brain': flag('Take the workers of a running leader, although two swarms may then run'),
+  'allow-split-brain': flag('Continue although the former managers may be running, and power off the unreachable ones'),
 } as const;
 
 /** For commands that decrypt a backup. */

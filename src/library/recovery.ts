@@ -28,7 +28,7 @@ export interface RebuildRequest {
   readonly allowFrom?: string;
   /** Rebuild even though the managers have a quorum. */
   readonly force?: boolean;
-  /** Continue even if a node reports that the swarm is still running. */
+  /** Continue even if the former managers are running. belt powers off the unreachable ones. */
   readonly allowSplitBrain?: boolean;
 }
 

@@ -197,11 +197,10 @@ export const DRIVER_CASES = {
     // The method is optional for existing servers and for plugins.
     if (!CLOUDS.includes(driver.name) && driver.tag === undefined) return;
 
-    let tagged = first;
     for (const value of ['1700000000', '1800000000']) {
-      await driver.tag(tagged, { 'belt.generation': value }, stage.cluster, stage.signal);
+      await driver.tag(first, { 'belt.generation': value }, stage.cluster, stage.signal);
       const listed = await settled(stage, driver, 'active', 2);
-      tagged = listed.find(({ id }) => id === first.id);
+      const tagged = listed.find(({ id }) => id === first.id);
       expect(tagged).toEqual({ ...first, tags: { ...first.tags, 'belt.generation': value } });
       expect(listed.find(({ id }) => id === second.id)).toEqual(second);
     }

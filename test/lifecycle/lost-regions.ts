@@ -63,7 +63,7 @@ export const REGION_EVENTS = {
       await simulation.step(ok(command));
     } else if (first.exit !== 0 || simulation.world.named('node1').listed.region === 'd') {
       const lost = /--relocate (\S+)=REGION\./.exec(first.output)?.[1] ?? 'd';
-      await simulation.step(ok(`swarm rebuild --create --relocate ${lost}=g`));
+      await simulation.step(ok(`swarm rebuild --create --relocate ${lost}=g --allow-data-loss`));
     }
   },
   'expect-routes-first': ({ world, ledger }) => {
@@ -87,26 +87,27 @@ export const rows = (count) => setUp(wait(10), { do: 'expect-rows', count });
 export const loseRegions = (...regions) => [{ do: 'lose-regions', regions }, wait(30)];
 /** The backup has one of two rows. */
 export const BACKED_UP = [...start('db'), ...setUp(CREATE, WRITE)];
-const REPLACE = 'swarm replace --relocate a=d';
+const REPLACE = 'swarm replace --relocate a=d --allow-data-loss';
 const FORMER_FILE = '--file belt.cluster.yml.before-relocate';
 const TOKEN_CERTIFICATE = { role: 'operator', name: 'token.ci', serial: '01', notAfter: '2100-01-01', revokedAt: null };
-const restoreTo = (regions) => `backup restore latest --from @bucket --create --relocate all=${regions}`;
+const restoreTo = (regions) =>
+  `backup restore latest --from @bucket --create --relocate all=${regions} --allow-data-loss`;
 
 const RECOVERIES = {
   'a lost region is replaced': {
     lost: ['a'],
     command: REPLACE,
-    elsewhere: 'swarm rebuild --create --relocate a=g',
+    elsewhere: 'swarm rebuild --create --relocate a=g --allow-data-loss',
   },
   'a lost majority is relocated': {
     lost: ['a', 'b'],
-    command: 'swarm rebuild --create --relocate a=d --relocate b=e',
-    elsewhere: 'swarm rebuild --create --relocate a=g --relocate b=e',
+    command: 'swarm rebuild --create --relocate a=d --relocate b=e --allow-data-loss',
+    elsewhere: 'swarm rebuild --create --relocate a=g --relocate b=e --allow-data-loss',
   },
   'every region is relocated': {
     lost: ['a', 'b', 'c'],
-    command: 'backup restore latest --create --relocate all=d,e,f',
-    elsewhere: 'backup restore latest --create --relocate all=g,e,f',
+    command: 'backup restore latest --create --relocate all=d,e,f --allow-data-loss',
+    elsewhere: 'backup restore latest --create --relocate all=g,e,f --allow-data-loss',
   },
 };
 
@@ -145,7 +146,7 @@ export const REGION_STORIES = {
     BACKED_UP,
     loseRegions('a'),
     story.engineState('node1', 'dead member'),
-    ok('swarm rebuild --create --relocate a=d'),
+    ok('swarm rebuild --create --relocate a=d --allow-data-loss'),
     AFTERWARDS,
   ],
   'recover restores again if the first manager dies before Docker has another': [
@@ -153,7 +154,7 @@ export const REGION_STORIES = {
     loseRegions('a', 'b', 'c'),
     setUp(
       {
-        belt: 'backup restore latest --create --relocate all=d,e,f',
+        belt: 'backup restore latest --create --relocate all=d,e,f --allow-data-loss',
         during: { change: 31, step: { do: 'lose-regions', regions: ['a', 'b', 'c', 'd'] } },
       },
       wait(130),
@@ -166,7 +167,7 @@ export const REGION_STORIES = {
     loseRegions('a'),
     ok('swarm status', 'Every node in docker:a is unreachable.*Run: belt recover', '!constraint-rm|belt start'),
     setUp({ belt: REPLACE, during: { change: 12, step: { do: 'kill' } } }, wait(100)),
-    refused('apply', 5, `next: belt ${REPLACE}`),
+    refused('apply', 5, 'next: belt swarm replace --relocate a=d'),
     setUp(REPLACE),
     ok('plan', '!different cluster file'),
     ok('swarm status', '!Every node'),
@@ -196,7 +197,7 @@ export const REGION_STORIES = {
   'a restored node gets the proxy only after its routes': [
     setUp(edit('web', { domain: 'shop.example.test' }), edit('db'), DEPLOY, WRITE, CREATE),
     loseRegions('a', 'b', 'c'),
-    ok('backup restore latest --create --relocate all=d,e,f', 'Services: 3 of 3 healthy'),
+    ok('backup restore latest --create --relocate all=d,e,f --allow-data-loss', 'Services: 3 of 3 healthy'),
     { do: 'expect-routes-first' },
   ],
   ...Object.fromEntries(
@@ -295,14 +296,14 @@ export const REGION_STORIES = {
     loseRegions('a'),
     setUp(REPLACE, { do: 'return-regions' }, 'network apply', CREATE),
     loseRegions('d'),
-    setUp('swarm replace --relocate d=a'),
+    setUp('swarm replace --relocate d=a --allow-data-loss'),
     refused('swarm replace --relocate a=e', 5, 'is not lost'),
     rows(1),
   ],
   'one option relocates several regions': [
     BACKED_UP,
     loseRegions('a', 'b'),
-    setUp(ok('swarm rebuild --create --relocate a,b=d,e', 'topology becomes 3/3')),
+    setUp(ok('swarm rebuild --create --relocate a,b=d,e --allow-data-loss', 'topology becomes 3/3')),
     rows(1),
   ],
   'a relocation refuses a target that is down too': [
@@ -390,7 +391,7 @@ export const REGION_STORIES = {
     BACKED_UP,
     loseRegions('a'),
     setUp(ok(REPLACE, 'is kept and billed'), WRITE),
-    byBob(ok('swarm replace --relocate a=e', 'No node is left to move')),
+    byBob(ok('swarm replace --relocate a=e --allow-data-loss', 'No node is left to move')),
     rows(2),
   ],
   'an outdated folder keeps the machines of a relocation': [

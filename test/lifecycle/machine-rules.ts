@@ -56,6 +56,9 @@ export function checkCloudAction(world, process, machine) {
   )
     return;
 
+  // The fence powers off unreachable machines that the plan has named. `ungranted` covers their destruction.
+  if (!isReachable(machine) && /Power off .*, which the cloud lists as running/.test(process.stderr)) return;
+
   const [verb, target] = process.words;
   if (isRecovery(process) || (/^(rm|stop)$/.test(verb) && /^\w+$/.test(target) && !process.words.includes(name)))
     world.observer.fail('wrong-machine', `belt ${process.line} changed ${name} in the cloud`);

@@ -87,7 +87,7 @@ export const SERVER_EVENTS = {
     for (const invitation of simulation.invitations) invitation.isRevoked = true;
 
     const servers = Array.from({ length }, () => newServer(world, 'new'));
-    const belt = `backup restore latest --from @bucket --identity @key --timeout 30s --onto ${addressesOf(servers)}`;
+    const belt = `backup restore latest --from @bucket --identity @key --timeout 30s --allow-data-loss --onto ${addressesOf(servers)}`;
     await finish(simulation, belt, faults);
     await checkMembers(simulation, servers, (at) => (at < managers ? 'manager' : 'worker'));
   },

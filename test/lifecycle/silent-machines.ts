@@ -38,10 +38,10 @@ export const SILENCE_EVENTS = {
 const stall = (regions, seconds) => ({ do: 'stall-agents', regions, seconds });
 const timed = (command, limits) => setUp({ do: 'start-timer' }, command, { do: 'expect-waits', ...limits });
 
-const MAJORITY = 'swarm rebuild --create --relocate a,b=d,e';
-const EVERYTHING = 'backup restore latest --create --relocate all=d,e,f';
+const MAJORITY = 'swarm rebuild --create --relocate a,b=d,e --allow-data-loss';
+const EVERYTHING = 'backup restore latest --create --relocate all=d,e,f --allow-data-loss';
 const RELOCATIONS = {
-  'a replacement': [['a'], 'swarm replace --relocate a=d'],
+  'a replacement': [['a'], 'swarm replace --relocate a=d --allow-data-loss'],
   'a rebuild': [['a', 'b'], MAJORITY],
   'a restore': [['a', 'b', 'c'], EVERYTHING],
   'recover with a survivor': [['a', 'b'], 'recover --relocate a,b=d,e --allow-data-loss'],
@@ -78,13 +78,13 @@ export const SILENCE_STORIES = {
   'a replacement orders its machines while it waits for paused ones': [
     setUp({ do: 'power-off', node: 'mg0' }, { do: 'power-off', node: 'node1' }, wait(30)),
     stall(['a']),
-    timed('swarm replace --relocate a=d', { ordersWithin: 10, commitsAfter: ALLOWANCE }),
+    timed('swarm replace --relocate a=d --allow-data-loss', { ordersWithin: 10, commitsAfter: ALLOWANCE }),
   ],
   'recover destroys the replacements for a region that has returned': [
     BACKED_UP,
     loseRegions('a'),
     stall(['a'], 60),
-    setUp({ belt: 'swarm replace --relocate a=d', killedAfter: 20 }),
+    setUp({ belt: 'swarm replace --relocate a=d --allow-data-loss', killedAfter: 20 }),
     setUp({ do: 'expect-machine-count', count: 8 }, { do: 'return-regions' }, wait(100)),
     setUp('recover', { do: 'expect-machine-count', count: 8 }),
     ok('recover --relocate a=d --allow-data-loss', 'were never used'),
@@ -105,7 +105,7 @@ export const SILENCE_STORIES = {
     loseRegions('a'),
     stall(['a'], 25),
     {
-      ...ok('swarm replace --relocate a=d', 'so they stay where they are: node1'),
+      ...ok('swarm replace --relocate a=d --allow-data-loss', 'so they stay where they are: node1'),
       during: { change: 3, step: { do: 'return-machine', node: 'node1' } },
     },
     { do: 'expect-machine-count', count: 7 },

@@ -32,6 +32,7 @@ export const command = defineCommand({
     ...WITHOUT_BACKUPS,
     ...ALLOW_FROM,
     ...ALLOW_SPLIT_BRAIN,
+    'allow-data-loss': flag('With --relocate: restore the data of machines that belt cannot power off'),
     force: flag('Rebuild even with quorum, and discard the changes that the --from manager lacks'),
   },
   examples: [

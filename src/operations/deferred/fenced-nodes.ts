@@ -1,5 +1,6 @@
 /** Keeps fenced nodes off until they are destroyed or taken back. */
 import { within } from '../../concurrency/clock.ts';
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { decideFence, type FenceLists, type FencePlan, planFenceUpkeep } from '../../planning/lifecycle/fence.ts';
@@ -25,7 +26,7 @@ export async function listFor(
 
   const ws = origin.with({ listsLost: true });
   const { tag, state } = ws.cluster();
-  const drivers = new Set(machines.map(({ driver }) => driver).filter((name) => name !== 'generic'));
+  const drivers = new Set(machines.map(({ driver }) => driver).filter((name) => !usesOwnServers(name)));
   const sweeps = await sweep(await isolatedListers(ws, [...drivers]), tag, within(limitMs, ws.signal)).catch(
     () => null,
   );

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 
 import { untilAborted, within } from '../../concurrency/clock.ts';
-import { asBeltError, BeltError } from '../../errors.ts';
+import { asBeltError, BeltError, failureIn } from '../../errors.ts';
 import { generationOf, generationTags } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { describeMark, pendingMarks } from '../../planning/machines/deferred.ts';
@@ -98,17 +98,22 @@ async function claimBackups(ws: WorkspaceView, swarm: Swarm, mark: GenerationMar
   await claimDestination(await openOwnDestination(ws, {}), generation);
 }
 
-/** Gives the folder's generation to the managers, and writes the marks that are pending. Requires a quorum. */
-export async function finishMarks(ws: WorkspaceView, swarm: Swarm): Promise<void> {
+/**
+ * Gives the folder's generation to the managers, and writes the marks that are pending. Requires a quorum. A caller that
+ * has just tried the clouds leaves them out.
+ */
+export async function finishMarks(ws: WorkspaceView, swarm: Swarm, { clouds = true } = {}): Promise<void> {
   const pending = pendingMarks(readDeferred(ws));
   if (pending.length === 0) return;
 
-  await publishFacts(ws, swarm);
+  // The marks stay pending, and the end of the lease publishes the generation again.
+  if ((await publishFacts(ws, swarm).catch(failureIn)) !== undefined) return;
+
   const { machines } = ws.cluster().state;
   const managers = (await swarm.survey()).reachable.flatMap((name) => machines[name] ?? []);
   const store = pending.find(({ driver }) => driver === null);
   await Promise.all([
-    markClouds(ws, managers),
+    clouds && markClouds(ws, managers),
     store && attempt(ws, store, (bounded) => claimBackups(bounded, swarm, store)),
   ]);
 }

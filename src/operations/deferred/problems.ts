@@ -9,6 +9,7 @@ import {
   pendingFirewalls,
   pendingMarks,
 } from '../../planning/machines/deferred.ts';
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import type { FencePlan } from '../../planning/lifecycle/fence.ts';
 import { nameOfDown } from '../../planning/machines/fleet.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
@@ -117,7 +118,7 @@ function fenceProblem({ machine, state, superseded }: FencedNode, plan: FencePla
     const message = `${name} is running outside the swarm with ${copy}. What clients write there does not reach the cluster`;
     return { id, subject, severity: 'critical', message, commands: [FINISH] };
   }
-  if (machine.driver === 'generic')
+  if (usesOwnServers(machine.driver))
     return { ...warning(id, `${name} may be running with ${copy}. Shut it down, or reconnect it`, remove), subject };
   if (state === 'running' && !plan.off.includes(machine))
     return { ...warning(id, `${name} is not powered off yet, and may be running with ${copy}`, FINISH), subject };

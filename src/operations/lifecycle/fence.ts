@@ -2,6 +2,7 @@
  * The fence. Whatever starts a successor for a machine that may still run calls it first: unreachable is not dead.
  * It powers machines off and never destroys one. What it cannot do now, the deferred work finishes.
  */
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import {
@@ -21,6 +22,10 @@ import { powerOffMachines } from '../deferred/power-off.ts';
 
 /** How long a plan waits for the clouds' lists, ms. */
 const LIST_MS = 12_000;
+
+/** Whether a copy may run beside a machine that has the newer data. A recovery has asked that in its own plan. */
+export const isLossAccepted = (ws: WorkspaceView): boolean =>
+  ws.choice.allowDataLoss === true || ws.grants.covers('restore', []);
 
 /** Says which machines are gone or off, and which belt can power off. Lists their clouds unless `lists` are given. */
 export async function planFence(
@@ -50,7 +55,7 @@ async function powerOff(
   return { off: plan.powerOff.filter((one) => outcomes.get(one)?.ok), unfenced: [...plan.unfenced, ...failed] };
 }
 
-const existing = ({ off, powerOff, unfenced }: FencePlan): Machine[] => [
+const existingIn = ({ off, powerOff, unfenced }: FencePlan): Machine[] => [
   ...off,
   ...powerOff,
   ...unfenced.map(({ machine }) => machine),
@@ -59,7 +64,7 @@ const existing = ({ off, powerOff, unfenced }: FencePlan): Machine[] => [
 function nodeEntries(ws: WorkspaceView, plan: FencePlan, superseded: readonly string[]): FencedNode[] {
   const earlier = fencedNodes(readDeferred(ws));
   const recorded = ws.cluster().state.machines;
-  return existing(plan)
+  return existingIn(plan)
     .filter((machine) => isSameMachine(recorded[machine.name], machine))
     .map((machine) => {
       const before = earlier.find((one) => isSameMachine(one.machine, machine))?.superseded ?? [];
@@ -75,7 +80,7 @@ function nodeEntries(ws: WorkspaceView, plan: FencePlan, superseded: readonly st
 
 /** belt can never power off an existing server, so only its data is worth a record. */
 const leavesWork = ({ superseded, state, machine }: FencedNode): boolean =>
-  superseded.length > 0 || (state === 'running' && machine.driver !== 'generic');
+  superseded.length > 0 || (state === 'running' && !usesOwnServers(machine.driver));
 
 /**
  * Powers the machines off, and returns those that may still run. One with `superseded` data stays fenced until it is
@@ -112,7 +117,7 @@ export async function fenceAndSetAside(
   replacementOf: (name: string) => PendingReplacement | null = () => null,
 ): Promise<UnfencedMachine[]> {
   await ws.change(({ store }) => {
-    const lost = existing(plan).map(
+    const lost = existingIn(plan).map(
       (machine): LostMachine => ({
         ...newLostMachine(machine, store.state.hostKeys[machine.name], ws.ports.now()),
         state: plan.off.includes(machine) ? 'dormant' : 'lost',

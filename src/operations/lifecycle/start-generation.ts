@@ -2,7 +2,8 @@
 import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { type Generation, nextGeneration } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { replaceDeferred } from '../../workspace/deferred-work.ts';
+import { pendingMarks } from '../../planning/machines/deferred.ts';
+import { readDeferred, replaceDeferred } from '../../workspace/deferred-work.ts';
 import { noteGeneration } from '../../workspace/generation/note-generation.ts';
 import { establishedGeneration } from '../../workspace/generation/own-generation.ts';
 import { requireNewestGeneration } from '../../workspace/generation/require-newest.ts';
@@ -11,13 +12,22 @@ import { markClouds } from '../deferred/marks.ts';
 
 export { finishMarks } from '../deferred/marks.ts';
 
-interface Succession {
+interface NewSide {
   /** The machines of the successor's managers that exist already. They get the generation's tag. */
   readonly managers: readonly Machine[];
   /** Whether new machines get aliases in their cloud, because lost ones keep their names. */
-  readonly hasAliases?: boolean;
-  /** The generation, if a restore has planned it. Default: the next one. */
-  readonly generation?: Generation;
+  readonly hasAliases?: boolean | undefined;
+  /** A restore can be abandoned, so its own record has the generation, and it takes over the destination itself. */
+  readonly isRestore?: boolean;
+}
+
+/** A rerun keeps a generation that no manager has learned yet, because its orders have that tag. */
+async function chooseGeneration(ws: WorkspaceView, hasAliases: boolean): Promise<Generation> {
+  await requireNewestGeneration(ws, { signal: ws.signal });
+
+  const known = establishedGeneration(ws);
+  const isUnfinished = pendingMarks(readDeferred(ws)).some(({ driver, isRecorded }) => driver === null && !isRecorded);
+  return isUnfinished ? { ...known, hasAliases } : nextGeneration(known, ws.ports.now(), { hasAliases });
 }
 
 /**
@@ -25,15 +35,15 @@ interface Succession {
  * successor has one. A mark that cannot be written stays in the deferred work. Throws `refused` if another recovery has
  * replaced this folder's cluster.
  */
-export async function startGeneration(ws: WorkspaceView, succession: Succession): Promise<void> {
-  const { managers, hasAliases = false, generation } = succession;
-  if (generation === undefined) await requireNewestGeneration(ws, { signal: ws.signal });
+export async function startGeneration(ws: WorkspaceView, side: NewSide): Promise<void> {
+  const { managers, hasAliases = false, isRestore = false } = side;
+  if (!isRestore) noteGeneration(ws, await chooseGeneration(ws, hasAliases));
 
   const clouds = new Set(managers.map(({ driver }) => driver).filter((name) => !usesOwnServers(name)));
-  noteGeneration(ws, generation ?? nextGeneration(establishedGeneration(ws), ws.ports.now(), { hasAliases }));
+  const places = isRestore ? [...clouds] : [...clouds, null];
   replaceDeferred(
     ws,
-    [...clouds, null].map((driver) => ({ kind: 'mark', driver, isDone: false })),
+    places.map((driver) => ({ kind: 'mark', driver, isDone: false })),
   );
   await markClouds(ws, managers);
 }

@@ -53,6 +53,18 @@ export function decideFence(machines: readonly Machine[], lists: FenceLists): Fe
   return { gone, off, powerOff, unfenced };
 }
 
+/** Each machine keeps its place in the first plan that has it. */
+export function mergeFences(first: FencePlan, second: FencePlan): FencePlan {
+  const known = [...first.gone, ...first.off, ...mayBeRunning(first)];
+  const isNew = (machine: Machine): boolean => !known.some((one) => isSameMachine(one, machine));
+  return {
+    gone: [...first.gone, ...second.gone.filter(isNew)],
+    off: [...first.off, ...second.off.filter(isNew)],
+    powerOff: [...first.powerOff, ...second.powerOff.filter(isNew)],
+    unfenced: [...first.unfenced, ...second.unfenced.filter(({ machine }) => isNew(machine))],
+  };
+}
+
 const namesOf = (machines: readonly Machine[]): string => compressNames(machines.map(({ name }) => name));
 
 const REASONS: Record<UnfencedMachine['why'], string> = {

@@ -198,6 +198,14 @@ export async function acquireLease(swarm: RecordClient, options: LeaseOptions): 
   throw new BeltError('locked', `Failed to acquire the cluster lease after ${RACES_MAX} attempts`, { hint });
 }
 
+/** Frees the lease if one of `holders` has it. They must be unable to reach these managers. */
+export async function breakLease(swarm: RecordClient, holders: readonly string[]): Promise<void> {
+  const stored = await record.read(swarm);
+  const { value: held } = stored;
+  if (held !== null && !held.free && holders.includes(held.who))
+    await record.write(swarm, { ...held, free: true }, stored);
+}
+
 /** Whether the lease is held. A holder that died on another computer counts until another operator takes over. */
 export async function isLeaseHeld(swarm: RecordClient): Promise<boolean> {
   const held = await record.value(swarm);

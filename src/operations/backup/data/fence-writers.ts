@@ -12,7 +12,7 @@ import { readDeferred } from '../../../workspace/deferred-work.ts';
 import type { Question } from '../../../workspace/listener.ts';
 import { guardQuorum } from '../../../workspace/quorum-guard.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { fenceMachines, planFence } from '../../lifecycle/fence.ts';
+import { fenceMachines, isLossAccepted, planFence } from '../../lifecycle/fence.ts';
 
 export interface Supersession {
   readonly volume: string;
@@ -54,10 +54,6 @@ export function writerWarnings(volume: string, fence: FencePlan): string[] {
   if (fence.unfenced.length > 0) warnings.push(`Two copies of ${describeData(volume)} may accept writes until then.`);
   return warnings;
 }
-
-/** A recovery has asked in its own plan. */
-export const isLossAccepted = (ws: Workspace): boolean =>
-  ws.choice.allowDataLoss === true || ws.grants.covers('restore', []);
 
 /** Null if no machine may be running, or the operator has accepted the loss. `--yes` does not answer it. */
 export function lossQuestion(ws: Workspace, fence: FencePlan, message: string, accepting: Command): Question | null {

@@ -43,10 +43,20 @@ import { observeRebuild } from './observe-rebuild.ts';
 import { isProviderError } from '../../../workspace/provider-outage.ts';
 import { warnAboutFirewall } from '../../../workspace/network/network-plan.ts';
 import { admitWith, readIntent } from '../../lifecycle/admit.ts';
+import {
+  describeSuccession,
+  fenceSteps,
+  NO_SUCCESSION,
+  type Succession,
+} from '../../../planning/lifecycle/succession.ts';
+import { confirmSuccession } from '../../lifecycle/succession.ts';
+import { planRebuildFence, rebuildCommand, withFence } from './fence-rebuild.ts';
 
 export interface RebuildRequest extends RebuildChoice {
-  /** Continue even if a node reports that the swarm is still running. */
+  /** Continue even if the former swarm is still running, according to a node or the cloud. */
   readonly allowSplitBrain?: boolean;
+  /** A relocation of managers follows, so the new generation has aliases. */
+  readonly hasAliases?: boolean;
   /** The nodes that `create` recreates in other regions. */
   readonly move?: { readonly relocation: RegionMove; readonly workers: MovingWorkers };
 }
@@ -56,6 +66,7 @@ interface PlannedRebuild extends DecidedRebuild {
   readonly replacements: Replacements;
   /** Null if the managers have a leader and keep it. */
   readonly verdict: RecoveryVerdict | null;
+  readonly succession: Succession;
 }
 
 /** The cluster, while it is locked. */
@@ -64,7 +75,7 @@ interface Session {
   readonly open: LockedCluster;
 }
 
-interface RebuildPreview extends Pick<PlannedRebuild, 'steps'>, Pick<Replacements, 'order'> {
+interface RebuildPreview extends Pick<PlannedRebuild, 'steps' | 'succession'>, Pick<Replacements, 'order'> {
   readonly warnings: RecoveryVerdict['warnings'];
   readonly acts: readonly IrreversibleAct[];
 }
@@ -98,12 +109,14 @@ async function planFrom(
   const { names, recreation, fleet } = replacements;
   const added = { names, recreated: namesIn(recreation), gone: recreation?.gone ?? [], moving: move?.workers };
   const decided = decideRebuild(observed, request, added);
-  if (!decided.plan.reform) return { ...decided, observed, replacements, verdict: null };
+  if (!decided.plan.reform) return { ...decided, observed, replacements, verdict: null, succession: NO_SUCCESSION };
 
   const { managerIds, answers } = rebuildWitnesses(decided.plan, decided.input);
   const scope = { managerIds, spares: [...managers, ...names], allowSplitBrain };
   const verdict = await askWitnesses(ws, swarm, { answers, fleet, relocation: move?.relocation }, scope);
-  return { ...decided, observed, replacements, verdict };
+  const succession = await planRebuildFence(ws, decided, fleet);
+  const steps = [...fenceSteps(succession), ...decided.steps];
+  return { ...decided, steps, observed, replacements, verdict, succession };
 }
 
 /** Observes the cluster once, plans, and runs `act` with the plan. Only an outdated observation is repeated. */
@@ -130,24 +143,25 @@ async function withRebuildPlan<T>(
 /** Throws `unknown_machine`, `no_swarm`, `refused`, `no_survivor`. */
 export async function previewRebuild(ws: Workspace, request: RebuildRequest): Promise<RebuildPreview> {
   checkRequest(request);
-  return withRebuildPlan(ws, request, await listMachines(ws), ({ plan, steps, verdict, replacements }, { open }) => {
+  return withRebuildPlan(ws, request, await listMachines(ws), (planned, { open }) => {
+    const { plan, steps, verdict, replacements, succession } = planned;
     if (request.move === undefined) reportSurvivors(ws, plan);
     const acts = rebuildActs(plan, Object.values(open.store.state.machines));
-    return Promise.resolve({ steps, warnings: verdict?.warnings ?? [], order: replacements.order, acts });
+    return Promise.resolve({ steps, warnings: verdict?.warnings ?? [], order: replacements.order, acts, succession });
   });
 }
 
 /** Rebuilds the swarm after confirmation, if it needs a rebuild. Throws as {@link previewRebuild} does. */
 export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
   if (ws.choice.dryRun) {
-    const { steps, warnings } = await previewRebuild(ws, request);
-    endWithPreview(ws, { steps, warnings });
+    const { steps, warnings, succession } = await previewRebuild(ws, request);
+    endWithPreview(ws, { steps, warnings: [...warnings, ...describeSuccession(succession)] });
   }
 
   checkRequest(request);
   return withLeasedPlan(ws, request, async (leased, planned, session) => {
-    await confirmRebuild(leased, request, planned, session);
-    return runSteps(leased, request, { ...planned, session }, awaitsDocker);
+    const confirmed = await confirmRebuild(leased, request, planned, session);
+    return runSteps(leased, request, { ...confirmed, session }, awaitsDocker);
   });
 }
 
@@ -155,8 +169,8 @@ export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Prom
 export function regainQuorum(ws: Workspace, choice: RebuildRequest): Promise<RebuildWork> {
   const request = { ...choice, create: false };
   return withLeasedPlan(ws, request, async (leased, planned, session) => {
-    await confirmRebuild(leased, request, planned, session);
-    return runSteps(leased, request, { ...planned, session }, (work) => Promise.resolve(work));
+    const confirmed = await confirmRebuild(leased, request, planned, session);
+    return runSteps(leased, request, { ...confirmed, session }, (work) => Promise.resolve(work));
   });
 }
 
@@ -195,38 +209,48 @@ async function withLeasedPlan<T>(
   return withLease(ws, plan, { allowWithoutQuorum: true, restoresQuorum: true });
 }
 
+/** Returns the plan with the fence as it is after the prompt. */
 async function confirmRebuild(
   ws: Workspace,
   request: RebuildRequest,
   planned: PlannedRebuild,
   { access, open }: Session,
-): Promise<void> {
-  const { plan, verdict, observed, replacements } = planned;
+): Promise<PlannedRebuild> {
+  const { plan, verdict, observed, replacements, succession } = planned;
   const { state } = open.store;
   if (plan.reform || (request.managers.length === 0 && request.move === undefined)) reportSurvivors(ws, plan);
 
   const question = questionFor(plan, replacements.order);
   const askedAt = monotonicMs();
+  // A plan that includes this rebuild has shown its fence.
+  const unreported = ws.grants.covers('rebuild', []) ? [] : describeSuccession(succession);
   // The warnings are also reported on their own, because `--yes` prints no prompt.
-  const warnings = question === '' ? [] : (verdict?.warnings ?? []);
+  const warnings = question === '' ? [] : [...(verdict?.warnings ?? []), ...unreported];
   for (const warning of warnings) ws.tell('recovery_unverified', warning);
+  const consent = { allowSplitBrain: request.allowSplitBrain, command: rebuildCommand(request) };
+  await confirmSuccession(ws, succession, consent);
   if (question !== '') {
     const message = [`${question}?`, ...warnings].join(' ');
     await ws.ask({ code: 'rebuild', message, default: false }, rebuildActs(plan, Object.values(state.machines)));
   }
-  if (!plan.reform || monotonicMs() - askedAt <= VALID_MS) return;
+  if (!plan.reform || monotonicMs() - askedAt <= VALID_MS) return planned;
 
   // The managers may have returned during the prompt. With `from`, the planner refuses if they have a quorum.
   access.swarm.forgetSurvey();
   const choice = { ...request, from: plan.survivor.machine };
   const current = await observeRebuild(ws, { access, state, choice, earlier: observed });
-  await planFrom(ws, access, choice, { observed: current, replacements });
+  const decided = await planFrom(ws, access, choice, { observed: current, replacements });
+
+  const fence = await planRebuildFence(ws, decided, undefined);
+  await confirmSuccession(ws, fence, consent);
+  const steps = [...fenceSteps(fence), ...planned.steps.filter((step) => step.do !== 'stop')];
+  return { ...planned, steps, succession: fence };
 }
 
 async function runSteps<T>(
   ws: Workspace,
   request: RebuildRequest,
-  { plan, steps, replacements, session: { access, open } }: PlannedRebuild & { readonly session: Session },
+  { plan, steps, replacements, succession, session: { access, open } }: PlannedRebuild & { readonly session: Session },
   end: (work: RebuildWork, context: EndContext) => Promise<T>,
 ): Promise<T> {
   const { store } = open;
@@ -257,7 +281,7 @@ async function runSteps<T>(
           warnAboutFirewall(ws, 'of the cluster', error);
         });
       },
-      ...job.actions(context),
+      ...withFence(ws, access.swarm, job.actions(context), { plan, succession, hasAliases: request.hasAliases }),
     };
     const entry = { summary: `rebuild the swarm from ${plan.survivor.machine}`, hasQuorum: !plan.reform };
     await recovery.warnOnFailure(() =>

@@ -1,23 +1,13 @@
 /** What the phases of a relocation do. They run under the lease, so that the controller does not heal the same nodes. */
-import { within } from '../../../concurrency/clock.ts';
-import { asBeltError } from '../../../errors.ts';
-import { nextGeneration } from '../../../machines/generation.ts';
 import { driverIn } from '../../../planning/groups/providers.ts';
 import { lostMachines } from '../../../planning/machines/deferred.ts';
 import { reservationsIn } from '../../../planning/recovery/relocate-orders.ts';
 import type { VolumeCopy } from '../../../planning/volumes/restore.ts';
 import type { PendingReplacement } from '../../../state/deferred-entry.ts';
-import { claimDestination } from '../../../swarm/backups/ownership.ts';
-import { readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { noteDeferred, readDeferred, shareDeferred } from '../../../workspace/deferred-work.ts';
-import { publishFacts } from '../../../workspace/facts/publish.ts';
-import { noteGeneration } from '../../../workspace/generation/note-generation.ts';
-import { establishedGeneration } from '../../../workspace/generation/own-generation.ts';
-import { requireNewestGeneration } from '../../../workspace/generation/require-newest.ts';
 import { withLeasedSwarm } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { openDestination } from '../../backup-store/destination.ts';
 import { readControllerSetup } from '../../controller/ensure-controller.ts';
 import { installController, updateController } from '../../controller/install-controller.ts';
 import type { LostMachineAccess } from '../../deferred/open-lost.ts';
@@ -25,13 +15,14 @@ import { declareLost } from '../relocate-machines.ts';
 import type { VolumeOutcome } from '../volume-outcome.ts';
 import { followRelocation } from '../follow-relocation.ts';
 import { requireBackups, restoreLostCopy } from '../lost-data.ts';
-import { DESTINATION_MS } from '../planned-backups.ts';
 import { findRunning, type SwarmMove } from './plan-move.ts';
 import type { RecoveryContext } from '../shared-phases.ts';
 import { RESUME_MS } from '../../../swarm/records/journal.ts';
 import { notePendingNodes } from '../../../swarm/records/pending-nodes.ts';
 import { finishAdmissions } from '../../lifecycle/finish-admissions.ts';
 import { afterNodesChanged } from '../../lifecycle/nodes-changed.ts';
+import { fenceMachines, planFence } from '../../lifecycle/fence.ts';
+import { finishMarks, startGeneration } from '../../lifecycle/start-generation.ts';
 
 export interface Relocating extends RecoveryContext {
   /** In the stage `settle`, it has only the replacements that have joined. */
@@ -56,24 +47,23 @@ export function openBackups({ ws, move }: Relocating): Promise<void> {
   return requireBackups(ws, [...rules]);
 }
 
-/** Raises the folder's generation. It works without quorum. */
-export async function noteNextGeneration({ ws, move }: Relocating): Promise<void> {
+/** The new machines are its mark in the cloud. It works without quorum. */
+export async function beginGeneration({ ws, move }: Relocating): Promise<void> {
   const { moves, misplaced } = move.relocation;
   const reserved = reservationsIn(ws.cluster().state.orders);
   // A rerun keeps the generation of its orders.
   if (misplaced.length === 0 && reserved.some(({ name }) => moves.some((one) => one.name === name))) return;
 
-  await requireNewestGeneration(ws, { signal: ws.signal });
-  noteGeneration(ws, nextGeneration(establishedGeneration(ws), ws.ports.now(), { hasAliases: true }));
+  await startGeneration(ws, { managers: [], hasAliases: true });
 }
 
 /** After a rebuild, the lost managers may be a majority that returns with its controller. */
-export function startGeneration(context: Relocating): Promise<void> {
+export function beginGenerationIfRebuilt(context: Relocating): Promise<void> {
   return withManagers(context, async (ws, swarm) => {
     if ((await swarm.survey()).epoch === 0) return;
 
-    await noteNextGeneration({ ...context, ws });
-    await publishFacts(ws, swarm);
+    await beginGeneration({ ...context, ws });
+    await finishMarks(ws, swarm);
   });
 }
 
@@ -107,25 +97,10 @@ export function leadElsewhere(context: Relocating): Promise<void> {
   });
 }
 
-export const takeOverBackups = (context: Relocating): Promise<void> => withManagers(context, claimBackups);
-
-/** The lost managers may be a majority. Their controller must find that the destination has another owner. */
-async function claimBackups(ws: Workspace, swarm: Swarm): Promise<void> {
-  if ((await readBackupState(swarm)).generation === 0 || (await swarm.survey()).epoch === 0) return;
-
-  const { generation } = await updateBackupState(swarm, (state, now) => ({
-    generation: Math.max(now, state.generation + 1),
-  }));
-  try {
-    const bounded = ws.with({}, { signal: within(DESTINATION_MS, ws.signal) });
-    await claimDestination(await openDestination(bounded, {}), generation);
-  } catch (error) {
-    ws.signal.throwIfAborted();
-    ws.tell(
-      'volume_backup',
-      `The next backup takes over the destination, which failed now: ${asBeltError(error).message}`,
-    );
-  }
+/** The clouds are asked again, because the order of the replacements has taken time. */
+export async function fenceLost({ ws, move }: Relocating, names: readonly string[]): Promise<void> {
+  const machines = move.relocation.lost.filter(({ name }) => names.includes(name));
+  await fenceMachines(ws, await planFence(ws, machines));
 }
 
 export const finishNodes = ({ ws }: Relocating): Promise<void> => finishAdmissions(ws.with({}));

@@ -12,6 +12,8 @@ import * as act from './actions.ts';
 import type { Relocating } from './actions.ts';
 import type { ObservedRelocation, SwarmMove } from './plan-move.ts';
 import { declarationPhases, optional, orderedFirst, orderPhases, REGIONS_TITLE } from '../shared-phases.ts';
+import { mergeFences } from '../../../planning/lifecycle/fence.ts';
+import { describeSuccession, FENCE_TITLE, type Succession } from '../../../planning/lifecycle/succession.ts';
 
 export interface RelocationPlan extends Pick<ObservedRelocation, 'move'> {
   /** The manager to rebuild the swarm from first. Null if it has a quorum. */
@@ -21,16 +23,20 @@ export interface RelocationPlan extends Pick<ObservedRelocation, 'move'> {
   /** What the relocation costs and loses, as sentences. */
   readonly notes: readonly string[];
   readonly warnings: readonly string[];
+  /** The fence of the rebuild and of the lost machines. */
+  readonly succession: Succession;
+  /** The machines that are powered off when they are declared lost. One with data stays on until it is restored. */
+  readonly toPowerOff: readonly string[];
   /** Null if there is nothing to confirm. */
   readonly question: string | null;
   /** What the answer must grant. */
   readonly acts: readonly IrreversibleAct[];
 }
 
-/** With `precedesRebuild`, the managers have no quorum yet. */
+/** With `precedesRebuild`, the managers have no quorum yet. With `followsRebuild`, that has started the generation. */
 export function orderStage(
   { relocation, requiresBackups }: SwarmMove,
-  { precedesRebuild = false } = {},
+  { precedesRebuild = false, followsRebuild = false } = {},
 ): Phase<Relocating>[] {
   const managers = relocation.moves.filter(({ role }) => role === 'manager');
   const ordered = orderedFirst(relocation);
@@ -40,14 +46,14 @@ export function orderStage(
     {
       id: 'generation',
       title: 'starting a generation',
-      isNeeded: managers.some(({ name }) => ordered.includes(name)),
-      run: precedesRebuild ? act.noteNextGeneration : act.startGeneration,
+      isNeeded: !followsRebuild && managers.some(({ name }) => ordered.includes(name)),
+      run: precedesRebuild ? act.beginGeneration : act.beginGenerationIfRebuilt,
     },
     ...orderPhases<Relocating>(relocation),
   ];
 }
 
-export function declareStage({ relocation }: SwarmMove, cluster: string): Phase<Relocating>[] {
+export function declareStage({ relocation }: SwarmMove, toPowerOff: readonly string[]): Phase<Relocating>[] {
   const managers = relocation.moves.filter(({ role }) => role === 'manager');
 
   return [
@@ -55,11 +61,10 @@ export function declareStage({ relocation }: SwarmMove, cluster: string): Phase<
     { id: 'share', title: 'recording the relocation', run: act.shareProgress },
     { id: 'lead', title: 'checking the leader', isNeeded: managers.length > 0, run: act.leadElsewhere },
     {
-      id: 'destination',
-      title: 'take over the backup destination, if the lost managers were a majority',
-      isNeeded: managers.length > 0,
-      step: { do: 'update', on: [cluster] },
-      run: act.takeOverBackups,
+      id: 'fence',
+      title: FENCE_TITLE,
+      step: { do: 'stop', on: toPowerOff },
+      run: (context) => act.fenceLost(context, toPowerOff),
     },
   ];
 }
@@ -106,17 +111,26 @@ function withoutOrdered(steps: readonly Step[], ordered: readonly string[]): Ste
     .filter(({ on }) => on.length > 0);
 }
 
-export function planSwarmRelocation({ move, rebuild, cluster }: ObservedRelocation): RelocationPlan {
+export function planSwarmRelocation(observed: ObservedRelocation): RelocationPlan {
+  const { move, rebuild, cluster } = observed;
   const { relocation } = move;
-  const { warnings, order, acts } = rebuild;
-  const quorum = rebuild.steps.filter((step) => step.do === 'rebuild');
-  const survivor = quorum[0]?.on[0] ?? null;
+  const { order, acts } = rebuild;
+  const quorum = rebuild.steps.filter((step) => step.do === 'stop' || step.do === 'rebuild');
+  const survivor = quorum.at(-1)?.on[0] ?? null;
+
+  const { fence, copied } = observed.succession;
+  const succession = { ...rebuild.succession, copied, fence: mergeFences(rebuild.succession.fence, fence) };
+  const warnings = [...rebuild.warnings, ...describeSuccession(succession)];
+  const toPowerOff = fence.powerOff
+    .map(({ name }) => name)
+    .filter((name) => !move.replacements.get(name)?.volumes.length && !quorum.some(({ on }) => on.includes(name)));
+
   const nodes = rebuild.steps.filter((step) => !quorum.includes(step));
   const isEmpty = rebuild.steps.length + move.replacements.size + relocation.lost.length === 0;
   const steps = [
     ...quorum,
     ...stepsOf(orderStage(move)),
-    ...stepsOf(declareStage(move, cluster)),
+    ...stepsOf(declareStage(move, toPowerOff)),
     ...withoutOrdered(nodes, orderedFirst(relocation)),
     ...stepsOf(settleStage(move, cluster)),
   ];
@@ -127,5 +141,5 @@ export function planSwarmRelocation({ move, rebuild, cluster }: ObservedRelocati
 
   const lost = relocation.rules.map(({ from }) => from).join(', ');
   const question = [...warnings, `Declare ${lost} lost, and apply these changes to cluster ${cluster}?`].join(' ');
-  return { move, survivor, steps, notes, warnings, question: isEmpty ? null : question, acts };
+  return { move, survivor, steps, notes, warnings, succession, toPowerOff, question: isEmpty ? null : question, acts };
 }

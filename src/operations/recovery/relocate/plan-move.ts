@@ -21,6 +21,8 @@ import { datacenterOfNode, describeRelocation, planRelocation, type RegionMove }
 import { previewRebuild, type RebuildRequest } from '../rebuild/rebuild-swarm.ts';
 import { describeAddresses } from '../follow-relocation.ts';
 import { copiesOn, describeLostData, describeSetAside } from '../lost-data.ts';
+import type { Succession } from '../../../planning/lifecycle/succession.ts';
+import { planSuccession } from '../../lifecycle/succession.ts';
 
 /** The managers take this long to notice that a node has failed. */
 const NOTICE = { forMs: 30_000, everyMs: 2_000 } as const;
@@ -39,6 +41,8 @@ export interface ObservedRelocation {
   readonly cluster: string;
   readonly move: SwarmMove;
   readonly rebuild: Awaited<ReturnType<typeof previewRebuild>>;
+  /** The fence of the machines that are declared lost. */
+  readonly succession: Succession;
 }
 
 export interface SwarmMove {
@@ -48,6 +52,8 @@ export interface SwarmMove {
   readonly workers: MovingWorkers;
   /** Whether machines are about to be declared lost whose data has a backup. */
   readonly requiresBackups: boolean;
+  /** The nodes with data that a backup has. */
+  readonly restored: readonly string[];
   readonly notes: readonly string[];
 }
 
@@ -88,9 +94,12 @@ function unfinishedNodes(ws: Workspace, rules: readonly RelocationRule[]) {
 
 /** Throws as {@link planSwarmMove} and {@link previewRebuild} do. */
 export async function observeRelocation(ws: Workspace, request: RelocatingRequest): Promise<ObservedRelocation> {
-  await refreshAndProbe(ws);
+  const { fleet } = await refreshAndProbe(ws);
   const move = await planSwarmMove(ws, request);
-  return { cluster: ws.clusterName, move, rebuild: await previewRebuild(ws, { ...request, move }) };
+  const rebuild = await previewRebuild(ws, { ...request, move });
+
+  const sides = { former: move.relocation.lost, voters: [], restored: move.restored, lists: fleet };
+  return { cluster: ws.clusterName, move, rebuild, succession: await planSuccession(ws, sides) };
 }
 
 /** Throws as {@link planRelocation} does, `refused` if the backups cannot be opened, and `failed` if no manager is reachable. */
@@ -172,6 +181,7 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
       replacements,
       workers: { former, joining },
       requiresBackups,
+      restored: copies.flatMap(({ node, savedAt }) => (savedAt === null ? [] : node)),
       notes,
     };
   });

@@ -3,7 +3,7 @@ import { whileFailing } from '../../../concurrency/poll.ts';
 import type { LostMachine } from '../../../state/deferred-entry.ts';
 import { stopReturned } from '../../deferred/finish-deferred.ts';
 import { BeltError, failureIn, isBeltError } from '../../../errors.ts';
-import { cmd } from '../../../hint.ts';
+import { cmd, type Command } from '../../../hint.ts';
 import { parseRelocations, relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
 import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
@@ -16,6 +16,9 @@ import { type ObservedRelocation, observeRelocation, type RelocatingRequest } fr
 import { cancelIfReturned, type Relocated, runRelocation } from './run-relocation.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { afterNodesChangedIfLed } from '../../lifecycle/nodes-changed.ts';
+import { describeSuccession } from '../../../planning/lifecycle/succession.ts';
+import { confirmSuccession } from '../../lifecycle/succession.ts';
+import { rebuildCommand } from '../rebuild/fence-rebuild.ts';
 
 export type { Relocated, RelocatingRequest };
 
@@ -80,6 +83,12 @@ async function observeWithoutReturned(ws: Workspace, request: RelocatingRequest)
   }
 }
 
+function commandOf(request: RelocatingRequest): Command {
+  const replace = cmd`belt swarm replace ${relocateFlags(request.relocate ?? [])}`;
+  const command = request.requiresQuorum ? replace : rebuildCommand(request);
+  return request.withoutBackups ? [...command, '--without-backups'] : command;
+}
+
 /** Ends a dry run, or asks. */
 async function confirm(ws: Workspace, request: RelocatingRequest, plan: RelocationPlan): Promise<void> {
   if (plan.survivor !== null && request.requiresQuorum === true)
@@ -90,6 +99,11 @@ async function confirm(ws: Workspace, request: RelocatingRequest, plan: Relocati
   // `--yes` prints no prompt.
   for (const note of plan.notes) ws.tell('relocation', note);
   if (ws.choice.dryRun) endWithPreview(ws, { steps: plan.steps, warnings: plan.warnings });
+  for (const warning of describeSuccession(plan.succession)) ws.tell('recovery_unverified', warning);
+  await confirmSuccession(ws, plan.succession, {
+    allowSplitBrain: request.allowSplitBrain,
+    command: commandOf(request),
+  });
   if (plan.question !== null) await ws.ask({ code: 'rebuild', message: plan.question, default: false }, plan.acts);
 }
 

@@ -2,9 +2,8 @@
 import { BeltError, failureIn, isBeltError, STILL_RUNNING } from '../../../errors.ts';
 import { isSameMachine } from '../../../machines/identity.ts';
 import type { Rebuilt } from '../../../swarm/recovery/rebuild.ts';
-import { publishFacts } from '../../../workspace/facts/publish.ts';
 import { type Phase, runPlan } from '../../../workspace/run-plan.ts';
-import { DEPLOYMENT_WAIT_MS, withLease, withLeasedSwarm } from '../../../workspace/with-lease.ts';
+import { DEPLOYMENT_WAIT_MS, withLease } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { LostMachineAccess } from '../../deferred/open-lost.ts';
 import { cancelUnneeded } from '../order-replacements.ts';
@@ -15,6 +14,8 @@ import type { VolumeOutcome } from '../volume-outcome.ts';
 import type { Relocating } from './actions.ts';
 import { declareStage, orderStage, type RelocationPlan, settleStage } from './phases.ts';
 import { planSwarmMove, type RelocatingRequest, type SwarmMove } from './plan-move.ts';
+import { withSwarm } from '../../../workspace/swarm-session.ts';
+import { breakLostLease } from '../lost-lease.ts';
 
 /** The wait for the services, and the wait if some of them lack their data, ms. */
 const HEALTHY_MS = { usual: 600_000, hopeless: 30_000 } as const;
@@ -33,9 +34,11 @@ export async function runRelocation(
 ): Promise<Relocated> {
   ws.grants.addOperations(['rebuild', 'restore']);
   const first = plan.survivor === null ? null : await rebuildAndOrder(ws, request, plan.move);
+  const lost = plan.move.relocation.lost.map(({ name }) => name);
+  if (first === null) await withSwarm(ws, ws.cluster(), (swarm) => breakLostLease(swarm, lost));
 
   const replace = (leased: Workspace): Promise<Relocated> =>
-    runStages(leased, request, { confirmed: plan.move, isOrdered: first?.isOrdered ?? false });
+    runStages(leased, request, { plan, isOrdered: first?.isOrdered ?? false });
   const result = await withLease(ws, replace, { waitMs: DEPLOYMENT_WAIT_MS });
   const problems = [...result.problems, ...(await awaitServices(ws.with({}), result))];
   if (first === null) return { ...result, problems };
@@ -65,7 +68,7 @@ export async function cancelIfReturned(ws: Workspace, error: unknown): Promise<n
 
 /** Returns whether the machines were ordered. A failure must not stop the rebuild, so the later attempt reports it. */
 async function tryOrdering(ws: Workspace, move: SwarmMove, { precedesRebuild = false } = {}): Promise<boolean> {
-  const phases = orderStage(move, { precedesRebuild });
+  const phases = orderStage(move, { precedesRebuild, followsRebuild: !precedesRebuild });
   const order = (leased: Workspace): Promise<void> =>
     runPlan(leased, { phases, context: { ...beginProgress(leased), move }, managers: null });
   return (await withLease(ws, order, { allowWithoutQuorum: precedesRebuild }).catch(failureIn)) === undefined;
@@ -82,11 +85,12 @@ async function rebuildAndOrder(
 ): Promise<Rebuilt & { readonly isOrdered: boolean }> {
   const ordersFirst = ws.choice.silence?.awaitsSlowAgent === true;
   let isOrdered = ordersFirst && (await tryOrdering(ws, move, { precedesRebuild: true }));
-  const work = await regainQuorum(ws.with({}), request).catch((error: unknown) => cancelIfReturned(ws, error));
+  const hasAliases = move.relocation.moves.some(({ role }) => role === 'manager');
+  const work = await regainQuorum(ws.with({}), { ...request, hasAliases }).catch((error: unknown) =>
+    cancelIfReturned(ws, error),
+  );
 
-  // The survivors must know the generation of the new machines, or their controller would count as replaced.
-  if (ordersFirst) await withLeasedSwarm(ws.with({}), publishFacts).catch(failureIn);
-  else isOrdered = await tryOrdering(ws.with({}), move);
+  if (!ordersFirst) isOrdered = await tryOrdering(ws.with({}), move);
   return { ...(await awaitDocker(ws.with({}), work)), isOrdered };
 }
 
@@ -115,16 +119,19 @@ const targetsOf = ({ relocation }: SwarmMove): string =>
 async function runStages(
   ws: Workspace,
   request: RelocatingRequest,
-  { confirmed, isOrdered }: { readonly confirmed: SwarmMove; readonly isOrdered: boolean },
+  { plan, isOrdered }: { readonly plan: RelocationPlan; readonly isOrdered: boolean },
 ): Promise<Relocated> {
+  const confirmed = plan.move;
   const move = await currentMove(ws, request, confirmed);
   const progress = beginProgress(ws);
   const runStage = (phases: readonly Phase<Relocating>[], current: SwarmMove): Promise<void> =>
     runPlan(ws, { phases, context: { ...progress, move: current }, managers: null });
 
   const isRepeated = isOrdered && targetsOf(move) === targetsOf(confirmed);
-  const ordering = orderStage(move).filter(({ id }) => !(isRepeated && id === 'order'));
-  await runStage([...ordering, ...declareStage(move, ws.clusterName)], move);
+  const ordering = orderStage(move, { followsRebuild: plan.survivor !== null }).filter(
+    ({ id }) => !(isRepeated && id === 'order'),
+  );
+  await runStage([...ordering, ...declareStage(move, plan.toPowerOff)], move);
 
   const rebuilt = await replaceLostNodes(ws.with({}), { ...request, move });
   const failed = new Set(rebuilt.replaced.flatMap(({ name, ok }) => (ok ? [] : name)));

@@ -11,6 +11,8 @@ import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { describePlannedBackup, plannedFrom } from '../../../planning/recovery/planned-backup.ts';
 import { OLD_MACHINES_FIRST } from '../lost-data.ts';
 import type { Restore } from './context.ts';
+import { describeSuccession } from '../../../planning/lifecycle/succession.ts';
+import { confirmRestoreFence } from './fence-restore.ts';
 
 /** Prints where the machines go, whom they admit, and how old the data of those that move is. */
 export function reportMove({ ws, plan, observed }: Restore): void {
@@ -71,6 +73,7 @@ function confirmationOf(restore: Restore): Confirmation & { readonly restore: Re
     plan.foreign,
     plan.stateless,
     plan.verdict.warnings.length,
+    describeSuccession(observed.succession),
     observed.recreation?.relocation?.lost.map(machineUid),
   ];
   const acts = erasedMachines(restore).map(eraseState);
@@ -103,7 +106,10 @@ export async function confirmRestore(ws: WorkspaceView, observe: () => Promise<R
     refuseOtherRestore(first, current);
 
     const confirmation = confirmationOf(current);
-    if (confirmation.terms !== reported) report(current);
+    if (confirmation.terms !== reported) {
+      report(current);
+      await confirmRestoreFence(current);
+    }
     reported = confirmation.terms;
     return confirmation;
   });
@@ -115,5 +121,6 @@ function report(restore: Restore): void {
   const { ws, plan, onto } = restore;
   for (const note of onto?.notes ?? []) ws.tell('backup_note', note);
   reportMove(restore);
-  for (const doubt of plan.verdict.warnings) ws.tell('recovery_unverified', doubt);
+  for (const doubt of [...plan.verdict.warnings, ...describeSuccession(restore.observed.succession)])
+    ws.tell('recovery_unverified', doubt);
 }

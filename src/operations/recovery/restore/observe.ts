@@ -50,6 +50,8 @@ import { observeDisks } from '../../backup/data/restore-disks.ts';
 import type { RestoreSource } from './source.ts';
 import { findStatelessManagers, withoutManagers } from '../../../swarm/recovery/stateless-managers.ts';
 import { savedGroups } from '../restore-groups.ts';
+import type { Succession } from '../../../planning/lifecycle/succession.ts';
+import { planRestoreFence } from './fence-restore.ts';
 
 export interface Observation extends ObservedRestore {
   readonly recreation: Recreation | null;
@@ -60,6 +62,7 @@ export interface Observation extends ObservedRestore {
   /** The plan's sentences about a relocation and about `allow_from`. */
   readonly notes: readonly string[];
   readonly missingVolumes: MissingVolumes;
+  readonly succession: Succession;
 }
 
 /** What does not depend on the machines. */
@@ -117,7 +120,7 @@ export async function observeRestore(
     };
 
     // The plan says whom to ask next, and its refusals spare the wait for the witnesses.
-    const { backup, leader, target, scope } = planOrStartOver(saved, machines, readRestoreFile(files));
+    const { backup, leader, target, others, scope } = planOrStartOver(saved, machines, readRestoreFile(files));
     // Only a leader can confirm which backup it was restored from.
     if (machines.answers.some(({ health }) => health?.raft != null))
       await needSameRestore(swarm, leader ?? target.name, backup).catch((error) => nameOtherRestore(swarm, error));
@@ -137,7 +140,9 @@ export async function observeRestore(
 
     const missingVolumes = await readMissingVolumes(access, source.copies.length > 0 ? answers : []);
     const isRerun = readRestoreFile(files) !== null;
-    return { machines, verdict, nodeIds, takenOver, stateless, missingVolumes, isRerun };
+    const successors = [target, ...others].map(({ name }) => name);
+    const succession = await planRestoreFence(ws, { source, machines, successors, relocation, fleet });
+    return { machines, verdict, succession, nodeIds, takenOver, stateless, missingVolumes, isRerun };
   });
 
   const order = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
@@ -270,7 +275,7 @@ async function nameOtherRestore(swarm: Swarm, error: unknown): Promise<never> {
 
 /** What {@link observeRestore} will find once the servers of `--onto` are machines. */
 export function forecastOnto(
-  { inputs: { backup }, managers, doubts }: Pick<OntoPlan, 'inputs' | 'managers' | 'doubts'>,
+  { inputs: { backup }, managers, doubts, succession }: Pick<OntoPlan, 'inputs' | 'managers' | 'doubts' | 'succession'>,
   surroundings: Surroundings,
 ): Observation {
   // Without a mesh, the rewritten backup already has the first server's address.
@@ -289,6 +294,7 @@ export function forecastOnto(
       survey: { voters: [], epoch: 0 },
       allowSplitBrain: false,
     },
+    succession,
     nodeIds: new Map(),
     verdict: { isVerified: false, isOverridden: false, warnings: doubts },
     isRerun: false,

@@ -40,6 +40,8 @@ import * as start from './phases/start-services.ts';
 import * as swarm from './phases/swarm.ts';
 import { consultSurvivors } from './phases/witnesses.ts';
 import { eraseManagers } from '../../../swarm/recovery/stateless-managers.ts';
+import { FENCE_TITLE } from '../../../planning/lifecycle/succession.ts';
+import { fenceFormerMachines } from './fence-restore.ts';
 
 type Planned = Pick<Restore, 'plan' | 'request'> & Partial<Pick<Restore, 'observed'>>;
 
@@ -112,6 +114,7 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
   const hasServices = plan.backup.docker !== null;
   const relocation = relocationOf(restore);
   const unordered = plan.recreated.filter((name) => relocation === null || !orderedFirst(relocation).includes(name));
+  const { powerOff: running = [], unfenced = [] } = restore.observed?.succession.fence ?? {};
   const before = { managers: 1, reachable: 1, needed: 1 };
   const receivers = new Set(plan.copies.filter(({ isSentEarly }) => isSentEarly).map(({ node }) => node));
 
@@ -157,6 +160,13 @@ function swarmPhases(restore: Planned): Phase<SwarmStage>[] {
       title: 'stopping the lost machines that have returned',
       isNeeded: plan.isRelocated && plan.leader === undefined,
       run: begin.stopReturnedMachines,
+    },
+    {
+      id: 'fence',
+      title: FENCE_TITLE,
+      isNeeded: running.length + unfenced.length > 0,
+      step: running.length > 0 ? { do: 'stop', on: running.map(({ name }) => name) } : undefined,
+      run: fenceFormerMachines,
     },
     {
       id: 'destination',

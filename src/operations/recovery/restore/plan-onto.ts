@@ -27,6 +27,8 @@ import type { RestoreInputs } from './restore-inputs.ts';
 import { parseSetup } from '../../controller/setup.ts';
 import { SSH_PORT } from '../../../net/ports.ts';
 import { loadBalancers } from '../../load-balancers/kind.ts';
+import type { Succession } from '../../../planning/lifecycle/succession.ts';
+import { planSuccession } from '../../lifecycle/succession.ts';
 
 export interface OntoPlan {
   readonly inputs: RestoreInputs;
@@ -43,6 +45,7 @@ export interface OntoPlan {
   readonly notes: readonly string[];
   /** Why the former swarm may still be running. */
   readonly doubts: readonly string[];
+  readonly succession: Succession;
 }
 
 /** Whether an interrupted run has recorded the server. A reinstalled one has the address of a former machine. */
@@ -176,6 +179,14 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
   if (!keepsGroups && saved.setup.records['groups'] != null)
     notes.push('The groups do not fit these servers, so their setup, load balancers and healing are not restored.');
   const doubts = await requireLost(ws, saved, recorded, request.allowSplitBrain === true);
+  const former = Object.values(ws.cluster().state.machines).filter(({ name }) => !recorded.includes(name));
+  // A reinstalled server runs nothing of the former swarm.
+  const reused = entries.map(({ address, port = SSH_PORT }) => joinHostPort(address, port));
+  const succession = await planSuccession(ws, {
+    former: former.filter(({ id }) => !reused.includes(id)),
+    voters: [],
+    restored: saved.wanted.map(({ node }) => node),
+  });
 
   const backup = await movedBackup(saved.backup, relocation, entries[0] as NamedHost);
   if (agents.mesh !== null && backup.agents.mesh === null)
@@ -193,7 +204,8 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
     hosts,
     entries,
     proxy,
-    former: Object.values(ws.cluster().state.machines).filter(({ name }) => !recorded.includes(name)),
+    former,
+    succession,
     managers: formerManagers(relocation.nodes).map(({ name }) => name),
     keepsGroups,
     notes,

@@ -39,6 +39,7 @@ import { fileSource, fullSource, type StateFile } from './source.ts';
 import { admitWith } from '../../lifecycle/admit.ts';
 import { readIntentWithoutLabels } from '../restore-groups.ts';
 import { withHooks } from '../../../workspace/hooks.ts';
+import { describeSuccession } from '../../../planning/lifecycle/succession.ts';
 
 type Backup = RestoreInputs | StateFile;
 
@@ -175,7 +176,12 @@ async function preview(
   reportMove(restore);
   return {
     steps: Object.values(restoreStages(restore)).flatMap((phases) => stepsOf(phases)),
-    warnings: [...restore.plan.verdict.warnings, ...(onto?.notes ?? []), ...source.notes],
+    warnings: [
+      ...restore.plan.verdict.warnings,
+      ...describeSuccession(restore.observed.succession),
+      ...(onto?.notes ?? []),
+      ...source.notes,
+    ],
   };
 }
 

@@ -9,6 +9,7 @@ import { listedRecoveredMachines } from '../../../../workspace/generation/listed
 import { noteGeneration } from '../../../../workspace/generation/note-generation.ts';
 import { establishedGeneration, generationIn } from '../../../../workspace/generation/own-generation.ts';
 import { readRestoreMarker, writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
+import { startGeneration } from '../../../lifecycle/start-generation.ts';
 import type { Restore, SwarmStage } from '../context.ts';
 
 /** The restore's record as of now. Another restore may have taken over the destination since the backup was opened. */
@@ -32,12 +33,18 @@ export async function currentRecord({ ws, source, plan }: Restore): Promise<Clus
 }
 
 /** From now on the restored cluster may be running, so abandoning the restore no longer revives the former one. */
-export async function commitGeneration({ ws, source: { full, record } }: SwarmStage): Promise<void> {
-  if (record.generation === undefined || record.generation.isCommitted) return;
+export async function commitGeneration({ ws, plan, source: { full, record } }: SwarmStage): Promise<void> {
+  if (record.generation === undefined) return;
 
-  const committed = { ...record, generation: { ...record.generation, isCommitted: true } };
-  writeRestoreFile(ws.cluster().files, committed);
-  if (full !== null) await writeRestoreMarker(full.destination, committed).catch(failureIn);
+  if (!record.generation.isCommitted) {
+    const committed = { ...record, generation: { ...record.generation, isCommitted: true } };
+    writeRestoreFile(ws.cluster().files, committed);
+    if (full !== null) await writeRestoreMarker(full.destination, committed).catch(failureIn);
+  }
+
+  const { machines } = ws.cluster().state;
+  const managers = [plan.target, ...plan.others].flatMap(({ name }) => machines[name] ?? []);
+  await startGeneration(ws, { managers, isRestore: true });
 }
 
 export async function shareGeneration({ ws, source: { record }, session }: SwarmStage): Promise<void> {

@@ -1,0 +1,51 @@
+/** The machines that a cluster restore replaces may be cut off rather than dead. */
+import { cmd } from '../../../hint.ts';
+import { mayBeRunning } from '../../../planning/lifecycle/fence.ts';
+import type { Succession } from '../../../planning/lifecycle/succession.ts';
+import type { MachineFleet } from '../../../planning/machines/fleet.ts';
+import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
+import type { ObservedMachines } from '../../../planning/recovery/restore-machines.ts';
+import type { WorkspaceView } from '../../../workspace/workspace.ts';
+import { fenceMachines, planFence } from '../../lifecycle/fence.ts';
+import { confirmSuccession, planSuccession } from '../../lifecycle/succession.ts';
+import type { RegionMove } from '../relocate-machines.ts';
+import type { Restore } from './context.ts';
+import type { RestoreSource } from './source.ts';
+
+interface Replaced {
+  readonly source: RestoreSource;
+  readonly machines: ObservedMachines;
+  /** The managers of the restored swarm. */
+  readonly successors: readonly string[];
+  readonly relocation: RegionMove | null;
+  readonly fleet: MachineFleet | null;
+}
+
+/** The lost machines of a relocation, and the unreachable former managers that the restore does not use again. */
+export function planRestoreFence(ws: WorkspaceView, replaced: Replaced): Promise<Succession> {
+  const { source, machines, successors, relocation, fleet } = replaced;
+  const recorded = ws.cluster().state.machines;
+  const lost = relocation?.lost ?? [];
+  const known = machines.survey.voters.length > 0 ? machines.survey.voters : formerManagers(source.backup.agents.nodes);
+  const voters = known.map(({ name }) => name);
+
+  const isLeftBehind = (name: string): boolean =>
+    voters.includes(name) && !successors.includes(name) && !lost.some((one) => one.name === name);
+  const silent = machines.answers.flatMap(({ machine, health, wrong }) =>
+    health === null && !wrong && isLeftBehind(machine) ? (recorded[machine] ?? []) : [],
+  );
+  const restored = source.copies.flatMap(({ node, backup }) => (backup === null ? [] : node));
+  return planSuccession(ws, { former: [...lost, ...silent], voters, restored, lists: fleet });
+}
+
+export const confirmRestoreFence = ({ ws, request, source, observed }: Restore): Promise<void> =>
+  confirmSuccession(ws, observed.succession, {
+    allowSplitBrain: request.allowSplitBrain,
+    command: cmd`belt ${source.record.resume}`,
+  });
+
+/** The clouds are asked again, because the new machines have taken time. A dead API is left to the deferred work. */
+export async function fenceFormerMachines({ ws, observed }: Restore): Promise<void> {
+  const { fence } = observed.succession;
+  await fenceMachines(ws, fence.powerOff.length === 0 ? fence : await planFence(ws, mayBeRunning(fence)));
+}

@@ -1,0 +1,65 @@
+/** What a successor of the managers must fence, and which consent that requires. Pure. */
+import type { Machine } from '../../machines/machine.ts';
+import { compressNames } from '../../range/compress.ts';
+import { type Step, stepOn } from '../steps/step.ts';
+import { quorumOf } from '../topology/quorum.ts';
+import { describeFence, type FencePlan, NO_FENCE } from './fence.ts';
+
+export interface Succession {
+  readonly fence: FencePlan;
+  /** The unreachable managers that the cloud lists as running, if they are enough for a quorum of their own. */
+  readonly runningQuorum: readonly string[];
+  /** The machines that belt cannot power off, and whose data the successor restores from a backup. */
+  readonly copied: readonly string[];
+  /** The clouds of the unfenced managers' successor that cannot be marked now. */
+  readonly unmarked: readonly string[];
+}
+
+export const NO_SUCCESSION: Succession = { fence: NO_FENCE, runningQuorum: [], copied: [], unmarked: [] };
+
+interface FormerSide {
+  readonly fence: FencePlan;
+  /** The names of all former voters, also of those that answer. */
+  readonly voters: readonly string[];
+  /** The nodes whose data is restored from a backup. */
+  readonly restored?: readonly string[];
+  /** The drivers on whose machines belt cannot write the generation now. */
+  readonly unmarked?: readonly string[];
+}
+
+const namesOf = (machines: readonly Machine[]): string[] => machines.map(({ name }) => name);
+
+export function decideSuccession({ fence, voters, restored = [], unmarked = [] }: FormerSide): Succession {
+  const running = namesOf(fence.powerOff).filter((name) => voters.includes(name));
+  // After a total loss, the cloud rightly lists nothing. The witnesses warn of another account.
+  const unfenced = fence.unfenced.filter(({ why }) => why !== 'empty_list');
+  const names = namesOf(unfenced.map(({ machine }) => machine));
+  return {
+    fence: { ...fence, unfenced },
+    runningQuorum: running.length >= quorumOf(new Set(voters).size) ? running : [],
+    copied: names.filter((name) => restored.includes(name)),
+    unmarked: names.some((name) => voters.includes(name)) ? unmarked : [],
+  };
+}
+
+export const describeRunningQuorum = (names: readonly string[]): string =>
+  `${compressNames(names)} ${names.length === 1 ? 'is' : 'are'} unreachable, but running with a quorum, and may still serve clients.`;
+
+export const describeCopies = (names: readonly string[]): string =>
+  `${compressNames(names)} may keep running beside the restored data, and what clients write there is lost.`;
+
+/** The plan's warnings. */
+export function describeSuccession({ fence, runningQuorum, copied, unmarked }: Succession): string[] {
+  const sentences = describeFence(fence);
+  if (runningQuorum.length > 0) sentences.unshift(describeRunningQuorum(runningQuorum));
+  if (copied.length > 0) sentences.push(describeCopies(copied));
+  if (unmarked.length > 0)
+    sentences.push(
+      `No mark can be written in ${unmarked.join(' or ')} now. A former controller that reaches the cloud but not the backup destination can still replace machines.`,
+    );
+  return sentences;
+}
+
+export const FENCE_TITLE = 'power off the unreachable machines, and keep their disks';
+
+export const fenceSteps = ({ fence }: Succession): Step[] => stepOn('stop', namesOf(fence.powerOff), FENCE_TITLE);
