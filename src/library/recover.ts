@@ -20,6 +20,8 @@ export interface RecoverRequest extends BackupLocation {
   readonly onto?: readonly string[];
   /** Lets a relocation continue if the backups cannot be opened. */
   readonly withoutBackups?: boolean;
+  /** Continues although unreachable managers are running with a quorum, and powers them off. */
+  readonly allowSplitBrain?: boolean;
   /** How long the services may take to become healthy. Default: `10m`. */
   readonly timeout?: string;
 }
@@ -64,17 +66,19 @@ const REQUEST = optionalRequest({
   allowFrom: v.optional(TEXT),
   onto: v.optional(v.array(TEXT)),
   withoutBackups: v.optional(v.boolean()),
+  allowSplitBrain: v.optional(v.boolean()),
   timeout: v.optional(TEXT, '10m'),
 });
 
 function ownRequest(request: ReturnType<typeof REQUEST.read>): OwnRequest {
-  const { relocate, allowFrom, onto, withoutBackups, timeout, from: location, ...store } = request;
+  const { relocate, allowFrom, onto, withoutBackups, allowSplitBrain, timeout, from: location, ...store } = request;
   const timeoutMs = parseDuration(timeout, 'timeout');
   return {
     relocate,
     allowFrom,
     onto,
     withoutBackups,
+    allowSplitBrain,
     backups: { ...store, location },
     isInteractive: false,
     timeoutMs,

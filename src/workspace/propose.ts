@@ -25,6 +25,8 @@ export interface Proposal {
   readonly warnings?: readonly string[];
   /** Whether the operation would be refused without `--force`. */
   readonly refused?: boolean;
+  /** Set if the former managers are running with a quorum, which `--yes` does not accept. */
+  readonly requiresSplitBrain?: true;
 }
 
 /** Ends a dry run with its plan. It is not a `BeltError`, so that no operation handles it as a failure. */

@@ -9,7 +9,7 @@ import { counted } from '../../range/counted.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { defineCommand } from '../command.ts';
-import { ALLOW_FROM, DRY_RUN, flag, RELOCATE, text, textOr, WITHOUT_BACKUPS } from '../options.ts';
+import { ALLOW_FROM, ALLOW_SPLIT_BRAIN, DRY_RUN, flag, RELOCATE, text, textOr, WITHOUT_BACKUPS } from '../options.ts';
 import type { Ui } from '../output/ui.ts';
 import { BACKUP_FROM, readDestination } from '../requests/backup.ts';
 import { showServices } from '../views/services.ts';
@@ -20,6 +20,7 @@ export const command = defineCommand({
   options: {
     ...DRY_RUN,
     'allow-data-loss': flag('With --yes: also accept steps that give up data or replace it with a backup'),
+    ...ALLOW_SPLIT_BRAIN,
     ...RELOCATE,
     ...WITHOUT_BACKUPS,
     ...ALLOW_FROM,
@@ -37,6 +38,7 @@ export const command = defineCommand({
     const request = {
       relocate: args.relocate,
       allowFrom: args['allow-from'],
+      allowSplitBrain: args['allow-split-brain'],
       onto: args.onto,
       withoutBackups: args['without-backups'],
       backups: await readDestination(ctx, args),

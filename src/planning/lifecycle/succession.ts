@@ -60,6 +60,10 @@ export function describeSuccession({ fence, runningQuorum, copied, unmarked }: S
   return sentences;
 }
 
+/** The part of a dry run that names the consent. */
+export const consentIn = ({ runningQuorum }: Succession): { readonly requiresSplitBrain?: true } =>
+  runningQuorum.length > 0 ? { requiresSplitBrain: true } : {};
+
 export const FENCE_TITLE = 'power off the unreachable machines, and keep their disks';
 
 export const fenceSteps = ({ fence }: Succession): Step[] => stepOn('stop', namesOf(fence.powerOff), FENCE_TITLE);

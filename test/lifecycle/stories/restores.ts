@@ -346,7 +346,7 @@ export const QUORUM_STORIES = {
   'a restore brings back three managers': [start('db'), setUp(CREATE), lose(), ok(`${RESTORE} --create`), HEALTHY],
 };
 
-const ONTO = `${RESTORE} --timeout 30s --onto`;
+const ONTO = `${RESTORE} --timeout 30s --allow-data-loss --onto`;
 
 /** These run on the `generic` driver. */
 export const SERVER_STORIES = {

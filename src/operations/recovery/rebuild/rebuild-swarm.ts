@@ -44,6 +44,7 @@ import { isProviderError } from '../../../workspace/provider-outage.ts';
 import { warnAboutFirewall } from '../../../workspace/network/network-plan.ts';
 import { admitWith, readIntent } from '../../lifecycle/admit.ts';
 import {
+  consentIn,
   describeSuccession,
   fenceSteps,
   NO_SUCCESSION,
@@ -57,6 +58,8 @@ export interface RebuildRequest extends RebuildChoice {
   readonly allowSplitBrain?: boolean;
   /** A relocation of managers follows, so the new generation has aliases. */
   readonly hasAliases?: boolean;
+  /** The plan of that relocation has named the machines that are powered off. */
+  readonly isFenceShown?: boolean;
   /** The nodes that `create` recreates in other regions. */
   readonly move?: { readonly relocation: RegionMove; readonly workers: MovingWorkers };
 }
@@ -155,7 +158,7 @@ export async function previewRebuild(ws: Workspace, request: RebuildRequest): Pr
 export async function rebuildSwarm(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
   if (ws.choice.dryRun) {
     const { steps, warnings, succession } = await previewRebuild(ws, request);
-    endWithPreview(ws, { steps, warnings: [...warnings, ...describeSuccession(succession)] });
+    endWithPreview(ws, { steps, warnings: [...warnings, ...describeSuccession(succession)], ...consentIn(succession) });
   }
 
   checkRequest(request);
@@ -222,8 +225,7 @@ async function confirmRebuild(
 
   const question = questionFor(plan, replacements.order);
   const askedAt = monotonicMs();
-  // A plan that includes this rebuild has shown its fence.
-  const unreported = ws.grants.covers('rebuild', []) ? [] : describeSuccession(succession);
+  const unreported = request.isFenceShown ? [] : describeSuccession(succession);
   // The warnings are also reported on their own, because `--yes` prints no prompt.
   const warnings = question === '' ? [] : [...(verdict?.warnings ?? []), ...unreported];
   for (const warning of warnings) ws.tell('recovery_unverified', warning);

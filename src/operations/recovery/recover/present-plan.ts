@@ -44,9 +44,11 @@ export interface PresentedPlan extends PlanText {
   /** The steps of the first stage. */
   readonly firstSteps: readonly Step[];
   readonly backups: PlannedBackups;
+  /** Whether the first stage replaces managers that are running with a quorum. */
+  readonly requiresSplitBrain: boolean;
 }
 
-type Details = Omit<PlanText, 'summary'>;
+type Details = Omit<PlanText, 'summary'> & { readonly requiresSplitBrain?: true | undefined };
 
 /** Throws if there is no backup, or its key or credentials are missing. */
 async function describeRestore(ws: Workspace, { request }: StageContext): Promise<string> {
@@ -112,10 +114,10 @@ async function previewStage(ws: Workspace, stage: Stage, context: StageContext):
   } catch (error) {
     if (!(error instanceof DryRun)) throw error;
 
-    const { steps, warnings = [] } = error.preview;
+    const { steps, warnings = [], requiresSplitBrain } = error.preview;
     const messages = (level: WorkspaceEvent['level']): string[] =>
       events.flatMap((event) => (event.level === level && event.code !== 'survivor' ? event.message : []));
-    return { steps, notes: messages('note'), warnings: [...messages('warning'), ...warnings] };
+    return { steps, notes: messages('note'), warnings: [...messages('warning'), ...warnings], requiresSplitBrain };
   }
 }
 
@@ -140,6 +142,7 @@ async function detailsOf(ws: Workspace, stage: Stage, context: StageContext, isF
     steps: preview?.steps.length ? preview.steps : plannedSteps(ws, stage),
     notes: [...(preview?.notes ?? []), ...own],
     warnings: preview?.warnings ?? [],
+    requiresSplitBrain: preview?.requiresSplitBrain,
   };
 }
 
@@ -169,5 +172,6 @@ export async function presentPlan(
     warnings: [...new Set(details.flatMap(({ warnings }) => warnings))],
     firstSteps: details[0]?.steps ?? [],
     backups,
+    requiresSplitBrain: details[0]?.requiresSplitBrain === true,
   };
 }

@@ -130,6 +130,17 @@ const mayDecide = ({ listener }: Workspace, { isInteractive }: RecoverRequest): 
 const commandFor = ({ request, stages }: Round): Command =>
   recoverCommand(request, { losesData: stages.some(usesBackup) });
 
+/** The round as its printed command runs it. An operator at a terminal answers the operation's own question instead. */
+const withConsent = (round: Round, { requiresSplitBrain }: PresentedPlan): Round =>
+  requiresSplitBrain ? { ...round, request: { ...round.request, allowSplitBrain: true } } : round;
+
+function refuseSplitBrain(round: Round): never {
+  const message =
+    'The unreachable managers may still serve clients, so powering them off requires --allow-split-brain.';
+  const text = 'Restore your connection to them if you can, because nothing is lost then.';
+  throw new BeltError('protected', message, { hint: { commands: [commandFor(round)], text, verbatim: true } });
+}
+
 function questionFor(ws: Workspace, round: Round): Question {
   const { undecided, stages } = round;
   const giveUp = undecided.length > 0 && round.hasTargets ? `Give up ${undecided.join(', ')}, and recover` : 'Recover';
@@ -183,10 +194,12 @@ async function confirmRound(ws: Workspace, request: RecoverRequest, progress: Pr
     progress.summary ||= plan.summary;
     progress.plan = plan;
     progress.previewed = subjectsOf(first);
-    if (isBlocked) refuseOpenDecision(round);
+    if (isBlocked) refuseOpenDecision(withConsent(round, plan));
+    if (plan.requiresSplitBrain && !request.allowSplitBrain && !mayDecide(ws, request))
+      refuseSplitBrain(withConsent(round, plan));
 
     const acts = actsOfStages(stages, round.facts, ws.cluster().state.machines);
-    return { round, question: questionFor(ws, round), acts, terms };
+    return { round, question: questionFor(ws, withConsent(round, plan)), acts, terms };
   };
 
   const { round, question } = await confirmPlan(ws, observe);
@@ -351,8 +364,9 @@ export function previewRecovery(origin: Workspace, request: RecoverRequest): Pro
       await protectCluster(ws, round, new Progress());
     }
 
-    const { summary, steps, notes, warnings } = await presentPlan(ws, stages, round);
-    const next = stages.length === 0 ? null : formatCommand(commandFor(round));
+    const plan = await presentPlan(ws, stages, round);
+    const { summary, steps, notes, warnings } = plan;
+    const next = stages.length === 0 ? null : formatCommand(commandFor(withConsent(round, plan)));
     const relocate = round.request.relocate ?? [];
     return { summary, steps, notes, warnings, relocate, losesData: stages.some(usesBackup), next };
   });

@@ -9,6 +9,8 @@ export interface RecoverRequest extends RecoveryChoice {
   readonly backups: DestinationChoice;
   /** Whether a relocation continues if the backups cannot be opened. */
   readonly withoutBackups?: boolean | undefined;
+  /** Whether a rebuild or a restore continues although the former managers are running. */
+  readonly allowSplitBrain?: boolean | undefined;
   /** Whether a person may be answering, who can give up a region and accept a loss of data without a flag. */
   readonly isInteractive: boolean;
   /** How long the services may take to become healthy, ms. */
@@ -17,7 +19,7 @@ export interface RecoverRequest extends RecoveryChoice {
 
 /** The command that runs `request` without a prompt. */
 export function recoverCommand(
-  { relocate = [], allowFrom, onto = [], backups, withoutBackups }: RecoverRequest,
+  { relocate = [], allowFrom, onto = [], backups, withoutBackups, allowSplitBrain }: RecoverRequest,
   { losesData }: { readonly losesData: boolean },
 ): Command {
   const { location: from, identity, endpoint, region } = backups;
@@ -28,6 +30,7 @@ export function recoverCommand(
 
   if (backups.key !== undefined) words.push('--store-key');
   if (withoutBackups) words.push('--without-backups');
+  if (allowSplitBrain) words.push('--allow-split-brain');
   if (losesData) words.push('--allow-data-loss');
   return [...RECOVER, ...words, '--yes'];
 }

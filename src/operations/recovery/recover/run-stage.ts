@@ -89,7 +89,15 @@ async function rebuild(
 ): Promise<StageResult> {
   const create = relocate.length > 0 || nodesIn(facts, 'gone', 'blank').some(({ role }) => role === 'manager');
   const withoutBackups = relocate.length > 0 && request.withoutBackups;
-  const result = await rebuildAndRelocate(ws, { managers: [], create, force: false, relocate, withoutBackups });
+  const allowSplitBrain = request.allowSplitBrain === true;
+  const result = await rebuildAndRelocate(ws, {
+    managers: [],
+    create,
+    force: false,
+    relocate,
+    withoutBackups,
+    allowSplitBrain,
+  });
   return { volumes: result.volumes, failure: relocationFailure(result) };
 }
 
@@ -132,6 +140,7 @@ export async function runStage(ws: Workspace, stage: Stage, context: StageContex
     case 'restore':
       return restoreFromBackup(ws, {
         ...restoreRequest(stage, context),
+        ...(context.request.allowSplitBrain && { allowSplitBrain: true }),
         plannedId: plannedIdOf(ws.choice.plannedBackups),
       });
   }

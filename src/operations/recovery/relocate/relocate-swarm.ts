@@ -16,7 +16,7 @@ import { type ObservedRelocation, observeRelocation, type RelocatingRequest } fr
 import { cancelIfReturned, type Relocated, runRelocation } from './run-relocation.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { afterNodesChangedIfLed } from '../../lifecycle/nodes-changed.ts';
-import { describeSuccession } from '../../../planning/lifecycle/succession.ts';
+import { consentIn, describeSuccession } from '../../../planning/lifecycle/succession.ts';
 import { confirmSuccession } from '../../lifecycle/succession.ts';
 import { rebuildCommand } from '../rebuild/fence-rebuild.ts';
 
@@ -98,7 +98,8 @@ async function confirm(ws: Workspace, request: RelocatingRequest, plan: Relocati
 
   // `--yes` prints no prompt.
   for (const note of plan.notes) ws.tell('relocation', note);
-  if (ws.choice.dryRun) endWithPreview(ws, { steps: plan.steps, warnings: plan.warnings });
+  if (ws.choice.dryRun)
+    endWithPreview(ws, { steps: plan.steps, warnings: plan.warnings, ...consentIn(plan.succession) });
   for (const warning of describeSuccession(plan.succession)) ws.tell('recovery_unverified', warning);
   await confirmSuccession(ws, plan.succession, {
     allowSplitBrain: request.allowSplitBrain,

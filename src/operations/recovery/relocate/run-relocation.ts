@@ -86,7 +86,7 @@ async function rebuildAndOrder(
   const ordersFirst = ws.choice.silence?.awaitsSlowAgent === true;
   let isOrdered = ordersFirst && (await tryOrdering(ws, move, { precedesRebuild: true }));
   const hasAliases = move.relocation.moves.some(({ role }) => role === 'manager');
-  const work = await regainQuorum(ws.with({}), { ...request, hasAliases }).catch((error: unknown) =>
+  const work = await regainQuorum(ws.with({}), { ...request, hasAliases, isFenceShown: true }).catch((error: unknown) =>
     cancelIfReturned(ws, error),
   );
 

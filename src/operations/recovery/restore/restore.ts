@@ -39,7 +39,7 @@ import { fileSource, fullSource, type StateFile } from './source.ts';
 import { admitWith } from '../../lifecycle/admit.ts';
 import { readIntentWithoutLabels } from '../restore-groups.ts';
 import { withHooks } from '../../../workspace/hooks.ts';
-import { describeSuccession } from '../../../planning/lifecycle/succession.ts';
+import { consentIn, describeSuccession } from '../../../planning/lifecycle/succession.ts';
 
 type Backup = RestoreInputs | StateFile;
 
@@ -176,6 +176,7 @@ async function preview(
   reportMove(restore);
   return {
     steps: Object.values(restoreStages(restore)).flatMap((phases) => stepsOf(phases)),
+    ...consentIn(restore.observed.succession),
     warnings: [
       ...restore.plan.verdict.warnings,
       ...describeSuccession(restore.observed.succession),

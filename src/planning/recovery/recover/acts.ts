@@ -36,6 +36,6 @@ export const QUESTIONS_OF_STAGE: Readonly<Partial<Record<Stage['kind'], readonly
   rebuild: ['rebuild'],
   workers: ['destroy'],
   volumes: ['restore'],
-  relocate: ['rebuild'],
+  relocate: ['rebuild', 'restore'],
   restore: ['restore'],
 };
