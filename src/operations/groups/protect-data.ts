@@ -17,13 +17,11 @@ import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { inspectHosts, mayHoldData, readClusterWorkload, type ClusterWorkload } from '../volumes/inspect.ts';
 import { canTakeWork } from '../../planning/nodes/liveness.ts';
 import { namesInSteps } from '../../planning/steps/irreversible.ts';
-import { isSameMachine } from '../../machines/identity.ts';
-import { fencedNodes } from '../../planning/machines/deferred.ts';
-import { listSome } from '../../planning/volumes/messages.ts';
-import { learnDeferred } from '../../workspace/deferred-work.ts';
 
 interface Decision {
   readonly steps: readonly Step[];
+  /** The machines that stay beside their replacements. Their data decides whether they are powered off. */
+  readonly retained?: readonly string[];
 }
 
 /** Why destroying or demoting each of some machines would put data at risk. Machines without risk are left out. */
@@ -52,8 +50,7 @@ export async function withDataProtection<D extends Decision>(
       .map((host) => withoutMoved(host, moves));
     const { objections } = judgeImpacts(new Map(names.map((name) => [name, impact])), relevant, workload.workload);
     if (impact === 'destroyed') for (const { node, text } of objections) losses.set(node, text);
-    const stranded = impact === 'destroyed' ? await strandedOn(ws, swarm, names) : [];
-    return new Map([...stranded, ...objections.map(({ node, text }) => [node, text] as const)]);
+    return new Map(objections.map(({ node, text }) => [node, text]));
   };
   const assessRisks: AssessRisks = async (names, impact) =>
     mayHoldData(ws.cluster(), names) ? withSwarm(ws, ws.cluster(), (swarm) => assess(swarm, names, impact)) : new Map();
@@ -74,18 +71,6 @@ export async function withDataProtection<D extends Decision>(
   const strays = await withSwarm(ws, ws.cluster(), (swarm) => standaloneContainers(swarm, stopping, ws.signal));
   for (const warning of standaloneWarnings(strays)) ws.tell('containers_end', warning);
   return decision;
-}
-
-/** The data guard treats a superseded copy as disposable. That on a fenced machine has writes that no other copy has. */
-async function strandedOn(ws: Workspace, swarm: Swarm, names: readonly string[]): Promise<[string, string][]> {
-  const { machines } = ws.cluster().state;
-  return fencedNodes(await learnDeferred(ws, swarm))
-    .filter(({ machine }) => names.includes(machine.name) && isSameMachine(machines[machine.name], machine))
-    .filter(({ superseded }) => superseded.length > 0)
-    .map(({ machine: { name }, superseded }) => [
-      name,
-      `${name} has a copy of ${listSome(superseded)} that may be newer than the restored one.`,
-    ]);
 }
 
 /** The healthy nodes among `names` whose group has `move_volumes`. */
@@ -156,7 +141,7 @@ export async function decideWithRisks<D extends Decision>(
   for (let round = 1; ; round += 1) {
     const decision = decide({ ...observed, members });
     const found = [
-      await mark(namesIn(decision, 'destroy'), 'destroyed'),
+      await mark([...namesIn(decision, 'destroy'), ...(decision.retained ?? [])], 'destroyed'),
       await mark(namesIn(decision, 'demote'), 'demoted'),
     ];
     if (!found.includes(true)) return decision;

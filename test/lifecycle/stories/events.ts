@@ -2,12 +2,14 @@
 import { files, ROOT, writeFile } from '../runtime/files.ts';
 import { create } from '../world/driver.ts';
 import { removeContainer, usersOf, storageOf } from '../world/disks.ts';
+import { FENCE_EVENTS } from './fence.ts';
 
 const objectsIn = ({ bucket }, pattern) => Object.keys(bucket).filter((key) => new RegExp(pattern).test(key));
 const isHistory = (name) => /^(switches|restore-history)/.test(name);
 const filesLike = (pattern) => [...files.keys()].filter((file) => new RegExp(pattern).test(file.slice(ROOT.length)));
 
 export const STORY_EVENTS = {
+  ...FENCE_EVENTS,
   break: ({ world }, fault) => world.broken.push({ ...fault }),
   repair: ({ world }) => world.broken.splice(0),
   assume: ({ world }, { set }) => Object.assign(world.state, structuredClone(set)),

@@ -6,6 +6,7 @@ import { DISK_STORIES } from '../disk-steps.ts';
 import { drillStories } from '../drills.ts';
 import { TAKEOVER_STORIES } from '../takeovers.ts';
 import { BACKUP_STORIES } from './backups.ts';
+import { FENCE_STORIES } from './fence.ts';
 import { MORE_DISK_STORIES } from './disks.ts';
 import { RECOVER_STORIES, SERVER_RECOVER_STORIES, SINGLE_MANAGER_STORIES } from './recover.ts';
 import { RELEASE_STORIES } from './releases.ts';
@@ -39,6 +40,7 @@ export const stories = () =>
     ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),
     ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...PROTECTION_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
     ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES, ...JOURNAL_STORIES }, { managers: 3 }),
+    ...historiesOf(FENCE_STORIES, THREE_REGIONS),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),
     ...historiesOf({ ...SERVER_STORIES, ...SERVER_RECOVER_STORIES }, { driver: 'generic' }),
     ...drillStories(),

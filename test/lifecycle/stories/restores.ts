@@ -364,6 +364,7 @@ export const SERVER_STORIES = {
     refused('backup restore latest --onto 10.0.0.[4:6]', 5, 'still exist'),
     lose({ survivors: ['new4', 'new5', 'new6'], keepsFolder: true }),
     ok(`${ONTO} 10.0.0.[4:6] --dry-run`),
+    refused(`${RESTORE} --onto 10.0.0.[4:6]`, 5, 'existing servers have no power control', '--allow-data-loss'),
     killed(`${ONTO} 10.0.0.[4:6]`),
     ok(`${ONTO} 10.0.0.[4:6]`, 'before-restore'),
     ok('plan', 'matches'),
@@ -374,8 +375,8 @@ export const SERVER_STORIES = {
     setUp(CREATE, { do: 'rack-servers', count: 2 }),
     lose({ survivors: ['new4', 'new5'] }),
     { do: 'delete-files', matching: 'alice/shop/belt.cluster.yml' },
-    run(`${ONTO} 10.0.0.[4:5] --dry-run`, 5, 'one copy of a volume'),
-    ok(`${ONTO} 10.0.0.[4:5] --allow-data-loss`, 'Wrote belt.cluster.yml'),
+    run(`${RESTORE} --timeout 30s --onto 10.0.0.[4:5] --dry-run`, 5, 'one copy of a volume'),
+    ok(`${ONTO} 10.0.0.[4:5]`, 'Wrote belt.cluster.yml'),
     ok('plan', 'matches'),
   ],
 };
