@@ -8,6 +8,7 @@ import type { DiskEntry } from '../disks/record.ts';
 import { lostNaming, mayBeBilled } from '../machines/deferred.ts';
 import type { Problem } from '../problems/problem.ts';
 import { type DataRecord, describeData, isBindPath, isOnMachine } from '../volumes/copies.ts';
+import { timeOfId } from '../backups/manifest.ts';
 
 /** A copy that still exists, and that no service uses. */
 export interface KeptCopy {
@@ -23,7 +24,7 @@ export interface KeptCopy {
 
 export interface StrandedWrites {
   readonly volume: string;
-  /** The moment of the restored backup, and the time of the restore, ms since 1970. */
+  /** The start of the restored backup, and the time of the restore, ms since 1970. */
   readonly from: number;
   readonly until: number;
   readonly copy: KeptCopy;
@@ -38,6 +39,10 @@ export interface StrandedFacts {
   /** The names of the volumes that each of {@link replacedNodes} last reported. */
   readonly reported: ReadonlyMap<string, readonly string[]>;
 }
+
+/** A backup has every write from before it began, which its ID dates. `savedAt` is when its data had been read. */
+export const startOfLoss = (savedAt: number, id: string | null | undefined): number =>
+  Math.min(savedAt, timeOfId(id ?? '') || savedAt);
 
 const SUPERSEDED = /\.superseded(-\d+)?$/;
 
@@ -106,9 +111,9 @@ export function strandedWrites(facts: StrandedFacts): StrandedWrites[] {
   const byData = Map.groupBy(facts.history, ({ name, node }) => `${node} ${name}`);
   const found = [...byData.values()].flatMap((marks) => {
     const decided = marks.findIndex(({ from, stamp }) => from === 0 || stamp?.how === 'chosen');
-    return marks.slice(0, decided < 0 ? undefined : decided).flatMap(({ name: volume, from, at: until }, at) => {
+    return marks.slice(0, decided < 0 ? undefined : decided).flatMap(({ name: volume, from, at: until, stamp }, at) => {
       const copy = replacedCopy(marks, at, facts);
-      return copy === undefined ? [] : { volume, from, until, copy };
+      return copy === undefined ? [] : { volume, from: startOfLoss(from, stamp?.backup), until, copy };
     });
   });
   return [...new Map(found.toReversed().map((one) => [`${one.volume} ${one.copy.on}`, one])).values()];

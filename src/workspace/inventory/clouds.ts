@@ -1,9 +1,11 @@
 /** Asks the clouds which machines exist. */
 import { within } from '../../concurrency/clock.ts';
 import { type BeltError, isBeltError } from '../../errors.ts';
-import { type MachineFleet, mergeFleet, nameOfDown, type Sweep } from '../../planning/machines/fleet.ts';
+import { lostMachines } from '../../planning/machines/deferred.ts';
+import { isDown, type MachineFleet, mergeFleet, nameOfDown, type Outage, type Sweep } from '../../planning/machines/fleet.ts';
 import type { Driver } from '../../provision/driver.ts';
 import { driversInPlay, sweep } from '../../provision/fleet.ts';
+import { readDeferred } from '../deferred-work.ts';
 import { isolatedListers } from '../provider-outage.ts';
 import type { ClusterView, WorkspaceView } from '../workspace.ts';
 import { cloudWaitMs } from './needs.ts';
@@ -19,6 +21,12 @@ async function driverNames(ws: WorkspaceView, cluster: ClusterView, others: read
 
 export async function clusterDrivers(ws: WorkspaceView, cluster: ClusterView): Promise<Driver[]> {
   return ws.drivers(await driverNames(ws, cluster));
+}
+
+/** Whether only lost machines are left in the unreachable region. */
+function isGivenUp(ws: WorkspaceView, { state }: ClusterView, outage: Outage): boolean {
+  if (Object.values(state.machines).some((machine) => isDown([outage], machine))) return false;
+  return lostMachines(readDeferred(ws)).some(({ machine }) => isDown([outage], machine));
 }
 
 /** Warns about each unreachable driver or region. */
@@ -37,7 +45,8 @@ export async function listClouds(
 
   for (const one of sweeps.flatMap(({ down }) => down))
     ws.tell(
-      'driver_silent',
+      // `driver_silent` fails the controller's check.
+      isGivenUp(ws, cluster, one) ? 'deferred' : 'driver_silent',
       `${nameOfDown(one)} is unreachable, so its machines are shown as last seen: ${one.error.message}`,
     );
   return sweeps;

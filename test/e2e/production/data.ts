@@ -85,9 +85,9 @@ export function data(cluster) {
     cluster.expectOutage();
     await cluster.belt(`kill ${home}`);
     const restore = `backup restore --volume ledger_rows --node ${other}`;
-    await eventually('status names the backup', async () =>
+    await eventually('status names the backup and belt recover', async () =>
       (await cluster.read('swarm status')).warnings.some(
-        (text) => text.includes('Last backup') && text.endsWith(restore),
+        (text) => text.includes('Last backup') && text.endsWith('belt recover'),
       ),
     );
     await cluster.belt(restore);

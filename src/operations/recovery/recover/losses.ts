@@ -2,7 +2,7 @@
 import { failureIn, isBeltError } from '../../../errors.ts';
 import { formatCommand } from '../../../hint.ts';
 import { lostMachines, lostNaming, mayBeBilled } from '../../../planning/machines/deferred.ts';
-import { describeLostWrites, strandedCommands } from '../../../planning/recovery/stranded-writes.ts';
+import { describeLostWrites, startOfLoss, strandedCommands } from '../../../planning/recovery/stranded-writes.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { readDeferred } from '../../../workspace/deferred-work.ts';
@@ -10,6 +10,7 @@ import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { readStrandedWrites } from '../../volumes/stranded-writes.ts';
 import type { VolumeOutcome } from '../volume-outcome.ts';
+import { type PlannedBackups, plannedIdOf } from '../../../planning/recovery/planned-backup.ts';
 
 export interface LostWrites {
   readonly volume: string;
@@ -37,8 +38,15 @@ export interface Losses {
 
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
-/** `beganAt` ends the interval of a copy that was gone by then. Never fails for lack of quorum. */
-export async function readLosses(ws: Workspace, volumes: readonly VolumeOutcome[], beganAt: number): Promise<Losses> {
+interface RecoveryRun {
+  readonly volumes: readonly VolumeOutcome[];
+  readonly backups: PlannedBackups | undefined;
+  /** It ends the interval of a copy that was gone by then, ms since 1970. */
+  readonly beganAt: number;
+}
+
+/** Never fails for lack of quorum. */
+export async function readLosses(ws: Workspace, { volumes, backups, beganAt }: RecoveryRun): Promise<Losses> {
   const stranded = await withSwarm(ws, ws.cluster(), (swarm) => readStrandedWrites(ws, swarm)).catch(failureIn);
   const kept = (isBeltError(stranded) ? [] : stranded).map(
     (one): LostWrites => ({
@@ -50,14 +58,15 @@ export async function readLosses(ws: Workspace, volumes: readonly VolumeOutcome[
     }),
   );
 
-  const gone = volumes.flatMap(({ volume, status, takenAt }): LostWrites | [] => {
+  const gone = volumes.flatMap(({ volume, node, status, takenAt }): LostWrites | [] => {
     // Data that was copied from its old machine is newer than this run.
-    const from = Date.parse(takenAt ?? '');
-    if (status !== 'restored' || !(from < beganAt)) return [];
-    if (kept.some((one) => one.volume === volume && one.from === takenAt)) return [];
+    const savedAt = Date.parse(takenAt ?? '');
+    if (status !== 'restored' || !(savedAt < beganAt)) return [];
+    if (kept.some((one) => one.volume === volume && Date.parse(one.until) > savedAt)) return [];
 
+    const from = startOfLoss(savedAt, plannedIdOf(backups, { volume, node }) ?? plannedIdOf(backups));
     const message = isBeltError(stranded)
-      ? `Writes to ${describeData(volume)} since ${takenAt} are not in the restored data. Failed to look for another copy: ${stranded.message}`
+      ? `Writes to ${describeData(volume)} since ${timeOf(from)} are not in the restored data. Failed to look for another copy: ${stranded.message}`
       : describeLostWrites({ volume, from, until: beganAt, copy: null });
     return { volume, from: timeOf(from), until: timeOf(beganAt), keptOn: null, message };
   });

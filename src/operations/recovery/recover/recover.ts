@@ -285,7 +285,7 @@ export async function recoverCluster(origin: Workspace, given: RecoverRequest): 
 
   const { summary, steps, volumes } = progress;
   if (isBeltError(services) && services.code !== 'partly') throw services;
-  const losses = await readLosses(origin.with({}), volumes, beganAt);
+  const losses = await readLosses(origin.with({}), { volumes, backups: progress.plan?.backups, beganAt });
   if (isBeltError(services)) throw withLosses(services, describeLosses(losses));
   return { summary, steps, volumes, services, ...losses };
 }
