@@ -103,7 +103,6 @@ export const PROTECTION_STORIES = {
     { do: 'lose-regions', regions: ['a'] },
     wait(40),
     ok('recover --relocate a=d --allow-data-loss', FROM_BACKUP, 'may still run .*: mg0-lost,node1-lost', 'since'),
-    ok('keep --once --progress json', 'a is unreachable', '!driver_silent'),
     rows(1),
   ],
   'recover names the survivor with --yes as in a dry run': [

@@ -107,3 +107,9 @@ test('a backup follows a change of the nodes or data, and not a mere start', () 
   expect(kindsOf(factsWith({}, { protection }), 'workers node1')).toEqual(['backup']);
   expect(kindsOf(factsWith({}, { protection }))).toEqual([]);
 });
+
+test('the plan of a rebuild starts the managers that it has powered off', () => {
+  const facts = factsWith({ mg0: 'unreachable', mg1: 'unreachable' }, { quorum: 'lost' });
+  expect(kindsOf(facts)).toEqual(['rebuild', 'start']);
+  expect(kindsOf(facts, 'rebuild the quorum')).toEqual([]);
+});

@@ -41,7 +41,7 @@ function ownServerAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[]): 
 /** The cause has its own repair, such as a setting that requires trust. */
 function cloudAdvice(facts: RecoveryFacts, nodes: readonly RecoveryNode[]): Hint {
   const failure = facts.cloudFailure ?? facts.outages[0]?.error;
-  const cause = failure === undefined ? '' : `: ${failure.message.replace(/\.$/, '')}`;
+  const cause = failure === undefined ? '' : `: ${failure.message.replace(/\.?(\nAllow [^\n]*\?)?$/, '')}`;
   const repair = facts.cloudFailure?.hint;
   const advice =
     repair?.commands === undefined ? (repair?.text ?? 'Check your connection and credentials.') : repair.text;

@@ -253,8 +253,12 @@ function repairStages(facts: RecoveryFacts, rules: readonly string[]): Stage[] {
   const isOn = (nodes: readonly RecoveryNode[], { node }: AffectedCopy): boolean => namesOf(nodes).includes(node);
   const isMoved = (copy: AffectedCopy): boolean => isOn(moving, copy) || (relocates && copy.isLost);
   const restorable = facts.copies.filter((copy) => copy.isLost && copy.savedAt !== null && !isMoved(copy));
+  // The rebuild powers off the silent managers that their cloud lists as running. They rejoin once they are started.
+  const isFenced = (node: RecoveryNode): boolean => isManager(node) && !isOwnServer(node) && !node.isInOutage;
+  const fences = facts.quorum === 'lost' && facts.hasCloudLists;
   return [
     relocates ? { kind: 'relocate', rules, nodes: moving, copies: facts.copies.filter(isMoved) } : rebuild,
+    { kind: 'start', nodes: fences ? nodesIn({ nodes: staying }, 'unreachable').filter(isFenced) : [] },
     { kind: 'workers', nodes: workers },
     { kind: 'volumes', copies: restorable },
   ];
@@ -324,7 +328,9 @@ export function planRecovery(observed: RecoveryFacts, choice: RecoveryChoice, tr
   const lacksState = facts.quorum === 'none' || facts.engines.some(({ repair }) => repair === 'restore');
   const requiresRestore = lacksState || facts.unfinishedRestore !== null;
   const later = requiresRestore ? restoreStages(facts, { ...choice, relocate: rules }) : repairStages(facts, rules);
-  const repairs = [...revival, ...later.filter((stage) => isUntried(stage, tried))];
+  const untried = later.filter((stage) => isUntried(stage, tried));
+  // A start only follows the rebuild that has powered the machines off.
+  const repairs = [...revival, ...(untried[0]?.kind === 'start' ? untried.slice(1) : untried)];
   const isStuck = repairs.length === 0 && !isWhole(facts);
   return { stages: isStuck ? [] : [...repairs, ...protectiveStages(facts, repairs, tried)], undecided };
 }
