@@ -101,8 +101,7 @@ describe.skipIf(skipReason !== null)('machines that are cut off', { timeout: 20 
     await until('new rows', MINUTES, () => writer.acknowledged.length > count + 2);
     const acknowledged = [...writer.acknowledged];
     const found = new Set((await query(holder.address, 'select id from rows')).split('\n').map(Number));
-    const isReported = (at) =>
-      losses.some(({ from, until: end }) => Date.parse(from) <= at && at <= Date.parse(end));
+    const isReported = (at) => losses.some(({ from, until: end }) => Date.parse(from) <= at && at <= Date.parse(end));
     expect(acknowledged.filter((id) => !found.has(id) && !isReported(writer.times.get(id)))).toEqual([]);
   }
 
@@ -154,7 +153,9 @@ describe.skipIf(skipReason !== null)('machines that are cut off', { timeout: 20 
     const { steps, lostWrites } = await recover('--allow-data-loss');
 
     expect(steps.map(({ why }) => why)).toContain(`restore volume shop_data from backup ${latest.id}`);
-    expect(lostWrites).toMatchObject([{ volume: 'shop_data', from: latest.takenAt.replace(/\.\d+/, '.000'), keptOn: null }]);
+    expect(lostWrites).toMatchObject([
+      { volume: 'shop_data', from: latest.takenAt.replace(/\.\d+/, '.000'), keptOn: null },
+    ]);
     await expectRows();
     await run('doctor --fail-on warning', 0);
   });

@@ -32,7 +32,13 @@ test('a rotation that the managers have finished alone is reported until it is r
   writeFileSync(path.join(folder, 'ca.crt'), read('ca.crt') + former);
 
   const { stdout, stderr } = await site.belt(['certs', 'ls']);
-  expect(stdout.split('\n').filter((row) => /\sca\s/.test(row)).map((row) => /valid|CA replaced/.exec(row)[0]).sort()).toEqual(['CA replaced', 'valid']);
+  expect(
+    stdout
+      .split('\n')
+      .filter((row) => /\sca\s/.test(row))
+      .map((row) => /valid|CA replaced/.exec(row)[0])
+      .sort(),
+  ).toEqual(['CA replaced', 'valid']);
   expect(stderr).toContain('belt certs rotate');
   expect((await site.belt(['swarm', 'status'])).stderr).toContain('belt certs rotate');
 

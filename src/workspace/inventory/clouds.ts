@@ -2,7 +2,14 @@
 import { within } from '../../concurrency/clock.ts';
 import { type BeltError, isBeltError } from '../../errors.ts';
 import { lostMachines } from '../../planning/machines/deferred.ts';
-import { isDown, type MachineFleet, mergeFleet, nameOfDown, type Outage, type Sweep } from '../../planning/machines/fleet.ts';
+import {
+  isDown,
+  type MachineFleet,
+  mergeFleet,
+  nameOfDown,
+  type Outage,
+  type Sweep,
+} from '../../planning/machines/fleet.ts';
 import type { Driver } from '../../provision/driver.ts';
 import { driversInPlay, sweep } from '../../provision/fleet.ts';
 import { readDeferred } from '../deferred-work.ts';

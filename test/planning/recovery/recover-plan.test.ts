@@ -86,7 +86,9 @@ test.each([
 });
 
 test('the advice for two regions with one node each names --relocate', () => {
-  expect(adviceOf(factsWith({ mg0: 'unreachable', mg1: 'unreachable' }))).toContain('--relocate docker:a,docker:b=REGION');
+  expect(adviceOf(factsWith({ mg0: 'unreachable', mg1: 'unreachable' }))).toContain(
+    '--relocate docker:a,docker:b=REGION',
+  );
   expect(adviceOf(factsWith(HUNG))).not.toContain('--relocate');
 });
 
