@@ -3,7 +3,7 @@ import { parseAddress } from '../../src/net/addresses.ts';
 import type { OptionContext } from '../../src/provision/driver.ts';
 import { hostResolver } from '../../src/ssh/user-config.ts';
 import { type GenericOptions, hostId, type HostOptions, SSH_PORT } from './options.ts';
-import { isHost } from './resolve-hosts.ts';
+import { isHost } from '../../src/net/host-names.ts';
 
 /** Applies `HostName`, `Port` and `User`. As with ssh, a port or user that belt is given wins. */
 export function withAliases(options: GenericOptions, { env, isSet, machines }: OptionContext): GenericOptions {

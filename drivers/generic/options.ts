@@ -6,7 +6,7 @@ import * as v from 'valibot';
 import { hasEffect } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
 import { joinHostPort } from '../../src/net/addresses.ts';
-import { isHost } from './resolve-hosts.ts';
+import { isHost } from '../../src/net/host-names.ts';
 import { expandHosts } from '../../src/range/hosts.ts';
 
 const Ipv4 = v.pipe(v.string(), v.ipv4('must be an IPv4 address such as 10.0.0.7'));

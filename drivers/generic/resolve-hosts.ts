@@ -13,15 +13,6 @@ export interface HostAddress {
   readonly hostName: string | undefined;
 }
 
-/** Aliases in ssh_config often contain underscores. */
-const LABEL = /^[A-Za-z0-9]([\w-]{0,61}[A-Za-z0-9])?$/;
-
-/** Whether the text is an address, or a host name with a letter in its last label. */
-export function isHost(text: string): boolean {
-  if (parseAddress(text) !== null) return true;
-  return text.length <= 253 && text.split('.').every((label) => LABEL.test(label)) && /[A-Za-z][^.]*$/.test(text);
-}
-
 /** The DNS timeout. A host whose name does not resolve is treated as unreachable. */
 const LOOKUP_MS = 5_000;
 

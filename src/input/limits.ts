@@ -7,6 +7,7 @@ export const LIMITS = {
   values: { max: 200_000, unit: 'keys and values per file, with aliases expanded' },
   expandedText: { max: 8 * 1024 * 1024, unit: 'characters per file, with aliases expanded' },
   hosts: { max: 10_000, unit: 'hosts' },
+  memberships: { max: 500_000, unit: 'memberships of hosts in groups' },
   groups: { max: 200, unit: 'groups' },
   machines: { max: 20_000, unit: 'machines in all groups' },
   names: { max: 250_000, unit: 'machine names in all groups' },

@@ -17,6 +17,7 @@ import {
   YAMLSeq,
 } from 'yaml';
 
+import { indentContinuations } from './yaml-continuations.ts';
 import { exceeds, type Limit, LIMITS } from './limits.ts';
 
 /** The message never quotes a value, because the value may be a secret. */
@@ -49,8 +50,25 @@ function enforce(limit: Limit, count: number, offset: number): void {
   if (count > LIMITS[limit].max) throw new LimitExceeded(limit, offset);
 }
 
-/** Never throws for bad input. With the `failsafe` schema, every scalar is a string. */
-export function readYaml(text: string, schema: 'core' | 'failsafe' = 'core'): YamlFile {
+/**
+ * Never throws for bad input. In the dialect `failsafe`, every scalar is a string. In `ansible`, the last of two equal keys
+ * wins, and the lines of a bracketed or quoted value need no indentation.
+ */
+export function readYaml(text: string, dialect: 'core' | 'failsafe' | 'ansible' = 'core'): YamlFile {
+  if (dialect !== 'ansible') return readText(text, { schema: dialect, allowsDuplicates: false });
+
+  const options = { schema: 'core', allowsDuplicates: true } as const;
+  const file = readText(text, options);
+  const isSyntax = file.problems.some(({ message }) => message.startsWith('invalid YAML'));
+  return isSyntax ? readText(indentContinuations(text), options) : file;
+}
+
+interface ReadOptions {
+  readonly schema: 'core' | 'failsafe';
+  readonly allowsDuplicates: boolean;
+}
+
+function readText(text: string, { schema, allowsDuplicates }: ReadOptions): YamlFile {
   const lines = new LineCounter();
   lines.addNewLine(0);
   const position = (offset: number) => lines.linePos(offset);
@@ -69,7 +87,7 @@ export function readYaml(text: string, schema: 'core' | 'failsafe' = 'core'): Ya
     if (document === undefined) return invalid([]);
     if (document.errors.length > 0) return invalid(syntaxProblems(text, document));
     if (second !== undefined) return invalid([{ offset: second.range[0], message: 'must contain one YAML document' }]);
-    const resolver = new Resolver();
+    const resolver = new Resolver({ allowsDuplicates });
     const root = document.contents === null ? null : resolver.resolve(document.contents, '').node;
     if (resolver.problems.length > 0) return invalid(resolver.problems);
     return { document, root, problems: [], warnings: document.warnings.map(problemOf), position };
@@ -155,7 +173,12 @@ class Resolver {
   readonly problems: YamlProblem[] = [];
   /** Null while the anchored node is being resolved: an alias of it would be circular. */
   readonly #anchors = new Map<string, Sized | null>();
+  readonly #allowsDuplicates: boolean;
   #merged = 0;
+
+  constructor({ allowsDuplicates }: Pick<ReadOptions, 'allowsDuplicates'>) {
+    this.#allowsDuplicates = allowsDuplicates;
+  }
 
   /** `key` is the nearest key, for messages. */
   resolve(node: unknown, key: string): Sized {
@@ -200,7 +223,7 @@ class Resolver {
         this.#merged += value.values;
         enforce('values', this.#merged, offsetOf(pair.key));
         if (!merge(pairs, value.node)) report(MERGE);
-      } else if (explicit.has(name)) report('duplicate key');
+      } else if (explicit.has(name) && !this.#allowsDuplicates) report('duplicate key');
       else {
         explicit.add(name);
         pairs.set(name, new Pair(Object.assign(scalarOf(key.node), { value: name }), value.node));

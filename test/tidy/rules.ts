@@ -236,7 +236,10 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ['src/planning/facts/', ['src/planning/images/']],
   ['src/planning/nodes/', ['src/net/']],
   ['src/planning/autoscaling/', ['src/input/duration.ts', 'src/range/', 'src/planning/']],
-  ['src/planning/ansible/', ['src/range/', 'src/planning/adoption/']],
+  [
+    'src/planning/ansible/',
+    ['src/range/', 'src/input/', 'src/net/', 'src/machines/user-option.ts', 'src/planning/adoption/'],
+  ],
   ['src/planning/adoption/', ['src/errors.ts', 'src/net/ports.ts', 'src/range/', 'src/planning/']],
   ['src/planning/domains/', ['src/net/addresses.ts', 'src/planning/docker/']],
   [

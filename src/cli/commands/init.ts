@@ -4,6 +4,7 @@ import { CLUSTER_FILE } from '../../state/home.ts';
 import { writeClusterFile } from '../../operations/cluster-file/write-cluster-file.ts';
 import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';
+import { describeImport } from '../views/imported-hosts.ts';
 
 export const command = defineCommand({
   positionals: { name: 'optional' },
@@ -14,6 +15,8 @@ export const command = defineCommand({
     workers: text('Number of workers (default: 3)'),
     'worker-size': text('Size of the workers (default: 1gb)'),
     inventory: text('Import the hosts of this Ansible inventory (INI or YAML)'),
+    'manager-group': text("The inventory's groups of managers, as GROUP[,…]"),
+    'worker-group': text("The inventory's groups of workers, as GROUP[,…]"),
     'from-cluster': flag('Describe the existing cluster instead'),
     force: flag('Overwrite an existing file'),
   },
@@ -24,8 +27,9 @@ export const command = defineCommand({
     'belt init --from-cluster',
   ],
   async run(ctx, args) {
-    const { file, content } = await writeClusterFile(ctx, args, ctx.ui.prompt);
-    ctx.ui.report({ file, content }, (ui) => {
+    const { file, content, imported } = await writeClusterFile(ctx, args, ctx.ui.prompt);
+    ctx.ui.report({ file, content, imported }, (ui) => {
+      if (imported !== undefined) for (const line of describeImport(imported)) ui.line(line);
       ui.line(`Wrote ${CLUSTER_FILE}`);
       for (const { place, message } of unfilledValues({ name: CLUSTER_FILE, content })) ui.note(`${place}: ${message}`);
       ui.note('next: belt plan');

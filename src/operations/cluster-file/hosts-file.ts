@@ -10,15 +10,17 @@ function scalar(value: string | number): string {
 }
 
 /** The cluster file for the hosts of an inventory. */
-export function renderHostsFile(cluster: string, { managers, workers, identityFile }: ImportedHosts): string {
+export function renderHostsFile(cluster: string, imported: ImportedHosts): string {
+  const { identityFile } = imported;
+  const managers = imported.managers.hosts;
+  const workers = imported.workers.hosts;
   const hostLine = (host: object): string =>
     `    - { ${Object.entries(host)
       .map(([key, value]) => `${key}: ${scalar(value)}`)
       .join(', ')} }`;
-  const namesLine = (hosts: ImportedHosts['workers']): string =>
-    `    names: '${compressNames(hosts.map(({ name }) => name))}'`;
+  const namesLine = (hosts: typeof workers): string => `    names: '${compressNames(hosts.map(({ name }) => name))}'`;
 
-  const lines = [HEADING, `cluster: ${cluster}`, '', 'driver: generic', 'generic:'];
+  const lines = [HEADING, `cluster: ${scalar(cluster)}`, '', 'driver: generic', 'generic:'];
   if (identityFile !== undefined) lines.push(`  identity_file: ${scalar(identityFile)}`);
   lines.push('  # Without a user, belt logs in as root.', '  hosts:', ...[...managers, ...workers].map(hostLine));
   lines.push(

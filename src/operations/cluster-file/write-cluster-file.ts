@@ -6,12 +6,12 @@ import { BeltError, cmd } from '../../errors.ts';
 import { writeUserText } from '../../files/user-text.ts';
 import { CLUSTER_FILE } from '../../state/home.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { initialClusterFile, type InitOptions } from '../groups/initial-choices.ts';
+import { initialClusterFile } from '../groups/initial-choices.ts';
 import { describeCluster } from './describe-cluster.ts';
 import { clusterFileIn } from '../../state/find-home.ts';
-import { importInventory } from './import-inventory.ts';
+import { type ImportOptions, importInventory, type InventoryImport } from './import-inventory.ts';
 
-interface WriteOptions extends InitOptions {
+interface WriteOptions extends ImportOptions {
   /** Describe the existing cluster. */
   readonly 'from-cluster': boolean;
   /** The Ansible inventory to import. */
@@ -22,11 +22,18 @@ interface WriteOptions extends InitOptions {
 
 type Prompt = (question: string, fallback: string) => Promise<string>;
 
-function contentOf(ws: Workspace, options: WriteOptions, prompt: Prompt): Promise<string> {
+type Written = Pick<InventoryImport, 'content'> & Partial<InventoryImport>;
+
+async function contentOf(ws: Workspace, options: WriteOptions, prompt: Prompt): Promise<Written> {
   const { inventory, 'from-cluster': isDescribed } = options;
-  if (inventory === undefined) return isDescribed ? describeCluster(ws) : initialClusterFile(ws, options, prompt);
-  if (!isDescribed) return importInventory(ws, inventory, options);
-  throw new BeltError('usage', '--inventory cannot be used with --from-cluster', { hint: cmd`belt init --help` });
+  const hint = cmd`belt init --help`;
+  if (inventory !== undefined && isDescribed)
+    throw new BeltError('usage', '--inventory cannot be used with --from-cluster', { hint });
+  if (inventory !== undefined) return importInventory(ws, inventory, options);
+
+  if ((options['manager-group'] ?? options['worker-group']) !== undefined)
+    throw new BeltError('usage', '--manager-group and --worker-group require --inventory', { hint });
+  return { content: await (isDescribed ? describeCluster(ws) : initialClusterFile(ws, options, prompt)) };
 }
 
 /** Throws `refused` if the file exists, and as {@link initialClusterFile} and {@link describeCluster} do. */
@@ -34,13 +41,13 @@ export async function writeClusterFile(
   ws: Workspace,
   options: WriteOptions,
   prompt: Prompt,
-): Promise<{ readonly file: string; readonly content: string }> {
+): Promise<Written & { readonly file: string }> {
   const file = clusterFileIn(ws.ports.cwd) ?? path.join(ws.ports.cwd, CLUSTER_FILE);
   if (existsSync(file) && !options.force)
     throw new BeltError('refused', `${path.basename(file)} already exists. Pass --force to overwrite it.`, {
       hint: cmd`belt plan`,
     });
-  const content = await contentOf(ws, options, prompt);
-  writeUserText(file, content);
-  return { file, content };
+  const written = await contentOf(ws, options, prompt);
+  writeUserText(file, written.content);
+  return { file, ...written };
 }

@@ -3,6 +3,16 @@ import { NAMES_MAX } from '../../range/names.ts';
 
 export class InventoryError extends Error {}
 
+/** Runs `read`, and puts the file and line in front of its error. */
+export function readingAt<T>(place: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof InventoryError ? new InventoryError(`${place}: ${error.message}`) : error;
+  }
+}
+
+const PATTERN_MAX = 1_024;
 const RANGE = /\[(\d*|[a-z]):(\d+|[a-z])(?::(\d+))?\]/i;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 
@@ -29,6 +39,8 @@ function expandRanges(pattern: string): string[] {
 
 /** A pattern may end with a port. An IPv6 address then has brackets. */
 export function expandPattern(pattern: string): { readonly names: string[]; readonly port: string | undefined } {
+  if (pattern.length > PATTERN_MAX) throw new InventoryError(`A host name has more than ${PATTERN_MAX} characters`);
+
   const [, ipv6, ipv6Port] = /^\[([\da-f.]*:[\da-f.]*:[\da-f.:]*)\]:(\d+)$/i.exec(pattern) ?? [];
   if (ipv6 !== undefined) return { names: [ipv6], port: ipv6Port };
 

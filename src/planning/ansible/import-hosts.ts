@@ -1,87 +1,116 @@
-/** Turns the hosts of an Ansible inventory into those of a cluster file, and chooses the managers. Pure. */
+/** Turns the hosts of an Ansible inventory into those of a cluster file. Pure. */
+import { isHost } from '../../net/host-names.ts';
+import { SSH_PORT } from '../../net/ports.ts';
+import { compressNames } from '../../range/compress.ts';
 import { machineNameFor } from '../adoption/adopt.ts';
 import { hostEntry, type NamedHost } from '../adoption/host-entry.ts';
+import { chooseRoles, hasRole, type RoleRequest, type Selection } from './choose-roles.ts';
 import { InventoryError } from './host-patterns.ts';
 import type { InventoryHost } from './inventory.ts';
+import { type AnsibleDefaults, type Login, loginOf, problemOf, valueOf } from './logins.ts';
+
+export interface LeftOutHost {
+  readonly name: string;
+  readonly reason: string;
+}
 
 export interface ImportedHosts {
-  readonly managers: readonly NamedHost[];
-  readonly workers: readonly NamedHost[];
+  readonly managers: Selection<NamedHost>;
+  readonly workers: Selection<NamedHost>;
+  readonly leftOut: readonly LeftOutHost[];
   /** The private key that all hosts with one have in common. */
   readonly identityFile: string | undefined;
   /** What the cluster file leaves out, as sentences. */
   readonly warnings: readonly string[];
 }
 
-const MANAGER_GROUP = /(^|[_-])(manager|master)s?($|[_-])/i;
-
-/** The first variable that the host has. Ansible keeps the older names with `ssh_`, which take precedence. */
-function settingOf({ name, variables }: InventoryHost, ...keys: readonly string[]): string | undefined {
-  const key = keys.find((one) => variables[one] != null);
-  if (key === undefined) return undefined;
-
-  const value = String(variables[key]);
-  if (/\{[{%]|^\$ANSIBLE_VAULT/.test(value))
-    throw new InventoryError(`${key} of ${name} is a template or encrypted, and belt cannot evaluate it`);
-  return value;
+export interface ImportRequest extends RoleRequest {
+  readonly defaults: AnsibleDefaults;
 }
 
-function entryOf(host: InventoryHost, at: number, taken: Set<string>): NamedHost {
-  const name = machineNameFor(host.name, String(at + 1), taken);
-  taken.add(name);
+type Host = InventoryHost & Login;
 
-  const port = settingOf(host, 'ansible_ssh_port', 'ansible_port');
-  if (port !== undefined && !/^\d+$/.test(port)) throw new InventoryError(`Invalid port '${port}' of ${host.name}`);
-  return hostEntry({
-    name,
-    address: settingOf(host, 'ansible_ssh_host', 'ansible_host') ?? host.name,
-    user: settingOf(host, 'ansible_ssh_user', 'ansible_user'),
-    port: port === undefined ? undefined : Number(port),
-  });
+const addressOf = (host: Host): string => valueOf(host.address) ?? host.name;
+const portOf = (host: Host): number => Number(valueOf(host.port) ?? SSH_PORT);
+
+/** Why a host cannot be a node. A forwarded port on this computer leads to another host. */
+function obstacleOf(host: Host): string | null {
+  const connection = valueOf(host.connection)?.split('.').at(-1) ?? 'ssh';
+  if (!['ssh', 'smart', 'paramiko', 'paramiko_ssh'].includes(connection)) return 'does not use SSH';
+  return /^(localhost|127\.0\.0\.1|::1)$/.test(addressOf(host)) && portOf(host) === SSH_PORT ? 'this computer' : null;
 }
 
-function usesSsh(host: InventoryHost): boolean {
-  return ['ssh', 'smart', 'paramiko'].includes(settingOf(host, 'ansible_connection')?.split('.').at(-1) ?? 'ssh');
+/** Ansible allows several names for one host, but a host can be only one node. It keeps the name that has a role. */
+function mergeAliases(hosts: readonly Host[]): { readonly merged: Host[]; readonly aliases: LeftOutHost[] } {
+  const merged: Host[] = [];
+  const aliases: LeftOutHost[] = [];
+  for (const same of Map.groupBy(hosts, (host) => `${addressOf(host).toLowerCase()} ${portOf(host)}`).values()) {
+    const [first, ...others] = same.toSorted((a, b) => Number(hasRole(b)) - Number(hasRole(a))) as [Host, ...Host[]];
+    merged.push(others.length === 0 ? first : { ...first, groups: [...new Set(same.flatMap(({ groups }) => groups))] });
+    for (const { name } of others) aliases.push({ name, reason: `another name for ${first.name}` });
+  }
+  return { merged, aliases };
 }
 
-/** Ansible allows several names for one host, but a host can be only one node. */
-function refuseAliases(entries: readonly NamedHost[]): void {
-  const byEndpoint = Map.groupBy(entries, ({ address, port }) =>
-    port === undefined ? address : `${address} port ${port}`,
-  );
-  for (const [endpoint, aliases] of byEndpoint)
-    if (aliases.length > 1)
-      throw new InventoryError(`It lists ${endpoint} twice, as ${aliases[0]?.name} and ${aliases[1]?.name}`);
+function requireLogin(host: Host): void {
+  const problem = problemOf(host.address) ?? problemOf(host.port) ?? problemOf(host.user);
+  if (problem !== undefined) throw new InventoryError(problem);
+  if (!isHost(addressOf(host)))
+    throw new InventoryError(`${host.place}: ${JSON.stringify(addressOf(host))} is neither an address nor a host name`);
 }
 
-const hasAny = (hosts: readonly InventoryHost[], ...keys: readonly string[]): boolean =>
-  hosts.some(({ variables }) => keys.some((key) => key in variables));
+function warningsFor(hosts: readonly Host[], entries: readonly NamedHost[], { variables }: AnsibleDefaults): string[] {
+  const hasAny = (...keys: readonly string[]): boolean =>
+    keys.some((key) => variables.has(key) || hosts.some((host) => host.variable(key)?.text));
+  const warnings: string[] = [];
 
-/** The managers are the hosts of a group such as `managers`, or else the first three. `count` overrides their number. */
-export function importHosts(all: readonly InventoryHost[], count?: number): ImportedHosts {
-  const hosts = all.filter(usesSsh);
-  if (hosts.length === 0) throw new InventoryError('It has no hosts that use SSH');
-  if ((count ?? 0) > hosts.length) throw new InventoryError(`It has only ${hosts.length} hosts for ${count} managers`);
+  const anonymous = entries.flatMap(({ name, user }) => (user === undefined ? name : []));
+  if (anonymous.length > 0)
+    warnings.push(
+      `No user is set for ${compressNames(anonymous)}. belt uses the one in ~/.ssh/config, or else generic.ssh_user (root).`,
+    );
 
-  const isNamed = ({ groups }: InventoryHost): boolean => groups.some((group) => MANAGER_GROUP.test(group));
-  const named = hosts.filter(isNamed);
-  const managerCount = count ?? (named.length || (hosts.length < 3 ? 1 : 3));
-  const taken = new Set<string>();
-  const entries = [...named, ...hosts.filter((host) => !isNamed(host))].map((host, at) => entryOf(host, at, taken));
-  refuseAliases(entries);
-
-  const warnings = all.filter((host) => !usesSsh(host)).map(({ name }) => `Skipped ${name}, which does not use SSH`);
-  const keys = new Set(
-    hosts.flatMap((host) => settingOf(host, 'ansible_ssh_private_key_file', 'ansible_private_key_file') ?? []),
-  );
-  if (keys.size > 1) warnings.push('The hosts have different private keys. Load them with ssh-add.');
-  if (hasAny(hosts, 'ansible_ssh_common_args', 'ansible_ssh_extra_args'))
-    warnings.push("The inventory's SSH arguments are not imported. For a jump host, set ssh_proxy.");
-  if (hasAny(hosts, 'ansible_password', 'ansible_ssh_pass', 'ansible_become_password', 'ansible_become_pass'))
+  const [keyProblem] = hosts.flatMap((host) => problemOf(host.keyFile) ?? []);
+  if (keyProblem !== undefined) warnings.push(`${keyProblem}. Load that key with ssh-add.`);
+  if (hasAny('ansible_ssh_common_args', 'ansible_ssh_extra_args', 'ansible_ssh_args'))
+    warnings.push("Ansible's SSH arguments are not imported. For a jump host, set ssh_proxy.");
+  if (hasAny('ansible_password', 'ansible_ssh_pass', 'ansible_become_password', 'ansible_become_pass'))
     warnings.push("The inventory's passwords are not imported. belt requires an SSH key, and sudo without a password.");
+  return warnings;
+}
+
+/** A value that belt cannot use only matters for a host that becomes a node. Throws {@link InventoryError}. */
+export function importHosts(inventory: readonly InventoryHost[], request: ImportRequest): ImportedHosts {
+  const all = inventory.map((host): Host => ({ ...host, ...loginOf(host, request.defaults) }));
+  const skipped = all.flatMap((host) => {
+    const reason = obstacleOf(host);
+    return reason === null ? [] : { name: host.name, reason };
+  });
+  const { merged, aliases } = mergeAliases(all.filter((host) => obstacleOf(host) === null));
+  if (merged.length === 0) throw new InventoryError('It has no hosts that use SSH');
+
+  const { managers, workers, leftOut } = chooseRoles(merged, request);
+  const nodes = [...managers.hosts, ...workers.hosts];
+  const taken = new Set<string>();
+  const entries = nodes.map((host, at) => {
+    requireLogin(host);
+    const name = machineNameFor(host.name, String(at + 1), taken);
+    taken.add(name);
+    return hostEntry({ name, address: addressOf(host), user: valueOf(host.user), port: portOf(host) });
+  });
+
+  const warnings = warningsFor(nodes, entries, request.defaults);
+  const keys = new Set(nodes.flatMap((host) => valueOf(host.keyFile) ?? []));
+  if (keys.size > 1) warnings.push('The hosts have different private keys. Load them with ssh-add.');
+
+  const withGroups = ({ name, groups }: Host): LeftOutHost => ({
+    name,
+    reason: leftOut.reason + (groups.length === 0 ? '' : ` (group ${groups.at(-1)})`),
+  });
   return {
-    managers: entries.slice(0, managerCount),
-    workers: entries.slice(managerCount),
+    managers: { hosts: entries.slice(0, managers.hosts.length), reason: managers.reason },
+    workers: { hosts: entries.slice(managers.hosts.length), reason: workers.reason },
+    leftOut: [...leftOut.hosts.map(withGroups), ...aliases, ...skipped],
     identityFile: keys.size === 1 ? [...keys][0] : undefined,
     warnings,
   };

@@ -1,6 +1,6 @@
 /** `belt init --inventory`, compared with `ansible-inventory`. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -56,6 +56,21 @@ const VARIABLE_FILES = {
   'host_vars/edge.yml': 'ansible_port: 2022',
 };
 
+const PROJECT = {
+  'inventory/hosts': '[managers]\nmg[01:03].example.com\n[web]\nweb1\nweb2 ansible_user="first.last@corp.example.com"',
+  'inventory/group_vars/all/ssh/login.yml': 'ansible_user: beside\nansible_port: 23\nansible_port: 24',
+  'inventory/group_vars/web.yml': 'ansible_port: 25\npackages: [\n"curl",\n"git"\n]\nnote: "a\nb"',
+  'group_vars/all.yml': 'ansible_user: project\nsecret: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  3132',
+};
+const MERGED = `all:
+  vars: { base: &base { ansible_user: admin } }
+  children:
+    managers: { hosts: { 'mg[01:03].example.com': *base } }
+    web:
+      hosts:
+${Array.from({ length: 120 }, (_, at) => `        web${at}: { <<: *base }`).join('\n')}
+`;
+
 function project(files) {
   const cwd = mkdtempSync(path.join(tmpdir(), 'belt-inventory-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
@@ -76,7 +91,7 @@ function project(files) {
 }
 
 function loginsByAnsible(cwd, file) {
-  const env = { ...process.env, HOME: cwd, LC_ALL: 'C.UTF-8' };
+  const env = { ...process.env, HOME: cwd, LC_ALL: 'C.UTF-8', ANSIBLE_DUPLICATE_YAML_DICT_KEY: 'ignore' };
   const { stdout, stderr } = spawnSync('ansible-inventory', ['-i', file, '--list'], { cwd, env, encoding: 'utf8' });
   expect(stderr).toBe('');
   return Object.entries(JSON.parse(stdout)._meta.hostvars).map(
@@ -91,9 +106,12 @@ test.skipIf(!hasAnsible).for([
   ['hosts.ini', { 'hosts.ini': INI.replaceAll('\n', '\r\n'), ...VARIABLE_FILES }],
   ['hosts.yml', { 'hosts.yml': YAML }],
   ['inventory', { inventory: YAML, ...VARIABLE_FILES }],
+  ['inventory/hosts', PROJECT],
+  ['inventory/', PROJECT],
+  ['merged.yml', { 'merged.yml': MERGED }],
 ])('%s has the logins that Ansible reads, and passes belt plan', { timeout: 120_000 }, async ([file, files]) => {
   const { cwd, belt, written } = project(files);
-  expect(await belt(`init shop --inventory ${file}`)).toMatchObject({ exit: 0 });
+  expect(await belt(`init shop --inventory ${file} --worker-group all`)).toMatchObject({ exit: 0 });
 
   const { generic, groups } = written();
   const logins = generic.hosts.map(({ user, address, port = 22 }) => `${user}@${address}:${port}`);
@@ -105,11 +123,81 @@ test.skipIf(!hasAnsible).for([
   });
 });
 
+test.skipIf(!hasAnsible)('takes the login that Ansible would use from ansible.cfg', { timeout: 120_000 }, async () => {
+  const { cwd, belt, written } = project({
+    hosts: 'h1\nh2 ansible_user="{{ owner }}" owner=ada ansible_port=24',
+    'ansible.cfg': '[defaults]\nremote_user = deploy ; ours\nremote_port: 2222\nprivate_key_file = keys/deploy',
+    ssh: '#!/bin/sh\necho "$*" >>"$HOME/ssh.log"; exit 255',
+  });
+  chmodSync(path.join(cwd, 'ssh'), 0o755);
+  const env = { ...process.env, HOME: cwd, LC_ALL: 'C.UTF-8', ANSIBLE_SSH_EXECUTABLE: path.join(cwd, 'ssh') };
+  spawnSync('ansible', ['all', '-i', 'hosts', '-m', 'raw', '-a', 'true'], { cwd, env, stdio: 'ignore' });
+  const calls = readFileSync(path.join(cwd, 'ssh.log'), 'utf8').split('\n');
+
+  await belt('init --inventory hosts');
+  const { hosts, identity_file: key } = written().generic;
+  expect(hosts).toHaveLength(2);
+  for (const { address, user, port } of hosts)
+    expect(calls.find((call) => call.includes(` ${address} `))).toMatch(
+      new RegExp(`Port=${port} .*IdentityFile="\\S*/${key}" .*User="${user}"`),
+    );
+});
+
+const rolesOf = ({ groups: { managers, workers } }) => [managers.names, workers?.names].join(' / ');
+
+test.for([
+  ['[swarm_managers] m1 [swarm_workers] w1 [db_master] pg1 [bastion] jump', 'm1 / w1'],
+  ['[cert_manager] edge [swarm_managers] a1 a2 a3 [swarm_workers] w1', 'a[1:3] / w1'],
+  ['[workers] w1 w2 w3 [control_plane] c1 c2 c3', 'c[1:3] / w[1:3]'],
+  ['[kube-controlplane] c1 [kube-node] n1 [nfs] files', 'c1 / n1'],
+  ['[server] s1 [agent] a1 a2', 's1 / a[1:2]'],
+  ['[leader] a1 [managers] a1 a2 a3 [workers] w1', 'a[1:3] / w1'],
+  ['[managers] m1 [web] w1 [lb] front', 'm1 / w1'],
+  ['[lb] front [swarm] h1 h2 h3 h4', 'h[1:3] / h4'],
+  ['bastion h1 h2 h3 localhost', 'h[1:3] / '],
+  ['worker1 worker2 manager1', 'manager1 / worker[1:2]'],
+])('%s has the roles %s', async ([words, roles]) => {
+  const { belt, written } = project({ hosts: words.replaceAll(' ', '\n') });
+  const { exit, output } = await belt('init --inventory hosts');
+  expect([exit, rolesOf(written())]).toEqual([0, roles]);
+  for (const host of words.split(' ').filter((word) => !word.startsWith('['))) expect(output).toContain(`  ${host} `);
+});
+
+test.for([
+  ['[swarm_leader] a1 [swarm_manager] a2 a3', 'Several groups', 'a[1:3] / '],
+  ['[managers] m1 [workers] m1 w1', 'calls it a worker', 'm1 / w1'],
+  ['[prod_managers] m1 [web] w1 [db_master] pg1', 'No group clearly', 'm1 / w1'],
+])('%s requires the groups, and the printed command names them', async ([words, reason, roles]) => {
+  const { belt, written } = project({ hosts: words.replaceAll(' ', '\n') });
+  const { exit, output } = await belt('init --inventory hosts');
+  expect([exit, output]).toEqual([2, expect.stringContaining(reason)]);
+
+  await belt(/next: belt (.*)/.exec(output)[1]);
+  expect(rolesOf(written())).toBe(roles);
+});
+
+test('merges the names of one host, and skips what it does not require', async () => {
+  const { belt, written } = project({
+    hosts: `registry ansible_host=192.0.2.1 ansible_user=
+[managers]
+m1 ansible_host=192.0.2.1
+[managers:vars]
+ansible_ssh_private_key_file={{ lookup('env', 'KEY') }}
+[bastion]
+jump ansible_host="{{ address }}"`,
+  });
+  const { exit, output } = await belt('init --inventory hosts');
+  expect([exit, written().generic.hosts]).toEqual([0, [{ address: '192.0.2.1', name: 'm1' }]]);
+  expect(output).toMatch(/registry +another name for m1/);
+  expect(output).toMatch(/hosts:5: ansible_ssh_private_key_file of m1 is a template/);
+  expect(output).toContain('No user is set for m1');
+});
+
 test('without a group of managers, the first hosts become managers', async () => {
   const { belt, written } = project({
     hosts: 'localhost ansible_connection=local\nh[1:5] ansible_private_key_file=~/key',
   });
-  expect((await belt('init --inventory hosts')).output).toContain('Skipped localhost');
+  expect((await belt('init --inventory hosts')).output).toMatch(/localhost +does not use SSH/);
   expect(written()).toMatchObject({
     generic: { identity_file: '~/key' },
     groups: { managers: { names: 'h[1:3]' }, workers: { count: 2, names: 'h[4:5]' } },
@@ -120,14 +208,16 @@ test('without a group of managers, the first hosts become managers', async () =>
 });
 
 test.for([
-  ['[a:children]\nb\n[b:children]\na', 'Line 4: Group a contains itself'],
+  ['[a:children]\nb\n[b:children]\na', 'contains itself'],
   ['h[9:1]', 'Invalid range'],
   ['h[1:9999]-[1:9999]', 'more than'],
   ['h1 ansible_user', 'KEY=VALUE'],
   ['h1 ansible_user="x', 'quote'],
   ['h1 ansible_host="{{ address }}"', 'template'],
-  ['h1 ansible_port=ssh', 'Invalid port'],
-  ['h1 ansible_host=192.0.2.1\nh2 ansible_host=192.0.2.1', 'twice, as h1 and h2'],
+  ['h0\nh1 ansible_port=ssh', 'hosts:2: ansible_port of h1 is invalid: "ssh"'],
+  ['all:\n  hosts:\n    h1: { ansible_host: { toString: 1 } }', 'hosts:3: ansible_host of h1 must be a single value'],
+  ['all:\n  hosts: *typo', 'hosts:2: hosts: invalid YAML: unknown alias'],
+  ['h/1', 'hosts:1: "h/1" is neither an address'],
   ['{\n"_meta": {}, "all": { "children": [] } }', 'ansible-inventory --list --yaml'],
   ['---\nplugin: amazon.aws.aws_ec2', 'ansible-inventory --list --yaml'],
   ['', 'no hosts'],
@@ -136,6 +226,16 @@ test.for([
     exit: 2,
     output: expect.stringContaining(reason),
   });
+});
+
+test.for([
+  ['many ranges', `h${'[1:1]'.repeat(20_000)}`, 'more than 1024 characters'],
+  ['deep nesting', `all: ${'['.repeat(1e6)}`, 'exceeds the limit'],
+  ['an open quote', `h1 a="${'\\"'.repeat(500_000)}`, 'A quote is not closed'],
+  ['many groups', Array.from({ length: 2_000 }, (_, at) => `[g${at}]\nh[1:10000]`).join('\n'), 'memberships'],
+])('refuses input with %s', { timeout: 60_000 }, async ([, text, reason]) => {
+  const { exit, output } = await project({ hosts: text }).belt('init --inventory hosts');
+  expect([exit, output]).toEqual([2, expect.stringContaining(reason)]);
 });
 
 test('warns about passwords, and refuses the driver of a cloud', async () => {

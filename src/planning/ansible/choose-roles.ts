@@ -1,0 +1,158 @@
+/**
+ * Chooses the managers and the workers among the hosts of an inventory. Pure.
+ *
+ * A manager holds the CA key, so belt only takes a group whose whole name says so: `swarm_managers`, but not `db_master`.
+ */
+import { InventoryError } from './host-patterns.ts';
+
+export interface GroupedHost {
+  readonly name: string;
+  readonly groups: readonly string[];
+}
+
+export interface RoleRequest {
+  readonly managerGroups?: readonly string[] | undefined;
+  readonly workerGroups?: readonly string[] | undefined;
+  readonly managerCount?: number | undefined;
+}
+
+export interface Selection<Host> {
+  readonly hosts: readonly Host[];
+  /** A phrase, such as `group managers`. */
+  readonly reason: string;
+}
+
+export interface Roles<Host> {
+  readonly managers: Selection<Host>;
+  readonly workers: Selection<Host>;
+  readonly leftOut: Selection<Host>;
+}
+
+/** The user has to name the managers' groups. `groups` are the likely ones. */
+export class UnclearManagers extends InventoryError {
+  readonly groups: readonly string[];
+
+  constructor(message: string, groups: readonly string[]) {
+    super(message);
+    this.groups = groups;
+  }
+}
+
+const MANAGER = /^(manager|master|leader|controlplane)s?$/;
+const WORKER = /^(worker|agent|slave|minion)s?$/;
+/** Words that say nothing about a role. A name that has only these is a group of the whole swarm. */
+const SWARM = /^(swarm|docker|cluster|kube|k[38]s|rke2?|node|host|server)s?$/;
+const RANK = /^(primary|secondary|main|first|initial|init|other|additional)$/;
+const OTHER_PURPOSE =
+  /^(bastion|jump|jumphost|gateway|vpn|lb|loadbalancer|haproxy|nfs|storage|workstation|db|database|dbserver|postgres(ql)?|mysql|mariadb)s?$/;
+
+const wordsOf = (name: string): string[] =>
+  name
+    .toLowerCase()
+    .replace(/(control|load)[_-](plane|balancer)/, '$1$2')
+    .split(/[^a-z\d]+/)
+    .map((word) => (/^(k[38]s|rke2)$/.test(word) ? word : word.replace(/\d+$/, '')))
+    .filter(Boolean);
+
+const mentions = (name: string, pattern: RegExp): boolean => wordsOf(name).some((word) => pattern.test(word));
+
+const means = (name: string, role: RegExp): boolean =>
+  mentions(name, role) && wordsOf(name).every((word) => role.test(word) || SWARM.test(word) || RANK.test(word));
+
+const shortName = ({ name }: GroupedHost): string => name.split('.')[0] ?? '';
+const isCalled = (host: GroupedHost, pattern: RegExp): boolean =>
+  [shortName(host), ...host.groups].some((name) => mentions(name, pattern));
+
+export const hasRole = (host: GroupedHost): boolean => isCalled(host, MANAGER) || isCalled(host, WORKER);
+
+const SHOWN_MAX = 10;
+const listed = (names: readonly string[]): string =>
+  names.slice(0, SHOWN_MAX).join(', ') + (names.length > SHOWN_MAX ? ` and ${names.length - SHOWN_MAX} more` : '');
+
+function inGroups<Host extends GroupedHost>(hosts: readonly Host[], groups: readonly string[]): Selection<Host> {
+  const wanted = new Set(groups);
+  return {
+    hosts: hosts.filter((host) => wanted.has('all') || host.groups.some((group) => wanted.has(group))),
+    reason: `${groups.length === 1 ? 'group' : 'groups'} ${listed(groups)}`,
+  };
+}
+
+function managerGroupsAmong(hosts: readonly GroupedHost[], groups: readonly string[]): string[] {
+  const named = groups.filter((name) => means(name, MANAGER));
+  // k3s calls its managers servers, and its workers agents.
+  const hasAgents = groups.some((name) => means(name, /^agents?$/));
+  const matching = named.length === 0 && hasAgents ? groups.filter((name) => means(name, /^servers?$/)) : named;
+  if (matching.length === 0) return [];
+
+  const all = inGroups(hosts, matching).hosts;
+  const whole = matching.find((group) => all.every((host) => host.groups.includes(group)));
+  if (whole === undefined)
+    throw new UnclearManagers(`Several groups may be the managers: ${listed(matching)}`, matching);
+  return [whole];
+}
+
+/** Without a group of managers, belt chooses only among hosts that the inventory does not tell apart. */
+function guessManagers<Host extends GroupedHost>(hosts: readonly Host[], groups: readonly string[]): Selection<Host> {
+  const named = hosts.filter((host) => means(shortName(host), MANAGER) && !isCalled(host, OTHER_PURPOSE));
+  if (named.length > 0) return { hosts: named, reason: 'their host names' };
+
+  const peers = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE));
+  if (new Set(peers.map((host) => host.groups.join())).size !== 1) {
+    const likely = groups.filter((name) => mentions(name, MANAGER) && !mentions(name, OTHER_PURPOSE));
+    throw new UnclearManagers(`No group clearly has the managers. The groups are: ${listed(groups) || 'none'}`, likely);
+  }
+  return {
+    hosts: peers.slice(0, peers.length < 3 ? 1 : 3),
+    reason: 'the first hosts, because no group has the managers',
+  };
+}
+
+function chooseWorkers<Host extends GroupedHost>(hosts: readonly Host[], groups: readonly string[]): Selection<Host> {
+  const named = groups.filter((name) => means(name, WORKER));
+  if (named.length > 0) return inGroups(hosts, named);
+
+  const whole = groups.filter((name) => means(name, SWARM) && !mentions(name, /^(host|server)s?$/));
+  if (whole.length > 0) return inGroups(hosts, whole);
+
+  const others = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE));
+  return { hosts: others, reason: 'the other hosts, because no group has the workers' };
+}
+
+function requireGroups(named: readonly string[], groups: readonly string[]): void {
+  const unknown = named.find((name) => name !== 'all' && !groups.includes(name));
+  if (unknown !== undefined)
+    throw new InventoryError(
+      `No host that uses SSH is in group ${unknown}. The groups are: ${listed(['all', ...groups])}`,
+    );
+}
+
+/** Throws {@link UnclearManagers} where belt would have to guess who holds the CA key. */
+export function chooseRoles<Host extends GroupedHost>(hosts: readonly Host[], request: RoleRequest): Roles<Host> {
+  const groups = [...new Set(hosts.flatMap((host) => host.groups))];
+  requireGroups([...(request.managerGroups ?? []), ...(request.workerGroups ?? [])], groups);
+
+  const workers = request.workerGroups ? inGroups(hosts, request.workerGroups) : chooseWorkers(hosts, groups);
+  const managerGroups = request.managerGroups ?? managerGroupsAmong(hosts, groups);
+  const isOfSwarm = !groups.some((name) => means(name, WORKER)) && request.workerGroups === undefined;
+  const candidates =
+    managerGroups.length > 0
+      ? inGroups(hosts, managerGroups)
+      : guessManagers(isOfSwarm ? workers.hosts : hosts, groups);
+
+  const nodes = new Set([...candidates.hosts, ...workers.hosts]);
+  const count = request.managerCount ?? candidates.hosts.length;
+  if (count > nodes.size) throw new InventoryError(`It has only ${nodes.size} hosts for ${count} managers`);
+
+  const managers = [...nodes].slice(0, count);
+  const named = new Set(request.managerGroups === undefined ? [] : candidates.hosts);
+  const worker = managers.find((host) => !named.has(host) && isCalled(host, WORKER));
+  if (worker !== undefined)
+    throw new UnclearManagers(`${worker.name} would be a manager, but the inventory calls it a worker`, managerGroups);
+
+  const isResized = count !== candidates.hosts.length;
+  return {
+    managers: { hosts: managers, reason: candidates.reason + (isResized ? ', and --topology' : '') },
+    workers: { hosts: [...nodes].slice(count), reason: workers.reason },
+    leftOut: { hosts: hosts.filter((host) => !nodes.has(host)), reason: 'neither a manager nor a worker' },
+  };
+}
