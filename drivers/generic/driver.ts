@@ -18,7 +18,7 @@ import { done } from '../../src/machines/outcome.ts';
 import { type Claim, Claims } from './claims.ts';
 import { isIpv4, parseAddress } from '../../src/net/addresses.ts';
 import { ANYWHERE, manualPowerHint, fits, noFreeHostError, regionOf } from './match-hosts.ts';
-import { greet } from './greeting.ts';
+import { type Greeting, greet, isRunning, type Listener } from './greeting.ts';
 import { addressesOf, ANY_TYPE, machineOf, typeName } from './machine.ts';
 import { findHost, HostsByAddress, type HostAddress } from './resolve-hosts.ts';
 import { claimsFolder, type GenericOptions, hostId, type HostOptions, SSH_PORT } from './options.ts';
@@ -213,11 +213,15 @@ class GenericDriver implements Driver {
   }
 
   /** Waits for the SSH greeting of the host that is, or becomes, the machine `name`. */
-  async #greet(name: string, { address, port }: Pick<HostOptions, 'address' | 'port'>, signal: AbortSignal) {
+  async #greet(name: string, host: Pick<HostOptions, 'address' | 'port'>, signal: AbortSignal): Promise<Greeting> {
+    const listener = await this.#listenerOf(name, host);
+    return listener === null ? { isUp: true } : greet(listener, this.#options.timeout * 1000, signal);
+  }
+
+  /** Null if the command has a login there. Another connection would count against the host's rate limit. */
+  async #listenerOf(name: string, { address, port }: Pick<HostOptions, 'address' | 'port'>): Promise<Listener | null> {
     const through = await this.#wayTo(name);
-    // Another connection would count against the host's rate limit.
-    if (await this.#hasLogin?.(hostId({ address, port }))) return { isUp: true } as const;
-    return greet({ address, port: port ?? SSH_PORT, through }, this.#options.timeout * 1000, signal);
+    return (await this.#hasLogin?.(hostId({ address, port }))) ? null : { address, port: port ?? SSH_PORT, through };
   }
 
   /** Another instance or command may have released a host. Claiming it again would undo its removal. */
@@ -242,7 +246,8 @@ class GenericDriver implements Driver {
       const host = this.#hostOf(hostId(claim), claim.name);
       // The list may have been corrected since; a host that left it is known as it was.
       const current = host === undefined ? claim : { ...claim, ...this.#described(host) };
-      const { isUp } = await this.#greet(claim.name, current, signal);
+      const listener = await this.#listenerOf(claim.name, current);
+      const isUp = listener === null || (await isRunning(listener, this.#options.timeout * 1000, signal));
       return [await this.#find(current, isUp ? 'active' : 'off', hostId(claim))];
     };
     for await (const machine of fanOut(claims, this.#options.concurrency, look)) machines.push(machine);

@@ -1,21 +1,26 @@
-/** Whether a host is up: it greets as SSH servers do (RFC 4253, 4.2). Nothing is sent. */
-import { connect } from 'node:net';
+/** Finds out whether a host is up, with as few SSH connections as possible. Nothing is sent. */
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { BeltError, isBeltError, cmd } from '../../src/errors.ts';
+import { BeltError, cmd, isBeltError } from '../../src/errors.ts';
+import { AGENT_PORT, SSH_PORT } from '../../src/net/ports.ts';
 import type { Dial } from '../../src/provision/driver.ts';
-import { PATIENT_CONNECT } from '../../src/net/address-families.ts';
+import { connectOnce, probeSsh } from '../../src/ssh/dial.ts';
+import { isBusyLine } from '../../src/ssh/opening.ts';
 
-/**
- * A busy sshd drops connections at random (MaxStartups): a connection that ends without a greeting is tried again so
- * often.
- */
+/** An older sshd that is busy closes connections at random, without a word. */
 const ATTEMPTS = 3;
 /** A server may send other lines before its greeting; more than this is no SSH server, bytes. */
 const GREETING_MAX = 8 * 1024;
+/** How long the agent's port may take to answer before the SSH port is tried too, ms. */
+const AGENT_FIRST_MS = 1_000;
 
-/** What a host said: a greeting, or why there was none, as part of a sentence. */
+/** The wait while this process has no free file descriptor, ms. */
+const NO_FILES = { why: 'was not checked: too many open files', everyMs: 50, forMs: 30_000 } as const;
+const HUNG_UP = 'closed the connection without an SSH banner';
+const REFUSED = 'refused the connection';
+
+/** Whether an SSH server is there, or why not, as part of a sentence. A server that limits connections is there. */
 export type Greeting = { readonly isUp: true } | { readonly isUp: false; readonly why: string };
 
 /** Where a host listens, and how it is dialed where this computer does not reach it by itself. */
@@ -35,10 +40,10 @@ export async function greet(host: Listener, timeoutMs: number, signal: AbortSign
     signal.throwIfAborted();
     last = await greetOnce(host, timeoutMs, signal);
     // Connections of the same run are closed meanwhile; no host is to blame.
-    for (let waitedMs = 0; !last.isUp && last.why === NO_FILES; waitedMs += NO_FILES_GAP_MS) {
-      if (waitedMs > NO_FILES_MAX_MS)
+    for (let waitedMs = 0; !last.isUp && last.why === NO_FILES.why; waitedMs += NO_FILES.everyMs) {
+      if (waitedMs > NO_FILES.forMs)
         throw new BeltError('failed', 'Too many open files on this computer', { hint: cmd`ulimit -n 65536` });
-      await sleep(NO_FILES_GAP_MS, undefined, { signal });
+      await sleep(NO_FILES.everyMs, undefined, { signal });
       last = await greetOnce(host, timeoutMs, signal);
     }
     if (last.isUp || last.why !== HUNG_UP) return last;
@@ -46,12 +51,26 @@ export async function greet(host: Listener, timeoutMs: number, signal: AbortSign
   return last;
 }
 
-/** Why a host was not asked, and how long the next try waits, and all of them, milliseconds. */
-const NO_FILES = 'was not checked: too many open files';
-const NO_FILES_GAP_MS = 50;
-const NO_FILES_MAX_MS = 30_000;
+/**
+ * Whether a host is powered on. Its agent's port is asked first, because sshd counts every probe against this computer. A
+ * refusal comes from a running kernel too. Neither holds if the SSH port is forwarded, as a router or a container does.
+ */
+export async function isRunning(host: Listener, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+  const isDirect = host.port === SSH_PORT && !host.address.startsWith('127.');
+  if (isDirect && (await hasAgentPort(host, signal))) return true;
 
-const HUNG_UP = 'closed the connection without an SSH banner';
+  const greeting = await greet(host, timeoutMs, signal);
+  return greeting.isUp || (isDirect && [REFUSED, HUNG_UP].includes(greeting.why));
+}
+
+function hasAgentPort({ address, through }: Listener, signal: AbortSignal): Promise<boolean> {
+  const opening = through?.(address, AGENT_PORT) ?? connectOnce(address, AGENT_PORT, { signal, connectMs: AGENT_FIRST_MS });
+  const opened = opening.then(
+    (socket) => Boolean(socket.destroy()),
+    () => false,
+  );
+  return Promise.race([opened, sleep(AGENT_FIRST_MS, false, { ref: false })]);
+}
 
 function greetOnce({ address, port, through }: Listener, timeoutMs: number, signal: AbortSignal): Promise<Greeting> {
   return new Promise((resolve, reject) => {
@@ -80,7 +99,8 @@ function greetOnce({ address, port, through }: Listener, timeoutMs: number, sign
       // A bastion may open it when the host's time is up.
       if (isOver) opened.destroy();
     };
-    if (through === null) listen(connect({ host: address, port, ...PATIENT_CONNECT }));
+    if (through === null)
+      probeSsh(address, port, { signal, connectMs: timeoutMs }).then(listen, (error: NodeJS.ErrnoException) => end(greetingOf(error)));
     else
       through(address, port).then(listen, (error: unknown) =>
         isBeltError(error, 'unreachable') ? end({ isUp: false, why: `is unreachable: ${error.message}` }) : fail(error),
@@ -94,16 +114,20 @@ function hear(socket: Duplex, end: (greeting: Greeting) => void): void {
   socket.setEncoding('latin1');
   socket.on('data', (text: string) => {
     heard += text;
-    if (/^SSH-/m.test(heard)) end({ isUp: true });
+    if (/^SSH-/m.test(heard) || isBusyLine(heard)) end({ isUp: true });
     else if (heard.length > GREETING_MAX) end({ isUp: false, why: 'is not an SSH server' });
   });
-  socket.on('error', (error: NodeJS.ErrnoException) => end({ isUp: false, why: whyOf(error.code) }));
+  socket.on('error', (error: NodeJS.ErrnoException) => end(greetingOf(error)));
   socket.on('close', () => end({ isUp: false, why: HUNG_UP }));
 }
 
-function whyOf(code: string | undefined): string {
-  if (code === 'EMFILE' || code === 'ENFILE') return NO_FILES;
-  if (code === 'ECONNREFUSED') return 'refused the connection';
+const greetingOf = (error: NodeJS.ErrnoException): Greeting =>
+  error.code === 'ERATELIMIT' ? { isUp: true } : { isUp: false, why: whyOf(error) };
+
+function whyOf({ code, message }: NodeJS.ErrnoException): string {
+  if (code === 'EMFILE' || code === 'ENFILE') return NO_FILES.why;
+  if (code === 'ECONNREFUSED') return REFUSED;
+  if (code === 'ETIMEDOUT') return message;
   if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return 'could not be resolved';
   if (code === 'ECONNRESET' || code === 'EPIPE') return HUNG_UP;
   return code === 'EHOSTUNREACH' || code === 'ENETUNREACH'

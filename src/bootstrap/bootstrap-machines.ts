@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 
 import { usesOwnServers } from '../machines/driver-traits.ts';
-import type { Outcome } from '../errors.ts';
+import { isBeltError, type Outcome } from '../errors.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import type { Machine } from '../machines/machine.ts';
 import type { Report } from '../machines/progress.ts';
@@ -114,7 +114,7 @@ export async function executeBootstrap(order: BootstrapOrder): Promise<Outcome<B
   // The machines of this run by their hosts, and by the systems' own ids.
   const hosts = order.hosts ?? new Map<string, string>();
   const steps = order.steps ?? new Map<string, string>();
-  return runAll(order.machines, (machine) => one(machine, { ...order, steps }, seeds, wanted, hosts), {
+  return runAll(order.machines, (machine) => withReconnects(machine, { ...order, steps }, seeds, (own) => one(machine, own, seeds, wanted, hosts)), {
     limit: order.restartEngine === true ? 1 : (order.limit ?? WINDOW),
     signal,
     nameOf: ({ name }) => name,
@@ -124,6 +124,38 @@ export async function executeBootstrap(order: BootstrapOrder): Promise<Outcome<B
       report?.({ done, failed, ...(awaited !== undefined && { note: awaited }) });
     },
   });
+}
+
+/** How often a bootstrap resumes after it has lost its connection. */
+const RECONNECTS = 3;
+
+/** Resumes a bootstrap after a reset or a reboot. Throws the loss of the connection if the machine does not return. */
+async function withReconnects(
+  { name, datacenter }: Machine,
+  order: BootstrapOrder,
+  seeds: Seeds,
+  attempt: (order: BootstrapOrder) => Promise<Bootstrapped>,
+): Promise<Bootstrapped> {
+  let firstLoss: unknown;
+  for (let reconnects = 0; ; reconnects += 1) {
+    let hasConnected = false;
+    const connect: BootstrapOrder['connect'] = async (machine, signal) => {
+      const connection = await order.connect(machine, signal);
+      hasConnected = true;
+      return connection;
+    };
+
+    try {
+      return await attempt({ ...order, connect });
+    } catch (error) {
+      if (!isBeltError(error, 'unreachable') || order.signal.aborted) throw error;
+      firstLoss ??= error;
+      if (!hasConnected || reconnects === RECONNECTS) throw firstLoss;
+    }
+
+    order.report?.({ note: `${name}: lost the connection, reconnecting` });
+    seeds.expect(datacenter);
+  }
 }
 
 async function one(

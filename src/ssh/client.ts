@@ -5,7 +5,6 @@
  * asks for.
  */
 import { once } from 'node:events';
-import { connect as connectTcp } from 'node:net';
 import type { Duplex } from 'node:stream';
 import ssh2, { type Algorithms, type Client as Ssh2Client, type ParsedKey } from 'ssh2';
 import { BeltError, isBeltError } from '../errors.ts';
@@ -24,6 +23,7 @@ import {
 import { LoginRecord } from './login-record.ts';
 import type { Login } from './logins.ts';
 import { hostKeyAlgorithms, HostKeyCheck, hostKeyOf, type HostKey, type HostKeyPolicy } from './host-key.ts';
+import { dialSsh } from './dial.ts';
 
 export interface SshConnectOptions {
   readonly host: string;
@@ -161,14 +161,7 @@ export async function logIn(options: SshConnectOptions): Promise<Login> {
 async function openSocket({ host, port, via }: SshConnectOptions, signal: AbortSignal): Promise<Duplex> {
   if (via !== undefined) return via(host, port);
   signal.throwIfAborted();
-  const socket = connectTcp({ host, port, noDelay: true });
-  try {
-    await once(socket, 'connect', { signal });
-    return socket;
-  } catch (error) {
-    socket.on('error', () => {}).destroy();
-    throw error;
-  }
+  return dialSsh(host, port, { signal });
 }
 
 type AuthenticateOptions = SshConnectOptions & {

@@ -3,7 +3,7 @@
  * sent, never on the text of a library's message.
  */
 import { BeltError, cmd, type HintInput } from '../errors.ts';
-import { mismatch, type Offers, type Opening } from './opening.ts';
+import { isBusyLine, mismatch, type Offers, type Opening } from './opening.ts';
 
 export interface ConnectContext {
   readonly machine: string;
@@ -119,14 +119,14 @@ function otherWords(
   where: string,
   about: { readonly machine: string; readonly cause: unknown },
 ): BeltError | null {
-  const begins = (with_: string): boolean => lines.some((line) => line.startsWith(with_));
-  if (lines.length === 0 || begins('Exceeded MaxStartups')) return null;
+  if (lines.length === 0) return null;
+
   const words = `"${clip(lines.join(' '))}"`;
-  // OpenSSH 9.8 and newer: an address that failed to log in too often is turned away for a while, whatever the key.
-  if (begins('Not allowed at this time'))
-    return new BeltError('ssh_auth', `${where} has temporarily blocked this computer: ${words}`, {
+  if (lines.some(isBusyLine))
+    return new BeltError('unreachable', `The SSH server of ${where} refuses connections for now: ${words}`, {
       ...about,
-      hint: 'Correct the user or key, then wait a few minutes (see PerSourcePenalties in sshd_config).',
+      retryable: true,
+      hint: { rerun: true, text: 'It is busy (MaxStartups), or has blocked this computer for a while (PerSourcePenalties).' },
     });
   return new BeltError('ssh_protocol', `${where} is not an SSH server. It responded: ${words}`, {
     ...about,

@@ -1,4 +1,4 @@
-/** Opens the TCP connection to an SSH server that may limit the rate of connections. */
+/** Opens every TCP connection to an SSH server, for probes too, because the server may limit their rate. */
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -34,7 +34,14 @@ export interface DialOptions {
   readonly signal?: AbortSignal | undefined;
   /** Receives a message before a wait for the rate limit. */
   readonly onWait?: ((message: string) => void) | undefined;
+  /** Default: {@link CONNECT_MS}. */
+  readonly connectMs?: number | undefined;
 }
+
+/** The quiet time after which a rate limit admits connections again, ms. */
+export const QUIET_MS: number = LIMIT.windowMs;
+
+const isQueued = ({ attempts }: Pick<History, 'attempts'>, now: number): boolean => attempts.some((at) => at > now);
 
 /**
  * When to connect after a refusal, or null if a rate limit is not the likely cause. `waits` is how often this dial has
@@ -42,18 +49,35 @@ export interface DialOptions {
  */
 export function nextTurn({ attempts, accepted }: History, waits: number, now: number): number | null {
   const recent = accepted.filter((at) => at <= now && now - at < LIMIT.windowMs);
-  const isQueued = attempts.some((at) => at > now);
-  if (waits >= WAITS_MAX || (waits === 0 && !isQueued && recent.length < SUSPECT_FROM)) return null;
+  if (waits >= WAITS_MAX || (waits === 0 && !isQueued({ attempts }, now) && recent.length < SUSPECT_FROM)) return null;
 
   const turn = Math.max(...attempts, (attempts.at(-LIMIT.connections) ?? 0) + LIMIT.windowMs);
   // If connections that belt does not know have counted, only a whole quiet window is certain to help.
   return waits === 0 && turn > now ? turn : Math.max(turn, now + LIMIT.windowMs);
 }
 
+/** Firewalls do not limit the loopback interface. */
+const isUnlimited = (host: string): boolean => host.startsWith('127.');
+
+/** One attempt that waits for no turn. Rejects as {@link dialSsh} does, and with `ERATELIMIT` if a limit is the cause. */
+export async function probeSsh(host: string, port: number, options: DialOptions): Promise<Socket> {
+  if (isUnlimited(host)) return connectOnce(host, port, options);
+
+  const endpoint = joinHostPort(host, port);
+  const limited = (): Error => Object.assign(new Error('limits the rate of connections'), { code: 'ERATELIMIT' });
+  // An attempt out of turn would make the waiting processes fail again.
+  if (isQueued(readHistory(endpoint), Date.now())) throw limited();
+
+  record(endpoint, { attempts: [Date.now()] });
+  return await attempt(host, port, options).catch((error: NodeJS.ErrnoException) => {
+    throw error.code === 'ECONNREFUSED' && nextTurn(readHistory(endpoint), 0, Date.now()) !== null ? limited() : error;
+  });
+}
+
 /** Rejects with the system's error, which is `ETIMEDOUT` if the server does not answer. */
-export async function dialSsh(host: string, port: number, { signal, onWait }: DialOptions = {}): Promise<Socket> {
-  // Firewalls do not limit the loopback interface.
-  if (host.startsWith('127.')) return connectOnce(host, port, signal);
+export async function dialSsh(host: string, port: number, options: DialOptions = {}): Promise<Socket> {
+  const { signal, onWait } = options;
+  if (isUnlimited(host)) return connectOnce(host, port, options);
 
   const endpoint = joinHostPort(host, port);
   let waits = 0;
@@ -67,18 +91,15 @@ export async function dialSsh(host: string, port: number, { signal, onWait }: Di
 
   // An attempt out of turn would make the waiting processes fail again.
   const history = readHistory(endpoint);
-  const queued = history.attempts.some((at) => at > Date.now()) ? nextTurn(history, 0, Date.now()) : null;
+  const queued = isQueued(history, Date.now()) ? nextTurn(history, 0, Date.now()) : null;
   if (queued === null) record(endpoint, { attempts: [Date.now()] });
   else await awaitTurn(queued);
 
   for (;;) {
     try {
-      const socket = await connectOnce(host, port, signal);
-      record(endpoint, { accepted: [Date.now()] });
-      return socket;
+      return await attempt(host, port, options);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ECONNREFUSED') throw error;
-      record(endpoint, { attempts: [Date.now()] });
       const turn = nextTurn(readHistory(endpoint), waits, Date.now());
       if (turn === null) throw error;
       await awaitTurn(turn);
@@ -86,10 +107,27 @@ export async function dialSsh(host: string, port: number, { signal, onWait }: Di
   }
 }
 
-async function connectOnce(host: string, port: number, signal: AbortSignal | undefined): Promise<Socket> {
+/** Connects, and records the outcome. */
+async function attempt(host: string, port: number, options: DialOptions): Promise<Socket> {
+  const endpoint = joinHostPort(host, port);
+  try {
+    const socket = await connectOnce(host, port, options);
+    record(endpoint, { accepted: [Date.now()] });
+    return socket;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') record(endpoint, { attempts: [Date.now()] });
+    throw error;
+  }
+}
+
+export async function connectOnce(
+  host: string,
+  port: number,
+  { signal, connectMs = CONNECT_MS }: DialOptions,
+): Promise<Socket> {
   const socket = connect({ host, port, noDelay: true, ...PATIENT_CONNECT });
   currentTracer()?.socket(socket);
-  const limit = signal === undefined ? AbortSignal.timeout(CONNECT_MS) : within(CONNECT_MS, signal);
+  const limit = signal === undefined ? AbortSignal.timeout(connectMs) : within(connectMs, signal);
   try {
     await once(socket, 'connect', { signal: limit });
     // The caller detects a later failure through the `close` event.
@@ -97,7 +135,7 @@ async function connectOnce(host: string, port: number, signal: AbortSignal | und
   } catch (error) {
     socket.on('error', () => {}).destroy();
     if (!limit.aborted || signal?.aborted) throw error;
-    throw Object.assign(new Error(`timed out after ${CONNECT_MS / 1000}s`), { code: 'ETIMEDOUT' });
+    throw Object.assign(new Error(`timed out after ${connectMs / 1000}s`), { code: 'ETIMEDOUT' });
   }
 }
 

@@ -78,3 +78,6 @@ export function mismatch(theirs: Offers, ours: Offers): Mismatch | null {
   }
   return null;
 }
+
+/** What OpenSSH sends in place of its version while it turns connections away. The line does not say for how long. */
+export const isBusyLine = (line: string): boolean => /^(Not allowed at this time|Exceeded MaxStartups)/.test(line);

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { waitingFor } from '../concurrency/trace.ts';
 import { BeltError, isBeltError } from '../errors.ts';
 import { connectSsh, type SshConnectOptions, type SshConnection } from './client.ts';
+import { QUIET_MS } from './dial.ts';
 
 export type NextAttempt =
   | { readonly retry: true; readonly delayMs: number }
@@ -14,6 +15,8 @@ export type NextAttempt =
 
 const FIRST_DELAY_MS = 250;
 const MAX_DELAY_MS = 5_000;
+/** A server that still refuses connections after this time is probably not just restarting its sshd. */
+const RESTART_MS = 20_000;
 
 /**
  * The same after a refused key. OpenSSH 9.8 and newer counts 5 s against a computer for each refusal, lets them pass
@@ -49,6 +52,10 @@ export function nextAttempt(
     const delayMs = Math.min(MAX_KEY_DELAY_MS, FIRST_KEY_DELAY_MS * 2 ** Math.min(refusals - 1, 20));
     return { retry: true, delayMs: Math.min(delayMs, Math.max(0, budgetMs - elapsedMs)) };
   }
+  // Each further attempt would keep a rate limit engaged. A machine that has just been created has none yet.
+  if (error.reason === 'ECONNREFUSED' && !mayLackKey && elapsedMs >= RESTART_MS)
+    return { retry: true, delayMs: Math.min(QUIET_MS, budgetMs - elapsedMs) };
+
   const ceiling = Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** Math.min(attempt - 1, 20));
   const delayMs = Math.round(ceiling / 2 + (ceiling / 2) * chance);
   return { retry: true, delayMs: Math.min(delayMs, Math.max(0, budgetMs - elapsedMs)) };

@@ -176,8 +176,6 @@ export interface Choice {
   readonly silence?: SilenceWatch | undefined;
   /** The backups that the plan of a recovery has named, which its restores use. */
   readonly plannedBackups?: PlannedBackups | undefined;
-  /** Keeps one SSH login for each machine. Only for a command that neither restarts machines nor changes their keys. */
-  readonly sharesLogins?: boolean | undefined;
   /** Authorizes the cluster's key on a host, and returns true, if the confirmed plan says so. */
   readonly authorize?: ((machine: Machine) => Promise<boolean>) | undefined;
   /** The UIDs of the machines whose hosts a confirmed plan has named as recreated. */

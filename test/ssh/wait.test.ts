@@ -31,6 +31,13 @@ describe('when to try again', () => {
     expect(nextAttempt({ ...state('unreachable'), mayLackKey: false }, 0)).toMatchObject({ retry: true });
   });
 
+  test('a server that keeps refusing connections gets a quiet time, unless it is new', () => {
+    const error = new BeltError('unreachable', 'refused', { reason: 'ECONNREFUSED', retryable: true });
+    const refused = { ...state('unreachable', 9, 21_000), error };
+    expect(nextAttempt({ ...refused, mayLackKey: false }, 0).delayMs).toBeGreaterThan(30_000);
+    expect(nextAttempt(refused, 0).delayMs).toBeLessThanOrEqual(5_000);
+  });
+
   test('refused keys of a whole budget never add up to a penalty of OpenSSH', () => {
     let [elapsedMs, expiry, worst, tries] = [0, 0, 0, 0];
     for (;;) {
@@ -237,11 +244,11 @@ describe('what a server says for itself', () => {
       'penalties',
       new Error('closed'),
       seen('Not allowed at this time\r\n'),
-      'ssh_auth',
-      'has temporarily blocked this computer: "Not allowed at this time"',
-      false,
+      'unreachable',
+      'refuses connections for now: "Not allowed at this time"',
+      true,
     ],
-    ['too many logins at once', new Error('closed'), seen('Exceeded MaxStartups\r\n'), 'unreachable', 'closed', true],
+    ['too many logins at once', new Error('closed'), seen('Exceeded MaxStartups\r\n'), 'unreachable', 'for now', true],
     [
       'a web server',
       new Error('bad'),

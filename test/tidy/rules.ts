@@ -388,7 +388,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     ],
   ],
   ['drivers/local/', [...DRIVER, 'src/ssh/server.ts', 'src/ssh/lines.ts', 'src/state/lock.ts']],
-  ['drivers/generic/', [...DRIVER, 'src/range/', 'src/ssh/user-config.ts']],
+  ['drivers/generic/', [...DRIVER, 'src/range/', 'src/ssh/user-config.ts', 'src/ssh/dial.ts', 'src/ssh/opening.ts']],
   ['drivers/', DRIVER],
 ];
 

@@ -9,7 +9,7 @@ import type { UserSshContext } from './proxy-jumps.ts';
 /** The part of a workspace that routes require. The workspace itself imports them for its drivers. */
 export interface RouteContext extends ConsentContext {
   readonly ports: UserSshContext['ports'] & Pick<RemotePorts, 'ssh' | 'managerHost'>;
-  readonly choice: { readonly grant?: unknown; readonly sharesLogins?: boolean | undefined };
+  readonly choice: { readonly grant?: unknown };
   readonly signal: AbortSignal;
   tell(code: EventCode, message: string): void;
   cluster(): { readonly files: ClusterFiles; readonly state: Readonly<ClusterState> };

@@ -2,7 +2,7 @@
  * Opens a command's connections to machines, along the routes of `planning/network/route.ts`.
  *
  * A caller is an operator, a token, the controller, an agent or a tunnel's far end. A machine reaches itself on
- * loopback. `ssh/logins.ts` keeps the logins on existing hosts and bastions until the command ends. Every SSH
+ * loopback. `ssh/logins.ts` keeps the logins on machines and bastions until the command ends. Every SSH
  * connection goes through `MachineConnections`, which takes the pinned key from the inventory. `operations/hosts/`
  * checks servers that are not machines yet.
  */
@@ -12,7 +12,7 @@ import type { Duplex } from 'node:stream';
 
 import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
-import { isSameMachine } from '../../machines/identity.ts';
+import { isSameMachine, machineUid } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import { ENGINE_PORT, SSH_PORT } from '../../net/ports.ts';
@@ -144,18 +144,10 @@ export class Routes {
     return this.#ws.ports.managerHost?.(name) ?? listed;
   }
 
-  /** Makes one attempt to log in with the cluster's key. Existing hosts, at least, share one login for the command. */
+  /** Makes one attempt to log in with the cluster's key, unless the command has a login on the machine. */
   readonly logIn = async (machine: Machine, options: SshConnectOptions): Promise<SshConnection> => {
     const { ssh } = this.#ws.ports;
     if (ssh !== undefined) return ssh.connect(options);
-
-    const { host, isTunneled } = this.to(machine);
-    const isRerouted = isTunneled || host !== options.host;
-    const dial = (): Promise<Duplex> => this.open(machine, options.port);
-    if (!usesOwnServers(machine.driver) && !this.#ws.choice.sharesLogins) {
-      if (isTunneled) await this.#forwarder();
-      return (await import('../../ssh/client.ts')).connectSsh({ ...options, via: isRerouted ? dial : undefined });
-    }
 
     const [{ connectShared }, { routeKey }, { dialSsh }] = await Promise.all([
       import('../../ssh/shared-connection.ts'),
@@ -165,10 +157,9 @@ export class Routes {
     const { hops, via, target } = this.#sshPath(machine, options);
     const own = { ...dialOptions(this.#ws), signal: options.signal };
     const dialTarget = (): Promise<Duplex> => (via ?? ((to, port) => dialSsh(to, port, own)))(target.host, target.port);
-    return connectShared(
-      { ...options, host: target.host },
-      { route: routeKey([...hops, target]), endpoint: machine.id, dial: dialTarget },
-    );
+    // A cloud can give the address of a destroyed machine to its successor, which a dead login would delay.
+    const route = routeKey([...hops, target]) + (usesOwnServers(machine.driver) ? '' : ` ${machineUid(machine)}`);
+    return connectShared({ ...options, host: target.host }, { route, endpoint: machine.id, dial: dialTarget });
   };
 
   /** The logins that precede a machine's own, and how the last of them dials it. */

@@ -86,7 +86,7 @@ const DAY_MS = 86_400_000;
 /** A partial backup is a result. Throws if no backup was written. */
 export async function takeFullBackup(whole: Workspace, options: CreateOptions): Promise<CreatedBackup> {
   using own = new CommandLink();
-  const ws = whole.with({ link: whole.choice.link ?? own, sharesLogins: true });
+  const ws = whole.with({ link: whole.choice.link ?? own });
 
   const { files } = requireCluster(ws);
   const { name, cold, paths } = options;
