@@ -64,7 +64,8 @@ export async function isRunning(host: Listener, timeoutMs: number, signal: Abort
 }
 
 function hasAgentPort({ address, through }: Listener, signal: AbortSignal): Promise<boolean> {
-  const opening = through?.(address, AGENT_PORT) ?? connectOnce(address, AGENT_PORT, { signal, connectMs: AGENT_FIRST_MS });
+  const opening =
+    through?.(address, AGENT_PORT) ?? connectOnce(address, AGENT_PORT, { signal, connectMs: AGENT_FIRST_MS });
   const opened = opening.then(
     (socket) => Boolean(socket.destroy()),
     () => false,
@@ -100,7 +101,9 @@ function greetOnce({ address, port, through }: Listener, timeoutMs: number, sign
       if (isOver) opened.destroy();
     };
     if (through === null)
-      probeSsh(address, port, { signal, connectMs: timeoutMs }).then(listen, (error: NodeJS.ErrnoException) => end(greetingOf(error)));
+      probeSsh(address, port, { signal, connectMs: timeoutMs }).then(listen, (error: NodeJS.ErrnoException) =>
+        end(greetingOf(error)),
+      );
     else
       through(address, port).then(listen, (error: unknown) =>
         isBeltError(error, 'unreachable') ? end({ isUp: false, why: `is unreachable: ${error.message}` }) : fail(error),

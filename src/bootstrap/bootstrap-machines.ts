@@ -114,16 +114,20 @@ export async function executeBootstrap(order: BootstrapOrder): Promise<Outcome<B
   // The machines of this run by their hosts, and by the systems' own ids.
   const hosts = order.hosts ?? new Map<string, string>();
   const steps = order.steps ?? new Map<string, string>();
-  return runAll(order.machines, (machine) => withReconnects(machine, { ...order, steps }, seeds, (own) => one(machine, own, seeds, wanted, hosts)), {
-    limit: order.restartEngine === true ? 1 : (order.limit ?? WINDOW),
-    signal,
-    nameOf: ({ name }) => name,
-    onDone: ({ name }, done, failed) => {
-      steps.delete(name);
-      const [awaited] = steps.values();
-      report?.({ done, failed, ...(awaited !== undefined && { note: awaited }) });
+  return runAll(
+    order.machines,
+    (machine) => withReconnects(machine, { ...order, steps }, seeds, (own) => one(machine, own, seeds, wanted, hosts)),
+    {
+      limit: order.restartEngine === true ? 1 : (order.limit ?? WINDOW),
+      signal,
+      nameOf: ({ name }) => name,
+      onDone: ({ name }, done, failed) => {
+        steps.delete(name);
+        const [awaited] = steps.values();
+        report?.({ done, failed, ...(awaited !== undefined && { note: awaited }) });
+      },
     },
-  });
+  );
 }
 
 /** How often a bootstrap resumes after it has lost its connection. */

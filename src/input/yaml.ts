@@ -55,20 +55,17 @@ function enforce(limit: Limit, count: number, offset: number): void {
  * wins, and the lines of a bracketed or quoted value need no indentation.
  */
 export function readYaml(text: string, dialect: 'core' | 'failsafe' | 'ansible' = 'core'): YamlFile {
-  if (dialect !== 'ansible') return readText(text, { schema: dialect, allowsDuplicates: false });
-
-  const options = { schema: 'core', allowsDuplicates: true } as const;
-  const file = readText(text, options);
-  const isSyntax = file.problems.some(({ message }) => message.startsWith('invalid YAML'));
-  return isSyntax ? readText(indentContinuations(text), options) : file;
+  const isAnsible = dialect === 'ansible';
+  return readText(text, { schema: isAnsible ? 'core' : dialect, allowsDuplicates: isAnsible, reindents: isAnsible });
 }
 
 interface ReadOptions {
   readonly schema: 'core' | 'failsafe';
   readonly allowsDuplicates: boolean;
+  readonly reindents: boolean;
 }
 
-function readText(text: string, { schema, allowsDuplicates }: ReadOptions): YamlFile {
+function readText(text: string, { schema, allowsDuplicates, reindents }: ReadOptions): YamlFile {
   const lines = new LineCounter();
   lines.addNewLine(0);
   const position = (offset: number) => lines.linePos(offset);
@@ -85,6 +82,8 @@ function readText(text: string, { schema, allowsDuplicates }: ReadOptions): Yaml
     const composer = new Composer({ schema, uniqueKeys: false, merge: false });
     const [document, second] = composer.compose(tokensOf(text, lines), true, text.length);
     if (document === undefined) return invalid([]);
+    if (document.errors.length > 0 && reindents)
+      return readText(indentContinuations(text), { schema, allowsDuplicates, reindents: false });
     if (document.errors.length > 0) return invalid(syntaxProblems(text, document));
     if (second !== undefined) return invalid([{ offset: second.range[0], message: 'must contain one YAML document' }]);
     const resolver = new Resolver({ allowsDuplicates });

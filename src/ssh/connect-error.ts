@@ -126,7 +126,10 @@ function otherWords(
     return new BeltError('unreachable', `The SSH server of ${where} refuses connections for now: ${words}`, {
       ...about,
       retryable: true,
-      hint: { rerun: true, text: 'It is busy (MaxStartups), or has blocked this computer for a while (PerSourcePenalties).' },
+      hint: {
+        rerun: true,
+        text: 'It is busy (MaxStartups), or has blocked this computer for a while (PerSourcePenalties).',
+      },
     });
   return new BeltError('ssh_protocol', `${where} is not an SSH server. It responded: ${words}`, {
     ...about,

@@ -277,3 +277,23 @@ test('where no neighbour can be reached the operator sends it to each', async ()
   expect(bench.read('a2', 'opt/belt/node.sha256')).toBe(bench.read('a1', 'opt/belt/node.sha256'));
   expect(['a1', 'a2'].filter((name) => bench.has(name, 'opt/belt/node.gz'))).toEqual([]);
 });
+
+test.for([
+  'installing Node.js',
+  'installing the agent',
+  'configuring the agent',
+  'installing the agent service',
+  'issuing a certificate',
+])('reconnects and finishes after a reset while %s', async (activity) => {
+  const machine = bench.machine('node1');
+  const shells = [];
+  const stream = async (command) => shells[shells.push(bench.shell('node1', command)) - 1];
+  const resetOnce = ({ note }) => {
+    if (shells.length === 1 && note === `node1: ${activity}`) shells[0].stdout.destroy(new Error('ECONNRESET'));
+  };
+
+  const connect = async () => ({ stream, close: async () => undefined });
+  const [outcome] = await bench.bootstrap([machine], { connect, report: resetOnce });
+  expect([outcome.error?.message, shells.length]).toEqual([undefined, 2]);
+  expect(summary((await bench.bootstrap([machine]))[0])).toBe('');
+});

@@ -45,6 +45,8 @@ import { hostsToAuthorize, observeWithHosts } from './plan-hosts.ts';
 import { authorizeHost } from '../hosts/declared-hosts.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { machineUid } from '../../machines/identity.ts';
+import { PENDING_RECORDS } from '../../swarm/records/pending-nodes.ts';
+import { finishAdmissions } from '../lifecycle/finish-admissions.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
@@ -54,7 +56,7 @@ const LEASED_READS: readonly EarlyRead[] = [
 
 /** What `apply` reads between its last round and releasing the lease. */
 const CLOSING_READS: readonly EarlyRead[] = [
-  ...recordReads('load-balancers', 'proxy', 'disks', 'machines', 'facts'),
+  ...recordReads('load-balancers', 'proxy', 'disks', 'machines', 'facts', ...PENDING_RECORDS),
   (reader) => reader.cluster('cluster.status', {}),
 ];
 
@@ -245,6 +247,7 @@ async function reconcile(
     await converge({ ...ctx, ws: leased }, options, deadline);
 
     await readAhead(leased, CLOSING_READS);
+    await finishAdmissions(leased);
     await withSwarm(leased, leased.cluster(), async (swarm) => {
       for (const { afterGroups, input } of runs) await afterGroups?.({ ...input, ws: leased }, swarm);
     });

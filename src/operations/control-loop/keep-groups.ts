@@ -22,6 +22,7 @@ import { CHECK_PROBLEM } from '../controller/problems.ts';
 import { Grants } from '../../planning/steps/grants.ts';
 import { endOutdatedStops } from '../../workspace/planned-stops.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
+import { finishAdmissions } from '../lifecycle/finish-admissions.ts';
 
 export interface ControllerOptions {
   /** Exit when there is nothing left to do. */
@@ -158,6 +159,7 @@ async function checkOnce(
   });
   onStart();
   await followData(ws);
+  await finishAdmissions(ws);
   await withSwarm(ws, ws.cluster(), (swarm) => endOutdatedStops(ws, swarm));
   const onPause = (group: string, why: string) =>
     hook.notify(ws, { event: 'paused', cluster: ws.clusterName, group, why, id: `group/${group}` });

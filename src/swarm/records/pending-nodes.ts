@@ -59,6 +59,8 @@ const lostManagers = new ClusterRecord('lost-managers', v.array(v.object({ ...Lo
 });
 const seats = new ClusterRecord('seats', v.record(v.string(), Reimaged), { empty: {} });
 
+export const PENDING_RECORDS: readonly string[] = [record.name, lostManagers.name, seats.name];
+
 async function read(swarm: RecordClient) {
   const [own, lost, reimaged] = await Promise.all([record.read(swarm), lostManagers.read(swarm), seats.read(swarm)]);
   const now = own.now ?? 0;
