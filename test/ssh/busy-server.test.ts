@@ -10,7 +10,11 @@ import { SSHD_MISSING, startSshd } from './sshd.ts';
 
 test.skipIf(SSHD_MISSING)('a busy server is listed as running, and a login waits for it', async () => {
   const { privateKey, publicKey } = generateSshKeyPair('test');
-  await using sshd = await startSshd({ authorizedKeys: [publicKey], extra: ['MaxStartups 1'], first: ['MaxStartups 1'] });
+  await using sshd = await startSshd({
+    authorizedKeys: [publicKey],
+    extra: ['MaxStartups 1'],
+    first: ['MaxStartups 1'],
+  });
   const { host, port, user } = sshd;
   const scanner = connect({ host, port });
   await once(scanner, 'data');

@@ -7,7 +7,7 @@ import { hostEntry, type NamedHost } from '../adoption/host-entry.ts';
 import { chooseRoles, hasRole, type RoleRequest, type Selection } from './choose-roles.ts';
 import { InventoryError } from './host-patterns.ts';
 import type { InventoryHost } from './inventory.ts';
-import { type AnsibleDefaults, type Login, loginOf, problemOf, valueOf } from './logins.ts';
+import { type AnsibleDefaults, type Login, loginOf, problemOf, usableValue } from './logins.ts';
 
 export interface LeftOutHost {
   readonly name: string;
@@ -30,12 +30,12 @@ export interface ImportRequest extends RoleRequest {
 
 type Host = InventoryHost & Login;
 
-const addressOf = (host: Host): string => valueOf(host.address) ?? host.name;
-const portOf = (host: Host): number => Number(valueOf(host.port) ?? SSH_PORT);
+const addressOf = (host: Host): string => usableValue(host.address) ?? host.name;
+const portOf = (host: Host): number => Number(usableValue(host.port) ?? SSH_PORT);
 
 /** Why a host cannot be a node. A forwarded port on this computer leads to another host. */
 function obstacleOf(host: Host): string | null {
-  const connection = valueOf(host.connection)?.split('.').at(-1) ?? 'ssh';
+  const connection = usableValue(host.connection)?.split('.').at(-1) ?? 'ssh';
   if (!['ssh', 'smart', 'paramiko', 'paramiko_ssh'].includes(connection)) return 'does not use SSH';
   return /^(localhost|127\.0\.0\.1|::1)$/.test(addressOf(host)) && portOf(host) === SSH_PORT ? 'this computer' : null;
 }
@@ -96,11 +96,11 @@ export function importHosts(inventory: readonly InventoryHost[], request: Import
     requireLogin(host);
     const name = machineNameFor(host.name, String(at + 1), taken);
     taken.add(name);
-    return hostEntry({ name, address: addressOf(host), user: valueOf(host.user), port: portOf(host) });
+    return hostEntry({ name, address: addressOf(host), user: usableValue(host.user), port: portOf(host) });
   });
 
   const warnings = warningsFor(nodes, entries, request.defaults);
-  const keys = new Set(nodes.flatMap((host) => valueOf(host.keyFile) ?? []));
+  const keys = new Set(nodes.flatMap((host) => usableValue(host.keyFile) ?? []));
   if (keys.size > 1) warnings.push('The hosts have different private keys. Load them with ssh-add.');
 
   const withGroups = ({ name, groups }: Host): LeftOutHost => ({

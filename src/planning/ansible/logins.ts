@@ -83,7 +83,7 @@ export const loginOf = (host: InventoryHost, defaults: AnsibleDefaults): Login =
   keyFile: settingOf(host, RULES.keyFile, defaults),
 });
 
-export const valueOf = (setting: Setting): string | undefined =>
+export const usableValue = (setting: Setting): string | undefined =>
   setting !== undefined && 'value' in setting ? setting.value : undefined;
 
 export const problemOf = (setting: Setting): string | undefined =>

@@ -58,18 +58,17 @@ function assignmentOf(text: string, place: string): [string, Variable] {
 export function readIni(inventory: Inventory, file: string, text: string): void {
   let group = UNGROUPED;
   let kind = 'hosts';
+  const readEntry = ([pattern = '', ...words]: readonly string[], place: string): void => {
+    if (kind === 'children') inventory.addChild(group, pattern, place);
+    else inventory.addHosts(group, { pattern, place }, new Map(words.map((word) => assignmentOf(word, place))));
+  };
   const readLine = (line: string, place: string): void => {
     const section = SECTION.exec(line);
     if (section !== null) {
       [, group = '', kind = 'hosts'] = section;
       if (!['hosts', 'vars', 'children'].includes(kind)) throw new InventoryError(`Unknown section type :${kind}`);
-      return;
-    }
-    if (kind === 'vars') return inventory.addVariables(group, new Map([assignmentOf(line, place)]));
-
-    const [pattern = '', ...words] = wordsOf(line);
-    if (kind === 'children') return inventory.addChild(group, pattern, place);
-    inventory.addHosts(group, { pattern, place }, new Map(words.map((word) => assignmentOf(word, place))));
+    } else if (kind === 'vars') inventory.addVariables(group, new Map([assignmentOf(line, place)]));
+    else readEntry(wordsOf(line), place);
   };
 
   for (const { line, place } of linesOf(file, text)) readingAt(place, () => readLine(line, place));
