@@ -9,8 +9,16 @@ import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import { fenceMachines, planFence } from '../../lifecycle/fence.ts';
 import { confirmSuccession, planSuccession } from '../../lifecycle/succession.ts';
 import type { RegionMove } from '../relocate-machines.ts';
-import type { Restore } from './context.ts';
+import type { RestoreRequest } from './request.ts';
 import type { RestoreSource } from './source.ts';
+
+/** The part of a restore that its fence requires. */
+interface Fenced {
+  readonly ws: WorkspaceView;
+  readonly request: Pick<RestoreRequest, 'allowSplitBrain'>;
+  readonly source: RestoreSource;
+  readonly observed: { readonly succession: Succession };
+}
 
 interface Replaced {
   readonly source: RestoreSource;
@@ -38,14 +46,14 @@ export function planRestoreFence(ws: WorkspaceView, replaced: Replaced): Promise
   return planSuccession(ws, { former: [...lost, ...silent], voters, restored, lists: fleet });
 }
 
-export const confirmRestoreFence = ({ ws, request, source, observed }: Restore): Promise<void> =>
+export const confirmRestoreFence = ({ ws, request, source, observed }: Fenced): Promise<void> =>
   confirmSuccession(ws, observed.succession, {
     allowSplitBrain: request.allowSplitBrain,
     command: cmd`belt ${source.record.resume}`,
   });
 
 /** The clouds are asked again, because the new machines have taken time. A dead API is left to the deferred work. */
-export async function fenceFormerMachines({ ws, observed }: Restore): Promise<void> {
+export async function fenceFormerMachines({ ws, observed }: Fenced): Promise<void> {
   const { fence } = observed.succession;
   await fenceMachines(ws, fence.powerOff.length === 0 ? fence : await planFence(ws, mayBeRunning(fence)));
 }
