@@ -7,7 +7,7 @@ backup=$1 key=$2 driver=$3 region=$4 lost=${5:-all}
 
 # Recreates the managers and workers in the new cloud, and restores the services with their volumes.
 belt backup restore latest --from "$backup" --identity "$key" --create --yes \
-  --relocate "$lost=$driver:$region" ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
+  --relocate "$lost=$driver:$region" --allow-data-loss ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
 belt swarm status
 belt swarm nodes

@@ -26,7 +26,7 @@ replace_nodes() {
 
 if [ -n "$lost" ]; then
   # Recreates its managers and workers with their names and labels, and restores their volumes from the latest backup.
-  belt swarm replace --relocate "$lost=$region" --yes ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
+  belt swarm replace --relocate "$lost=$region" --allow-data-loss --yes ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 else
   # The managers take some seconds to notice a failure.
   sleep 20

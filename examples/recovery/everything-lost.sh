@@ -10,7 +10,7 @@ backup=$1 key=$2 relocate=
 [ $# -eq 2 ] || relocate="${4:?specify the lost region after the new one}=$3"
 
 set -- backup restore latest --from "$backup" \
-  ${relocate:+--relocate "$relocate"} ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
+  ${relocate:+--relocate "$relocate" --allow-data-loss} ${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
 # Checks the backup and the clouds first. Then recreates the machines with their names, and restores the backup.
 belt "$@" --identity "$key" --create --yes

@@ -186,6 +186,7 @@ export interface Question {
     | 'backup'
     | 'controller'
     | 'create'
+    | 'data_loss'
     | 'file_effects'
     | 'destroy'
     | 'leave'
@@ -195,6 +196,7 @@ export interface Question {
     | 'recover'
     | 'repair'
     | 'restore'
+    | 'split_brain'
     | 'takeover';
   readonly message: string;
   /** The answer if there is no terminal. */

@@ -66,7 +66,9 @@ describe.skipIf(skipReason !== null)('two servers with the mesh', () => {
     await site.user.belt(`backup create --to ${site.file('safe')} --yes`);
     await sh('docker', ['kill', ...['vps1', 'vps2'].map((name) => site.provider.container(name))]);
 
-    await site.user.belt(`backup restore --from ${site.file('safe')} --onto ${site.login('spare')} --yes`);
+    await site.user.belt(
+      `backup restore --from ${site.file('safe')} --onto ${site.login('spare')} --allow-data-loss --yes`,
+    );
     expect(await site.json('swarm status')).toMatchObject({ network: { kind: 'mesh' } });
     expect(await site.page('spare')).toBe('site');
   });

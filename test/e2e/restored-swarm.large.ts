@@ -31,7 +31,9 @@ function restoredSite(provider, release) {
     site.settings = await site.on('vps1', RAFT_SETTINGS);
 
     await sh('docker', ['kill', site.provider.container('vps1')]);
-    await site.user.belt(`backup restore --from ${site.file('safe')} --onto ${site.login('spare')} --yes`);
+    await site.user.belt(
+      `backup restore --from ${site.file('safe')} --onto ${site.login('spare')} --allow-data-loss --yes`,
+    );
     await site.user.belt('apply --yes');
     expect(Number(await site.on('spare', "docker info -f '{{.Swarm.Cluster.Version.Index}}'"))).toBeLessThan(400);
   }, 1_800_000);

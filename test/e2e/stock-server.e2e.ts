@@ -105,7 +105,10 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     mkdirSync(elsewhere);
     const key = path.join(site.folder, '.belt/default/backup.key');
     const address = site.servers.addressOf(1);
-    await site.run(`belt backup restore --from ${STORE} --identity ${key} --onto admin@${address} --yes`, elsewhere);
+    await site.run(
+      `belt backup restore --from ${STORE} --identity ${key} --onto admin@${address} --allow-data-loss --yes`,
+      elsewhere,
+    );
     await site.rig.knot.point('shop', address);
 
     await awaitRows();

@@ -90,7 +90,7 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.6.0', { timeout: 1_800_
 
     await sh('docker', ['kill', site.provider.container('vps1')]);
     await rig.knot.point('shop', site.addresses.spare);
-    await user.belt(`backup restore --from ${DESTINATION} --onto ${site.login('spare')} --yes`);
+    await user.belt(`backup restore --from ${DESTINATION} --onto ${site.login('spare')} --allow-data-loss --yes`);
     await user.belt('apply --yes');
     await user.belt('controller install --yes --every 10s');
     ({ token } = await site.json('stack token ci --stack shop'));

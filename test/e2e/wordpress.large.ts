@@ -107,7 +107,7 @@ describe.skipIf(skipReason !== null)('the wordpress template', { timeout: 1_800_
     for (const name of ['secrets', 'wordpress', 'mariadb']) rmSync(file(name), { recursive: true });
 
     server = 'spare';
-    await user.belt(`backup restore --from safe --onto root@${hosts.addresses.spare} --yes`);
+    await user.belt(`backup restore --from safe --onto root@${hosts.addresses.spare} --allow-data-loss --yes`);
     await rig.knot.point('blog', hosts.addresses.spare);
 
     const home = await until('the site answers', 120_000, () => browse(''));

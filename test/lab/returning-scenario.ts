@@ -74,7 +74,9 @@ async function build(session, program, destination) {
 }
 
 async function restore(session, destination) {
-  await session.belt(`backup restore latest --from ${destination} --create --relocate ${LOST}=${TARGET} --yes`);
+  await session.belt(
+    `backup restore latest --from ${destination} --create --relocate ${LOST}=${TARGET} --allow-data-loss --yes`,
+  );
   // The restored controller would power the former machines off, and might win that race.
   await session.belt('exec mg0 -- sudo systemctl stop belt-controller');
   // node2 has a name of the former cluster's group, but no namesake there.

@@ -62,7 +62,7 @@ ${batches(nodes)
   .join('\n')}
 # Then ${restored} are restored.
 belt backup restore ${from} --create --yes \\
-  \${RELOCATE:+--relocate "$RELOCATE"} \${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
+  \${RELOCATE:+--relocate "$RELOCATE" --allow-data-loss} \${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
 # Check the result. ${remains}
 belt swarm status

@@ -2,6 +2,7 @@
  * The fence. Whatever starts a successor for a machine that may still run calls it first: unreachable is not dead.
  * It powers machines off and never destroys one. What it cannot do now, the deferred work finishes.
  */
+import { BeltError } from '../../errors.ts';
 import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { isSameMachine } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -16,6 +17,7 @@ import {
 import { fencedNodes, lostMachines, newLostMachine } from '../../planning/machines/deferred.ts';
 import type { FencedNode, LostMachine, PendingReplacement } from '../../state/deferred-entry.ts';
 import { noteDeferred, readDeferred, replaceDeferred, setMachinesAside } from '../../workspace/deferred-work.ts';
+import type { Question } from '../../workspace/listener.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { listFor, noteOff, reportPoweredOff } from '../deferred/fenced-nodes.ts';
 import { powerOffMachines } from '../deferred/power-off.ts';
@@ -26,6 +28,17 @@ const LIST_MS = 12_000;
 /** Whether a copy may run beside a machine that has the newer data. A recovery has asked that in its own plan. */
 export const isLossAccepted = (ws: WorkspaceView): boolean =>
   ws.choice.allowDataLoss === true || ws.grants.covers('restore', []);
+
+/** A question that only a person or a flag answers. With `--yes`, nobody is asked, so it throws `protected`. */
+export function decision(
+  ws: WorkspaceView,
+  question: Required<Pick<Question, 'code' | 'message' | 'instead'>>,
+): Question {
+  if (ws.listener.confirmsInAdvance !== true) return { ...question, default: false };
+  throw new BeltError('protected', `--yes does not confirm this: ${question.message}`, {
+    hint: [{ shell: question.instead }],
+  });
+}
 
 /** Says which machines are gone or off, and which belt can power off. Lists their clouds unless `lists` are given. */
 export async function planFence(

@@ -13,7 +13,7 @@ import {
 import { isDown } from '../../planning/machines/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { isLossAccepted, planFence } from './fence.ts';
+import { decision, isLossAccepted, planFence } from './fence.ts';
 
 /** The grant of a plan that has asked about a running quorum, so that its operations do not ask again. */
 const SPLIT_BRAIN = 'split brain';
@@ -67,11 +67,11 @@ export async function confirmSuccession(
 
   if (runningQuorum.length > 0 && !allowSplitBrain && !ws.grants.covers(SPLIT_BRAIN, [])) {
     const message = `${describeRunningQuorum(runningQuorum)} Power off ${compressNames(runningQuorum)}, and continue without their changes?`;
-    await ws.prompt({ code: 'rebuild', message, default: false, instead });
+    await ws.prompt(decision(ws, { code: 'split_brain', message, instead }));
     ws.grants.addOperations([SPLIT_BRAIN]);
   }
   if (copied.length > 0 && !isLossAccepted(ws)) {
     const message = `${describeCopies(copied)} Restore the data anyway?`;
-    await ws.prompt({ code: 'restore', message, default: false, instead });
+    await ws.prompt(decision(ws, { code: 'data_loss', message, instead }));
   }
 }

@@ -12,7 +12,7 @@ export async function restoreOnSpare(site, folder, kills) {
   onTestFinished(() => rmSync(heir.folder, { recursive: true }));
   cpSync(site.file('.ssh'), path.join(heir.folder, '.ssh'), { recursive: true });
   const key = site.file('.belt/default/backup.key');
-  const restore = `backup restore --from ${site.file(folder)} --identity ${key} --onto ${site.login('spare')} --yes`;
+  const restore = `backup restore --from ${site.file(folder)} --identity ${key} --onto ${site.login('spare')} --allow-data-loss --yes`;
 
   await heir.belt(`${restore} --dry-run`);
   await site.on('spare', '! grep -q adopt /root/.ssh/authorized_keys');

@@ -12,7 +12,7 @@ import { readDeferred } from '../../../workspace/deferred-work.ts';
 import type { Question } from '../../../workspace/listener.ts';
 import { guardQuorum } from '../../../workspace/quorum-guard.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { fenceMachines, isLossAccepted, planFence } from '../../lifecycle/fence.ts';
+import { decision, fenceMachines, isLossAccepted, planFence } from '../../lifecycle/fence.ts';
 
 export interface Supersession {
   readonly volume: string;
@@ -58,7 +58,7 @@ export function writerWarnings(volume: string, fence: FencePlan): string[] {
 /** Null if no machine may be running, or the operator has accepted the loss. `--yes` does not answer it. */
 export function lossQuestion(ws: Workspace, fence: FencePlan, message: string, accepting: Command): Question | null {
   if (runningNames(fence) === '' || isLossAccepted(ws)) return null;
-  return { code: 'restore', message, default: false, instead: formatCommand(accepting) };
+  return decision(ws, { code: 'data_loss', message, instead: formatCommand(accepting) });
 }
 
 /** The transfer takes time, so the clouds are asked again. Throws `refused` if a machine was started meanwhile. */
