@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { DRIVERS } from '../../drivers/registry.ts';
+import { startGeneration } from '../../src/operations/lifecycle/start-generation.ts';
 import { newLostMachine } from '../../src/planning/machines/deferred.ts';
 import { destroyMachine } from '../../src/planning/steps/grants.ts';
 import { nameProblem } from '../../src/range/names.ts';
@@ -85,6 +86,24 @@ test.for(Object.keys(EVERY_CLOUD))('%s keeps a successor from the cluster that i
   expect(cloud.machines()).toBe(3);
 });
 
+test.for(Object.keys(EVERY_CLOUD))('%s shows a recovery that has created no machine', async (name) => {
+  const { cloud, former } = await openCluster(name);
+  const rebuilt = openFolder(cloud);
+  cpSync(path.join(former.folder, '.belt'), path.join(rebuilt.folder, '.belt'), { recursive: true });
+
+  const ws = rebuilt.workspace();
+  await startGeneration(ws, { managers: [ws.cluster().state.machines.mg0] });
+  const survivor = former.workspace().cluster().state.machines.mg0;
+  const outdated = former.workspace();
+  outdated.grants.add([destroyMachine(survivor)], 'policy');
+  const driver = await outdated.driver(name);
+  await expect(driver.destroy([survivor.id], signal)).rejects.toMatchObject(SUPERSEDED);
+  await expect(driver.power([survivor.id], 'stop', signal)).rejects.toMatchObject(SUPERSEDED);
+
+  expect(await rebuilt.belt('rm mg0 --yes')).toMatchObject({ code: 0 });
+  expect(cloud.machines()).toBe(0);
+});
+
 test('a folder from before a recovery changes no DNS record', async () => {
   const { cloud, former } = await openCluster('digitalocean');
   await relocate(cloud, former);
@@ -105,6 +124,6 @@ test('nothing is destroyed while the cloud does not list the machines', async ()
   cloud.fake.faults.add({ kind: 'answer', status: 403, on: isList, times: Number.POSITIVE_INFINITY });
 
   ws.grants.add([destroyMachine(mg0)], 'confirmed');
-  await expect((await ws.driver()).destroy([mg0.id], signal)).rejects.toThrow('Nothing is destroyed');
+  await expect((await ws.driver()).destroy([mg0.id], signal)).rejects.toThrow('Nothing is stopped or destroyed');
   expect(cloud.machines()).toBe(1);
 });

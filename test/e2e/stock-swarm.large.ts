@@ -154,7 +154,7 @@ $in_task perl -e ${quoted(IDLE_CLIENT)} ${vip} 50`;
     Object.assign(numbers, { mg0: 4, node1: 5 });
     await Promise.all(['mg0', 'node1'].map(boot));
     const onto = [4, 5].map((at) => `--onto admin@${site.servers.addressOf(at)}`).join(' ');
-    await site.run(`belt backup restore latest --from ~/backups ${onto} --yes`);
+    await site.run(`belt backup restore latest --from ~/backups ${onto} --allow-data-loss --yes`);
     for (const name of ['mg0', 'node1']) await requestThrough(name);
   });
 });

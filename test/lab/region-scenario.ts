@@ -157,7 +157,7 @@ async function relocateWithoutBackups(session, application, { lost, script, relo
   renameSync(backups, `${backups}.away`);
 
   assert.equal((await runScript(session, script)).code, 5);
-  await expectExit(session, `swarm replace ${relocate} --without-backups --yes`, 3, /shop_data/);
+  await expectExit(session, `swarm replace ${relocate} --without-backups --allow-data-loss --yes`, 3, /shop_data/);
   await outage.end();
   renameSync(`${backups}.away`, backups);
   const log = `"${BELT}" exec mg1,mg2 -- sudo journalctl -u belt-agent -o cat`;

@@ -11,6 +11,11 @@ const PRELOAD = ['--import', import.meta.resolve('./block-hosts.ts')];
 const refusedBy = (names) => ({ code: 5, stderr: expect.stringContaining(`${names} reported a running leader`) });
 const nodesOf = async (site) => JSON.parse((await site.quick('swarm nodes --json')).stdout);
 
+const powerOf = async (site) =>
+  JSON.parse((await site.quick('ls --json')).stdout).map(
+    ({ name, status, tags }) => `${name} ${status}${tags['belt.generation'] ? ' marked' : ''}`,
+  );
+
 function openSite() {
   const site = new CrashSite();
   onTestFinished(() => site.end());
@@ -54,7 +59,7 @@ test('a worker stops a restore from an outdated folder without a cloud, unless i
   ]);
 });
 
-test('a follower stops a rebuild, unless it has --from and --force', LIMIT, async () => {
+test('a rebuild requires consent to fence a running quorum, which then rejoins', LIMIT, async () => {
   const site = openSite();
   await run(site, 'create 512mb mg[0:2] node1', 'swarm form 3/1 mg[0:2]', 'swarm join mg0 node1', 'swarm lead mg0');
   await run(site, 'backup create');
@@ -66,15 +71,21 @@ test('a follower stops a rebuild, unless it has --from and --force', LIMIT, asyn
     stderr: expect.stringMatching(/mg\[0:1\] did not respond and may be running.*last backed up/s),
   });
 
-  // mg0 and mg1 rejoin by themselves. From then on, the operator requires a route to them to reach a quorum.
+  expect(await belt('swarm rebuild --yes --from mg2 --force')).toMatchObject({
+    code: 5,
+    stderr: expect.stringContaining('belt swarm rebuild --from mg2 --force --allow-split-brain'),
+  });
+  expect(await powerOf(site)).toEqual(['mg0 active', 'mg1 active', 'mg2 active', 'node1 active']);
+
   const epoch = () => agentCacheIn(path.join(site.folder, '.belt/default')).epoch;
   const before = epoch();
-  expect(
-    await belt('swarm rebuild --yes --from mg2 --force', { BLOCKED_UNTIL_EPOCH: String(before + 1) }),
-  ).toMatchObject({
+  expect(await belt('swarm rebuild --yes --from mg2 --force --allow-split-brain')).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('node1: rejoined as a worker'),
   });
+  expect(await powerOf(site)).toEqual(['mg0 off', 'mg1 off', 'mg2 active marked', 'node1 active']);
+
+  await run(site, 'start mg[0:1]', 'backup create');
   const status = async () => JSON.parse((await site.quick('swarm status --json')).stdout || '{}');
   await expect.poll(status, { interval: 1_000 }).toMatchObject({ reachable: 3, workers: { ready: 1 } });
   expect(epoch()).toBeGreaterThan(before);
