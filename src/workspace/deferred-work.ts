@@ -6,11 +6,11 @@ import { isUnwritable } from '../files/atomic-file.ts';
 import { isSameMachine } from '../machines/identity.ts';
 import {
   deferredKey,
-  isFinished,
   isLostDatacenter,
   lostMachines,
   mergeDeferred,
   pendingFirewalls,
+  withoutObsolete,
 } from '../planning/machines/deferred.ts';
 import type { Outage } from '../planning/machines/fleet.ts';
 import { clusterFiles } from '../state/cluster.ts';
@@ -57,17 +57,16 @@ export async function shareDeferred(ws: WorkspaceView, client: RecordClient): Pr
   const own = readDeferred(ws);
   if (own.length === 0) return;
 
-  const merge = (shared: readonly DeferredEntry[]): DeferredEntry[] => {
-    // The end of a fence or a mark is only of use to those who know of its start.
-    const known = new Set(shared.map(deferredKey));
-    const isNews = (one: DeferredEntry): boolean =>
-      one.kind === 'machine' || one.kind === 'firewall' || !isFinished(one) || known.has(deferredKey(one));
-    return mergeDeferred([...shared, ...own.filter(isNews)], ws.ports.now());
-  };
+  const merge = (shared: readonly DeferredEntry[]): DeferredEntry[] =>
+    mergeDeferred([...shared, ...withoutObsolete(own, shared)], ws.ports.now());
   const shared = await deferredRecord.read(client);
   if (!isDeepStrictEqual(merge(shared), shared))
     await whileFailing('refused', () => deferredRecord.update(client, merge), CONFLICTS, ws.signal);
   noteDeferred(ws, own);
+
+  const current = readDeferred(ws);
+  const remaining = withoutObsolete(current, merge(shared));
+  if (remaining.length < current.length) writeDeferredFile(folderOf(ws), remaining);
 }
 
 /** Replaces entries of which the latest counts. Another computer's clock may be ahead, so each gets a later time. */

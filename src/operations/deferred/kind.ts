@@ -9,6 +9,7 @@ import {
   deferredKey,
   fencedNodes,
   hasPendingWork,
+  hasUnrestoredData,
   lostMachines,
   lostName,
   mayBeBilled,
@@ -47,7 +48,9 @@ async function readRestarted(ws: WorkspaceView, off: readonly LostMachine[]): Pr
   const machines = off.map(({ machine }) => machine);
   const plan = decideFence(machines, await (await import('./fenced-nodes.ts')).listFor(ws, machines, PROBE.listMs));
   const suspects = off.filter(({ machine }) => mayBeRunning(plan).includes(machine));
-  const restarted = off.filter(({ machine }) => plan.powerOff.includes(machine));
+  // belt itself starts a machine whose disk it reads.
+  const isRead = (one: LostMachine): boolean => hasUnrestoredData(one) || (one.reading?.until ?? 0) > ws.ports.now();
+  const restarted = off.filter((one) => plan.powerOff.includes(one.machine) && !isRead(one));
   return { services: await readServices(ws, suspects), restarted: new Set(restarted.map(deferredKey)) };
 }
 

@@ -5,6 +5,8 @@
 import { existsSync } from 'node:fs';
 
 import { untilAborted, within } from '../../concurrency/clock.ts';
+import { eachOf } from '../../concurrency/fan-out.ts';
+import { runAll } from '../../concurrency/run-all.ts';
 import { asBeltError, BeltError, failureIn } from '../../errors.ts';
 import { generationOf, generationTags } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -35,6 +37,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 const MARK_MS = 10_000;
 /** How long a stop or a deletion waits for the destination, ms. An outage of the store must not prevent them. */
 const CHECK_MS = 3_000;
+const CONCURRENCY = 8;
 
 /** A failure leaves the mark pending, and is only a warning. */
 async function attempt(
@@ -62,13 +65,12 @@ async function tagMachines(ws: WorkspaceView, name: string, managers: readonly M
   const own = managers.filter((one) => one.driver === name);
   const untagged = own.filter((one) => generationOf(one).number < number);
   const tags = generationTags({ number, hasAliases: false });
-  const results = await Promise.allSettled(
-    untagged.map(async (one) => driver.tag?.(one, tags, ws.cluster().tag, ws.signal)),
-  );
+  const tag = async (one: Machine): Promise<void> => driver.tag?.(one, tags, ws.cluster().tag, ws.signal);
+  const outcomes = await runAll(untagged, tag, { limit: CONCURRENCY, signal: ws.signal, nameOf: (one) => one.name });
 
   // One tag is enough. The other managers may be in a region that is down.
-  const failures = results.filter((one) => one.status === 'rejected');
-  if (failures[0] !== undefined && failures.length === own.length) throw failures[0].reason;
+  const [first, ...others] = outcomes.filter((one) => !one.ok);
+  if (first !== undefined && others.length + 1 === own.length) throw first.error;
 }
 
 /** Writes the pending marks of the clouds. It works without quorum. */
@@ -79,7 +81,7 @@ export async function markClouds(ws: WorkspaceView, managers: readonly Machine[]
     const { driver } = mark;
     if (driver !== null) await attempt(ws, mark, (bounded) => tagMachines(bounded, driver, managers));
   };
-  await Promise.all(pendingMarks(readDeferred(ws)).map(write));
+  await eachOf(pendingMarks(readDeferred(ws)), write);
 }
 
 function openOwnDestination(ws: WorkspaceView, choice: DestinationChoice): Promise<Destination> {

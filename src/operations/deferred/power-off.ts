@@ -1,5 +1,6 @@
 /** Powers machines off through their drivers. It never destroys one. */
 import { untilAborted, within } from '../../concurrency/clock.ts';
+import { eachOf } from '../../concurrency/fan-out.ts';
 import { asBeltError, type Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { failed } from '../../machines/outcome.ts';
@@ -31,7 +32,7 @@ async function power(
     }
   };
 
-  await Promise.all([...Map.groupBy(machines, ({ driver }) => driver)].map(request));
+  await eachOf([...Map.groupBy(machines, ({ driver }) => driver)], request);
   ws.signal.throwIfAborted();
   return results;
 }

@@ -43,6 +43,13 @@ function returnedProblem(entry: LostMachine, name: string, services: readonly st
   return { ...problem, id: `deferred/returned/${name}`, severity: 'critical', subject: { kind: 'machine', name } };
 }
 
+/** Its tasks may be running where belt cannot reach them. */
+function restartedProblem(name: string): Problem {
+  const message = `Lost machine ${name} has been powered on again, and may run its old tasks outside the swarm`;
+  const subject = { kind: 'machine', name } as const;
+  return { id: `deferred/returned/${name}`, severity: 'critical', subject, message, commands: [FINISH] };
+}
+
 export function deferredProblems(
   entries: readonly DeferredEntry[],
   { services, restarted }: LostActivity = NO_ACTIVITY,
@@ -62,6 +69,7 @@ export function deferredProblems(
   for (const entry of lost) {
     const own = services.get(deferredKey(entry)) ?? [];
     if (own.length > 0) problems.push(returnedProblem(entry, nameOf(entry), own));
+    else if (restarted.has(deferredKey(entry))) problems.push(restartedProblem(nameOf(entry)));
   }
 
   const unfinished = lost.filter(({ replacement }) => replacement?.isDone === false);

@@ -58,9 +58,17 @@ export const hasPendingWork = (entries: readonly DeferredEntry[]): boolean =>
   lostMachines(entries).some(awaitsCloud) ||
   [pendingFirewalls, fencedNodes, pendingMarks].some((select) => select(entries).length > 0);
 
-export function isFinished(entry: DeferredEntry): boolean {
+function isFinished(entry: DeferredEntry): boolean {
   if (entry.kind === 'machine') return !mayBeBilled(entry);
   return entry.kind === 'node' ? entry.state === 'released' : entry.isDone;
+}
+
+/** The end of a fence or a mark only matters to those who know of its start. */
+export function withoutObsolete(own: readonly DeferredEntry[], shared: readonly DeferredEntry[]): DeferredEntry[] {
+  const known = new Set(shared.map(deferredKey));
+  return own.filter(
+    (one) => one.kind === 'machine' || one.kind === 'firewall' || !isFinished(one) || known.has(deferredKey(one)),
+  );
 }
 
 /** The name of a lost machine. A node that was relocated twice leaves two machines with this name. */

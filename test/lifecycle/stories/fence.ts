@@ -131,7 +131,7 @@ export const FENCE_STORIES = {
     setUp({ do: 'lose-regions', regions: ['a'] }, wait(30), 'swarm replace --relocate a=d --allow-data-loss'),
     setUp({ do: 'return-regions' }, 'network apply', off('mg0 node1')),
     startInCloud('node1'),
-    ok('swarm status', 'not powered off yet, so their tasks may be running: node1-lost'),
+    run('doctor --fail-on critical', 1, 'node1-lost has been powered on again', '!are off and still billed.*node1'),
     ok('network apply', 'Powered off node1-lost'),
     off('mg0 node1'),
     startInCloud('node1'),

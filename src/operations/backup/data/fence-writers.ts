@@ -4,7 +4,7 @@ import { type Command, formatCommand } from '../../../hint.ts';
 import { describeFence, type FencePlan, mayBeRunning } from '../../../planning/lifecycle/fence.ts';
 import { lostMachines } from '../../../planning/machines/deferred.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
-import { formerWriters } from '../../../planning/volumes/former-writers.ts';
+import { formerWriters } from '../../../planning/lifecycle/former-writers.ts';
 import type { VolumeView } from '../../../planning/volumes/locate.ts';
 import type { RestorePlan } from '../../../planning/volumes/restore.ts';
 import { compressNames } from '../../../range/compress.ts';

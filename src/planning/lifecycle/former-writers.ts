@@ -3,9 +3,9 @@ import { incarnationOf } from '../../machines/identity.ts';
 import { type Machine, machineKey } from '../../machines/machine.ts';
 import type { LostMachine } from '../../state/deferred-entry.ts';
 import { currentDisk } from '../disks/record.ts';
-import { type DataCopy, isOnMachine } from './copies.ts';
-import { hostOf, type VolumeView } from './locate.ts';
-import type { RestorePlan } from './restore.ts';
+import { type DataCopy, isOnMachine } from '../volumes/copies.ts';
+import { hostOf, type VolumeView } from '../volumes/locate.ts';
+import type { RestorePlan } from '../volumes/restore.ts';
 
 interface KnownMachines {
   readonly recorded: Readonly<Record<string, Machine>>;
