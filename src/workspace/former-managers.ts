@@ -64,6 +64,14 @@ export async function recordDepartures(
   const reachable = new Set<MachineRecord>();
   await eachOf(departures, async ({ machine }) => (await isReachable(ws, machine)) && reachable.add(machine));
 
+  // An entry from an earlier departure is outdated once the machine has deleted its keys.
+  const cleared = new Set([...reachable].map(identityOf));
+  if (cleared.size > 0)
+    await keysRecord.update(client, (record) => ({
+      ...record,
+      former: record.former.filter((one) => !cleared.has(one.machine)),
+    }));
+
   for (const { machine, former } of departures.filter((one) => !reachable.has(one.machine))) {
     await keysRecord.update(client, (record) => {
       const others = record.former.filter((one) => one.machine !== former.machine && diskExists(one, state));

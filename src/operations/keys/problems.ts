@@ -3,22 +3,26 @@ import { cmd, type Command } from '../../hint.ts';
 import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import { keysRecord } from '../../swarm/records/keys.ts';
+import { isAgentReady } from '../../planning/nodes/liveness.ts';
+import { readNodeRows } from '../engines/node-readings.ts';
 
 const keyCheck: ProblemCheck = {
   scopes: ['exposed-key/node', 'outdated-key/ssh'],
   isThorough: true,
-  async run({ ws, swarm, status }) {
+  async run({ ws, swarm, read }) {
     const { diskExists, keyIdsOf } = await import('../../workspace/former-managers.ts');
     const { files, state } = ws.cluster();
     const own = keyIdsOf(files);
     const { ssh = null, former = [] } = await keysRecord.value(swarm);
 
     const problems: Problem[] = [];
-    // A manager that has rejoined has the keys by right.
-    const isManager = (name: string): boolean => status.managers.some((one) => one.name === name);
+    // A machine that has rejoined has the keys by right, or its agent has deleted them.
+    const nodes = former.length === 0 ? [] : await read(readNodeRows);
+    const members = new Set(nodes.flatMap((node) => (node.role === 'manager' || isAgentReady(node) ? node.name : [])));
     for (const manager of former.filter((one) => diskExists(one, state))) {
       const { name, machine, driver } = manager;
-      if (isManager(name) && (driver !== 'generic' || state.machines[name]?.id === machine)) continue;
+      // Another server may have taken the name.
+      if (members.has(name) && (driver !== 'generic' || state.machines[name]?.id === machine)) continue;
 
       const exposed = (key: string, command: Command, more = ''): void => {
         const message = `The disk of the former manager ${name} may still have the ${key} key. Destroy the machine, or rotate the key.${more}`;

@@ -17,13 +17,16 @@ import { changesLine } from '../../planning/backups/history.ts';
 import { readReportedData } from '../../swarm/volumes/read-data.ts';
 
 export async function readStrandedWrites(ws: WorkspaceView, swarm: Swarm): Promise<StrandedWrites[]> {
-  const history = await readDataHistory(swarm);
-  if (!history.some(changesLine)) return [];
-
-  const [record, deferred, disks, reports] = await Promise.all([
+  // Status has a budget of round trips, so the reads that other checks share begin at once.
+  const [history, record, deferred] = await Promise.all([
+    readDataHistory(swarm),
     readDataRecord(swarm),
     learnDeferred(ws, swarm),
-    readDisks(swarm),
+  ]);
+  if (!history.some(changesLine)) return [];
+
+  const [disks, reports] = await Promise.all([
+    history.some(({ stamp }) => stamp?.place.disk) ? readDisks(swarm) : [],
     readReportedData(swarm, replacedNodes(history), ws.signal),
   ]);
   const reported = new Map(

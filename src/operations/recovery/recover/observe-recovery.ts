@@ -11,6 +11,7 @@ import { stoppedTest } from '../../../planning/machines/stops.ts';
 import { isAgentDown, isAgentReady, type NodeLiveness, showsLife } from '../../../planning/nodes/liveness.ts';
 import {
   conditionOf,
+  NO_PROTECTION,
   nodesIn,
   reachesAnyMachine,
   type RecoveryFacts,
@@ -186,6 +187,7 @@ export function observeRecovery(
       const unfinished = await readUnfinished(ws, seen.quorum === 'healthy' ? swarm : null);
       const engines = await readEngineFaults(ws, swarm, { quorum: seen.quorum, answers });
       const mayBeBlocked = checksAddress && !reachesAnyMachine(seen);
+      const protection = await readProtection(ws, swarm, seen).catch(failureIn);
       const mayHang = seen.quorum === 'healthy' && nodesIn(seen, 'unreachable').length > 0;
       const drivers = new Set(Object.values(ws.cluster().state.machines).map(({ driver }) => driver));
 
@@ -198,7 +200,8 @@ export function observeRecovery(
         cloudFailure,
         failedRestarts: mayHang ? await readFailedRestarts(swarm, ws.ports.now()) : [],
         engines,
-        protection: await readProtection(ws, swarm, seen),
+        // An unreadable record must not prevent a repair. The last check reports it.
+        protection: isBeltError(protection) ? NO_PROTECTION : protection,
         returned: await readReturned(ws, fleet?.down ?? []),
         copies: await readAffectedCopies(ws, swarm, { ...seen, engines }),
         blockedAddress: mayBeBlocked ? await findBlockedAddress(ws, [...drivers]) : null,

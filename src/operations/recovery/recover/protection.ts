@@ -33,13 +33,22 @@ import { CHECK_PROBLEM } from '../../controller/problems.ts';
 import { GroupState } from '../../declaration/group-state.ts';
 import { type GroupRow, listGroups } from '../../groups/manage-groups.ts';
 import { CHECKS, findProblems } from '../../status/find-problems.ts';
+import { readFactsCache } from '../../../workspace/facts/cache.ts';
 
 /** How long the controller may take to become active and report a check, beyond its interval, ms. */
 const CONTROLLER_MS = 60_000;
 
 const OF_SCHEDULE = ['backup/failing', 'backup/overdue', 'backup/partial'];
 /** The problems with which a cluster is not protected. */
-const UNPROTECTED = ['deferred/returned', 'group', 'controller/inactive', CHECK_PROBLEM, UNDONE, ...OF_SCHEDULE];
+const UNPROTECTED = [
+  'backup/off',
+  'deferred/returned',
+  'group',
+  'controller/inactive',
+  CHECK_PROBLEM,
+  UNDONE,
+  ...OF_SCHEDULE,
+];
 
 /** The sizes in a backup may be outdated, so a restored group only resumes if its machines match them. */
 function changesNothing({ paused, names, ready, wanted, old }: GroupRow): boolean {
@@ -151,9 +160,10 @@ async function readLeft(ws: Workspace, swarm: Swarm, { since, backupFailure }: P
   const { problems } = await findProblems(checkContext({ ws, swarm, status, isThorough: false }), skipped);
   const [controller, backups] = await Promise.all([requestControllerStatus(swarm), readBackupState(swarm)]);
 
+  const ignored = backups.schedule === null ? [...OF_SCHEDULE] : [];
+  if (readFactsCache(ws).facts['backup']?.value === 'off') ignored.push('backup/off');
   // A check that has failed proves nothing.
-  const counts = ({ id }: Problem): boolean =>
-    isInScope(id, ['check', ...UNPROTECTED]) && (backups.schedule !== null || !isInScope(id, OF_SCHEDULE));
+  const counts = ({ id }: Problem): boolean => isInScope(id, ['check', ...UNPROTECTED]) && !isInScope(id, ignored);
   const left = [...problems.filter(counts).map(withoutRecover), ...unfencedProblems(ws)];
   const lacksBackup = backupFailure !== null && (backups.lastComplete?.takenAt ?? 0) < (since ?? 0);
   if (lacksBackup)
@@ -167,7 +177,9 @@ async function readLeft(ws: Workspace, swarm: Swarm, { since, backupFailure }: P
 
   const mayPass = ({ id }: Problem): boolean =>
     isInScope(id, ['check', 'controller', 'backup/failing', 'backup/overdue']);
-  return { left, isPending: left.some(mayPass), isBackingUp: hasRunningBackup(backups, backups.now) };
+  // The failure of a duty is left from the outage until its next run.
+  const isPending = left.some(mayPass) || problems.some(({ id }) => isInScope(id, ['controller/duty']));
+  return { left, isPending, isBackingUp: hasRunningBackup(backups, backups.now) };
 }
 
 /** Waits until the controller has seen the recovered cluster. Returns what keeps the cluster from being protected. */
