@@ -300,7 +300,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     'src/planning/machines/',
     [...PLANS, 'src/state/state.ts', 'src/state/deferred-entry.ts', 'src/state/stop-entry.ts'],
   ],
-  ['src/planning/recovery/', [...PLANS, 'src/net/cidr.ts', 'src/state/state.ts']],
+  ['src/planning/recovery/', [...PLANS, 'src/net/cidr.ts', 'src/state/state.ts', 'src/state/deferred-entry.ts']],
   ['src/certs/', ['src/net/addresses.ts', 'src/errors.ts']],
   ['src/ssh/', LOW],
   ['src/state/', [...LOW, 'src/certs/', 'src/schemas/restores.ts']],
