@@ -7,6 +7,8 @@ import { describeFence, type FencePlan, NO_FENCE } from './fence.ts';
 
 export interface Succession {
   readonly fence: FencePlan;
+  /** The names of all former voters. */
+  readonly voters: readonly string[];
   /** The unreachable managers that the cloud lists as running, if they are enough for a quorum of their own. */
   readonly runningQuorum: readonly string[];
   /** The machines that belt cannot power off, and whose data the successor restores from a backup. */
@@ -15,7 +17,7 @@ export interface Succession {
   readonly unmarked: readonly string[];
 }
 
-export const NO_SUCCESSION: Succession = { fence: NO_FENCE, runningQuorum: [], copied: [], unmarked: [] };
+export const NO_SUCCESSION: Succession = { fence: NO_FENCE, voters: [], runningQuorum: [], copied: [], unmarked: [] };
 
 interface FormerSide {
   readonly fence: FencePlan;
@@ -36,6 +38,7 @@ export function decideSuccession({ fence, voters, restored = [], unmarked = [] }
   const names = namesOf(unfenced.map(({ machine }) => machine));
   return {
     fence: { ...fence, unfenced },
+    voters,
     runningQuorum: running.length >= quorumOf(new Set(voters).size) ? running : [],
     copied: names.filter((name) => restored.includes(name)),
     unmarked: names.some((name) => voters.includes(name)) ? unmarked : [],

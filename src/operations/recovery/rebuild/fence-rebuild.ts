@@ -48,7 +48,8 @@ export function rebuildCommand(
   const words: string[] = [];
   if (from !== undefined) words.push('--from', from);
   if (managers.length > 0) words.push('--managers', compressNames(managers));
-  if (create !== false) words.push(create === true ? '--create' : `--create=${create}`);
+  if (typeof create === 'string') words.push(`--create=${create}`);
+  else if (create || relocate.length > 0) words.push('--create');
   if (force) words.push('--force');
   return cmd`belt swarm rebuild ${words} ${relocateFlags(relocate)}`;
 }

@@ -12,7 +12,6 @@ import * as act from './actions.ts';
 import type { Relocating } from './actions.ts';
 import type { ObservedRelocation, SwarmMove } from './plan-move.ts';
 import { declarationPhases, optional, orderedFirst, orderPhases, REGIONS_TITLE } from '../shared-phases.ts';
-import { mergeFences } from '../../../planning/lifecycle/fence.ts';
 import { describeSuccession, FENCE_TITLE, type Succession } from '../../../planning/lifecycle/succession.ts';
 
 export interface RelocationPlan extends Pick<ObservedRelocation, 'move'> {
@@ -118,10 +117,9 @@ export function planSwarmRelocation(observed: ObservedRelocation): RelocationPla
   const quorum = rebuild.steps.filter((step) => step.do === 'stop' || step.do === 'rebuild');
   const survivor = quorum.at(-1)?.on[0] ?? null;
 
-  const { fence, copied } = observed.succession;
-  const succession = { ...rebuild.succession, copied, fence: mergeFences(rebuild.succession.fence, fence) };
+  const { succession } = observed;
   const warnings = [...rebuild.warnings, ...describeSuccession(succession)];
-  const toPowerOff = fence.powerOff
+  const toPowerOff = succession.fence.powerOff
     .map(({ name }) => name)
     .filter((name) => !move.replacements.get(name)?.volumes.length && !quorum.some(({ on }) => on.includes(name)));
 

@@ -23,6 +23,7 @@ import { describeAddresses } from '../follow-relocation.ts';
 import { copiesOn, describeLostData, describeSetAside } from '../lost-data.ts';
 import type { Succession } from '../../../planning/lifecycle/succession.ts';
 import { planSuccession } from '../../lifecycle/succession.ts';
+import { mayBeRunning } from '../../../planning/lifecycle/fence.ts';
 
 /** The managers take this long to notice that a node has failed. */
 const NOTICE = { forMs: 30_000, everyMs: 2_000 } as const;
@@ -98,7 +99,14 @@ export async function observeRelocation(ws: Workspace, request: RelocatingReques
   const move = await planSwarmMove(ws, request);
   const rebuild = await previewRebuild(ws, { ...request, move });
 
-  const sides = { former: move.relocation.lost, voters: [], restored: move.restored, lists: fleet };
+  // The rebuild's preview counts the moving machines as gone, but they may be running with the others.
+  const { fence, voters } = rebuild.succession;
+  const silent = [...fence.off, ...mayBeRunning(fence)];
+  const former = [...move.relocation.lost, ...silent.filter(({ name }) => !move.replacements.has(name))];
+  const { machines } = ws.cluster().state;
+  const marked = voters.flatMap((name) => (former.some((one) => one.name === name) ? [] : (machines[name] ?? [])));
+
+  const sides = { former, voters, marked, restored: move.restored, lists: fleet };
   return { cluster: ws.clusterName, move, rebuild, succession: await planSuccession(ws, sides) };
 }
 
