@@ -15,6 +15,7 @@ import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { changesLine } from '../../planning/backups/history.ts';
 import { readReportedData } from '../../swarm/volumes/read-data.ts';
+import { untilLastRun } from '../../planning/recovery/last-run.ts';
 
 export async function readStrandedWrites(ws: WorkspaceView, swarm: Swarm): Promise<StrandedWrites[]> {
   // Status has a budget of round trips, so the reads that other checks share begin at once.
@@ -33,7 +34,8 @@ export async function readStrandedWrites(ws: WorkspaceView, swarm: Swarm): Promi
     [...reports].map(([node, data]) => [node, 'items' in data ? data.items.map(({ name }) => name) : []]),
   );
   const machines = Object.values(ws.cluster().state.machines);
-  return strandedWrites({ history, record, disks, reported, machines, lost: lostMachines(deferred) });
+  const stranded = strandedWrites({ history, record, disks, reported, machines, lost: lostMachines(deferred) });
+  return stranded.map((writes) => untilLastRun(writes, deferred));
 }
 
 export const STRANDED_CHECK: ProblemCheck = {

@@ -53,18 +53,6 @@ export function decideFence(machines: readonly Machine[], lists: FenceLists): Fe
   return { gone, off, powerOff, unfenced };
 }
 
-/** Each machine keeps its place in the first plan that has it. */
-export function mergeFences(first: FencePlan, second: FencePlan): FencePlan {
-  const known = [...first.gone, ...first.off, ...mayBeRunning(first)];
-  const isNew = (machine: Machine): boolean => !known.some((one) => isSameMachine(one, machine));
-  return {
-    gone: [...first.gone, ...second.gone.filter(isNew)],
-    off: [...first.off, ...second.off.filter(isNew)],
-    powerOff: [...first.powerOff, ...second.powerOff.filter(isNew)],
-    unfenced: [...first.unfenced, ...second.unfenced.filter(({ machine }) => isNew(machine))],
-  };
-}
-
 const namesOf = (machines: readonly Machine[]): string => compressNames(machines.map(({ name }) => name));
 
 const REASONS: Record<UnfencedMachine['why'], string> = {
@@ -85,6 +73,10 @@ export function describeFence({ powerOff, unfenced }: FencePlan): string[] {
   if (powerOff.length === 0) return sentences;
   return [`Power off ${namesOf(powerOff)}, which the cloud lists as running. The disks are kept.`, ...sentences];
 }
+
+/** belt cannot disable a machine that it has never reached, so its power state is all that stops it. */
+export const describeRestart = (range: string): string =>
+  `If ${range} is started again, it may run its old tasks beside the restored data until belt stops it.`;
 
 /** The machines that may serve clients until the fence has stopped them. */
 export const mayBeRunning = ({ powerOff, unfenced }: FencePlan): Machine[] => [

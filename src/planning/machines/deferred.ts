@@ -134,7 +134,11 @@ function mergeEntry(a: DeferredEntry, b: DeferredEntry): DeferredEntry {
 
   const later = LOST_STATES.indexOf(b.state) > LOST_STATES.indexOf(a.state) ? b : a;
   const reading = (b.reading?.at ?? 0) > (a.reading?.at ?? 0) ? b.reading : a.reading;
-  return { ...later, ...(reading && { reading }), replacement: mergeReplacements(a.replacement, b.replacement) };
+  // belt stops a machine again if someone has started it. That time ends the interval of its stranded writes.
+  const areStops = [a, b].every(({ state }) => state === 'stopped' || state === 'off');
+  const changedAt = areStops ? Math.max(a.changedAt, b.changedAt) : later.changedAt;
+  const replacement = mergeReplacements(a.replacement, b.replacement);
+  return { ...later, ...(reading && { reading }), replacement, changedAt };
 }
 
 export function mergeDeferred(entries: readonly DeferredEntry[], now: number): DeferredEntry[] {

@@ -1,7 +1,7 @@
 /** Keeps a volume's unreachable machine from running beside the restored copy. */
 import { BeltError } from '../../../errors.ts';
 import { type Command, formatCommand } from '../../../hint.ts';
-import { describeFence, type FencePlan, mayBeRunning } from '../../../planning/lifecycle/fence.ts';
+import { describeFence, describeRestart, type FencePlan, mayBeRunning } from '../../../planning/lifecycle/fence.ts';
 import { lostMachines } from '../../../planning/machines/deferred.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
 import { formerWriters } from '../../../planning/lifecycle/former-writers.ts';
@@ -51,6 +51,8 @@ export function writerWarnings(volume: string, fence: FencePlan): string[] {
   if (running !== '')
     warnings.push(`${running} is unreachable, but may still serve ${describeData(volume)}. ${stranded}`);
   warnings.push(...describeFence(fence));
+  const stopped = compressNames([...fence.off, ...fence.powerOff].map(({ name }) => name));
+  if (stopped !== '') warnings.push(describeRestart(stopped));
   if (fence.unfenced.length > 0) warnings.push(`Two copies of ${describeData(volume)} may accept writes until then.`);
   return warnings;
 }
