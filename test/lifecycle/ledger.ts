@@ -18,10 +18,15 @@ const shortName = (service) => ownerOf(service).replace(/^[^_]+_/, '');
 /** A restore to a new volume leaves an interrupted restore of the original as it is. */
 const isCopy = ({ line }) => line.includes(' --as copy');
 
+/** These rules require one current line of writes. `partition-rules.ts` replaces them once both sides may write. */
+const ONE_LINE = ['wrong-copy', 'wrong-backup', 'outdated-backup', 'lost-rows'];
+
 export class Ledger {
   world;
   /** Matches the violations that `--ignore` skips. */
   ignored;
+  /** Set once the network is split. */
+  hasBranches = false;
   /** The first broken rule: `{ rule, message }`. */
   violation = null;
   /**
@@ -39,7 +44,7 @@ export class Ledger {
   protectedRows = new Map();
 
   fail(rule, message) {
-    if (this.ignored?.test(`${rule}: ${message}`)) return;
+    if (this.ignored?.test(`${rule}: ${message}`) || (this.hasBranches && ONE_LINE.includes(rule))) return;
     this.violation ??= { rule, message };
   }
 

@@ -36,7 +36,8 @@ export function checkPinChange(world, { pid, isRunning }, { node, set }) {
 
 /** Call this when an SSH login that was meant for `name` succeeds. */
 export function checkLogin(world, name, machine) {
-  if (machine.wasInLostRegion && name.startsWith(`${machine.name}-lost`)) return;
+  const mayBeLost = machine.wasInLostRegion || (world.partition !== undefined && machine.home !== world);
+  if (mayBeLost && name.startsWith(`${machine.name}-lost`)) return;
   if (machine.name !== name) world.observer.fail('wrong-machine', `A login to ${name} reached ${machine.name}`);
 }
 

@@ -26,6 +26,7 @@ import { disturbedRelocations } from './lost-regions.ts';
 import { killedAdmissions } from './node-kills.ts';
 import { recoverHistories } from './recover.ts';
 import { withHesitantOperator } from './hesitant-operator.ts';
+import { partitionHistories } from './partitions.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -58,6 +59,7 @@ const { values: options } = parseArgs({
     survivors: { type: 'string' },
     relocations: { type: 'string' },
     recover: { type: 'string' },
+    partitions: { type: 'string' },
     admissions: { type: 'string' },
     enumerate: { type: 'string' },
     kills: { type: 'string' },
@@ -83,7 +85,15 @@ function count(name) {
   return Number(options[name]);
 }
 
+function selectedPart() {
+  const [index, parts] = options.part.split('/').map(Number);
+  if (!(index >= 1 && index <= parts)) throw new Error('--part requires a value such as 2/6');
+  return [index - 1, parts];
+}
+
 function* histories() {
+  const [part, parts] = selectedPart();
+  const isInPart = (_history, index) => index % parts === part;
   if (options.replay) return yield* Object.entries(JSON.parse(readFileSync(options.replay, 'utf8')));
   const isSelected = ([name]) => new RegExp(options.only ?? '').test(name);
   if (options['disk-stories']) return yield* diskStories(count('disk-stories')).filter(isSelected);
@@ -91,6 +101,7 @@ function* histories() {
   if (options['stranded-moves']) return yield* strandedMoves().filter(isSelected);
   if (options.relocations) return yield* disturbedRelocations(count('relocations')).filter(isSelected);
   if (options.recover) return yield* recoverHistories(count('recover')).filter(isSelected);
+  if (options.partitions) return yield* partitionHistories(count('partitions')).filter(isSelected).filter(isInPart);
   if (options.admissions) return yield* killedAdmissions(count('admissions')).filter(isSelected);
   if (options.survivors) return yield* returningSurvivors(count('survivors')).filter(isSelected);
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
@@ -160,7 +171,7 @@ async function search(patches) {
     }
     summary.failed += 1;
     const kind = `${violation.message.replace(/rows? [\d,]+|[\da-f]{64}|\d+/g, '')} ${trace.findLast(({ belt }) => belt).name}`;
-    if (kinds.has(kind) && !options.replay && !options.stories) continue;
+    if (kinds.has(kind) && !options.replay && !options.stories && !options.partitions) continue;
     kinds.add(kind);
     // An expected exit code only holds after all earlier steps.
     const short =
@@ -173,6 +184,7 @@ async function search(patches) {
       options['disk-stories'] ||
       options.takeovers ||
       options.recover ||
+      options.partitions ||
       options.admissions ||
       options.year ||
       options.traffic ||
@@ -219,8 +231,6 @@ async function enumerate(patches) {
     print(isShown ? report : `${name}: ${verdict.split('\n')[0]}`);
   };
 
-  const [index, parts] = options.part.split('/').map(Number);
-  if (!(index >= 1 && index <= parts)) throw new Error('--part requires a value such as 2/6');
   const killStride = options.kills && count('kills');
   const only = options.only ?? '';
   if (options.upsets) {
@@ -231,7 +241,7 @@ async function enumerate(patches) {
     await explore({
       mount: options.mount,
       depth: count('enumerate'),
-      part: [index - 1, parts],
+      part: selectedPart(),
       only,
       killStride,
       onResult,

@@ -48,6 +48,8 @@ import { REGION_EVENTS } from './lost-regions.ts';
 import { SILENCE_EVENTS } from './silent-machines.ts';
 import { NODE_EVENTS } from './node-kills.ts';
 import { checkAdmitted } from './whole-nodes.ts';
+import { PARTITION_EVENTS } from './partitions.ts';
+import { FORMER } from './world/partition.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -71,6 +73,7 @@ const EVENTS = {
   ...RECOVERY_EVENTS,
   ...RECOVER_EVENTS,
   ...NODE_EVENTS,
+  ...PARTITION_EVENTS,
   ...REGION_EVENTS,
   ...SILENCE_EVENTS,
   ...ADVICE_EVENTS,
@@ -260,6 +263,11 @@ class Simulation {
     return processes.run(undefined, async () => this.#perform(step, process));
   }
 
+  /** The side of the network on which an operator's commands run. */
+  worldOf(operator) {
+    return operator === FORMER ? this.world.partition.former : this.world;
+  }
+
   spawn({ onEnd, ...own }) {
     const process = {
       ...own,
@@ -280,14 +288,15 @@ class Simulation {
       },
     };
     responseTimes.clear();
-    process.io = new ProcessIo(this.world, process);
+    process.io = new ProcessIo(this.worldOf(process.operator), process);
+    this.world.partition?.rules.started(process);
     this.#running.add(process.pid);
     return process;
   }
 
   portsOf(process, variables) {
-    const { world } = this;
     const { operator } = process;
+    const world = this.worldOf(operator);
     return {
       ...process.io.ports(),
       cwd: `${ROOT}/${operator}/shop`,
@@ -313,8 +322,9 @@ class Simulation {
   async #command(entry, step, interrupted) {
     const { during, killedAfter, isKilledAtStop, exit: expected, prints = '', answers, lacksYes } = step;
     const { stack, keepsVolumes, isBackupDue, isReadOnly } = step;
-    const { world, ledger } = this;
+    const { ledger } = this;
     const { belt: line, by: operator = OPERATORS[0] } = entry;
+    const world = this.worldOf(operator);
     const ended = Promise.withResolvers();
     const startedAt = clock.now;
     this.rowsAt.push({ at: startedAt, rows: rowsInUse(world) });

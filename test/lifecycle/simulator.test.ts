@@ -61,6 +61,13 @@ describe('the lifecycle simulator', () => {
     expect(reportsOf(await launch('--recover', '17'))).toBe('');
   });
 
+  test('a recovery on the smaller side of a partition is safe from the other, and reports every lost write', async () => {
+    const summary = await launch('--partitions', '29', '--failures', '10');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands.recover[0]).toBeGreaterThan(summary.histories);
+    expect(summary.commands.keep[5]).toBeGreaterThan(0);
+  });
+
   test('a killed recover, join or apply ends with whole nodes after its rerun', async () => {
     expect(reportsOf(await launch('--admissions', '5', '--failures', '10'))).toBe('');
   });

@@ -35,11 +35,13 @@ export function simulatedBucket(io, signal) {
       if (faultAt(key) === 'full') throw new BeltError('disk', 'The object store is full');
       bucket[key] = Buffer.from(body).toString('latin1');
       state.storedAt[key] = clock.now;
+      io.world.partition?.rules.stored(io.process, key);
       if (!key.startsWith(LOG_PREFIX)) observer.backups.stored(key, io.process);
       else if (key.endsWith('/positions.json')) io.world.logs.collected(io.process.positionsReadAt);
     }),
     remove: request('remove', (key) => {
       if (key in bucket) checkObjectLoss(io.world, io.process, key);
+      io.world.partition?.rules.checkRemoval(io.process, key);
       delete bucket[key];
       observer.backups.removed(io.process);
     }),

@@ -45,8 +45,14 @@ export async function manageController(machine, action, stdin, crash) {
   return '';
 }
 
-export const activeManager = (world) =>
-  world.managers.map((node) => world.hostOf(node)).find((one) => one?.controller && !one.controller.crash);
+/** A manager that has missed an update keeps its files, but the installation no longer lists it. */
+export function activeManager(world) {
+  const { managers = {} } = JSON.parse(world.belt.notes.controller?.text ?? 'null') ?? {};
+  const running = world.managers
+    .map((node) => world.hostOf(node))
+    .filter((one) => one?.controller && !one.controller.crash);
+  return running.find(({ name }) => name in managers) ?? running[0];
+}
 
 /** The record that a running controller keeps current, or undefined if none runs. */
 export function controllerActivity(world) {

@@ -72,7 +72,7 @@ export function create(world, driver, order, { name, region, privateIpv4 }) {
       tags: order.takenNames ? { ...order.tags, 'belt.order': order.id } : order.tags,
     },
   };
-  world.machines.push(machine);
+  world.add(machine);
   return listed(machine);
 }
 
@@ -100,6 +100,7 @@ export function simulatedDriver(world, io, name = 'docker') {
     await reach();
     for (const machine of own().filter((one) => ids.includes(one.listed.id))) {
       checkCloudAction(world, io.process, machine);
+      world.partition?.rules.checkCloudAction(io.process, machine);
       act(machine);
     }
     return ids.map((name) => ({ name, ok: true, value: undefined }));

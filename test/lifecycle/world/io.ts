@@ -155,7 +155,13 @@ export class ProcessIo {
 
   #at(address) {
     const [ip] = address.split(':');
-    return this.world.machines.find(({ listed, isOn, isCutOff }) => isOn && !isCutOff && listed.privateIpv4 === ip);
+    const machines = this.world.partition?.reachableFrom(this.world) ?? this.world.machines;
+    return machines.find(({ listed, isOn, isCutOff }) => isOn && !isCutOff && listed.privateIpv4 === ip);
+  }
+
+  /** After a split network has healed, a machine can answer for the other side's swarm. */
+  #worldOf(machine) {
+    return machine.home ?? this.world;
   }
 
   async #awaitStalledAgent(name, address, { timeoutMs, signal = new AbortController().signal }) {
@@ -193,13 +199,17 @@ export class ProcessIo {
     const { clusterId } = credentials;
     const { world } = this;
     const call = (agent, name, params, { signal, timeoutMs } = {}) =>
-      this.#on(agent, { signal, timeoutMs, changes: isChange(name, params) }, (machine) => {
+      this.#on(agent, { signal, timeoutMs, changes: isChange(name, params) }, (answering) => {
+        const changesSide = /^node\.(rejoin|leave)$/.test(name) && this.#worldOf(answering) !== this.world;
+        const machine = changesSide ? this.world.partition.rejoin(answering) : answering;
+        const world = this.#worldOf(machine);
         if (machine.clusterId !== undefined && machine.clusterId !== clusterId)
           throw new BeltError('certificate', `The certificate of ${machine.name} is from another CA`, {
             machine: machine.name,
             reason: UNVERIFIED_PEER,
           });
-        if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked && !machine.isStranger)
+        const isStranger = machine.isStranger || world.partition?.isUnknownTo(this.world, machine);
+        if (machine.nodeId !== null && !nodeOn(this.world, machine) && !agent.mayBeRevoked && !isStranger)
           throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
             machine: machine.name,
           });
@@ -266,7 +276,7 @@ export class ProcessIo {
     return this.#on(target, { signal, isSsh: true, changes: !script.includes('action=staged') }, async (machine) => {
       try {
         this.world.failIfBroken(`${machine.name} script ${name}`, shellError);
-        return { code: 0, stdout: await run({ world: this.world, machine, script, stdin }), stderr: '' };
+        return { code: 0, stdout: await run({ world: this.#worldOf(machine), machine, script, stdin }), stderr: '' };
       } catch (error) {
         if (!(error instanceof ShellExit)) this.unsupported(error.stack);
         return { code: error.status, stdout: '', stderr: error.message };
@@ -279,7 +289,7 @@ export class ProcessIo {
       this.world.failIfBroken(`${machine.name} engine ${request.method} ${request.path}`, agentError);
       if (machine.engineFault) return failEngine(machine, signal);
       const upset = takeUpset(this.world, request);
-      const answer = dockerApi(this.world, machine, request);
+      const answer = dockerApi(this.#worldOf(machine), machine, request);
       if (upset === 'lost answer')
         throw new BeltError('unreachable', 'The connection was reset', { machine: machine.name, reason: ANSWER_LOST });
       return answer === undefined ? this.unsupported(`${request.method} ${request.path}`) : answer;
@@ -303,7 +313,7 @@ export class ProcessIo {
     const install = (machine, { name, datacenter }) => {
       if (dryRun)
         return { planned: [], found: null, notes: [], agentKey: null, certificateExpires: null, signed: null };
-      startEngine(this.world, machine);
+      startEngine(this.#worldOf(machine), machine);
       if (this.world.state.stoppedAgent === name) this.world.state.stoppedAgent = null;
       if (machine.isServer) Object.assign(machine, { name, listed: { ...machine.listed, name, datacenter } });
       // The base image already runs Docker, so its configuration is incomplete without a restart.
@@ -356,7 +366,9 @@ export class ProcessIo {
       if (/; exec sh\W*$/.test(command))
         return this.#on(target, { ...options, isSsh: true, changes: true }, setupShell);
       if (command.includes('systemctl restart docker'))
-        return this.#on(target, { ...options, isSsh: true, changes: true }, (host) => restartDocker(this.world, host));
+        return this.#on(target, { ...options, isSsh: true, changes: true }, (host) =>
+          restartDocker(this.#worldOf(host), host),
+        );
       if (command.includes('timedatectl set-ntp true'))
         return this.#on(target, { ...options, isSsh: true, changes: true }, synchronizeClock);
       if (command.includes('journalctl')) return this.#on(target, { ...options, isSsh: true }, emptyJournal);
@@ -393,7 +405,7 @@ export class ProcessIo {
       try {
         this.world.failIfBroken(`${machine.name} shell ${name} ${args.join(' ')}`, shellError);
         checkVolumeScript(this.world, this.process, name, args);
-        await new DiskShell(this.world, machine, session)[name](...args);
+        await new DiskShell(this.#worldOf(machine), machine, session)[name](...args);
       } catch (error) {
         if (!(error instanceof ShellExit)) this.unsupported(error.stack);
         session.warn(`${error.message}\n`);

@@ -29,6 +29,8 @@ export class World {
   locks = new Set();
   /** The requests that a story makes fail: `{ call, times, ... }`, where `call` is a pattern. */
   broken = [];
+  /** Set once the network is split, and shared with the other side's world (partition.ts). */
+  partition;
   #isAwake = false;
   #isReportDue = false;
 
@@ -38,7 +40,12 @@ export class World {
   }
 
   get machines() {
-    return this.state.machines;
+    return this.partition?.seenBy(this) ?? this.state.machines;
+  }
+
+  add(machine) {
+    if (this.partition) this.partition.add(this, machine);
+    else this.machines.push(machine);
   }
 
   next() {
@@ -67,7 +74,7 @@ export class World {
   get leader() {
     const { managers } = this;
     const up = managers.filter((node) => this.hostOf(node));
-    if (up.length * 2 <= managers.length) return undefined;
+    if (up.length * 2 <= managers.length || this.belt.isSuperseded) return undefined;
     return up.find(({ id }) => id === this.belt.leader) ?? up[0];
   }
 
@@ -115,6 +122,9 @@ export class World {
 
   /** Switching a machine on also ends its isolation. */
   setPower(machine, isOn) {
+    if (machine.home && machine.home !== this) return machine.home.setPower(this.partition.atHome(machine), isOn);
+    if (isOn) this.partition?.noticeStart();
+
     machine.isIsolated = false;
     if (isOn) delete machine.wasStopped;
     if (!isOn && machine.engineFault === 'hanging') delete machine.engineFault;
@@ -141,7 +151,8 @@ export class World {
   destroy(machine) {
     this.setPower(machine, false);
     this.state.released = [...(this.state.released ?? []), machine.listed.privateIpv4];
-    this.state.machines = this.machines.filter((other) => other !== machine);
+    if (this.partition) this.partition.remove(machine);
+    else this.state.machines = this.machines.filter((other) => other !== machine);
   }
 
   /** The managers' state is lost with the last machine. */
