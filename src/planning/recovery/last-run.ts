@@ -1,7 +1,8 @@
 /** A replaced copy can accept writes after the restore, until belt has stopped its machine for the last time. Pure. */
-import type { DeferredEntry } from '../../state/deferred-entry.ts';
 import { lostMachines, lostNaming } from '../machines/deferred.ts';
 import type { KeptCopy, StrandedWrites } from './stranded-writes.ts';
+
+type DeferredEntry = Parameters<typeof lostMachines>[0][number];
 
 function entryOf({ kind, on }: KeptCopy, deferred: readonly DeferredEntry[]): DeferredEntry | undefined {
   if (kind === 'node') return deferred.find((one) => one.kind === 'node' && one.machine.name === on);
