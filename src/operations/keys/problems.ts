@@ -9,7 +9,7 @@ import { readNodeRows } from '../engines/node-readings.ts';
 const keyCheck: ProblemCheck = {
   scopes: ['exposed-key/node', 'outdated-key/ssh'],
   isThorough: true,
-  async run({ ws, swarm, read }) {
+  async run({ ws, swarm, status, read }) {
     const { diskExists, keyIdsOf } = await import('../../workspace/former-managers.ts');
     const { files, state } = ws.cluster();
     const own = keyIdsOf(files);
@@ -18,7 +18,7 @@ const keyCheck: ProblemCheck = {
     const problems: Problem[] = [];
     // A machine that has rejoined has the keys by right, or its agent has deleted them.
     const nodes = former.length === 0 ? [] : await read(readNodeRows);
-    const members = new Set(nodes.flatMap((node) => (node.role === 'manager' || isAgentReady(node) ? node.name : [])));
+    const members = new Set([...status.managers, ...nodes.filter(isAgentReady)].map(({ name }) => name));
     for (const manager of former.filter((one) => diskExists(one, state))) {
       const { name, machine, driver } = manager;
       // Another server may have taken the name.
