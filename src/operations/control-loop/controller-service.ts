@@ -68,6 +68,7 @@ export class ControllerService {
           if (!isBeltError(error) || ws.signal.aborted) throw error;
           if (error.message !== lastError) ws.tell('controller_problem', error.message);
           lastError = error.message;
+          if (error.code === 'no_quorum' && this.#hasMissedManagers()) break;
           await quorum.observe(error);
           isRefused = error.code === 'certificate';
         }
@@ -81,6 +82,17 @@ export class ControllerService {
       this.#stop.abort(new BeltError('interrupted', 'The controller is no longer active'));
       await this.#keeping;
     }
+  }
+
+  /**
+   * A recovery can replace most managers under their names while it holds the lease. This process would then dial the
+   * old machines forever, because it only learns of new ones from a quorum. A restart begins with the agent's list.
+   */
+  #hasMissedManagers(): boolean {
+    if (!this.#isManager()) return false;
+
+    const known = new Set(agentCache(this.#ws.cluster().files).managers.map(({ id }) => id));
+    return readNodeFile(this.#root).membership.managers.some(({ id }) => !known.has(id));
   }
 
   /** The agent deletes this key when its node is demoted or leaves. */
