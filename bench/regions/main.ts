@@ -4,7 +4,7 @@ import { failRegion } from '../../test/fakes/region-outage.ts';
 
 type Cloud = keyof typeof REGIONS;
 
-const COMMANDS = ['ls', 'create 2gb node1 --region HEALTHY', 'swarm rebuild --yes'];
+const COMMANDS = ['ls', 'create 2gb node1 --region HEALTHY', 'swarm rebuild --yes --allow-split-brain'];
 
 /** Returns the seconds of each command. The first region's machines are dead in every run. */
 async function measure(name: Cloud, hanging: string | undefined): Promise<number[]> {

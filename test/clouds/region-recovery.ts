@@ -47,7 +47,8 @@ async function recoverThreeTimes(name, outage) {
     (await json('swarm status')).problems.map(({ id }) => id).filter((id) => id.startsWith('deferred/'));
 
   async function recover(command, regions) {
-    await belt(`${command} --yes`);
+    // DigitalOcean and Hetzner list the machines of a dead region as running.
+    await belt(`${command} --yes${command.startsWith('swarm replace') ? '' : ' --allow-split-brain'}`);
     expect((await json('ls')).map(({ region }) => region)).toEqual(regions);
     expect(await json('swarm status')).toMatchObject({ reachable: 3, workers: { ready: 1, total: 1 } });
     expect((await json('swarm nodes')).at(-1)).toMatchObject({ name: 'node1', labels: { tier: 'db' } });

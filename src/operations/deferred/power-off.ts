@@ -8,7 +8,8 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 /** How long a machine may take to shut down before its power is cut, ms. A hung one never does. */
 const SHUTDOWN_MS = 15_000;
-const KILL_MS = 180_000;
+/** Some clouds accept a request for a region that is down, and never finish it. That must not block a recovery, ms. */
+const KILL_MS = 45_000;
 
 async function power(
   ws: WorkspaceView,

@@ -25,9 +25,14 @@ import { powerOffMachines } from '../deferred/power-off.ts';
 /** How long a plan waits for the clouds' lists, ms. */
 const LIST_MS = 12_000;
 
-/** Whether a copy may run beside a machine that has the newer data. A recovery has asked that in its own plan. */
+/** The grant of a plan that has asked about a copy beside its running original. */
+export const DATA_LOSS = 'data_loss';
+
 export const isLossAccepted = (ws: WorkspaceView): boolean =>
-  ws.choice.allowDataLoss === true || ws.grants.covers('restore', []);
+  ws.choice.allowDataLoss === true || ws.grants.covers(DATA_LOSS, []);
+
+/** The machines that a command has failed to power off, by its grants, so that it waits for each only once. */
+const failures = new WeakMap<object, Machine[]>();
 
 /** A question that only a person or a flag answers. With `--yes`, nobody is asked, so it throws `protected`. */
 export function decision(
@@ -47,7 +52,18 @@ export async function planFence(
   lists?: FenceLists,
 ): Promise<FencePlan> {
   if (machines.length === 0) return NO_FENCE;
-  return decideFence(machines, lists === undefined ? await listFor(ws, machines, LIST_MS) : lists);
+
+  const plan = decideFence(machines, lists === undefined ? await listFor(ws, machines, LIST_MS) : lists);
+  const hasFailed = (machine: Machine): boolean =>
+    (failures.get(ws.grants) ?? []).some((one) => isSameMachine(one, machine));
+  return {
+    ...plan,
+    powerOff: plan.powerOff.filter((one) => !hasFailed(one)),
+    unfenced: [
+      ...plan.unfenced,
+      ...plan.powerOff.filter(hasFailed).map((machine) => ({ machine, why: 'failed' as const })),
+    ],
+  };
 }
 
 /** Returns the machines that are off now, and warns of those that may still run. */
@@ -62,6 +78,7 @@ async function powerOff(
     if (outcome?.ok) continue;
 
     failed.push({ machine, why: 'failed' });
+    failures.set(ws.grants, [...(failures.get(ws.grants) ?? []), machine]);
     const cause = outcome === undefined ? '' : ` ${outcome.error.message}`;
     ws.tell('deferred', `${describeUnfenced(failed.slice(-1)).join()}${cause}`);
   }

@@ -13,10 +13,10 @@ import {
 import { isDown } from '../../planning/machines/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { decision, isLossAccepted, planFence } from './fence.ts';
+import { DATA_LOSS, decision, isLossAccepted, planFence } from './fence.ts';
 
 /** The grant of a plan that has asked about a running quorum, so that its operations do not ask again. */
-const SPLIT_BRAIN = 'split brain';
+const SPLIT_BRAIN = 'split_brain';
 
 interface Sides {
   /** The machines that get a successor, and may still run. */
@@ -73,5 +73,6 @@ export async function confirmSuccession(
   if (copied.length > 0 && !isLossAccepted(ws)) {
     const message = `${describeCopies(copied)} Restore the data anyway?`;
     await ws.prompt(decision(ws, { code: 'data_loss', message, instead }));
+    ws.grants.addOperations([DATA_LOSS]);
   }
 }

@@ -24,6 +24,10 @@ export const FENCE_EVENTS = {
     world.setPower(machine, true);
     if (!isReachable) world.isolate(machine);
   },
+  /** The cloud rejects every change of the machine's power. */
+  'jam-power': (_, { machine }) => {
+    machine.isPowerJammed = true;
+  },
   'expect-off': ({ world, ledger }, { names }) => {
     const found = world.machines.filter(({ isOn, isIsolated }) => !isOn && !isIsolated).map(({ name }) => name);
     if (found.sort().join(' ') !== names) ledger.fail('wrong-machine', `Expected [${names}] to be off, not [${found}]`);
@@ -120,6 +124,12 @@ export const FENCE_STORIES = {
     [{ do: 'lose-regions', regions: ['a'] }, wait(30)],
     refused('swarm replace --relocate a=d', 5, 'Cannot power off', 'next: .*--relocate a=d --allow-data-loss'),
     refused('backup restore --volume shop_data --node node2', 5, 'Two copies', '--allow-data-loss'),
+  ],
+  'a relocation asks for that consent if the promised power-off fails': [
+    BACKED_UP,
+    [...isolate('mg0', 'node1'), { do: 'jam-power', node: 'node1' }],
+    run('swarm replace --relocate a=d', 3, 'Powered off mg0', 'Cannot power off node1', '--allow-data-loss'),
+    ok('swarm replace --relocate a=d --allow-data-loss', 'shop_data on node1: restored'),
   ],
   'a relocation does not wait for the lease of a lost controller': [
     BACKED_UP,

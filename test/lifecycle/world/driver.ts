@@ -146,6 +146,7 @@ export function simulatedDriver(world, io, name = 'docker') {
     },
     power: (ids, action, signal) =>
       each(ids, signal, (machine) => {
+        if (machine.isPowerJammed) throw new BeltError('driver', 'The machine is locked');
         if (action === 'kill' && world.state.diskFault === 'stuck-power') return;
         if (action === 'reboot' && machine.ignoresReboot) return;
         if (action !== 'start') world.setPower(machine, false);

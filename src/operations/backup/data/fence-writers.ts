@@ -60,17 +60,34 @@ export function writerWarnings(volume: string, fence: FencePlan): string[] {
 /** Null if no machine may be running, or the operator has accepted the loss. `--yes` does not answer it. */
 export function lossQuestion(ws: Workspace, fence: FencePlan, message: string, accepting: Command): Question | null {
   if (runningNames(fence) === '' || isLossAccepted(ws)) return null;
+  // A relocation's plan has named the machines that it powers off.
+  if (fence.unfenced.length === 0 && ws.grants.covers('restore', [])) return null;
   return decision(ws, { code: 'data_loss', message, instead: formatCommand(accepting) });
 }
 
-/** The transfer takes time, so the clouds are asked again. Throws `refused` if a machine was started meanwhile. */
+/**
+ * The transfer takes time, so the clouds are asked again. Throws `refused` if the operator has not accepted that a
+ * machine runs, because it was started meanwhile, or the plan has promised its power-off.
+ */
 export async function fenceWriters(ws: Workspace, change: Supersession, confirmed: FencePlan): Promise<void> {
+  const isPartOfPlan = ws.grants.covers('restore', []);
+  const wasAsked = runningNames(confirmed) !== '' && (!isPartOfPlan || confirmed.unfenced.length > 0);
+  const isAccepted = isLossAccepted(ws) || wasAsked;
+
   const fence = await planWriterFence(ws, change);
-  const isAccepted = isLossAccepted(ws) || runningNames(confirmed) !== '';
-  if (fence.powerOff.length > 0 && !isAccepted)
+  if (fence.powerOff.length > 0 && !isAccepted && !isPartOfPlan)
     throw new BeltError('refused', `${runningNames(fence)} was started during the restore. The data is unchanged.`, {
       hint: { rerun: true },
     });
 
-  await fenceMachines(ws, fence, { superseded: [change.volume] });
+  const unfenced = await fenceMachines(ws, fence, { superseded: [change.volume] });
+  const running = compressNames(unfenced.flatMap(({ machine, why }) => (why === 'failed' ? machine.name : [])));
+  if (running !== '' && !isAccepted)
+    throw new BeltError(
+      'protected',
+      `${running} may still be running, so restoring its data requires --allow-data-loss`,
+      {
+        hint: 'Rerun the command with --allow-data-loss.',
+      },
+    );
 }

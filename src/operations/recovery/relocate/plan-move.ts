@@ -1,7 +1,7 @@
 /** Reads what the relocation of a surviving swarm depends on. It works without quorum, and changes nothing. */
 import { pollUntil } from '../../../concurrency/poll.ts';
 import { isBeltError } from '../../../errors.ts';
-import { lostMachines } from '../../../planning/machines/deferred.ts';
+import { hasUnrestoredData, lostMachines } from '../../../planning/machines/deferred.ts';
 import { type NodeLiveness, showsLife } from '../../../planning/nodes/liveness.ts';
 import { hasLeader, noSurvivorError } from '../../../planning/recovery/rebuild-plan.ts';
 import { parseRelocations, type RelocationRule, ruleFor } from '../../../planning/recovery/relocate-regions.ts';
@@ -106,7 +106,12 @@ export async function observeRelocation(ws: Workspace, request: RelocatingReques
   const { machines } = ws.cluster().state;
   const marked = voters.flatMap((name) => (former.some((one) => one.name === name) ? [] : (machines[name] ?? [])));
 
-  const sides = { former, voters, marked, restored: move.restored, lists: fleet };
+  // The lists leave out the machines that an interrupted run has declared lost.
+  const declared = lostMachines(readDeferred(ws)).flatMap((one) =>
+    one.state === 'lost' && hasUnrestoredData(one) ? one.machine : [],
+  );
+  const lists = declared.length === 0 ? fleet : undefined;
+  const sides = { former: [...former, ...declared], voters, marked, restored: move.restored, lists };
   return { cluster: ws.clusterName, move, rebuild, succession: await planSuccession(ws, sides) };
 }
 

@@ -29,6 +29,9 @@ interface Replaced {
   readonly fleet: MachineFleet | null;
 }
 
+const restoredNodes = ({ copies }: RestoreSource): string[] =>
+  copies.flatMap(({ node, backup }) => (backup === null ? [] : node));
+
 /** The lost machines of a relocation, and the unreachable former managers that the restore does not use again. */
 export function planRestoreFence(ws: WorkspaceView, replaced: Replaced): Promise<Succession> {
   const { source, machines, successors, relocation, fleet } = replaced;
@@ -42,18 +45,29 @@ export function planRestoreFence(ws: WorkspaceView, replaced: Replaced): Promise
   const silent = machines.answers.flatMap(({ machine, health, wrong }) =>
     health === null && !wrong && isLeftBehind(machine) ? (recorded[machine] ?? []) : [],
   );
-  const restored = source.copies.flatMap(({ node, backup }) => (backup === null ? [] : node));
-  return planSuccession(ws, { former: [...lost, ...silent], voters, restored, lists: fleet });
+  return planSuccession(ws, { former: [...lost, ...silent], voters, restored: restoredNodes(source), lists: fleet });
 }
 
-export const confirmRestoreFence = ({ ws, request, source, observed }: Fenced): Promise<void> =>
-  confirmSuccession(ws, observed.succession, {
+const confirm = (
+  { ws, request, source }: Fenced,
+  doubts: Pick<Succession, 'runningQuorum' | 'copied'>,
+): Promise<void> =>
+  confirmSuccession(ws, doubts, {
     allowSplitBrain: request.allowSplitBrain,
     command: cmd`belt ${source.record.resume}`,
   });
 
+export const confirmRestoreFence = (restore: Fenced): Promise<void> => confirm(restore, restore.observed.succession);
+
 /** The clouds are asked again, because the new machines have taken time. A dead API is left to the deferred work. */
-export async function fenceFormerMachines({ ws, observed }: Fenced): Promise<void> {
+export async function fenceFormerMachines(restore: Fenced): Promise<void> {
+  const { ws, source, observed } = restore;
   const { fence } = observed.succession;
-  await fenceMachines(ws, fence.powerOff.length === 0 ? fence : await planFence(ws, mayBeRunning(fence)));
+  const current = fence.powerOff.length === 0 ? fence : await planFence(ws, mayBeRunning(fence));
+
+  const unfenced = (await fenceMachines(ws, current)).map(({ machine }) => machine.name);
+  await confirm(restore, {
+    runningQuorum: [],
+    copied: unfenced.filter((name) => restoredNodes(source).includes(name)),
+  });
 }

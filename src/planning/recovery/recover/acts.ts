@@ -35,7 +35,7 @@ export const QUESTIONS_OF_STAGE: Readonly<Partial<Record<Stage['kind'], readonly
   engines: ['repair'],
   rebuild: ['rebuild'],
   workers: ['destroy'],
-  volumes: ['restore'],
-  relocate: ['rebuild', 'restore'],
-  restore: ['restore'],
+  volumes: ['restore', 'data_loss'],
+  relocate: ['rebuild', 'restore', 'data_loss'],
+  restore: ['restore', 'data_loss'],
 };
