@@ -34,9 +34,12 @@ export function planRebuildFence(
 ): Promise<Succession> {
   const members = plan.survivor.raft.members.filter(({ voter }) => voter);
   const voters = [...new Set([...members, ...input.survey.voters].map(({ name }) => name))];
+  // A machine that was recreated under a manager's name has no agent yet, and is no part of the former side.
+  const isFormer = (name: string): boolean =>
+    voters.includes(name) && input.machines.has(name) && !plan.gone.includes(name);
   // A manager that answers with a wrong certificate is judged by the witnesses.
   const silent = input.answers.flatMap(({ machine, health, wrong }) =>
-    health === null && !wrong && voters.includes(machine) && input.machines.has(machine) ? machine : [],
+    health === null && !wrong && isFormer(machine) ? machine : [],
   );
   return planSuccession(ws, { former: machinesOf(ws, silent), voters, marked: survivorsOf(ws, plan), lists });
 }
